@@ -94,11 +94,12 @@ def test_make_says_in_one_line_that_python_is_too_old(tmp_path):
     python = tmp_path / "python3"
     python.write_text('#!/bin/sh\ntest "$1" = --version && echo Python 3.9.2\n')
     python.chmod(0o755)
+    (tmp_path / "requirements.txt").touch()
     make = subprocess.run(
-        ["make", "-s", "venv", f"PYTHON={python}", f"VENV={tmp_path / 'venv'}"],
-        cwd=ROOT, capture_output=True, text=True, timeout=20,
+        ["make", "-s", "-f", ROOT / "Makefile", "venv", "PYTHON=./python3"],
+        cwd=tmp_path, capture_output=True, text=True, timeout=20,
     )  # fmt: skip
-    assert make.returncode != 0 and not (tmp_path / "venv").exists()
+    assert make.returncode != 0 and not (tmp_path / ".venv").exists()
     assert make.stderr.splitlines()[0] == (
         "Needs Python 3.10 or later, not Python 3.9.2: make PYTHON=python3.12"
     )
