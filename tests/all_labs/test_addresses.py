@@ -12,10 +12,10 @@ from tests.support.harness import ROOT, load
 
 
 @pytest.mark.parametrize("script, arguments", SERVERS)
-def test_a_taken_port_is_one_line_naming_it_and_exit_1(spawn, script, arguments):
-    first = spawn(script, *arguments)
+def test_a_taken_port_is_one_line_naming_it_and_exit_1(spawn, tmp_path, script, arguments):
+    first = spawn(script, *arguments, cwd=tmp_path)
     port = first.port()
-    second = spawn(script, port, *arguments[1:])
+    second = spawn(script, port, *arguments[1:], cwd=tmp_path)
     assert second.wait() == 1
     assert second.out == ""
     assert second.err.count("\n") == 1 and f"127.0.0.1:{port}" in second.err
@@ -23,9 +23,12 @@ def test_a_taken_port_is_one_line_naming_it_and_exit_1(spawn, script, arguments)
 
 
 @pytest.mark.parametrize("script, arguments", SERVERS)
-def test_a_server_listens_on_loopback_unless_host_says_otherwise(spawn, script, arguments):
-    assert "127.0.0.1:" in spawn(script, *arguments).expect("^Listening on .*$")[0]
-    assert "[::1]:" in spawn(script, *arguments, "--host", "::1").expect("^Listening .*$")[0]
+def test_a_server_listens_on_loopback_unless_host_says_otherwise(
+    spawn, tmp_path, script, arguments
+):
+    for options, address in ([], "127.0.0.1:"), (["--host", "::1"], "[::1]:"):
+        server = spawn(script, *arguments, *options, cwd=tmp_path)
+        assert address in server.expect("^Listening on .*$")[0]
 
 
 UNKNOWN_HOSTS = ["no-such-host.invalid", "no..name"]
@@ -33,8 +36,10 @@ UNKNOWN_HOSTS = ["no-such-host.invalid", "no..name"]
 
 @pytest.mark.parametrize("script, arguments", SERVERS)
 @pytest.mark.parametrize("host", UNKNOWN_HOSTS)
-def test_a_host_that_does_not_exist_is_one_line_and_exit_1(spawn, script, arguments, host):
-    process = spawn(script, *arguments, "--host", host)
+def test_a_host_that_does_not_exist_is_one_line_and_exit_1(
+    spawn, tmp_path, script, arguments, host
+):
+    process = spawn(script, *arguments, "--host", host, cwd=tmp_path)
     assert process.wait() == 1
     assert process.err.count("\n") == 1
 

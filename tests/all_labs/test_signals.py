@@ -61,8 +61,8 @@ threading.Thread.start = start
 
 
 @pytest.mark.parametrize("script, arguments", SERVERS)
-def test_ctrl_c_stops_a_server_also_if_it_is_held_down(spawn, script, arguments):
-    server = spawn(script, *arguments)
+def test_ctrl_c_stops_a_server_also_if_it_is_held_down(spawn, tmp_path, script, arguments):
+    server = spawn(script, *arguments, cwd=tmp_path)
     server.port()
     wait_until(lambda: server.interrupt() or not server.running, "its end", 5)
     assert server.wait() == 0
