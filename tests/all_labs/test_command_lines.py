@@ -14,7 +14,11 @@ from tests.all_labs.scripts import ONE_SHOT_CLIENTS, SCRIPTS, SERVERS
 from tests.support.harness import ROOT, load
 
 NO_PORTS = ["x", "-1", "65536", "1.5", "", "٣", "9" * 5000]
-NO_ADDRESSES = ["localhost", ":5555", "localhost:", "a:b", "::1:5555", "h:99999"]
+# Each with a part of the error message.
+NO_ADDRESSES = [
+    *((address, "expected host:port") for address in ["localhost", "5555", ":5555", "::1:5555"]),
+    *((f"localhost:{port}", "port number") for port in NO_PORTS),
+]
 NO_HOSTS = ["a b", "*", "x/y", "é", "", "_x", "%", ".x"]
 REGISTRY, NODE = "127.0.0.1:5000", "127.0.0.1:5001"
 UNREACHABLE = [
@@ -26,27 +30,36 @@ UNREACHABLE = [
     [NODE, "--announce", "0.0.0.0:5001"],
     ["0.0.0.0:5001", "--announce", "[::]:5001"],
 ]
+NO_ZEROMQ_SERVERS = [
+    *((["1", "2", "--host", host], "expected a host") for host in NO_HOSTS),
+    *((["--", port, "2"], "port number") for port in NO_PORTS),
+    *((["--", "1", port], "port number") for port in NO_PORTS),
+]
 # Wrong arguments of one script alone, and a part of the error message.
 WRONG = {
-    "lab02_tcp_threads/client.py": [([address], "expected") for address in NO_ADDRESSES],
-    "lab03_zmq/client.py": [(["1", "2", "--host", host], "expected a host") for host in NO_HOSTS],
-    "lab03_zmq/prime.py": [(["1", "2", "--host", host], "expected a host") for host in NO_HOSTS],
-    "lab04_grpc/client.py": [([address], "expected") for address in NO_ADDRESSES],
+    "lab01_udp/client.py": [([address, "server.py", "a"], part) for address, part in NO_ADDRESSES],
+    "lab02_tcp_threads/client.py": [([address], part) for address, part in NO_ADDRESSES],
+    "lab03_zmq/client.py": NO_ZEROMQ_SERVERS,
+    "lab03_zmq/prime.py": NO_ZEROMQ_SERVERS,
+    "lab03_zmq/gcd.py": NO_ZEROMQ_SERVERS,
+    "lab04_grpc/client.py": [([address], part) for address, part in NO_ADDRESSES],
     "lab05_chord/Registry.py": [
         ([REGISTRY, "0"], "from 1 to 32"),
         ([REGISTRY, "33"], "from 1 to 32"),
         ([REGISTRY, "five"], "from 1 to 32"),
-        (["127.0.0.1:99999", "5"], "port number"),
+        (["127.0.0.1:65536", "5"], "port number"),
+        (["65536", "5"], "port number"),
     ],
     "lab05_chord/Node.py": [
-        ([REGISTRY, "5001x"], "expected"),
+        *(([address, NODE], part) for address, part in NO_ADDRESSES),
+        *(([REGISTRY, address], part) for address, part in NO_ADDRESSES),
         ([REGISTRY, "127.0.0.1:0", "--announce", "5001"], "expected"),
         ([REGISTRY, "127.0.0.1:0", "--announce", "a\x1b[31m:5001"], "expected"),
         *(([REGISTRY, *arguments], "--announce ip:port") for arguments in UNREACHABLE),
     ],
     "lab05_chord/Client.py": [([REGISTRY], "unrecognized")],
     "lab05_chord/watch.py": [
-        *(([address], "expected") for address in NO_ADDRESSES),
+        *(([address], part) for address, part in NO_ADDRESSES),
         *(([REGISTRY, "--port", port], "port number") for port in NO_PORTS),
     ],
     "lab06_raft/server.py": [
@@ -57,7 +70,7 @@ WRONG = {
     ],
     "lab06_raft/watch.py": [
         (["0"], "unrecognized"),
-        (["--port", "x"], "port number"),
+        *((["--port", port], "port number") for port in NO_PORTS),
         (["--config", "missing"], "No such file"),
     ],
 }
@@ -96,6 +109,7 @@ def test_a_wrong_command_line_is_one_line_on_stderr_and_exit_2(run, script, argu
         wrong.append((arguments[:-1], "required"))
     if (script, arguments) in SERVERS:
         wrong += [(["--", port, *arguments[1:]], "port number") for port in NO_PORTS]
+        wrong += [([*arguments, "--host", host], "expected a host") for host in NO_HOSTS]
     wrong += WRONG.get(script, [])
     ends = run(script, [line for line, _ in wrong])
     for (line, part), (status, out, err) in zip(wrong, ends, strict=True):
