@@ -10,18 +10,19 @@ from tests.support.harness import ROOT, load
 primes = load(ROOT / "lab02_tcp_threads/primes.py")
 
 # Each of these is above 100,000; up to there the test with the sieve judges every number.
-# OEIS A014233: the least strong pseudoprimes to the first k prime bases, for k = 2, 3, ...
-STRONG_PSEUDOPRIMES = [
-    1373653,
-    25326001,
-    3215031751,
-    2152302898747,
-    3474749660383,
-    341550071728321,
-    3825123056546413051,
-    318665857834031151167461,
-    3317044064679887385961981,
-]
+# OEIS A014233: by k, the least strong pseudoprime to the first k prime bases. For k = 8, 10 and 11
+# it is that of the k before.
+STRONG_PSEUDOPRIMES = {
+    2: 1373653,
+    3: 25326001,
+    4: 3215031751,
+    5: 2152302898747,
+    6: 3474749660383,
+    7: 341550071728321,
+    9: 3825123056546413051,
+    12: 318665857834031151167461,
+    13: 3317044064679887385961981,
+}
 # OEIS A002997: Carmichael numbers, and large ones of the form (6k+1)(12k+1)(18k+1).
 CARMICHAEL = [825265, 321197185]
 CHERNICK = [(6 * k + 1) * (12 * k + 1) * (18 * k + 1) for k in (6, 35, 45, 51, 10**6 + 31)]
@@ -57,9 +58,24 @@ def test_zero_one_and_negative_numbers_are_not_prime(n):
     assert not primes.is_prime(n)
 
 
-@pytest.mark.parametrize("n", STRONG_PSEUDOPRIMES + CARMICHAEL + CHERNICK)
+@pytest.mark.parametrize("n", [*STRONG_PSEUDOPRIMES.values(), *CARMICHAEL, *CHERNICK])
 def test_pseudoprimes_are_not_prime(n):
     assert not primes.is_prime(n)
+
+
+@pytest.mark.parametrize("count", [k for k in STRONG_PSEUDOPRIMES if k >= 4])
+def test_the_first_primes_are_the_bases_exactly_as_far_as_they_are_proven(monkeypatch, count):
+    limit, bases = STRONG_PSEUDOPRIMES[count], []
+    monkeypatch.setattr(primes, "PRODUCT", 1)  # some limits have a small factor, which would decide
+    assert not primes.is_prime(limit)
+
+    def passes(n, base, pause):
+        bases.append(base)
+        return True
+
+    monkeypatch.setattr(primes, "_passes_miller_rabin", passes)
+    assert primes.is_prime(limit - 1)
+    assert bases == [n for n, prime in enumerate(sieve(100)) if prime][:count]
 
 
 @pytest.mark.parametrize("p", [4093, 4099, 15485863, 2**31 - 1, 2**61 - 1, 2**89 - 1, 2**127 - 1])
@@ -101,6 +117,11 @@ def test_the_lucas_test_alone_has_its_known_exceptions_and_no_others():
     passing = [n for n in range(43, 75_000, 2) if primes._passes_lucas(n, no_pause)]
     assert [n for n in passing if not truth[n]] == LUCAS_PSEUDOPRIMES
     assert [n for n in range(43, 75_000, 2) if truth[n]] == [n for n in passing if truth[n]]
+
+
+def test_the_lucas_test_refuses_a_square_before_it_searches_for_a_parameter(monkeypatch):
+    monkeypatch.setattr(primes, "_jacobi", lambda a, n: pytest.fail("this search has no end"))
+    assert not primes._passes_lucas((2**89 - 1) ** 2, no_pause)
 
 
 def test_a_composite_made_to_fool_fixed_bases_does_not_fool_the_lucas_test():
