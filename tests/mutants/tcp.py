@@ -1,4 +1,4 @@
-"""Faults planted in lab 2."""
+"""Faults planted in lab 2, and in its primes.py and cli.py, which other labs have as well."""
 
 from tests.mutants import Mutant
 
@@ -8,18 +8,22 @@ TESTS = [
     "tests/lab02/test_main_thread.py",
     "tests/lab02/test_client.py",
     "tests/lab02/test_wire.py",
+    "tests/all_labs/test_primes.py",
     "tests/lab02/test_scripts.py",
     "tests/lab02/test_hostile.py",
     "tests/lab02/test_network.py",
     "tests/all_labs/test_verbose.py::test_lab_2_logs_each_client_and_number",
     "tests/all_labs/test_addresses.py::test_a_taken_port_is_one_line_naming_it_and_exit_1"
     "[lab02_tcp_threads/server.py-arguments1]",
+    "tests/all_labs/test_command_lines.py::test_a_wrong_command_line_is_one_line_on_stderr_and_exit_2",
 ]
 
 SERVER = "lab02_tcp_threads/server.py"
 CONNECTION = "lab02_tcp_threads/connection.py"
 SLOW_LANE = "lab02_tcp_threads/slow_lane.py"
 CLIENT = "lab02_tcp_threads/client.py"
+PRIMES = "lab02_tcp_threads/primes.py"
+CLI = "lab02_tcp_threads/cli.py"
 
 MUTANTS = [
     # --- Numbers ---
@@ -142,4 +146,12 @@ MUTANTS = [
     # --- The client ---
     Mutant("a client waits for ever", CLIENT, "else REPLY_TIMEOUT)", "else None)"),
     Mutant("a reply has no end", CLIENT, "        if len(reply) > MAX_REPLY:", "        if False:"),
+    # --- The primality test ---
+    Mutant("a base is not prime", PRIMES, "17, 19, 23", "17, 18, 23"),
+    Mutant("a range has a base too few", PRIMES, "728_321, 7)", "728_321, 6)"),
+    Mutant("a range is longer than proven", PRIMES, "3_474_749_660_383", "3_474_749_660_384"),
+    Mutant("the Lucas test of a square has no end", PRIMES, "math.isqrt(n) ** 2 == n", "False"),
+    # --- Arguments ---
+    Mutant("a port may be 65536", CLI, "number(0, 65535", "number(0, 65536"),
+    Mutant("a port alone counts as a wrong host", CLI, "if not host or (", "if ("),
 ]
