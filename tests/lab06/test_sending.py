@@ -27,7 +27,7 @@ def test_the_log_keeps_what_follows_a_snapshot_under_way_up_to_a_limit():
         it.compact()
         kept.append(it.log.snapshot_index)
     assert sent.last_included_index == 5
-    assert kept[:30] == [5] * 30
+    assert kept[:50] == [5] * 49 + [10]  # the limit is ten times snapshot_after
     assert kept[-1] > 40
 
 
