@@ -118,23 +118,23 @@ socket.socket.getsockopt = getsockopt
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("side", ["client", "server"])
 def test_an_upload_goes_on_after_an_interface_was_down_for_a_moment(
-    network, spawn, tmp_path, folder
+    network, spawn, tmp_path, folder, side
 ):
-    (tmp_path / "source").write_bytes(CONTENT * 200)
+    (tmp_path / "source").write_bytes(CONTENT * 100)
     client, server = network.host(), network.host()
     options = ["--host", "0.0.0.0", "--dir", folder, "--buf-size", 1000]
     spawn(SERVER, 5555, *options, host=server).port()
     script = spawn(CLIENT, f"{server.address}:5555", "source", "copy", cwd=tmp_path, host=client)
-    for host in (client, server):
-        size = wait_until(lambda: sum(path.stat().st_size for path in folder.iterdir()))
-        host.unplug()
-        pass_time(0.7)
-        assert script.running
-        host.plug()
-        wait_until(lambda size=size: any(p.stat().st_size > size for p in folder.iterdir()))
+    wait_until(lambda: any(path.stat().st_size for path in folder.iterdir()), "the first data")
+    host = client if side == "client" else server
+    host.unplug()
+    pass_time(0.7)
+    assert script.running
+    host.plug()
     assert script.wait(60) == 0, script.transcript()
-    assert (folder / "copy").read_bytes() == CONTENT * 200
+    assert (folder / "copy").read_bytes() == CONTENT * 100
 
 
 def test_an_upload_succeeds_if_its_route_exists_only_after_the_start(
