@@ -1,7 +1,6 @@
 """Lab 6, a real cluster whose servers are lost, cut off, stopped, deaf or slow."""
 
 import contextlib
-import random
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -132,16 +131,19 @@ def test_commands_of_a_leader_without_followers_are_committed_when_a_majority_re
 @pytest.mark.slow
 def test_a_follower_that_was_stopped_for_a_moment_starts_no_election(start):
     cluster = start(3)
-    chance, needless = random.Random(0), 0
-    for _ in range(12):
-        server = cluster.servers[cluster.followers()[0]]
-        before = server.out.count("The leader is dead")
+
+    def starts_an_election(key: str) -> bool:
+        server = cluster.servers[follower := cluster.followers()[0]]
+        before = server.out
         server.pause()
-        pass_time(chance.uniform(0.17, 0.33))
+        pass_time(0.3)  # the longest election timeout
         server.resume()
-        cluster.followers()
-        needless += server.out.count("The leader is dead") - before
-    assert needless <= 3  # 5 to 7 if it acts before it reads; none when nothing else runs
+        cluster.write(key, "1")  # it must run and hear from a leader before the next stop
+        wait_until(lambda: cluster.value(follower, key) == "1", "the value at the follower")
+        return "The leader is dead" in server.out.removeprefix(before)
+
+    elections = sum(starts_an_election(str(n)) for n in range(12))
+    assert elections <= 6  # 12 if it acts before it reads; none when nothing else runs
 
 
 def test_a_leader_that_sends_but_receives_nothing_is_replaced(start, relay):
