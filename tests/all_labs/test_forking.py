@@ -112,3 +112,19 @@ def test_a_script_ends_when_the_process_of_its_tests_is_killed(tmp_path):
         return not Path(f"/proc/{pid}").exists()
 
     wait_until(has_ended)
+
+
+KILLED_EARLY = """
+import os, signal, socket, sys
+from tests.support import forking
+
+socket.socket.recv = lambda *args: os.kill(os.getpid(), signal.SIGKILL)  # the request is sent
+forking.popen(sys.argv, network=None, cwd=".", env={}, preexec_fn=None, stdin=0, stdout=1, stderr=2)
+"""
+
+
+def test_no_script_stays_when_the_tests_are_killed_while_the_fork_server_starts(tmp_path):
+    (tmp_path / "script.py").write_text("import time\ntime.sleep(5)\nprint('still here')\n")
+    command = [sys.executable, "-c", KILLED_EARLY, tmp_path / "script.py"]
+    tests = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
+    assert (tests.returncode, tests.stdout) == (-signal.SIGKILL, "")

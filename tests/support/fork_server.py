@@ -42,9 +42,8 @@ RECEIVE_BUFFER = 200_000  # bytes
 PR_SET_PDEATHSIG = 1  # prctl(2)
 
 
-def serve(connection: socket.socket) -> tuple[list, list[int]] | None:
+def serve(connection: socket.socket, tests: int) -> tuple[list, list[int]] | None:
     """Fork a child for each request; return the request in the child, and None in the server."""
-    tests = os.getppid()
     while True:
         request, files, _, _ = socket.recv_fds(connection, RECEIVE_BUFFER, 3)
         if not request:
@@ -119,7 +118,7 @@ def main() -> None:
     gc.collect()
     gc.freeze()  # so that a child's collections copy no shared pages
     with socket.socket(fileno=int(sys.argv[1])) as connection:
-        work = serve(connection)
+        work = serve(connection, tests=int(sys.argv[2]))  # not getppid(): they may have ended
         if work is None:
             return
         (sys.argv, *surroundings), files = work

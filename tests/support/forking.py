@@ -67,7 +67,7 @@ class ForkServer:
         self._socket, far = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         with far:
             self._process = subprocess.Popen(
-                [sys.executable, str(SERVER), str(far.fileno())],
+                [sys.executable, str(SERVER), str(far.fileno()), str(os.getpid())],
                 pass_fds=[far.fileno()],
                 env={**os.environ, **dict([MARK.split("=")])},
                 start_new_session=True,  # Ctrl-C ends pytest, and pytest ends this
