@@ -150,6 +150,9 @@ class Cluster:
             except rpc.grpc.RpcError:
                 return None
 
+    def answers(self, n: int) -> bool:
+        return self.call(n, "GetLeader", messages.GetLeaderRequest()) is not None
+
     def setval(self, n: int, key: str, value: str, timeout=5.0, **session) -> bool | None:
         request = messages.SetValRequest(key=key, value=value, **session)
         reply = self.call(n, "SetVal", request, timeout)
@@ -170,15 +173,20 @@ class Cluster:
     # Faults
 
     def break_down(self, n: int, fault: str) -> Callable:
-        """Let one server fail by "kill", "stop" or "suspend"; return what ends the fault."""
+        """Let one server fail by "kill", "stop" or "suspend"; return what ends the fault.
+
+        A suspension ends by itself after 2 s, so the returned function only waits for that. If the
+        others have not elected a leader by then, the same server may lead again.
+        """
         if fault == "kill":
             self.servers[n].kill()
             return lambda: self.start(n)
         if fault == "stop":
             self.servers[n].pause()
             return self.servers[n].resume
-        self.call(n, "Suspend", messages.SuspendRequest(period=2))
-        return lambda: None
+        request = messages.SuspendRequest(period=2)
+        wait_until(lambda: self.call(n, "Suspend", request), f"server {n} to be suspended")
+        return lambda: wait_until(lambda: self.answers(n), f"server {n} to answer again")
 
     def isolate(self, *group: int) -> None:
         """Hold back all data between the group and the others; no connection is closed."""

@@ -95,10 +95,8 @@ def test_histories_of_real_servers_are_linearizable_when_leaders(fault, spawn, t
             before = clients.seen("write"), clients.seen("read")
             wait_until(lambda b=before: clients.seen("write") > b[0] + 15)
             wait_until(lambda b=before: clients.seen("read") > b[1] + 5)
-            old = cluster.leader()
-            recover = cluster.break_down(old, fault)
-            cluster.leader(other_than=old)
-            written = clients.seen("write")
+            recover = cluster.break_down(cluster.leader(), fault)
+            written = clients.seen("write")  # five are under way; more need a leader that works
             wait_until(lambda w=written: clients.seen("write") > w + 10)
             recover()
         read_before = clients.seen("read")

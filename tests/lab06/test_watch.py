@@ -185,8 +185,8 @@ def test_suspend_and_the_commands_reach_the_server_that_is_named(with_page, list
     assert do(port, "getval", {"server": leader, "key": HOSTILE})[1]["value"] == "<b>"
     assert do(port, "getval", {"server": leader, "key": "other"})[1]["value"] is None
     assert cluster.value(leader, HOSTILE) == "<b>"
-    assert do(port, "suspend", {"server": leader, "period": 2}) == (200, {})
-    assert cluster.call(leader, "GetLeader", messages.GetLeaderRequest()) is None
+    assert do(port, "suspend", {"server": leader, "period": 60}) == (200, {})
+    assert not cluster.answers(leader)
     assert do(port, "getval", {"server": leader, "key": "a"}) == (
         400,
         {"error": f"Server {leader} is suspended"},

@@ -87,8 +87,13 @@ class Chaos:
             mend, victim = (lambda: None), None
         else:
             mend = self.cluster.break_down(victim, what)
+
+        def has_leader() -> bool:
+            is_back = what == "suspend" and self.cluster.answers(victim)
+            return self.is_led(other_than=None if is_back else victim)
+
         begun = time.monotonic()
-        wait_until(lambda: self.is_led(other_than=victim), f"a leader after {what!r}", 60)
+        wait_until(has_leader, f"a leader after {what!r}", 60)
         self.slowest = max(self.slowest, time.monotonic() - begun)
         pass_time(self.chance.uniform(0, 2))
         mend()
