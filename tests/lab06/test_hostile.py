@@ -52,7 +52,9 @@ def test_a_request_that_no_server_of_the_cluster_can_have_sent_changes_nothing(s
 
 
 @pytest.mark.parametrize("kind", ["RequestVote", "AppendEntries", "InstallSnapshot"])
-def test_a_reply_that_is_no_message_is_no_reply(kind):
+def test_a_reply_that_is_no_message_is_no_reply(kind, caplog):
+    # A captured traceback would keep the call alive, and with it a thread of gRPC.
+    caplog.set_level("CRITICAL", logger="grpc")
     request = {
         "RequestVote": protocol.RequestVoteRequest(1, 0, 0, 0),
         "AppendEntries": protocol.AppendEntriesRequest(1, 0, 0, 0, (), 0),
