@@ -89,8 +89,13 @@ def test_suspend_and_a_hostile_key_from_the_page_do_what_they_say(with_page, bro
     period = browser.find_element("id", "period")
     period.clear()
     period.send_keys("6")  # s: a busy machine looks at the page only now and then
-    browser.find_element("css selector", f"[aria-label='Suspend server {leader}']").click()
-    wait_until(lambda: "suspended" in card(browser, leader), "the server to be suspended")
+    button = browser.find_element("css selector", f"[aria-label='Suspend server {leader}']")
+
+    def suspend() -> bool:
+        button.click()  # it is disabled while a busy server does not answer
+        return "suspended" in card(browser, leader)
+
+    wait_until(suspend, "the server to be suspended")
     wait_until(lambda: count(browser, ".band.suspended"), "its lane")
     cluster.leader(other_than=leader)
     wait_until(lambda: "suspended" not in card(browser, leader), "its return")
