@@ -52,12 +52,16 @@ def test_a_ring_shows_each_line_with_its_name_and_ctrl_c_leaves_nothing_behind(s
 def test_a_cluster_elects_a_leader_that_a_client_finds(spawn, start):
     cluster = start("cluster", 3)
     cluster.expect(r"^ *server \d \| I am a leader\. Term: \d")
-    client = spawn(
-        "lab06_raft/client.py", "-c", f"connect 127.0.0.1:{start.port}", "-c", "getleader"
-    )
-    assert client.wait() == 0
-    named = re.search(r"^(\d) 127\.0\.0\.1:\d+$", client.out, re.M)[1]
-    assert f"server {named} | I am a leader" in cluster.out
+
+    def finds_a_leader() -> bool:
+        """During a further election, a server names a candidate or none."""
+        connect = f"connect 127.0.0.1:{start.port}"
+        client = spawn("lab06_raft/client.py", "-c", connect, "-c", "getleader")
+        status = client.wait()
+        named = re.search(r"^(\d) 127\.0\.0\.1:\d+$", client.out, re.M)
+        return status == 0 and bool(named) and f"server {named[1]} | I am a leader" in cluster.out
+
+    wait_until(finds_a_leader, "the client to name a leader")
     cluster.interrupt()
     assert cluster.wait() == 0
     assert not listens(start.port)

@@ -6,6 +6,7 @@ import sys
 import pytest
 import zmq
 
+from tests.lab06.cluster import wait_for_followers
 from tests.support.harness import wait_until
 from tests.support.ports import free_port
 
@@ -109,28 +110,31 @@ def test_lab_4_logs_each_call(spawn):
 
 
 def test_lab_6_logs_elections_commands_and_peers(spawn, config):
+    """Two of three servers run: so the first leader needs the other one in every later term."""
     options, ports = config
-    servers = [spawn("lab06_raft/server.py", n, *options, "--verbose") for n in range(3)]
-    wait_until(lambda: any("I am a leader" in server.out for server in servers))
-    leader = next(server for server in servers if "I am a leader" in server.out)
+    servers = [spawn("lab06_raft/server.py", n, *options, "--verbose") for n in range(2)]
+    number = wait_for_followers(servers)
+    leader, other = servers[number], 1 - number
     leader.expect_err(rf"^{STAMP}leader, term \d+, voted for \d$")
-    number = servers.index(leader)
-    client = spawn(
-        *("lab06_raft/client.py", "-c", f"connect 127.0.0.1:{ports[number]}"),
-        *("-c", "setval a b", "-c", "getval a"),
-    )
-    client.wait()
+
+    def commits() -> bool:
+        client = spawn(
+            *("lab06_raft/client.py", "-c", f"connect 127.0.0.1:{ports[number]}"),
+            *("-c", "setval a b", "-c", "getval a"),
+        )
+        client.wait()
+        return "True" in client.lines
+
+    def logged_last(text: str) -> bool:
+        return re.findall(f"^{STAMP}127.0.0.1:{ports[other]} (.+)", leader.err, re.M)[-1:] == [text]
+
+    wait_until(commits, "a command that no election interrupts")
     leader.expect_err(rf"^{STAMP}\S+: setval a: True$")
     leader.expect_err(rf"^{STAMP}\S+: getval a$")
-    vote = f"Voted for node {number}"  # of a server that the leader has heard
-    lost, *_ = wait_until(lambda: [n for n in range(3) if n != number and vote in servers[n].out])
-    servers[lost].kill()
-    leader.expect_err(f"^{STAMP}127.0.0.1:{ports[lost]} does not answer$")
-    others = [server for server in servers if server is not servers[lost]]
-    said = [len(server.err) for server in others]
-    spawn("lab06_raft/server.py", lost, *options)
-    line = f"127.0.0.1:{ports[lost]} answers\n"  # of the leader, which may be another one by now
-    wait_until(lambda: any(line in other.err[n:] for other, n in zip(others, said, strict=True)))
+    servers[other].kill()
+    wait_until(lambda: logged_last("does not answer"), "a line about the lost server")
+    spawn("lab06_raft/server.py", other, *options)
+    wait_until(lambda: logged_last("answers"), "a line about its return")
     all_have_the_time(leader)
 
 

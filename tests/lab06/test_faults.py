@@ -112,11 +112,26 @@ def at_once(*calls):
             thread.join()
 
 
+def stop_the_followers(cluster) -> tuple[int, list[int]]:
+    """Return a leader and its followers, which are stopped; try again after an election."""
+
+    def attempt():
+        leader, followers = cluster.roles()
+        for follower in followers:
+            cluster.servers[follower].pause()
+        pass_time(0.1)  # a request for votes may be under way
+        if cluster.states()[leader][0] == "leader":
+            return leader, followers
+        for follower in followers:
+            cluster.servers[follower].resume()
+        return None
+
+    return wait_until(attempt, "a leader whose followers are stopped")
+
+
 def test_commands_of_a_leader_without_followers_are_committed_when_a_majority_returns(start):
     cluster = start(3)
-    leader, followers = cluster.roles()
-    for follower in followers:
-        cluster.servers[follower].pause()
+    leader, followers = stop_the_followers(cluster)
     with at_once(*(lambda k=key: cluster.setval(leader, k, "1") for key in "abcd")) as results:
         wait_until(lambda: results == [False] * 4, "the clients' answers")
     begin = time.monotonic()
@@ -195,9 +210,7 @@ def test_a_leader_with_a_slow_disk_goes_on_leading(start):
 
 def test_a_server_that_is_interrupted_with_calls_under_way_ends_at_once_and_silently(start):
     cluster = start(3)
-    leader, followers = cluster.roles()
-    for follower in followers:
-        cluster.servers[follower].pause()
+    leader, followers = stop_the_followers(cluster)
     with rpc.open_channel(f"127.0.0.1:{cluster.ports[leader]}") as channel:
         stub = services.RaftStub(channel)
         reports = stub.Watch(messages.WatchRequest(), wait_for_ready=True)
