@@ -186,6 +186,7 @@ def lab6(stage: Stage) -> str:
             answer = stage.expect("client", "^.+$")[0]
             if re.fullmatch(wanted, answer):
                 return
+            time.sleep(0.3)  # the longest election timeout
         raise Failure(f"{line}: {answer}")
 
     _, first = leader(after=0)
