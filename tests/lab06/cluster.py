@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 
-from tests.support.harness import LOSSY, ROOT, Failure, load, wait_until
+from tests.support.harness import LOSSY, ROOT, Failure, load, pass_time, wait_until
 from tests.support.ports import free_port
 
 rpc = load(ROOT / "lab06_raft/rpc.py")
@@ -27,7 +27,10 @@ def wait_for_followers(servers: list) -> int:
         states = states_of(servers)
         followers = [("follower", states[0][1])] * (len(states) - 1)
         leader = ("leader", states[0][1])
-        return [states.index(leader)] if sorted(states) == [*followers, leader] else None
+        if sorted(states) != [*followers, leader]:
+            return None
+        pass_time(0.1)  # until its first heartbeats arrive, another election may begin
+        return [states.index(leader)] if states_of(servers) == states else None
 
     return wait_until(followed, "one leader and its followers")[0]
 
