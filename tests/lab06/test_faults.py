@@ -90,7 +90,7 @@ def test_a_restarted_server_hears_from_the_leader_at_once(start):
 def test_a_suspended_follower_stands_for_no_election(start):
     cluster = start(3)
     server = cluster.servers[follower := cluster.followers()[0]]
-    cluster.call(follower, "Suspend", messages.SuspendRequest(period=2))
+    cluster.break_down(follower, "suspend")
     server.expect("Sleeping for 2 seconds")
     before = server.out
     assert cluster.getval(follower, "k") is None

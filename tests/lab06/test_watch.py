@@ -250,7 +250,7 @@ def test_a_foreign_page_suspends_no_server(with_page):
     foreign = {"Origin": "http://evil.example"}
     assert do(port, "suspend", {"server": 0, "period": 5}, **foreign)[0] == 403
     assert do(port, "suspend", {"server": 0, "period": 5}, Host="evil.example")[0] == 403
-    assert cluster.call(0, "GetLeader", messages.GetLeaderRequest()) is not None
+    assert cluster.answers(0)
 
 
 def test_a_server_that_does_not_run_is_named(lone):
