@@ -48,7 +48,7 @@ SHORT := tests/lab0*/test_core.py \
 	tests/lab05/test_scripts.py::test_the_example_of_the_assignment_holds_to_the_letter \
 	tests/lab06/test_scripts.py::test_every_server_names_the_same_leader_to_a_client
 test-short: $(VENV)/ready
-	LABS_EXEC=1 $(RUN) -m pytest -q $(SHORT)
+	$(RUN) -m pytest -q $(SHORT)
 
 # The labs with timers of their own, while loopback loses LOSS % of all packets (Linux).
 LOSS ?= 2

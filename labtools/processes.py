@@ -9,7 +9,6 @@ Every process has MARK in its environment, so that `leftovers` also finds orphan
 """
 
 import contextlib
-import functools
 import os
 import re
 import signal
@@ -19,7 +18,7 @@ import tempfile
 import threading
 import time
 import uuid
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from labtools import system
@@ -28,7 +27,6 @@ from labtools.streams import Stream
 from labtools.waiting import PATIENCE, Failure, wait_until
 
 PYTHON = (sys.executable,)
-OWN: set[int] = set()  # process ids of helpers that run as long as the suite does
 MARK = f"LABS_TEST_RUN={os.environ.get('LABS_TEST_RUN') or uuid.uuid4().hex}"  # demo.py inherits it
 STATE = Path(tempfile.gettempdir()) / MARK  # where clients save their history
 
@@ -44,13 +42,8 @@ class Script:
         host: a host of namespaces.py, on which it runs (default: this one).
         deaf: read its stderr only after its end, so that the pipe fills up.
         head: close its stdout after so many lines: 1 as `| head -1` does, 0 as `| true` does.
-        interpreter: the command that runs the script, () if it is a program of its own (default:
-            this Python, perhaps through the fork server, which reads no PYTHON* and LC_* variables
-            but PYTHONPATH).
+        interpreter: the command that runs the script, () if it is a program of its own.
     """
-
-    popen = staticmethod(subprocess.Popen)
-    fork: Callable | None = None  # used instead of popen if no interpreter is given
 
     def __init__(
         self,
@@ -62,10 +55,9 @@ class Script:
         tty: bool = False,
         deaf: bool = False,
         head: int | None = None,
-        interpreter: Sequence[str] | None = None,
+        interpreter: Sequence[str] = PYTHON,
     ):
-        self.command = [*(PYTHON if interpreter is None else interpreter), str(path)]
-        self.command += map(str, args)
+        self.command = [*interpreter, str(path), *map(str, args)]
         name = f"{path.parent.name}/{path.name} {' '.join(map(str, args))}".strip()
         self.name = name.encode("utf-8", "backslashreplace").decode()  # for failure messages
         self.tty = tty
@@ -77,12 +69,9 @@ class Script:
         if tty:
             master, slave = os.openpty()
         end = slave if tty else subprocess.PIPE
-        popen = self.popen
-        if self.fork and interpreter is None:
-            popen = functools.partial(self.fork, network=host and host.path)
-        elif host:
+        if host:
             self.command[:0] = host.enter
-        self.process = popen(
+        self.process = subprocess.Popen(
             self.command,
             cwd=cwd or path.parent,
             env=environment,
@@ -275,7 +264,7 @@ def leftovers() -> list[str]:
     for entry in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
             marked = MARK.encode() in (entry / "environ").read_bytes().split(b"\0")
-            if marked and int(entry.name) not in {os.getpid(), *OWN}:
+            if marked and int(entry.name) != os.getpid():
                 found.append((entry / "cmdline").read_bytes().replace(b"\0", b" ").decode())
     return found
 

@@ -15,9 +15,9 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from labtools.catalog import LABS, ROOT
-from labtools.processes import STATE, Script, leftovers, spawning
+from labtools.processes import STATE, leftovers, spawning
 from labtools.waiting import Failure, wait_until
-from tests.support import chromium, forking, namespaces
+from tests.support import chromium, namespaces
 
 # The same examples in each run, however slow the machine is.
 settings.register_profile(
@@ -162,17 +162,12 @@ def pytest_runtest_makereport(item, call):
     return report
 
 
-if forking.AVAILABLE:
-    Script.fork = staticmethod(forking.popen)
-
-
 @pytest.fixture(scope="session", autouse=True)
 def nothing_left_behind():
     """After the last test: no process of ours, thread, file in a lab's folder or blocked signal."""
     threads = set(threading.enumerate())
     files = set(_lab_files())
     yield
-    forking.stop()
     shutil.rmtree(STATE, ignore_errors=True)
     assert leftovers() == []
     held_back = signal.pthread_sigmask(signal.SIG_BLOCK, ())  # scripts inherit it

@@ -6,7 +6,6 @@ import sys
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.processes import PYTHON
 from tests.support.harness import load
 
 
@@ -15,7 +14,7 @@ def program(spawn, tmp_path):
     def start(*lines):
         file = tmp_path / "program.py"
         file.write_text("\n".join(["import asyncio, signal, cli", *lines]))
-        return spawn(file, env={"PYTHONPATH": str(ROOT / "lab04_grpc")}, interpreter=PYTHON)
+        return spawn(file, env={"PYTHONPATH": str(ROOT / "lab04_grpc")})
 
     return start
 

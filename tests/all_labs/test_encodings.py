@@ -6,7 +6,6 @@ import sys
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.processes import PYTHON
 from tests.support.harness import load
 
 shell = load(ROOT / "lab04_grpc/shell.py")
@@ -72,9 +71,8 @@ def test_the_special_lines_of_cmd_are_ordinary_ones(pipe):
 def test_in_the_c_locale_utf_8_is_read_and_other_bytes_are_not_sent(spawn):
     server = spawn("lab04_grpc/server.py", 0, "--verbose")
     client = "lab04_grpc/client.py", f"127.0.0.1:{server.port()}"
-    options = {"env": C_LOCALE, "interpreter": PYTHON}
-    given = spawn(*client, "-c", "split \udccc\udcee", "-c", "reverse Москва", **options)
-    piped = spawn(*client, **options)
+    given = spawn(*client, "-c", "split \udccc\udcee", "-c", "reverse Москва", env=C_LOCALE)
+    piped = spawn(*client, env=C_LOCALE)
     piped.write("split \udccc\udcee\nreverse Москва\n")
     piped.close_stdin()
     assert (given.wait(), piped.wait()) == (1, 0)

@@ -9,7 +9,6 @@ import socket
 import pytest
 
 from labtools.ports import free_port
-from labtools.processes import PYTHON
 from labtools.waiting import wait_until
 from tests.lab02.clients import ANSWERS, CLIENT, SERVER, connect, receive
 from tests.support.relays import TcpRelay
@@ -97,7 +96,7 @@ def test_a_server_that_goes_away_ends_the_client(spawn):
 
 def test_a_fault_of_the_server_itself_ends_only_one_connection(spawn):
     """The fault here: an environment in which Python converts at most 640 digits to a number."""
-    server = spawn(SERVER, 0, env={"PYTHONINTMAXSTRDIGITS": "640"}, interpreter=PYTHON)
+    server = spawn(SERVER, 0, env={"PYTHONINTMAXSTRDIGITS": "640"})
     port = server.port()
     for digits in (641, 999):  # the second one needs the same threads
         with socket.create_connection(("127.0.0.1", port), 20) as sock:

@@ -9,7 +9,6 @@ import pytest
 import zmq
 
 from labtools.catalog import ROOT
-from labtools.processes import PYTHON
 from labtools.waiting import wait_until
 from tests.lab03.parts import CLIENT, Peer
 from tests.support.harness import load
@@ -207,7 +206,7 @@ def test_a_line_longer_than_the_server_takes_is_refused_by_the_client(pipeline):
 )
 def test_input_of_any_kind_from_a_pipe_is_answered(pipeline, typed, printed):
     environment = {"LANG": "C", "TERM": "dumb", "http_proxy": "http://127.0.0.1:1"}
-    client = pipeline.client(env=environment, interpreter=PYTHON)
+    client = pipeline.client(env=environment)
     client.write(typed)
     client.close_stdin()
     assert client.wait() == 0

@@ -8,7 +8,6 @@ import threading
 import pytest
 
 from labtools.ports import free_port, listens
-from labtools.processes import PYTHON
 from labtools.waiting import wait_until
 from tests.lab04.scripts import CLIENT, COMMANDS, SERVER
 
@@ -166,7 +165,7 @@ def test_a_text_over_the_message_limit_is_one_line(server, spawn):
     ids=["CRLF and tabs", "NUL and escape", "1 MB", "empty lines"],
 )
 def test_input_of_any_kind_from_a_pipe_is_answered(server, spawn, typed, printed):
-    client = spawn(CLIENT, server.address, env={"LANG": "C", "TERM": "dumb"}, interpreter=PYTHON)
+    client = spawn(CLIENT, server.address, env={"LANG": "C", "TERM": "dumb"})
     client.write(typed)
     client.close_stdin()
     assert client.wait() == 0
@@ -174,12 +173,7 @@ def test_input_of_any_kind_from_a_pipe_is_answered(server, spawn, typed, printed
 
 
 def test_characters_that_the_output_cannot_encode_are_replaced(server, spawn):
-    client = spawn(
-        CLIENT,
-        server.address,
-        env={"PYTHONIOENCODING": "ascii", "PYTHONUTF8": "0"},
-        interpreter=PYTHON,
-    )
+    client = spawn(CLIENT, server.address, env={"PYTHONIOENCODING": "ascii", "PYTHONUTF8": "0"})
     client.write("reverse 日本\nreverse abc\n")
     client.close_stdin()
     assert client.wait() == 0

@@ -7,7 +7,6 @@ import threading
 import pytest
 
 from labtools.ports import free_port
-from labtools.processes import PYTHON
 from tests.lab05.ring import Ring, save_some
 from tests.support.patches import FEW_DESCRIPTORS
 from tests.support.relays import TcpRelay
@@ -96,7 +95,7 @@ def collect():
 threading.Thread(target=collect, daemon=True).start()
 """
     )
-    node = Ring(spawn, 0).start_node(env=environment, interpreter=PYTHON)
+    node = Ring(spawn, 0).start_node(env=environment)
     node.expect("assigned")
     node.send("now")
     assert int(node.expect(r"passed over: (\d+)")[1]) > 10_000

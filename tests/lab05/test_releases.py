@@ -3,7 +3,6 @@
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.processes import PYTHON
 from labtools.waiting import wait_until
 from tests.lab05.ring import Ring, assert_all_found, load, save_some
 from tests.support.releases import unpacked
@@ -17,7 +16,7 @@ def of(spawn):
 
     def of(release):
         root = ROOT if release == "today" else unpacked(release)
-        return lambda script, *arguments: spawn(root / script, *arguments, interpreter=PYTHON)
+        return lambda script, *arguments: spawn(root / script, *arguments)
 
     return of
 

@@ -10,7 +10,7 @@ import time
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.processes import MARK, Script, leftovers, spawning
+from labtools.processes import MARK, leftovers, spawning
 from labtools.system import STOP_SIGNALS
 from labtools.waiting import wait_until
 
@@ -52,14 +52,13 @@ def test_a_signal_ends_the_demo_and_all_its_processes(spawn, signum):
 
 
 def test_a_signal_that_comes_while_a_process_starts_leaves_none_behind(monkeypatch):
-    def start(*args, **options):
-        process = subprocess.Popen(*args, **options)
+    def start(*args, popen=subprocess.Popen, **options):
+        process = popen(*args, **options)
         signal.raise_signal(signal.SIGINT)
         return process
 
     before = set(leftovers())
-    monkeypatch.setattr(Script, "fork", None)
-    monkeypatch.setattr(Script, "popen", staticmethod(start))
+    monkeypatch.setattr(subprocess, "Popen", start)
     handler = signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
         with pytest.raises(KeyboardInterrupt), spawning() as spawn:
