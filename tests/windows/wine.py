@@ -24,8 +24,8 @@ PACKAGES = (
 # pip evaluates `sys_platform == "win32"` for the system that it runs on, also with --platform.
 WINDOWS_ONLY = ("colorama", "tzdata")
 PROGRAMS = {
-    "wine": "on Debian and Ubuntu: apt install wine wine64",
-    "micromamba": "it fetches Python for Windows; see https://mamba.readthedocs.io",
+    "wine": "Debian, Ubuntu: apt install wine wine64",
+    "micromamba": "https://mamba.readthedocs.io",  # it fetches Python for Windows
 }
 
 
@@ -83,15 +83,15 @@ def set_up() -> None:
     """Install the package versions that this Python has, unless that is done; raise SetupFailed."""
     packages = [f"{name}=={metadata.version(name)}" for name in PACKAGES] + list(WINDOWS_ONLY)
     stamp, wanted = HOME / "installed.txt", "\n".join([VERSION, *packages])
-    _require("wine")
-    if not stamp.exists() or stamp.read_text() != wanted:
+    is_installed = stamp.exists() and stamp.read_text() == wanted
+    _require(["wine"] if is_installed else list(PROGRAMS))
+    if not is_installed:
         _install(packages)
         stamp.write_text(wanted)
     shutil.copy(Path(__file__).with_name("ctrl_break.py"), SITE_PACKAGES / "sitecustomize.py")
 
 
 def _install(packages: list[str]) -> None:
-    _require("micromamba")
     print(f"Installing Python {VERSION} for Windows in {HOME}", flush=True)
     shutil.rmtree(HOME, ignore_errors=True)
     HOME.mkdir(parents=True)
@@ -108,9 +108,9 @@ def _install(packages: list[str]) -> None:
     _run("wine", "winecfg", "-v", "win10")
 
 
-def _require(program: str) -> None:
-    if not shutil.which(program):
-        raise SetupFailed(f"{program} is not installed ({PROGRAMS[program]})")
+def _require(programs: list[str]) -> None:
+    if missing := [f"{name} ({PROGRAMS[name]})" for name in programs if not shutil.which(name)]:
+        raise SetupFailed(f"install {' and '.join(missing)}")
 
 
 def _run(*words: str) -> None:
