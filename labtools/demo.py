@@ -248,6 +248,7 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
 def main(argv: list[str] | None = None) -> int:
     args = parse_args(argv)
     system.on_stop(signal.default_int_handler)
+    system.use_utf8()
     sys.stdout.reconfigure(line_buffering=True)
     results = {}
     try:

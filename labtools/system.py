@@ -1,5 +1,6 @@
-"""What the tools do differently on Windows: signals, process groups, terminals and file locks."""
+"""What the tools do differently on Windows: signals, process groups, output and file locks."""
 
+import io
 import os
 import signal
 import subprocess
@@ -47,3 +48,11 @@ def on_stop(handler: Callable[[int, FrameType | None], object]) -> None:
     for signum in STOP_SIGNALS:
         if signum.name != "SIGHUP" or signal.getsignal(signum) != signal.SIG_IGN:
             signal.signal(signum, handler)
+
+
+def use_utf8() -> None:
+    """Write UTF-8 as the labs do: on Windows a pipe or a file would get a narrow code page."""
+    if sys.platform == "win32" and not os.getenv("PYTHONIOENCODING"):
+        for file in (sys.stdout, sys.stderr):
+            if isinstance(file, io.TextIOWrapper):
+                file.reconfigure(encoding="utf-8", errors="backslashreplace")
