@@ -61,7 +61,8 @@ class Endpoint:
         self._sock = socket.socket(family, kind)
         try:
             for direction in (socket.SO_RCVBUF, socket.SO_SNDBUF):
-                self._sock.setsockopt(socket.SOL_SOCKET, direction, BUFFER)
+                with contextlib.suppress(OSError):  # above its limit macOS fails; Linux gives less
+                    self._sock.setsockopt(socket.SOL_SOCKET, direction, BUFFER)
             system.set_receive_timeout(self._sock, timeout)
             if self._wildcard:
                 self._sock.setsockopt(self._family.level, self._family.want_pktinfo, True)
