@@ -4,10 +4,11 @@ import contextlib
 
 import grpc
 import pytest
+from google.protobuf.message_factory import GetMessageClass
 
-from labtools.grading.checks.grpc_relay import Relay, serve
-from labtools.grading.checks.lab05_client import ids_in, peers_in, verdict
-from labtools.grading.checks.lab06_server import agrees, build, numbers
+from labtools.grading.checks.grpc_relay import Call, Relay, serve
+from labtools.grading.checks.lab05_client import ids_in, peers_in, replied, verdict
+from labtools.grading.checks.lab06_messages import agrees, build, numbers
 from labtools.grading.checks.protos import Caller, Services, show
 from labtools.grading.trace import Trace
 from labtools.ports import free_port
@@ -15,6 +16,8 @@ from labtools.ports import free_port
 PROTO = """syntax = "proto3";
 message Ballot { int32 id = 1; int32 term = 2; }
 message Reply { bool ok = 1; int32 term = 2; }
+message Wrapped { Ballot ballot = 1; repeated Reply entries = 2; uint32 commit = 3; }
+message Table { repeated int32 ids = 1; repeated string addresses = 2; }
 service Raft { rpc Vote(Ballot) returns (Reply); }
 """
 
@@ -58,6 +61,25 @@ def test_the_term_is_found_wherever_a_message_has_it(services):
     ballot, reply = build(vote.input_type, 7, 2), build(vote.output_type, 7, True)
     assert (show(ballot), show(reply)) == ("id=2 term=7", "ok=True term=7")
     assert (numbers(ballot), numbers(reply), agrees(reply)) == ([7, 2], [7], True)
+
+
+def described(services, name):
+    return services.methods[0].input_type.file.message_types_by_name[name]
+
+
+def test_term_and_id_may_be_a_message_of_their_own(services):
+    request = build(described(services, "Wrapped"), 7, 2, 5)
+    request.entries.add(term=6)
+    assert (request.ballot.term, request.ballot.id, request.commit) == (7, 2, 5)
+    assert numbers(request) == [7, 2, 5]
+
+
+def test_ids_and_addresses_may_be_two_lists(services):
+    table = GetMessageClass(described(services, "Table"))(
+        ids=[2, 16], addresses=["127.0.0.1:5003", "127.0.0.1:5004"]
+    )
+    call = Call(services.methods[0], replies=[table])
+    assert peers_in(replied(call)) == [(2, 5003), (16, 5004)]
 
 
 def test_a_mistake_in_a_proto_is_reported_with_its_line(tmp_path):

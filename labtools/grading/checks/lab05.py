@@ -2,7 +2,6 @@
 
 import contextlib
 import itertools
-import random
 import re
 import time
 from collections import Counter
@@ -16,15 +15,18 @@ from labtools.grading.checks.lab05_client import (
     asked,
     ids_in,
     peers_in,
-    replied,
     verdict,
 )
-from labtools.grading.checks.lab05_ring import FORMS, REGISTRY_PORT, M, Ring
-from labtools.grading.scene import START_TIME, Failed, Scene, check
+from labtools.grading.checks.lab05_registry import (  # noqa: F401 (rubrics name them)
+    full_ring_takes_no_node,
+    ids_are_those_of_the_example,
+    registry_lists_all_nodes,
+    unknown_id_is_not_deregistered,
+)
+from labtools.grading.checks.lab05_ring import FORMS, REGISTRY_PORT, M, Node, Ring
+from labtools.grading.scene import Failed, Scene, check
 from labtools.grading.trace import Trace
 from labtools.waiting import pass_time
-
-EXAMPLE_IDS = [24, 26, 2, 16, 31, 25]
 
 
 def gate(scene: Scene) -> None:
@@ -88,52 +90,6 @@ def command_lines_are_as_assigned(scene: Scene) -> None:
     ring.join()
 
 
-def registry_lists_all_nodes(scene: Scene) -> None:
-    ring = Ring(scene, 0, m=3)  # so few ids that the draws collide
-    ports = sorted(ring.populate(6))
-    result = ring.client.ask(ring.front, "get_info")
-    expected = f"a line `id: address` for each of the ports {ports}"
-    check(sorted(port for _, port in result.peers) == ports, expected, str(result))
-    ids = {node_id for node_id, _ in result.peers}
-    check(len(ids) == 6, "six different ids", str(result), certain=True)
-
-
-def ids_are_those_of_the_example(scene: Scene) -> None:
-    ids = list(Ring(scene, 0, port=scene.port(REGISTRY_PORT)).populate(6).values())
-    if ids != EXAMPLE_IDS and ids in _other_draws():
-        scene.remark(f"The ids {ids} come from seed 0, but not from random.randint.")
-    else:
-        check(ids == EXAMPLE_IDS, f"the ids {EXAMPLE_IDS}", ids, certain=True)
-
-
-def _other_draws() -> list[list[int]]:
-    """Return the first six ids of other fair ways to draw them with seed 0."""
-    bits, pool, free = random.Random(0), random.Random(0), list(range(2**M))
-    fractions = random.Random(0)
-    draws = (
-        [bits.getrandbits(M) for _ in free],
-        [int(fractions.random() * 2**M) for _ in free],
-        [free.pop(pool.randrange(len(free))) for _ in range(6)],
-    )
-    return [list(dict.fromkeys(draw))[:6] for draw in draws]
-
-
-def full_ring_takes_no_node(scene: Scene) -> None:
-    ring = Ring(scene, 0, m=1)
-    ids = sorted(ring.populate(2).values())
-    check(ids == [0, 1], "the ids 0 and 1 for m=1", ids, certain=True)
-    before, expected = ring.listed(), "register returns -1 and a reason: the ring is full"
-    if scene.learned.keys() & {"unrelayed", "no_node"}:
-        call = ring.register(ring.spare_port())
-    else:
-        third = ring.start_node()
-        scene.until(lambda: third.back.calls, "the node registers", START_TIME, third.program)
-        call = scene.until(third.registration, expected, 3, ring.registry)
-    check(re.search(r"(?i)-1|false|full", replied(call)), expected, call.error or replied(call))
-    after = ring.listed()
-    check(after == before, f"the registry lists its two nodes as before: {before}", after)
-
-
 def client_tells_registry_from_node(scene: Scene) -> None:
     scene.learned.pop("separator", None)
     ring = Ring(scene, 0)
@@ -175,8 +131,15 @@ def client_lists_nodes_and_quits(scene: Scene) -> None:
 def finger_tables_are_right(scene: Scene) -> None:
     ring = Ring(scene, 6)
     for node in ring.nodes:
-        shown, wanted = ring.table(node), ring.fingers(node)
+        shown, wanted = sorted(set(ring.table(node))), ring.fingers(node)
         check(shown == wanted, f"the fingers of node {node.id}, as (id, port): {wanted}", shown)
+
+
+def fingers_are_listed_once(scene: Scene) -> None:
+    ring = Ring(scene, 2)
+    tables = [ring.table(node) for node in ring.nodes]
+    is_each_once = any(tables) and all(len(table) == len(set(table)) for table in tables)
+    check(is_each_once, "each of two nodes lists the other once", f"as (id, port): {tables}")
 
 
 def nodes_ask_the_registry_every_second(scene: Scene) -> None:
@@ -274,11 +237,12 @@ def lookup_takes_the_farthest_finger(scene: Scene) -> None:
         fingers = [ring.successor(i) for i, _ in ring.table(node) if i != near.id]
         owners = [it for finger in fingers if (it := ring.successor(finger.id + 1)) is not node]
         if owners:
-            (key,) = ring.stock(owners[:1])
+            ring.stock(owners[:1])
             ring.client.ask(node.front, "get_info")  # connects
             scene.note_step(f"kill node {near.id}, which the fingers of node {node.id} jump over")
             near.program.kill()
-            ring.expect("find", key, node)
+            with _unless_save_goes_astray(scene):
+                ring.expect("save", ring.key_of(owners[0]), node)
             return
     raise Failed("a node with a finger beyond its successor", "every table ends at the successor")
 
@@ -351,35 +315,37 @@ def key_and_text_may_have_blanks(scene: Scene) -> None:
         check(is_whole, f"{command} sends the key `{key}`", client.program.tail())
 
 
+def _join_into_keys(ring: Ring) -> tuple[Node, list[str]]:
+    """Let a node join among keys that need no wrapping interval; return it, and its keys."""
+    inside = [k for node in ring.nodes if 0 not in ring.arc(node) for k in ring.arc(node)[1:-1]]
+    keys = ring.fill(inside[::2])
+    check(keys, "save works at the owner of a key", "for no key")
+    for _ in range(4):  # with the ids of the example, the first will do
+        node = ring.grow()
+        if own := [key for key in keys if ring.key_id(key) in ring.arc(node)[1:-1]]:
+            break
+    return node, own
+
+
 def keys_move_to_a_node_that_joins(scene: Scene) -> None:
-    ring = Ring(scene, 2)
-    keys = [ring.key_at(k) for k in range(2**M) if k != ring.successor(k).id]
-    keys = [key for key in keys if ring.ask("save", key, ring.nodes[0]).success]
-    check(len(keys) > 2**M / 2, "save works in a ring of two", f"for {len(keys)} keys only")
-    for _ in range(2):
-        ring.join()
-        ring.learn()
-        ring.settle()
-    newcomer = max(ring.nodes[2:], key=lambda node: len(ring.arc(node)))
-    easy = [key for key in keys if ring.key_id(key) in ring.arc(newcomer)[1:-1]]
-    if not all(ring.ask("find", key, newcomer).success for key in easy):
+    ring = Ring(scene, 3)
+    node, keys = _join_into_keys(ring)
+    if not all(ring.ask("find", key, node).success for key in keys):
         ring.settle()  # some fetch their keys only after their first finger table
-    for key in easy:
-        ring.expect("find", key, newcomer)
+    for key in keys:
+        ring.expect("find", key, node)
     with _unless_save_goes_astray(scene):
+        keys += ring.fill(ring.arc(ring.successor(0)))
+        ring.grow()
+        if not all(ring.ask("find", key, ring.owner(key)).success for key in keys):
+            ring.settle()
         for key in keys:
-            ring.expect_owner("find", key, ring.successor(ring.key_id(key)))
+            ring.expect_owner("find", key, ring.owner(key))
 
 
 def moved_key_leaves_no_copy(scene: Scene) -> None:
-    ring = Ring(scene, 2)
-    keys = [ring.key_at(k) for k in range(1, 2**M, 3)]
-    keys = [key for key in keys if ring.ask("save", key, ring.nodes[0]).success]
-    check(keys, "save works in a ring of two", "for no key")
-    node = ring.join()
-    ring.learn()
-    ring.settle()
-    moved = [key for key in keys if ring.key_id(key) in ring.arc(node)]
+    ring = Ring(scene, 3)
+    node, moved = _join_into_keys(ring)
     moved = [key for key in moved if ring.ask("remove", key, node).success]
     removed = [key for key in moved if not ring.ask("find", key, node).success]
     ring.leave(node)
@@ -435,11 +401,3 @@ def finger_tables_follow_a_leave(scene: Scene) -> None:
         shown = ring.table(node)
         expected = f"node {node.id} has fingers, and {gone.id} is not among them"
         check(shown and gone.id not in dict(shown), expected, shown)
-
-
-def unknown_id_is_not_deregistered(scene: Scene) -> None:
-    ring = Ring(scene, 0)
-    unknown = (min(ring.populate(1).values()) + 1) % 2**M
-    result = ring.deregister(unknown)
-    seen = result.call.error or result.wire or "an empty reply"
-    check(result.success is False, f"deregister({unknown}) returns False", seen)

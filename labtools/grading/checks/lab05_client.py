@@ -3,12 +3,13 @@
 import contextlib
 import re
 from dataclasses import dataclass
+from typing import Any
 
 import grpc
 from google.protobuf.descriptor import MethodDescriptor
 
-from labtools.grading.checks.grpc_relay import Call, Relay
-from labtools.grading.checks.protos import Caller, fill, flat, status_of, unfold
+from labtools.grading.checks.grpc_relay import Call, Relay, decode
+from labtools.grading.checks.protos import Caller, fill, flat, path_of, status_of, unfold
 from labtools.grading.scene import Failed, Program, Scene
 
 HOST = "127.0.0.1"
@@ -49,7 +50,16 @@ def asked(call: Call) -> list[object]:
 
 def replied(call: Call) -> str:
     """Return the values of a call's reply as a text."""
-    return " ".join(map(str, flat([unfold(reply) for reply in call.replies])))
+    return " ".join(map(str, flat([_in_rows(unfold(reply)) for reply in call.replies])))
+
+
+def _in_rows(values: list[object]) -> list[object]:
+    """Pair up lists of equal length, such as one of ids and one of addresses."""
+    columns = [value for value in values if isinstance(value, list)]
+    if len(columns) < 2 or len(set(map(len, columns))) > 1:
+        return values
+    rest = [value for value in values if not isinstance(value, list)]
+    return [*rest, *map(list, zip(*columns, strict=True))]
 
 
 @dataclass
@@ -116,12 +126,14 @@ class Client:
         """Give a command to the client."""
         self.connect(relay.port)
         words = [self.quotes[:1] + key + self.quotes[1:], text] if command == "save" else [key]
-        before = len(relay.calls) if key else 0  # some keep the list that `connect` has brought
+        before = len(relay.calls)
         program = self.program
         errors = len(program.err)
         printed = program.answer(" ".join([command, *words]).strip(), ANSWER_TIME)
         if "Traceback" in program.err[errors:]:
             program.ends(1)  # or the next command would go to a client that is about to end
+        if not key and peers_in(printed):  # some keep the list that `connect` has brought
+            before = 0
         calls = [call for call in relay.calls[before:] if call.error != "UNIMPLEMENTED"]
         calls = [call for call in calls if key in asked(call)] or calls
         if calls and not calls[-1].done and not printed.strip(" >\n"):
@@ -142,7 +154,8 @@ class Client:
         methods = self.scene.services.methods
         named = [method for method in methods if re.search(RPCS[command], method.name, re.I)]
         for method in sorted(named, key=lambda method: len(method.name)):
-            if bool(method.input_type.fields) == bool(values) and not method.server_streaming:
+            fields = method.input_type.fields  # that of get_info may have an unused text
+            if fields if values else all(field.type == field.TYPE_STRING for field in fields):
                 call = call_past(self.scene, relay, method, *values)
                 if not call.error.startswith("UNIMPLEMENTED"):
                     return Result("", call)
@@ -155,7 +168,12 @@ def call_past(scene: Scene, relay: Relay, method: MethodDescriptor, *values: obj
     call = Call(method, requests=[fill(method.input_type, values)], done=True)
     with contextlib.closing(Caller(f"{HOST}:{relay.target}", scene, relay.receiver)) as caller:
         try:
-            call.replies.append(caller.send(method, call.request, ANSWER_TIME))
+            if method.server_streaming:
+                stub: Any = caller.channel.unary_stream(path_of(method))
+                stream = stub(call.requests[0].SerializeToString(), timeout=ANSWER_TIME)
+                call.replies += [decode(method.output_type, data) for data in stream]
+            else:
+                call.replies.append(caller.send(method, call.request, ANSWER_TIME))
         except grpc.RpcError as error:
             call.error = status_of(error)
     return call

@@ -17,6 +17,7 @@ from labtools.grading.checks.lab05_client import (
     ids_in,
     replied,
 )
+from labtools.grading.checks.launching import new_port
 from labtools.grading.scene import Failed, Program, Scene, check
 from labtools.waiting import pass_time
 
@@ -69,8 +70,6 @@ class Ring:
         self.nodes: list[Node] = []
         self.client = Client(scene)
         self._saved: dict[int, str] = {}  # the latest key of each id
-        # Below the range from which the system gives ports to outgoing connections.
-        self._spare = scene.random.sample(range(20000, 30000), 100)
         self.port = scene.learned.get("fixed_port") or port or self.spare_port()
         self.registry = self._start("registry", "registry", port=self.port, m=m)
         self.listening = self._wait(self.registry, self.port)
@@ -82,7 +81,7 @@ class Ring:
             self.settle()
 
     def spare_port(self) -> int:
-        return self.scene.port(self._spare.pop())
+        return new_port(self.scene)
 
     def _relay(self, target: int, sender: str, receiver: str) -> Relay:
         relay = Relay(self.scene, self.spare_port(), target, sender, receiver)
@@ -124,14 +123,14 @@ class Ring:
 
     def register(self, port: int) -> Call:
         """Register an address as a node would."""
-        method = self.scene.services.find("(?<!de)(?<!un)regist|^join$", "the RPC register")
+        method = self.scene.services.find("(?<!de)(?<!un)regist(?!ry)|^join$", "the RPC register")
         values = [HOST, port] if len(method.input_type.fields) > 1 else [f"{HOST}:{port}"]
         self.scene.note_step(f"call register({HOST}, {port})")
         return call_past(self.scene, self.front, method, *values)
 
-    def populate(self, count: int) -> dict[int, int]:
-        """Fill the registry, without the nodes if they do not start; return the ids by port."""
-        if "no_node" not in self.scene.learned:
+    def populate(self, count: int, with_nodes: bool) -> dict[int, int]:
+        """Fill the registry, by nodes or by calls of the judge; return the ids by port."""
+        if with_nodes:
             nodes = [self.join() for _ in range(count)]
             self.learn()
             return {node.port: node.id for node in nodes}
@@ -207,6 +206,9 @@ class Ring:
         """Return the id of a key."""
         return zlib.adler32(key.encode()) % 2**self.m
 
+    def owner(self, key: str) -> Node:
+        return self.successor(self.key_id(key))
+
     def key_at(self, k: int) -> str:
         """Return a random key with this id. It has no vowels, so it is no word of an answer."""
         letters = re.sub("(?i)[aeiou]", "", string.ascii_letters)
@@ -253,12 +255,24 @@ class Ring:
         return result
 
     def expect_owner(self, command: str, key: str, node: Node) -> None:
-        self.expect(command, key, node, ids=[self.successor(self.key_id(key)).id])
+        self.expect(command, key, node, ids=[self.owner(key).id])
 
     def stock(self, nodes: list[Node]) -> dict[str, list[int]]:
         """Save a key at each of these nodes; return where each went, which another test judges."""
         keys = {self.key_of(node): node for node in nodes}
         return {key: self.expect("save", key, node).ids for key, node in keys.items()}
+
+    def fill(self, ids: list[int]) -> list[str]:
+        """Save a key of each id at its owner; return those that were taken."""
+        keys = {self.key_at(k): self.successor(k) for k in ids}
+        return [key for key, owner in keys.items() if self.ask("save", key, owner).success]
+
+    def grow(self) -> Node:
+        """Add a node, and wait until all know of it."""
+        node = self.join()
+        self.learn()
+        self.settle()
+        return node
 
     def edges(self) -> list[int]:
         """Return the ids at which intervals go wrong: both ends of the ring and of each arc."""

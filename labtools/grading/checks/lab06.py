@@ -1,77 +1,33 @@
 """Lab 6, Raft's leader election: whole clusters, and one server with the judge as its peers."""
 
-import contextlib
 import itertools
 import re
 import statistics
 import time
 
 from labtools.grading.checks import lab06_timer as timer
-from labtools.grading.checks.grpc_relay import Relay
-from labtools.grading.checks.lab06_client import (
-    SEPARATORS,
-    Client,
-    Played,
-    spare_port,
-    start_client,
-)
 from labtools.grading.checks.lab06_cluster import Cluster
+from labtools.grading.checks.lab06_commands import (  # noqa: F401 (rubrics name them)
+    client_calls_the_connected_server,
+    client_names_an_unavailable_server,
+    client_starts_and_ends,
+)
+from labtools.grading.checks.lab06_gate import gate  # noqa: F401
+from labtools.grading.checks.lab06_messages import agrees, numbers
 from labtools.grading.checks.lab06_peers import ME, Lone, yes
 from labtools.grading.checks.lab06_server import (
     APPEND,
-    ELECTION_TIME,
     HOST,
     LONGEST,
     SHORTEST,
     VOTE,
     Server,
-    agrees,
     choose_ports,
-    numbers,
     patience,
 )
 from labtools.grading.checks.protos import show
 from labtools.grading.scene import Failed, Scene, check
 from labtools.waiting import pass_time
-
-
-def gate(scene: Scene) -> None:
-    """A server listens, or at least the client starts. Learn how the server is started."""
-    try:
-        lone = _start_somehow(scene)
-    except Failed as failure:
-        client = "client" in scene.scripts and start_client(scene, [spare_port(scene)])
-        if not client or client.ends(0.5):
-            raise
-        scene.learned["no_server"] = failure.seen
-        return
-    with contextlib.suppress(Failed):
-        lone.election(timeout=1.5)
-    if lone.sent(VOTE):
-        scene.learned.update(asks_for_votes=True, patience=ELECTION_TIME / 2)
-    elif lone.server.attempt(VOTE, 1, 0) is None:  # there is nothing to wait for
-        scene.learned["patience"] = 1.5
-    elif "fixed_port" in scene.learned:
-        with contextlib.suppress(Failed):
-            scene.learned["asks_for_votes"] = bool(lone.election())
-
-
-def _start_somehow(scene: Scene) -> Lone:
-    try:
-        lone = Lone(scene)
-    except Failed as failure:
-        if any(program.running for program in scene.programs):
-            raise
-        scene.learned["arguments"] = ["config.conf"]
-        try:
-            lone = Lone(scene)
-        except Failed:
-            raise failure from None
-    if lone.server.port in (ports := lone.server.wait()):
-        return lone
-    lone.server.program.stop()
-    scene.learned["fixed_port"] = min(ports) - ME
-    return Lone(scene)
 
 
 def address_comes_from_the_config(scene: Scene) -> None:
@@ -100,13 +56,27 @@ def one_vote_in_a_term(scene: Scene) -> None:
         term = lone.win_vote(term + 1, first)
         expected = f"RequestVote({term}, {second}) returns False: it has voted for {first}"
         check(not lone.vote(term, second)[1], expected, "True", certain=True)
-        lone.server.attempt(APPEND, term, first, *lone.log)
+        lone.attempt(APPEND, term, first)
         check(not lone.vote(term, second)[1], expected, "True, after a heartbeat", certain=True)
     if scene.learned.get("asks_for_votes"):
-        term = lone.election(since=time.perf_counter()).term
-        pass_time(0.05)  # some ask themselves by a call
-        expected = f"RequestVote({term}, 0) returns False: a candidate has voted for itself"
-        check(not lone.vote(term)[1], expected, "True")
+        _keeps_its_own_vote(lone)
+
+
+def _keeps_its_own_vote(lone: Lone) -> None:
+    def refuses(term: int, when: str) -> None:
+        expected = f"RequestVote({term}, 0) returns False: it has voted for itself"
+        check(not agrees(lone.attempt(VOTE, term, 0)), expected, f"True, {when}")
+
+    term = lone.election(since=time.perf_counter()).term
+    pass_time(0.05)  # some ask themselves by a call
+    refuses(term, "as a candidate")
+    pass_time(LONGEST)
+    refuses(term, "after it has lost the election")
+    try:
+        term = lone.elect(timeout=2)
+    except Failed:  # another test judges that
+        return
+    refuses(term, "as the leader of that term")
 
 
 def old_terms_are_refused(scene: Scene) -> None:
@@ -121,11 +91,10 @@ def old_terms_are_refused(scene: Scene) -> None:
 
 def replies_have_term_and_result(scene: Scene) -> None:
     lone = Lone(scene)
-    term = lone.win_vote(lone.next_term()) + 10
+    term = lone.lead(lone.win_vote(lone.next_term()) + 10) + 10
     for name in (VOTE, APPEND):
         reply = lone.call(name, term, 2)
         check(reply == (term, True), f"{name}({term}, 2) returns {term}, True", reply)
-    lone.lead(term + 10)
 
 
 def candidate_asks_every_peer(scene: Scene) -> None:
@@ -179,18 +148,18 @@ def votes_reset_the_timer(scene: Scene) -> None:
 
 def timeout_is_random(scene: Scene) -> None:
     lone = Lone(scene)
-    first = [timer.measure_twice(lone)]
+    first = [timer.measure_well(lone)]
 
     def at_a_start() -> float:
         if first:
             return first.pop()
         lone.server.program.stop()
         lone.start()
-        return timer.measure_twice(lone)
+        return timer.measure_well(lone)
 
-    draws = {"failed election": lambda: timer.lose(timer.measure_twice(lone)), "start": at_a_start}
+    draws = {"failed election": lambda: timer.lose(timer.measure_well(lone)), "start": at_a_start}
     for occasion, draw in draws.items():
-        spans = timer.varies(draw, 5)
+        spans = timer.varies(draw, 6)
         expected = f"a new random timeout after each {occasion}"
         check(timer.differ(spans), expected, f"timeouts of {timer.milliseconds(spans)}")
 
@@ -224,7 +193,7 @@ def late_votes_do_not_count(scene: Scene) -> None:
         return request.term, True
 
     def after_a_heartbeat(request) -> tuple[int, bool]:
-        reply = lone.server.attempt(APPEND, request.term + 1, 0, *lone.log, timeout=0.1)
+        reply = lone.attempt(APPEND, request.term + 1, 0, timeout=0.1)
         return request.term, reply is not None
 
     for when, lone.answers[VOTE] in (
@@ -358,7 +327,8 @@ def all_know_the_leader(scene: Scene) -> None:
             server.check_names(leader, "the leader")
     follower, other = cluster.others(leader)
     cluster.servers[follower].attempt(VOTE, term + 100, leader, 1000, term)
-    cluster.servers[follower].call(APPEND, term + 100, other)
+    log = [n for beat in cluster.sent(APPEND)[-1:] for n in numbers(beat.call.request)[2:]]
+    cluster.servers[follower].call(APPEND, term + 100, other, *log)
     cluster.servers[follower].check_names(other, "whose heartbeat it has just got")
 
 
@@ -379,9 +349,19 @@ def getleader_during_an_election(scene: Scene) -> None:
 def new_leader_after_a_suspension(scene: Scene) -> None:
     cluster = Cluster(scene)
     old, term = cluster.settled_leader()
-    wakes = time.perf_counter() + 2
-    cluster.servers[old].suspend(2)
-    cluster.leader(cluster.others(old), above=term)
+    period = max(2, int(patience(scene) / 2))
+    wakes = time.perf_counter() + period
+    cluster.servers[old].suspend(period)
+    try:
+        cluster.leader(cluster.others(old), above=term, timeout=period)
+    except Failed:
+        cluster.kill(old)
+        if cluster.elects(above=term):
+            raise
+        cluster.kill(*cluster.others())
+        _follows_after_its_sleep(scene)
+        scene.remark("A leader that is gone is not replaced; that costs only the test of a death.")
+        return
     pass_time(max(0, wakes - time.perf_counter()))
 
     def has_given_up() -> bool:
@@ -391,6 +371,19 @@ def new_leader_after_a_suspension(scene: Scene) -> None:
         return cluster.servers[old].term() > term and len(senders) <= 1
 
     cluster.until(has_given_up, f"server {old} follows the new leader after its sleep")
+
+
+def _follows_after_its_sleep(scene: Scene) -> None:
+    lone = Lone(scene, vote=yes)
+    term = lone.elect()
+    lone.server.suspend(1)
+    pass_time(0.5)
+    asleep = time.perf_counter()
+    pass_time(0.3)
+    check(not lone.sent(APPEND, asleep), "no heartbeats during the sleep", "it sends them")
+    pass_time(0.7)
+    lone.heartbeat(term + 1)
+    lone.check_steps_down(f"AppendEntries({term + 1}, 0)")
 
 
 def suspended_server_is_silent(scene: Scene) -> None:
@@ -423,7 +416,7 @@ def server_prints_the_required_lines(scene: Scene) -> None:
     if server.named(server.attempt("GetLeader")) == ME:
         lines += [f"{ME} {HOST}:{server.port}"]
     term, period = lone.win_vote(lone.next_term(), 2), scene.random.randint(3, 9)
-    server.attempt(APPEND, term, 2)
+    lone.attempt(APPEND, term, 2)
     lines += ["Voted for node 2", f"I am a follower. Term: {term}"]
     pass_time(0.1)
     server.suspend(period)
@@ -432,55 +425,3 @@ def server_prints_the_required_lines(scene: Scene) -> None:
         server.program.out_stream.cursor = 0
         words = r"(?:\.0)?[^\w\n]+".join(re.findall(r"\w+", line))
         server.program.expect(rf"(?i){words}(?!\d)", line, 1)
-
-
-def client_calls_the_connected_server(scene: Scene) -> None:
-    leader, port = scene.random.randint(3, 9), spare_port(scene)
-    replies = {"GetLeader": [leader, f"{HOST}:{port}", port, True], "Suspend": []}
-    first, second = Played(scene, replies), Played(scene, replies)
-    try:
-        client = Client(scene, first.port, first.calls, "getleader")
-        text = client.run("getleader", "GetLeader")
-        check(
-            re.search(rf"\b{leader}\b[\s\S]*{HOST}\D+{port}", text),
-            f"{leader} {HOST}:{port}",
-            client.program.tail(),
-        )
-    except Failed:
-        if not first.calls:
-            raise
-        lone = Lone(scene, vote=yes)  # its own server may lay out the reply in another way
-        lone.elect()
-        relay = Relay(scene, spare_port(scene), lone.server.port, "client", lone.server.lane)
-        client = Client(scene, relay.port, relay.calls, "getleader")
-        named = lone.server.named_in(client.run("getleader", "GetLeader"))
-        check(named == ME, f"{ME} {HOST}:{lone.server.port}", client.program.tail())
-    client.connect(second.port, second.calls)
-    period = scene.random.randint(11, 30)
-    client.run(f"suspend {period}", "Suspend", period)
-
-
-def client_starts_and_ends(scene: Scene) -> None:
-    client = start_client(scene, [spare_port(scene)])
-    client.out_stream.cursor = 0
-    client.expect("(?i)The client starts", "The client starts", 3)
-    client.ask("quit", "(?i)The client ends", "The client ends", 2)
-    check(client.ends(3), "quit ends the client", client.tail())
-    client = scene.start_client()
-    client.press_ctrl_c()
-    client.ends(1)
-    check("Traceback" not in client.err, "no traceback on Ctrl-C", client.tail())
-
-
-def client_names_an_unavailable_server(scene: Scene) -> None:
-    port, seen = spare_port(scene), []
-    for separator in SEPARATORS:
-        client = start_client(scene, [port])
-        client.answer(f"connect {HOST}{separator}{port}", timeout=0.5)
-        try:
-            for command in ("getleader", "suspend 1"):
-                client.ask(command, rf"(?i)server .*{port}.* is unavailable", "", 4)
-            return
-        except Failed as failure:
-            seen.append(failure.seen)
-    raise Failed(f"The server {HOST}:{port} is unavailable", "\n".join(seen))

@@ -9,15 +9,11 @@ from google.protobuf.descriptor import MethodDescriptor
 
 from labtools.grading.checks.grpc_relay import Call, decode, serve
 from labtools.grading.checks.lab06_server import HOST, configure, described
+from labtools.grading.checks.launching import new_port
 from labtools.grading.checks.protos import fill, flat, show, unfold
 from labtools.grading.scene import Failed, Program, Scene, check
 
 SEPARATORS = " ", ":"  # between the host and the port of `connect`; one of them is enough
-
-
-def spare_port(scene: Scene) -> int:
-    """Return a port that no server of the test has."""
-    return scene.port(scene.random.randrange(10000, 20000))
 
 
 def start_client(scene: Scene, ports: Sequence[int]) -> Program:
@@ -29,7 +25,7 @@ class Played:
     """A server that gives fixed replies: `replies` has their values by the RPC's name."""
 
     def __init__(self, scene: Scene, replies: dict[str, list[object]]) -> None:
-        self.scene, self.replies, self.port = scene, replies, spare_port(scene)
+        self.scene, self.replies, self.port = scene, replies, new_port(scene)
         self.calls: list[Call] = []
         self._names = {described(scene, name): name for name in replies}
         handlers: dict[MethodDescriptor, grpc.RpcMethodHandler] = {

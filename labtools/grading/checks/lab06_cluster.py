@@ -13,14 +13,13 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from labtools.grading.checks.grpc_relay import Call, Relay
+from labtools.grading.checks.lab06_messages import agrees, numbers
 from labtools.grading.checks.lab06_server import (
     APPEND,
     VOTE,
     Server,
-    agrees,
     choose_ports,
     described,
-    numbers,
     patience,
 )
 from labtools.grading.scene import Failed, Scene, Unobservable, Unsafe
@@ -140,12 +139,21 @@ class Cluster:
         is_over = any(t > term and i in among for t, i in self.elections())
         return (leader, term) if term > above and not is_over else None
 
-    def leader(self, among: list[int] | None = None, above: int = -1) -> tuple[int, int]:
+    def leader(
+        self, among: list[int] | None = None, above: int = -1, timeout: float = 0.0
+    ) -> tuple[int, int]:
         """Wait until one of these servers leads in a term above this one; return (id, term)."""
         among = among or self.others()
         self.scene.note_step("wait for a leader")
         expected = f"one of the servers {among} is elected and sends heartbeats"
-        return self.until(lambda: self._latest(among, above), expected)
+        expected += f" within {timeout:g} s" if timeout else ""
+        return self.until(lambda: self._latest(among, above), expected, timeout)
+
+    def elects(self, above: int) -> bool:
+        """Tell whether a server comes to lead in a term above this one."""
+        with contextlib.suppress(Failed):
+            return bool(self.leader(above=above))
+        return False
 
     def settled_leader(self) -> tuple[int, int]:
         """Return (id, term) of the leader, if possible after all have answered its heartbeats."""

@@ -12,16 +12,14 @@ import grpc
 
 from labtools.grading.checks.grpc_relay import Call, decode, serve
 from labtools.grading.checks.lab06_cluster import Sent, sent
+from labtools.grading.checks.lab06_messages import agrees, build, numbers
 from labtools.grading.checks.lab06_server import (
     APPEND,
     CALL_TIME,
     VOTE,
     Server,
-    agrees,
-    build,
     choose_ports,
     described,
-    numbers,
     patience,
 )
 from labtools.grading.checks.protos import show
@@ -32,6 +30,7 @@ ME = 1  # not 0, which a field also has when it was never set
 # The (index, term) of the last log entry, for submissions whose messages have it: that of an empty
 # log, counted from 0 or from -1, and one that is ahead of its own, yet before `next_term`.
 LOGS = (0, 0), (-1, -1), (0, -1), (-1, 0), (1000, 99)
+RETRY_TIME = 1.0  # s after which a candidate that has lost seems to have given up
 
 
 def yes(request: Sent) -> tuple[int, bool]:
@@ -51,10 +50,10 @@ class Lone:
     """
 
     def __init__(self, scene: Scene, size: int = 3, peers=(0, 2), vote=no):
-        self.scene = scene
+        self.scene, self.peers = scene, peers
         self.answers = {VOTE: vote, APPEND: yes}
         self.requests: dict[str, list[Sent]] = {VOTE: [], APPEND: []}
-        self.log = LOGS[0]
+        self.logs: dict[str, tuple[int, ...]] = {}  # that it has accepted, by RPC
         self.ports = choose_ports(scene, size)
         scene.note_step(f"write config.conf with the ports {self.ports}")
         scene.note_step(f"answer as the servers {list(peers)}")
@@ -63,8 +62,11 @@ class Lone:
         self.start()
 
     def start(self) -> None:
+        begun = time.perf_counter()
         self.server = Server(self.scene, ME, self.ports)
         self.server.wait()
+        if self.peers and self.scene.learned.get("starts_late"):
+            self.until(lambda: self.sent(VOTE, begun), "RequestVote when its timer has run out")
 
     def _handlers(self, peer: int):
         for name in (VOTE, APPEND):
@@ -89,17 +91,30 @@ class Lone:
         timeout = timeout or patience(self.scene)
         return self.scene.until(fact, expected, timeout, self.server.program, every=0.005)
 
+    def _until_it_stands(self, fact, expected: str, timeout: float):
+        """Wait for what needs an election; a candidate that gives up is made a follower again.
+
+        Only the test of a minority charges for not trying again.
+        """
+        timeout = timeout or patience(self.scene)
+        with contextlib.suppress(Failed):
+            return self.until(fact, expected, RETRY_TIME)
+        for latest in self.sent(VOTE)[-1:]:
+            self.attempt(APPEND, latest.term, 0)
+        return self.until(fact, expected, timeout - RETRY_TIME)
+
     def election(self, since: float = 0.0, above: int = -1, timeout: float = 0.0) -> Sent:
         """Wait for a RequestVote; return the first."""
         expected = "RequestVote when its timer has run out"
         expected += f", for a term above {above}" if above >= 0 else ""
-        return self.until(lambda: self.sent(VOTE, since, above), expected, timeout)[0]
+        return self._until_it_stands(lambda: self.sent(VOTE, since, above), expected, timeout)[0]
 
-    def elect(self) -> int:
+    def elect(self, timeout: float = 0.0) -> int:
         """Vote for it until it sends heartbeats, and not after that; return its term."""
         self.scene.note_step("vote for it")
         begun, self.answers[VOTE] = time.perf_counter(), yes
-        beats = self.until(lambda: self.sent(APPEND, begun), "a leader sends AppendEntries")
+        expected = "a leader sends AppendEntries"
+        beats = self._until_it_stands(lambda: self.sent(APPEND, begun), expected, timeout)
         self.answers[VOTE] = no
         return beats[-1].term
 
@@ -137,26 +152,36 @@ class Lone:
     def follow(self, leader: int = 0) -> int:
         """Make it a follower in a new term, by a vote and a heartbeat; return the term."""
         term = self.next_term()
-        self.server.attempt(VOTE, term, leader, *self.log)
+        self.attempt(VOTE, term, leader)
         with contextlib.suppress(Failed):  # another test judges the reply
             return self.lead(term, leader)
-        self.log = LOGS[0]
         return self.heartbeat(term, leader)[0]
 
     def _until_taken(self, name: str, term: int, sender: int) -> int:
         """Repeat a call, with the next term and another log, until its result is True."""
         failures = []
-        has_log = len(described(self.scene, name).input_type.fields) > 2
-        for step, self.log in enumerate(LOGS if has_log else LOGS[:1]):
+        has_log = len(numbers(build(described(self.scene, name).input_type, 1, 1))) > 2
+        logs = dict.fromkeys([self._log(name), *(LOGS if has_log else ())])
+        for step, self.logs[name] in enumerate(logs):
             try:
                 reply = self.call(name, term + step, sender)
                 check(reply[1], f"{name}({term}, {sender}) returns True: the term is new", reply)
                 return term + step
             except Failed as failure:
                 failures.append(failure)
+        del self.logs[name]
         raise failures[0]
 
+    def _log(self, name: str) -> tuple[int, ...]:
+        """Return the end of a log for a request; at first, as its own RequestVote has it."""
+        own = [tuple(numbers(it.call.request)[2:4]) for it in self.sent(VOTE)[:1]]
+        return self.logs.get(name) or next(filter(None, own), LOGS[0])
+
+    def attempt(self, name: str, term: int, sender: int, timeout=CALL_TIME):
+        """Return the reply to a call, or None if there is none."""
+        return self.server.attempt(name, term, sender, *self._log(name), timeout=timeout)
+
     def call(self, name: str, term: int, sender: int, timeout=CALL_TIME) -> tuple[int, bool]:
-        reply = self.server.call(name, term, sender, *self.log, timeout=timeout)
+        reply = self.server.call(name, term, sender, *self._log(name), timeout=timeout)
         check(numbers(reply), f"{name} returns a term and a result", show(reply), certain=True)
         return numbers(reply)[0], agrees(reply)

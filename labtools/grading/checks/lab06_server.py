@@ -5,13 +5,14 @@ import re
 import threading
 from collections.abc import Sequence
 from pathlib import Path
-from typing import cast
 
 import grpc
-from google.protobuf.descriptor import Descriptor, MethodDescriptor
+from google.protobuf.descriptor import MethodDescriptor
 from google.protobuf.message import Message
 
 from labtools.grading.checks.grpc_relay import await_server
+from labtools.grading.checks.lab06_messages import build, numbers
+from labtools.grading.checks.launching import new_port
 from labtools.grading.checks.protos import Caller, fill, flat, show, status_of, unfold
 from labtools.grading.scene import Failed, Scene, check
 
@@ -38,39 +39,11 @@ def described(scene: Scene, name: str) -> MethodDescriptor:
     return method
 
 
-def numbers(message: Message) -> list[int]:
-    """Return the numbers of a message between servers, the term first."""
-    values = [v for v in unfold(message) if re.fullmatch(r"-?\d+", str(v))]
-    return _term_first(cast(Descriptor, message.DESCRIPTOR), [int(str(value)) for value in values])
-
-
-def _term_first(descriptor: Descriptor, values: Sequence[int]) -> list[int]:
-    """Swap the first two values for a message that has the id before the term."""
-    fields = sorted(descriptor.fields, key=lambda field: field.number)
-    is_term = ["term" in field.name.lower() for field in fields if field.type != field.TYPE_BOOL]
-    return [*values[1::-1], *values[2:]] if is_term[:2] == [False, True] else list(values)
-
-
-def build(descriptor: Descriptor, *values: int) -> Message:
-    """Return a message between servers from its values in the task's order."""
-    message: Message = fill(descriptor, _term_first(descriptor, values))
-    return message
-
-
-def agrees(reply: Message | None) -> bool:
-    """Tell whether the result in a reply is True."""
-    if reply is None:
-        return False
-    flags = [str(v) == "True" for v in unfold(reply) if str(v) in ("True", "False")]
-    return flags[0] if flags else numbers(reply)[1:2] == [1]
-
-
 def choose_ports(scene: Scene, count: int) -> list[int]:
     """Return ports for a config.conf; for servers that ignore the file, their own."""
     if first := scene.learned.get("fixed_port"):
         return list(range(first, first + count))
-    # Below the range from which the system gives ports to outgoing connections.
-    return [scene.port(number) for number in scene.random.sample(range(20000, 30000), count)]
+    return [new_port(scene) for _ in range(count)]
 
 
 def patience(scene: Scene) -> float:

@@ -27,9 +27,12 @@ def measure(lone: Lone) -> float:
     return lone.election(above=term).call.began - begun
 
 
-def measure_twice(lone: Lone) -> float:
-    """Return its timeout, so that a single delay is not taken for a random draw."""
-    return min(measure(lone), measure(lone))
+def measure_well(lone: Lone) -> float:
+    """Measure until the two shortest agree, so that a delay is not taken for a random draw."""
+    spans = sorted([measure(lone), measure(lone)])
+    while len(spans) < 4 and spans[1] - spans[0] > JITTER / 3:
+        spans = sorted([*spans, measure(lone)])
+    return spans[0]
 
 
 def lose(span: float) -> float:

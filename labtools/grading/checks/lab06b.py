@@ -11,17 +11,15 @@ from labtools.grading.checks import lab06
 from labtools.grading.checks.grpc_relay import Call
 from labtools.grading.checks.lab06_client import Client, Played
 from labtools.grading.checks.lab06_cluster import Cluster
+from labtools.grading.checks.lab06_gate import gate  # noqa: F401
+from labtools.grading.checks.lab06_messages import agrees, numbers
 from labtools.grading.checks.lab06_peers import Lone
-from labtools.grading.checks.lab06_server import APPEND, VOTE, agrees, numbers
+from labtools.grading.checks.lab06_server import APPEND, VOTE
 from labtools.grading.checks.lab06b_replay import COMMIT, PREVIOUS_TERM, Replay
 from labtools.grading.checks.lab06b_store import Store, pair, value_at
 from labtools.grading.checks.protos import show
 from labtools.grading.scene import Scene, check
 from labtools.waiting import pass_time
-
-
-def gate(scene: Scene) -> None:
-    lab06.gate(scene)
 
 
 def leader_is_elected_and_replaced(scene: Scene) -> None:
@@ -30,20 +28,18 @@ def leader_is_elected_and_replaced(scene: Scene) -> None:
 
 def value_is_set_and_read(scene: Scene) -> None:
     store = Store(scene)
-    key, value = store.set(*pair(scene))
-    store.expect([store.leader], key, value)
-    store.await_entry(key)
+    store.await_entry(store.set_and_read(*pair(scene)))
 
 
 def values_are_words(scene: Scene) -> None:
     store = Store(scene)
     for value in ("x", "Казань", "long" * 2000):
-        store.expect([store.leader], *store.set(pair(scene)[0], value))
+        store.set_and_read(pair(scene)[0], value)
 
 
 def missing_key_has_no_value(scene: Scene) -> None:
     store = Store(scene)
-    store.expect([store.leader], *store.set(*pair(scene)))
+    store.set_and_read(*pair(scene))
     key, _ = pair(scene)
     for server in store.cluster.servers.values():
         reply = server.call("GetVal", key)
@@ -55,7 +51,7 @@ def missing_key_has_no_value(scene: Scene) -> None:
 def followers_apply_in_order(scene: Scene) -> None:
     store = Store(scene)
     keys = [pair(scene)[0] for _ in range(2)]
-    latest = dict(store.set(key, pair(scene)[1]) for key in keys * 3)
+    latest = dict(store.set(key, pair(scene)[1]) for key in keys * 2)
     store.await_entry(*keys)
     for key, value in latest.items():
         store.expect(store.cluster.others(), key, value)
@@ -66,15 +62,12 @@ def followers_apply_in_order(scene: Scene) -> None:
 def majority_is_enough(scene: Scene) -> None:
     store = Store(scene)
     store.cluster.kill(store.followers[0])
-    key, value = store.set(*pair(scene))
-    store.expect([store.leader], key, value)
-    store.await_entry(key)
+    store.await_entry(store.set_and_read(*pair(scene)))
 
 
 def no_commit_without_a_majority(scene: Scene) -> None:
     store = Store(scene, 4)
-    key, old = store.set(*pair(scene))
-    store.expect([store.leader], key, old)
+    key = store.set_and_read(*pair(scene))
     store.cluster.kill(*store.followers[1:])
     new, begun = pair(scene)[1], time.perf_counter()
     store.cluster.servers[store.leader].launch("SetVal", key, new)
@@ -83,6 +76,7 @@ def no_commit_without_a_majority(scene: Scene) -> None:
         for server in store.cluster.servers.values():
             expected = f"{server.lane} does not apply a value that only two of four servers have"
             check(value_at(server, key) != str(new), expected, f"{key} is {new}", certain=True)
+    store.check_leads(begun)
 
 
 def true_means_committed(scene: Scene) -> None:
@@ -90,6 +84,7 @@ def true_means_committed(scene: Scene) -> None:
     store.await_entry(store.set(*pair(scene))[0])
     store.cluster.kill(*store.followers)
     leader, (key, value) = store.cluster.servers[store.leader], pair(scene)
+    store.check_leads(time.perf_counter())
     if agrees(leader.attempt("SetVal", key, value, timeout=3)):
         # If it has applied the value, the test of the majority pays.
         expected = "SetVal returns True only when its entry is committed"
@@ -183,7 +178,7 @@ def lagging_log_is_repaired(scene: Scene) -> None:
     store = Store(scene)
     pairs = [store.set(*pair(scene)) for _ in range(4)]
     late = store.followers[0]
-    pass_time(0.2)  # the leader learns that it has them
+    store.spread(*pairs[-1])
     store.cluster.kill(late)
     store.bar(late)
     store.cluster.start(late)
@@ -195,13 +190,12 @@ def lagging_log_is_repaired(scene: Scene) -> None:
 
 def conflicting_entries_are_replaced(scene: Scene) -> None:
     store = Store(scene)
+    store.spread(*store.set(*pair(scene)))
     cluster, old = store.cluster, store.leader
-    store.set(*pair(scene))
-    pass_time(0.2)  # until both followers have it
     cluster.isolate(old)
     stale, value = pair(scene)
     replies = cluster.servers[old].launch("SetVal", stale, value)
-    store.leader, _ = cluster.leader(store.followers, above=store.term)
+    store.leader, store.term = cluster.leader(store.followers, above=store.term)
     pairs = [store.set(*pair(scene)) for _ in range(2)]
     was_applied = value_at(cluster.servers[old], stale)  # then the test of the majority pays
     was_answered = bool(replies)
@@ -220,7 +214,7 @@ def conflicting_entries_are_replaced(scene: Scene) -> None:
 def values_survive_the_leader(scene: Scene) -> None:
     store = Store(scene)
     key, value = store.set(*pair(scene))
-    pass_time(0.2)  # until both followers have it, so that either may win
+    store.spread(key, value)  # so that either follower may win
     store.cluster.kill(store.leader)
     store.cluster.leader(above=store.term)
     store.follow_the_leader()
@@ -234,8 +228,8 @@ def no_vote_for_a_shorter_log(scene: Scene) -> None:
     store.cluster.leader(above=store.term + 5)  # so that there are earlier terms than the log's
     store.follow_the_leader()
     for _ in range(3):
-        store.set(*pair(scene))
-    pass_time(0.2)
+        latest = store.set(*pair(scene))
+    store.spread(*latest)
     voter = store.cluster.servers[store.followers[0]]
     store.cluster.kill(*store.cluster.others(voter.id))
     term, index, last = _end_of_log(store.cluster, voter.id, store.leader, store.term)
@@ -276,7 +270,7 @@ def _end_of_log(cluster: Cluster, voter: int, peer: int, term: int) -> tuple[int
 def follower_forwards_setval(scene: Scene) -> None:
     store = Store(scene)
     for follower in store.followers:
-        store.expect([store.leader], *store.set(*pair(scene), at=follower))
+        store.set_and_read(*pair(scene), at=follower)
 
 
 def setval_fails_without_a_leader(scene: Scene) -> None:

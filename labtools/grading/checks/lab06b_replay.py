@@ -5,9 +5,10 @@ import copy
 import grpc
 from google.protobuf.message import Message
 
-from labtools.grading.checks.lab06_server import APPEND, agrees, described, numbers
+from labtools.grading.checks.lab06_messages import agrees, numbers, renumber
+from labtools.grading.checks.lab06_server import APPEND, described
 from labtools.grading.checks.lab06b_store import Store, pair
-from labtools.grading.checks.protos import NUMBERS, show, status_of
+from labtools.grading.checks.protos import show, status_of
 from labtools.grading.scene import Failed, Scene, check
 from labtools.waiting import pass_time
 
@@ -19,13 +20,15 @@ class Replay:
 
     def __init__(self, scene: Scene) -> None:
         self.scene, store = scene, Store(scene)
-        cluster, follower = store.cluster, store.followers[0]
-        calls = cluster.link(store.leader, follower).calls
         self.keys = []
         for _ in range(2):
-            self.keys.append(store.set(*pair(scene))[0])
-            pass_time(0.25)  # so that each entry travels alone, and a heartbeat comes last
+            key, value = store.set(*pair(scene))
+            self.keys.append(key)
+            store.spread(key, value)  # so that each entry travels alone
+        pass_time(0.15)  # and a heartbeat comes last
         store.await_entry(self.keys[-1])
+        cluster, follower = store.cluster, store.followers[0]
+        calls = cluster.link(store.leader, follower).calls
         self.method = described(scene, APPEND)
         beats = [it for it in cluster.sent(APPEND) if it.receiver == follower]
         accepted = sorted((it.call for it in beats if agrees(it.call.reply)), key=lambda c: c.began)
@@ -44,11 +47,7 @@ class Replay:
         self._term += 10  # ahead of the follower's own elections
         changes = {TERM: self._term, COMMIT: numbers(self.requests[0])[COMMIT], **(changes or {})}
         request = copy.deepcopy(request)
-        fields = sorted(self.method.input_type.fields, key=lambda field: field.number)
-        names = [field.name for field in fields if field.cpp_type in NUMBERS]
-        names[:2] = sorted(names[:2], key=lambda name: "term" not in name.lower())
-        for place, value in changes.items():
-            setattr(request, names[place], value)
+        renumber(request, changes)
         try:
             return agrees(self.server.caller.send(self.method, request))
         except grpc.RpcError as error:

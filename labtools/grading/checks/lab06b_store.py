@@ -1,10 +1,12 @@
 """Lab 6b: a cluster under test, used as a key-value store."""
 
+import contextlib
 import string
 import time
 
 from labtools.grading.checks.lab06_cluster import Cluster, Sent
-from labtools.grading.checks.lab06_server import APPEND, VOTE, Server, agrees, described
+from labtools.grading.checks.lab06_messages import agrees
+from labtools.grading.checks.lab06_server import APPEND, VOTE, Server, described
 from labtools.grading.checks.protos import flat, show, unfold
 from labtools.grading.scene import Failed, Scene, check
 from labtools.waiting import pass_time
@@ -41,10 +43,20 @@ class Store:
 
     def set(self, key: str, value: int | str, at: int | None = None) -> tuple[str, int | str]:
         """Set a value, by default at the leader; return the pair."""
-        server = self.cluster.servers[self.leader if at is None else at]
-        reply = server.call("SetVal", key, value, timeout=5)
+        for _ in range(3):
+            server = self.cluster.servers[self.leader if at is None else at]
+            reply = server.call("SetVal", key, value, timeout=5)
+            if agrees(reply) or all(term <= self.term for term, _ in self.cluster.elections()):
+                break
+            self.follow_the_leader()  # a stall of the machine has caused an election
         check(agrees(reply), f"SetVal at {server.lane} returns True", show(reply) or "nothing")
         return key, value
+
+    def set_and_read(self, key: str, value: int | str, at: int | None = None) -> str:
+        """Set a value, and wait until the leader has applied it; return the key."""
+        self.set(key, value, at)
+        self.expect([self.leader], key, value)
+        return key
 
     def expect(self, ids: list[int], key: str, value: int | str) -> None:
         """Wait until these servers have applied a value."""
@@ -54,7 +66,21 @@ class Store:
                 if time.perf_counter() > deadline:
                     expected = f"GetVal({key}) at {server.lane} returns True and {value!s:.40}"
                     raise Failed(expected, show(server.call("GetVal", key)), server.lane)
-                pass_time(0.1)
+                pass_time(0.05)
+
+    def check_leads(self, since: float) -> None:
+        """Raise Failed if the leader had been deposed by then: its refusals prove nothing."""
+        if self.cluster.relayed:
+            self.cluster.until(
+                lambda: any(it.sender == self.leader for it in self.cluster.sent(APPEND, since)),
+                f"server {self.leader} goes on sending heartbeats",
+                1,
+            )
+
+    def spread(self, key: str, value: int | str) -> None:
+        """Give a value time to reach all servers. Other tests judge a True that comes too soon."""
+        with contextlib.suppress(Failed):
+            self.expect(self.cluster.others(), key, value)
 
     def carriers(self, key: str) -> list[Sent]:
         """Return the AppendEntries that have carried a key."""

@@ -1,0 +1,57 @@
+"""Labs 6 and 6b: the gate, which learns how the submission's server is started."""
+
+import contextlib
+
+from labtools.grading.checks.lab06_client import start_client
+from labtools.grading.checks.lab06_peers import ME, Lone
+from labtools.grading.checks.lab06_server import ELECTION_TIME, VOTE
+from labtools.grading.checks.launching import new_port
+from labtools.grading.checks.patience import is_unfinished
+from labtools.grading.scene import Failed, Scene
+
+
+def gate(scene: Scene) -> None:
+    """A server listens, or at least the client starts."""
+    try:
+        lone = _start_somehow(scene)
+    except Failed as failure:
+        client = "client" in scene.scripts and start_client(scene, [new_port(scene)])
+        if not client or client.ends(0.5):
+            raise
+        scene.learned["no_server"] = failure.seen
+        return
+    if _stands(lone, 1.5):
+        scene.learned.update(asks_for_votes=True, patience=ELECTION_TIME / 2)
+    elif lone.server.attempt(VOTE, 1, 0) is not None:
+        if "fixed_port" in scene.learned:
+            scene.learned["asks_for_votes"] = _stands(lone, ELECTION_TIME)
+    elif not is_unfinished(lone.server.program) and _stands(lone, ELECTION_TIME):
+        scene.learned.update(asks_for_votes=True, starts_late=True)
+        scene.remark("A server answers only some time after its start. The tests wait for that.")
+    else:  # there is nothing to wait for
+        scene.learned["patience"] = 1.5
+
+
+def _stands(lone: Lone, timeout: float) -> bool:
+    """Tell whether it asks for votes in time."""
+    with contextlib.suppress(Failed):
+        lone.election(timeout=timeout)
+    return bool(lone.sent(VOTE))
+
+
+def _start_somehow(scene: Scene) -> Lone:
+    try:
+        lone = Lone(scene)
+    except Failed as failure:
+        if any(program.running for program in scene.programs):
+            raise
+        scene.learned["arguments"] = ["config.conf"]
+        try:
+            lone = Lone(scene)
+        except Failed:
+            raise failure from None
+    if lone.server.port in (ports := lone.server.wait()):
+        return lone
+    lone.server.program.stop()
+    scene.learned["fixed_port"] = min(ports) - ME
+    return Lone(scene)
