@@ -72,6 +72,7 @@ def suspend(shell):
 
 
 @pytest.mark.parametrize("script, arguments", PROMPTS)
+@pytest.mark.linux
 def test_a_client_suspended_with_ctrl_z_comes_back_and_can_be_told_to_end(
     spawn, tmp_path, script, arguments
 ):

@@ -158,6 +158,7 @@ def test_the_server_reads_no_more_from_a_client_until_it_takes_its_answers(serve
 # --- Clients that go ---
 
 
+@pytest.mark.linux
 def test_clients_that_reset_cost_no_worker(server):
     for k in range(200):
         sock = connect(server.port_number)
@@ -168,6 +169,7 @@ def test_clients_that_reset_cost_no_worker(server):
     wait_until(lambda: server.out.count(" disconnected") == 201)
 
 
+@pytest.mark.linux
 def test_a_reset_in_the_middle_of_a_number_leaves_nothing(server):
     for _ in range(100):
         sock = connect(server.port_number)

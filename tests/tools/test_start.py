@@ -37,6 +37,7 @@ def children() -> set[str]:
 
 
 @pytest.mark.slow
+@pytest.mark.linux
 def test_a_ring_shows_each_line_with_its_name_and_ctrl_c_leaves_nothing_behind(start):
     before = children()
     ring = start("ring", 6, "-m", 5)
@@ -69,6 +70,7 @@ def test_a_cluster_elects_a_leader_that_a_client_finds(spawn, start):
 
 
 @pytest.mark.slow
+@pytest.mark.linux
 def test_a_ring_a_cluster_and_their_pages_start_and_end_together(start):
     before = children()
     both = start("watch", 2)
@@ -87,6 +89,7 @@ def test_a_ring_a_cluster_and_their_pages_start_and_end_together(start):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("what, signum", [("ring", signal.SIGTERM), ("cluster", signal.SIGHUP)])
+@pytest.mark.linux
 def test_a_signal_at_any_moment_of_the_start_ends_everything(start, what, signum):
     before = children()
     for moment in (None, r"registry \| |server 0 \| ", r"node \d+ \| |server 1 \| "):
