@@ -2,6 +2,7 @@
 
 import importlib
 import os
+import re
 import sys
 import time
 import traceback
@@ -69,9 +70,9 @@ def observe(scene: Scene, job: Job) -> Outcome:
     if outcome.status in LOST:
         outcome.delayed = delays.matter([p.pid for p in scene.programs if p.running])
         outcome.trace = scene.trace.events()
-        outcome.seen = with_causes(scene, outcome.seen).replace(f"{scene.folder}{os.sep}", "")
+        outcome.seen = without_folders(scene, with_causes(scene, outcome.seen))
         for event in outcome.trace:
-            event.text = event.text.replace(f"{scene.folder}{os.sep}", "")
+            event.text = without_folders(scene, event.text)
     if job.test == GATE:
         outcome.findings = job.findings
         outcome.findings.learned = scene.learned
@@ -97,6 +98,12 @@ def verdict(scene: Scene, test: Callable[[Scene], None]) -> Outcome:
         if not scene.sandbox.overrun:  # after that, no program can be started
             raise
     return Outcome("passed")
+
+
+def without_folders(scene: Scene, text: str) -> str:
+    """Shorten the paths in the test's temporary copies to what the student knows."""
+    home, sep = re.escape(str(scene.sandbox.home)), re.escape(os.sep)
+    return re.sub(rf"{home}{sep}\w+{sep}", "", text)
 
 
 def with_causes(scene: Scene, seen: str) -> str:

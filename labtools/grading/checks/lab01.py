@@ -16,7 +16,7 @@ from labtools.grading.checks.lab01_peers import (
     content,
     show,
 )
-from labtools.grading.checks.launching import OTHER_HOST, attempt, check_command_lines
+from labtools.grading.checks.launching import OTHER_HOST, attempt, check_command_lines, note_broken
 from labtools.grading.scene import Failed, Scene, check
 
 ABANDON_AFTER = 3.0  # s of silence
@@ -27,10 +27,11 @@ SENDS = 5, 6  # of one message; "5 retries" is read with and without the first
 
 def gate(scene: Scene) -> None:
     """The server listens, or the client sends a start message."""
-    failures = SERVER.learn(scene, Server), CLIENT.learn(scene, RawServer)
+    failures = SERVER.learn(scene, Server), lab01_dialects.learn_client(scene)
     if all(failures):
         raise failures[0]
     lab01_dialects.learn(scene)
+    note_broken(scene, [SERVER, CLIENT])
 
 
 def command_lines(scene: Scene) -> None:
@@ -182,14 +183,13 @@ def silent_session_is_abandoned(scene: Scene) -> None:
 def busy_server_abandons_sessions(scene: Scene) -> None:
     client = RawClient(server := Server(scene))
     messages = client.begin()
-    client.deliver(messages[:2])
     other = RawClient(server, content(scene, 30_000))
-    scene.note_step("be silent, while another client sends a message every 0.2 s")
+    scene.note_step("send no data, while another client sends a message every 0.2 s")
     scene.trace.fault(client.lane, "falls silent")
     for message in [other.start, *other.pieces()][: round((ABANDON_AFTER + SWEEP_TIME) / 0.2)]:
         other.send(message)
         other.replies(0.2)
-    _check_abandoned(client, messages[2:])
+    _check_abandoned(client, messages)
 
 
 def short_silence_is_survived(scene: Scene) -> None:
@@ -209,10 +209,32 @@ def data_without_a_session_is_survived(scene: Scene) -> None:
     RawClient(server).transfer().check_received()
 
 
+def _repeat_data(scene: Scene) -> None:
+    client = RawClient(Server(scene))
+    first = client.begin()[0]
+    client.exchange(first)
+    client.repeat(first)
+
+
+def _watch_the_removal(scene: Scene) -> None:
+    """Raise Failed unless the server prints or saves something about 1 s after a transfer."""
+    client = RawClient(server := Server(scene)).transfer()
+    server.pause(KEEP_FINISHED - 0.35)
+    before = server.program.out, client.saved()
+    server.pause(SWEEP_TIME)
+    check((server.program.out, client.saved()) != before, "a sign of the removal", "none")
+
+
 def finished_session_is_kept(scene: Scene) -> None:
     client = RawClient(server := Server(scene)).transfer()
     server.pause(KEEP_FINISHED - 0.35)
-    client.any_ack(client.pieces()[-1])
+    try:
+        client.any_ack(client.pieces()[-1])
+    except Failed:
+        # A server that acknowledges no duplicate at all pays for that in the test about them.
+        if attempt(scene, _repeat_data) and not attempt(scene, _watch_the_removal):
+            return
+        raise
     damage = attempt(scene, lambda scene: client.check_received())
     if damage and not attempt(scene, duplicate_data_is_acked_once_saved):  # else charged there
         raise damage
@@ -247,7 +269,7 @@ def server_works_with_the_reference(scene: Scene) -> None:
 def client_sends_start(scene: Scene) -> None:
     server = RawServer(scene)
     fields = [field.strip() for field in server.start[2].decode("latin-1").split("|")]
-    wanted = [server.name, str(len(server.data))]
+    wanted = [server.name, str(server.size)]
     expected = " | ".join(["s", "seqno0", *wanted])
     check(fields == wanted, expected, show(server.start[0]), certain=True)
 
@@ -259,6 +281,8 @@ def client_sends_file(scene: Scene) -> None:
 
 
 def client_sends_any_file(scene: Scene) -> None:
+    seen = "it takes pictures only"
+    check(not scene.learned.get("pictures"), "the client sends any file", seen, certain=True)
     for data in (b"x", _binary(scene), content(scene, 120_000)):
         RawServer(scene, data).check_file()
     RawServer(scene, b"")
@@ -268,7 +292,7 @@ def client_keeps_to_buf_size(scene: Scene) -> None:
     server = RawServer(scene, content(scene, 20_000))
     server.buf_size = scene.random.randint(120, 160)
     expected = f"no data message is longer than the buf_size of {server.buf_size}"
-    message, left = server.start, len(server.data) * 0.8  # another test is about the file's end
+    message, left = server.start, server.size * 0.8  # another test is about the file's end
     while left > 0:
         message = server.follow(message)
         left -= len(message[0])
@@ -281,7 +305,8 @@ def _check_waits(server: RawServer, message: bytes) -> None:
     for datagram in server.replies(0.2):
         if datagram != message:
             expected = f"no other message or data before the ack to `{show(message)}`"
-            raise server.failure(expected, datagram)
+            same = " again, but with other data" if show(datagram) == show(message) else ""
+            raise patience.failure(expected, f"`{show(datagram)}`{same}", server.program)
 
 
 def client_waits_for_each_ack(scene: Scene) -> None:
@@ -324,7 +349,6 @@ def client_waits_half_a_second(scene: Scene) -> None:
         waited = statistics.median(waits)
         expected = f"the client waits 0.5 s for the ack to a {kind} message"
         check(0.35 < waited < 0.75, expected, f"{waited:.1f} s\n{server.program.tail()}")
-        server.program.stop()
 
 
 def client_gives_up(scene: Scene) -> None:

@@ -1,5 +1,6 @@
 """Lab 1: find the faults that would fail every test, so that each is charged in one only."""
 
+import re
 import time
 
 from labtools.grading.checks.lab01_peers import (
@@ -11,10 +12,18 @@ from labtools.grading.checks.lab01_peers import (
     RawServer,
     Server,
 )
-from labtools.grading.checks.launching import attempt
-from labtools.grading.scene import Scene, check
+from labtools.grading.checks.launching import attempt, sources
+from labtools.grading.scene import Failed, Scene, check
 
 DISK_TIME = 1.5  # s for the file of a server that does not put off writing it
+
+
+def learn_client(scene: Scene) -> Failed | None:
+    """Learn how the client starts; one that opens its file as a picture is given pictures."""
+    code = b"".join(path.read_bytes() for path in sources(scene.folder))
+    if re.search(rb"Image\.open|imread", code) and attempt(scene, RawServer):
+        scene.learned["pictures"] = True
+    return CLIENT.learn(scene, RawServer)
 
 
 def learn(scene: Scene) -> None:

@@ -24,6 +24,7 @@ CLIENT = Role("client", CLIENT_FORMS, (PORT,))
 MAX_DATAGRAM = 65507  # bytes
 SAVE_TIME = 4.5  # s; some servers write the file when they remove its session
 RETRY_TIME = 6.0  # s for a retry, where another test is about the timeout
+PICTURE_HEADER, PICTURE_SIZE = b"P6 160 160 255\n", 160 * 160 * 3  # in the format PPM
 ACK = re.compile(rb"\s*a\s*\|\s*(\d+)\s*(?:\|\s*(\d+)\s*)?")
 START = re.compile(rb"s\s*\|\s*(\d+)\s*\|(.*)", re.S)
 # A blank after the second | belongs to the data if there is none before it.
@@ -247,17 +248,24 @@ class RawServer(Peer):
     """The judge as the server to which the submission's client, now started, sends a file."""
 
     def __init__(self, scene: Scene, data: bytes | None = None, host: str = HOST):
+        for earlier in scene.programs:  # a client may bind a fixed port of its own
+            if not earlier.stopped:
+                earlier.stop()
         port = new_port(scene, socket.SOCK_DGRAM)
         super().__init__(scene, f"{GRADER} as server", host, port)
         self.data = content(scene, scene.random.randint(4200, 4900)) if data is None else data
         self.name, self.buf_size = new_name(scene), 1024
         path = scene.work() / new_name(scene)
+        if takes_pictures := scene.learned.get("pictures"):
+            self.data = PICTURE_HEADER + content(scene, PICTURE_SIZE)
         path.write_bytes(self.data)
         self.program = CLIENT.start(scene, port, host=host, path=path, name=self.name)
         first = patience.wait(self.listen, self.program, idle=3)
         if not (start := START.fullmatch(first or b"")):
             raise self.failure("a start message `s | seqno0 | filename | total_size`", first)
-        self.start = start
+        self.start, self.size = start, len(self.data)
+        if takes_pictures and (size := re.search(rb"\|\s*(\d+)\s*$", start[2])):
+            self.size = int(size[1])  # it may have converted the picture
         delimiter = " | " if b" | " in start[0] else "|"
         self.dialect = Dialect(delimiter, *scene.learned.get("steps of client", ()))
 
@@ -288,7 +296,7 @@ class RawServer(Peer):
 
     def collect(self) -> list[re.Match[bytes]]:
         """Acknowledge messages until the file's size is reached; return the data messages."""
-        messages, left = [self.start], len(self.data)
+        messages, left = [self.start], self.size
         while left > 0:
             messages.append(self.follow(messages[-1]))
             left -= len(messages[-1][2]) or 1

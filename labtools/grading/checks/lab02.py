@@ -2,6 +2,7 @@
 
 import ast
 import contextlib
+import re
 import select
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -20,7 +21,13 @@ from labtools.grading.checks.lab02_peers import (
     learn_dialect,
     results,
 )
-from labtools.grading.checks.launching import OTHER_HOST, check_command_lines, new_port, sources
+from labtools.grading.checks.launching import (
+    OTHER_HOST,
+    check_command_lines,
+    new_port,
+    note_broken,
+    sources,
+)
 from labtools.grading.checks.wire import Recorder, show
 from labtools.grading.scene import GRADER, Failed, Program, Scene, Unobservable, check
 
@@ -32,6 +39,7 @@ def gate(scene: Scene) -> None:
         raise failures[0]
     if SERVER.works(scene):
         learn_dialect(scene)
+    note_broken(scene, [SERVER, CLIENT])
 
 
 def command_lines(scene: Scene) -> None:
@@ -231,8 +239,15 @@ def client_ends_when_the_server_goes(scene: Scene) -> None:
         run.wait()
         check(relay.is_cut, "the client asks for several numbers", run.client.tail())
         client, numbers = run.client, run.numbers
+        unanswered = numbers[sum(bool(reply) for _, reply in relay.exchanges()) :]
     else:
-        client, numbers = _hang_up(scene), primes.TWELVE
+        client, numbers, unanswered = _hang_up(scene), primes.TWELVE, primes.TWELVE
     patience.expect(lambda: client.ends(0), "the client ends when the server goes", client, idle=4)
+    # Most such clients take an empty read for "no", and end only when a later send fails.
+    invented = any(re.search(rf"\b{n} is not (a )?prime", client.out) for n in unanswered)
     last = results(client.out, numbers)[-1]
-    check(last is None, "no result for a number that was never answered", client.tail())
+    check(
+        last is None and not invented,
+        "no result for a number that was never answered",
+        client.tail(),
+    )

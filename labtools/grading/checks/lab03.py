@@ -13,7 +13,7 @@ from labtools.grading.checks.lab03_systems import (
     system,
     working,
 )
-from labtools.grading.checks.launching import Role, attempt, check_command_lines
+from labtools.grading.checks.launching import Role, attempt, check_command_lines, note_broken
 from labtools.grading.scene import Failed, Scene, check
 
 ROLES = SERVER, PRIME, GCD, CLIENT
@@ -76,6 +76,24 @@ def gate(scene: Scene) -> None:
         workers = [w for w in (PRIME, GCD) if not attempt(scene, functools.partial(_together, w))]
         if workers:
             scene.learned["together"] = [role.name for role in (SERVER, CLIENT, *workers)]
+    together = scene.learned.get("together", [])
+    note_broken(scene, [role for role in ROLES if role.name not in together])
+
+
+def _agree_on_another_order(scene: Scene) -> bool:
+    """Tell whether both ends swap a pair of ports, so that the task's command lines work."""
+    orders = {role: scene.learned[f"form of {role.name}"][0].split() for role in ROLES}
+    server = orders[SERVER]
+    workers = [{"{2}": "{0}", "{3}": "{1}"}.get(word) for word in server[2:]]
+    wanted = {CLIENT: server[:2], PRIME: workers, GCD: workers}
+    if server == SERVER.forms[0].split() or any(orders[role] != wanted[role] for role in wanted):
+        return False
+    for role in ROLES:
+        scene.learned[f"form of {role.name}"][1] = []  # ports in the source stay as they are
+        if role.works(scene):
+            _alone(role, scene)
+    scene.remark("The programs agree on another order of the ports than the task's.")
+    return True
 
 
 def command_lines(scene: Scene) -> None:
@@ -83,7 +101,7 @@ def command_lines(scene: Scene) -> None:
         for role in ROLES:
             del scene.learned[f"form of {role.name}"]
         _together(working(scene, PRIME, GCD)[0], scene)
-    else:
+    elif not _agree_on_another_order(scene):
         check_command_lines(scene, {role: functools.partial(_alone, role) for role in ROLES})
 
 
@@ -130,7 +148,7 @@ def answers_have_the_given_words(scene: Scene) -> None:
     ):
         if worker in workers:
             answer = programs.ask(command)
-            fits = re.search(rf"\b{pattern}\b", " ".join(answer.split()))
+            fits = re.search(rf"\b{pattern}\b", " ".join(answer.lower().split()))
             check(fits, right_answer(command), repr(answer), certain=True)
 
 

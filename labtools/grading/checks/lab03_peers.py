@@ -26,6 +26,8 @@ CLIENT = Role("client", FORMS, (5555, 5556))
 PRIME = Role("prime", FORMS, (5557, 5558))
 GCD = Role("gcd", FORMS, (5557, 5558))
 SOCKETS = "client_inputs", "client_outputs", "worker_inputs", "worker_outputs"
+# What makes a client look for answers. Some skip an empty line, or end at it.
+NUDGE, NUDGE_ANSWER = "isprime 2", "2 is prime"
 JOIN_TIME = 0.1  # s from a handshake until the judge's own subscription has arrived
 POLL_TIME = 4.0  # s for which a program may wait on one socket before it looks at the other
 
@@ -180,6 +182,8 @@ class Client:
         """Return the client's next line, if any, and reply as its own server would."""
         if lines := self.inputs.take():
             self.inputs.send(self.scene.learned.get("confirmation", "ok").replace("{}", lines[0]))
+            if lines[0].strip() == NUDGE:
+                self.outputs.send(NUDGE_ANSWER)
         return [line.strip() for line in lines]
 
     def submit(self, line: str) -> None:
@@ -192,7 +196,7 @@ class Client:
 
     def show(self, answer: str) -> None:
         """Publish an answer, and wait until the client prints it."""
-        screen = Screen(self.program)
+        screen = Screen(self.program, NUDGE)
         self.scene.note_step(f"send to client_outputs: {answer}")
         self.outputs.send(answer)
 
@@ -206,14 +210,14 @@ class Client:
 class Screen:
     """What a client prints from now on. Many print answers only after a line is typed."""
 
-    def __init__(self, client: Program, pause: float = 0.4) -> None:
-        self.client, self.pause = client, pause
+    def __init__(self, client: Program, line: str = "", pause: float = 0.4) -> None:
+        self.client, self.line, self.pause = client, line, pause
         self.begin, self.pressed = len(client.out), time.monotonic()
 
     def find(self, pattern: str) -> re.Match[str] | None:
-        """Return the first match so far; without one, press Enter now and then."""
+        """Return the first match so far; without one, type the line now and then."""
         match = re.search(pattern, self.client.out[self.begin :])
         if not match and time.monotonic() > self.pressed + self.pause:
-            self.client.type("")
+            self.client.type(self.line)
             self.pressed, self.pause = time.monotonic(), self.pause * 1.3
         return match

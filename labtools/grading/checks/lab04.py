@@ -19,11 +19,18 @@ from labtools.grading.checks.lab04_peers import (
     Server,
     in_order,
     method_of,
+    takes_lines,
     texts,
     values,
     verdicts,
 )
-from labtools.grading.checks.launching import HOST, OTHER_HOST, check_command_lines, new_port
+from labtools.grading.checks.launching import (
+    HOST,
+    OTHER_HOST,
+    check_command_lines,
+    new_port,
+    note_broken,
+)
 from labtools.grading.scene import GRADER, Failed, Scene, check
 
 EXAMPLES = {"reverse": "reverse abcd", "split": "split ab cd", "isprime": "isprime 7"}
@@ -44,9 +51,20 @@ def _check_answers(server: Server, function: str, lane: str = GRADER) -> None:
     check(found, f"an answer from {function}", "its reply is empty", certain=True)
 
 
+def _learn_whether_it_takes_lines(server: Server) -> None:
+    """Some servers have one method, which is given the typed line; an echo does not count."""
+    scene, replies = server.scene, []
+    scene.learned["takes lines"] = True
+    with contextlib.suppress(Failed):
+        replies = texts(server.call("reverse", "abcd"))
+    scene.learned["takes lines"] = any("dcba" in text and "esrever" not in text for text in replies)
+
+
 def _learn_functions(scene: Scene) -> None:
     server = Server(scene)
     scene.learned["served"] = []
+    if len(scene.services.methods) == 1:
+        _learn_whether_it_takes_lines(server)
     for function in NAMES:
         with contextlib.suppress(Failed):
             _check_answers(server, function)
@@ -70,6 +88,7 @@ def gate(scene: Scene) -> None:
     if all(failures):
         failures[0].seen += f"\nprotoc says: {complaint}" if complaint else ""
         raise failures[0]
+    note_broken(scene, [SERVER, CLIENT])
 
 
 def command_lines(scene: Scene) -> None:
@@ -85,7 +104,7 @@ def _expect(client: Client, fact: Callable[[], object], expected: str) -> None:
 def _reverse(client: Client, text: str) -> None:
     client.command(f"reverse {text}")
     answers = [answer.strip() for answer in texts(client.replies) if answer.strip()]
-    if text not in map(str.strip, texts(client.requests)) and text[::-1] not in answers:
+    if text not in map(str.strip, client.arguments) and text[::-1] not in answers:
         raise client.failure(f"the client sends the text {text!r}")
     expected = "the client prints the server's reply"
     _expect(client, lambda: any(answer in client.output for answer in answers), expected)
@@ -93,7 +112,7 @@ def _reverse(client: Client, text: str) -> None:
 
 def _split(client: Client, words: list[str]) -> None:
     client.command(f"split {' '.join(words)}")
-    text, delimiter, *_ = *in_order(client.calls[-1].method, texts(client.requests)), "", ""
+    text, delimiter, *_ = *in_order(method_of(client.scene, "split"), client.arguments), "", ""
     parts = [part for part in texts(client.replies) if part]
     if words not in (text.split(delimiter or None), texts(client.replies)):
         raise client.failure(f"the client sends {' '.join(words)!r}, and a blank as the delimiter")
@@ -109,7 +128,8 @@ def _split(client: Client, words: list[str]) -> None:
 def _isprime(client: Client, numbers: list[int]) -> None:
     def are_sent() -> bool:
         sent = map(int, re.findall(r"\d+", str(values(client.requests))))
-        return [n for n in sent if n] == numbers and all(call.done for call in client.calls)
+        is_over = len(verdicts(client.replies)) >= len(numbers) or all(c.done for c in client.calls)
+        return [n for n in sent if n] == numbers and is_over
 
     def are_printed() -> bool:
         pieces = re.split(r"\\n|[\n,;]|(?<=prime) (?=\d)", client.output)
@@ -150,6 +170,8 @@ def _working_client(scene: Scene) -> tuple[Client, str]:
         try:
             client = Client(scene, function)
             client.command(line)
+            if not client.replies:
+                raise client.failure(f"the client calls {function}")
             check(not client.program.ends(0.2), "the client runs on", client.program.tail())
             return client, line
         except Failed as failure:
@@ -219,6 +241,8 @@ def _check_streams(scene: Scene) -> None:
 
 
 def isprime_is_a_stream(scene: Scene) -> None:
+    seen = "one method takes all commands as text"
+    check(not takes_lines(scene), "a function isprime that takes numbers", seen, certain=True)
     _check_streams(scene)
     _check_answers(Server(scene), "isprime")
 

@@ -35,9 +35,16 @@ NAMES = {"reverse": "rev", "split": "spl", "isprime": "prim"}  # what a method's
 DELIMITER = re.compile(r"(?i)del|sep")
 
 
+def takes_lines(scene: Scene) -> bool:
+    """Tell whether the server has one method for all three functions, which takes typed lines."""
+    return bool(scene.learned.get("takes lines"))
+
+
 def method_of(scene: Scene, function: str) -> MethodDescriptor:
     """Return a function's method: by its name, else by the order of the task's three."""
     methods: list[MethodDescriptor] = scene.services.methods
+    if takes_lines(scene):
+        return methods[0]
     if len(methods) == 3 and not any(NAMES[function] in each.name.lower() for each in methods):
         return methods[list(NAMES).index(function)]
     return scene.services.find(NAMES[function], f"a function {function}")
@@ -96,6 +103,8 @@ class Server:
         """Call isprime, with a stream if it takes one; return the replies."""
         self.scene.note_step(f"call isprime with {numbers}")
         is_stream = method_of(self.scene, "isprime").client_streaming
+        if takes_lines(self.scene):
+            return self.call("isprime", " ".join(map(str, numbers)), lane=lane)
         replies = []
         for group in [numbers] if is_stream else [[number] for number in numbers]:
             call = Call(self, "isprime", lane)
@@ -110,7 +119,7 @@ class Call:
 
     def __init__(self, server: Server, function: str, lane: str = GRADER) -> None:
         self.scene, self.program, self.lane = server.scene, server.program, lane
-        self.method = method_of(self.scene, function)
+        self.function, self.method = function, method_of(self.scene, function)
         self.replies: list[Message] = []
         self.error = ""
         self.done = False
@@ -138,6 +147,8 @@ class Call:
 
     def send(self, *arguments: object) -> None:
         """Send one request."""
+        if takes_lines(self.scene):
+            arguments = (f"{self.function} {arguments[0]}",)
         request = build(self.method.input_type, arguments, arguments)
         text = f"{self.method.name} {show(request)}"
         self.scene.trace.message(self.lane, self.program.lane, text)
@@ -217,27 +228,42 @@ class Client:
         self.program = CLIENT.start(scene, port)
         self.relay.sender = self.program.lane
         self.programs = [self.program, *others]
-        self._calls = self._printed = 0  # before the last command
+        # Before the last command. A client may keep one stream open for all its commands.
+        self._ended: set[int] = set()
+        self._requests = self._replies = self._printed = 0
 
     def command(self, line: str) -> None:
         """Type a line, and wait until the client has made a call."""
-        self._calls, self._printed = len(self.relay.calls), len(self.program.out)
+        self._ended = {id(call) for call in self.relay.calls if call.done}
+        self._requests += len(self.requests)
+        self._replies += len(self.replies)
+        self._printed = len(self.program.out)
         self.scene.note_step(f"type in the client: {line}")
         self.program.type(line)
         expected = f"the client calls the server for `{line}`"
-        patience.expect(lambda: any(call.done for call in self.calls), expected, *self.programs)
+        patience.expect(self._is_answered, expected, *self.programs)
+
+    def _is_answered(self) -> bool:
+        has_ended = (c.done or (c.method.client_streaming and self.replies) for c in self.calls)
+        return bool(self.requests) and any(has_ended)
 
     @property
     def calls(self) -> list[grpc_relay.Call]:
-        return self.relay.calls[self._calls :]
+        return [call for call in self.relay.calls if id(call) not in self._ended]
 
     @property
     def requests(self) -> list[Message]:
-        return [request for call in self.calls for request in call.requests]
+        return [each for call in self.relay.calls for each in call.requests][self._requests :]
 
     @property
     def replies(self) -> list[Message]:
-        return [reply for call in self.calls for reply in call.replies]
+        return [each for call in self.relay.calls for each in call.replies][self._replies :]
+
+    @property
+    def arguments(self) -> list[str]:
+        """The texts that it has sent for the last command."""
+        sent = texts(self.requests)
+        return [line.partition(" ")[2] for line in sent] if takes_lines(self.scene) else sent
 
     @property
     def output(self) -> str:

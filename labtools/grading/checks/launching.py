@@ -9,7 +9,7 @@ import re
 import socket
 import sys
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -138,6 +138,11 @@ def attempt(scene: Scene, trial: Callable[[Scene], object]) -> Failed | None:
         for program in scene.programs[before:]:
             program.stop()
     return None
+
+
+def note_broken(scene: Scene, roles: Iterable[Role]) -> None:
+    """End the gate: a test need not be repeated if a program ends that has never worked."""
+    scene.learned["broken"] = [role.name for role in roles if not role.works(scene)]
 
 
 def check_command_lines(scene: Scene, trials: dict[Role, Callable[[Scene], object]]) -> None:

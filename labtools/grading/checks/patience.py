@@ -66,8 +66,14 @@ def expect(
 def failure(expected: str, seen: str, *programs: Program) -> Failed:
     """Return a failure of the first program, with the last lines of all of them."""
     lines = [seen, *(program.tail() for program in programs)]
-    certain = any(map(is_unfinished, programs))
+    certain = any(map(is_unfinished, programs)) or any(map(ends_as_in_the_gate, programs))
     return Failed(expected, "\n".join(filter(None, lines)), programs[0].lane, certain)
+
+
+def ends_as_in_the_gate(program: Program) -> bool:
+    """Tell whether it has ended by itself, and has worked with no command line in the gate."""
+    has_ended = not program.running and not program.stopped
+    return has_ended and program.role in program.scene.learned.get("broken", [])
 
 
 def is_unfinished(program: Program) -> bool:

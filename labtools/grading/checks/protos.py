@@ -17,6 +17,7 @@ import grpc
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 from google.protobuf.descriptor import FieldDescriptor, MethodDescriptor
 
+from labtools.grading.checks.launching import sources
 from labtools.grading.scene import GRADER, Scene, check
 
 UNSIGNED = {FieldDescriptor.CPPTYPE_UINT32, FieldDescriptor.CPPTYPE_UINT64}
@@ -26,6 +27,7 @@ NUMBERS = UNSIGNED | {
     FieldDescriptor.CPPTYPE_DOUBLE,
     FieldDescriptor.CPPTYPE_FLOAT,
 }
+IMPORTED_STUB = re.compile(rb"(?m)(?:^\s*from|\bimport|,) +(?:\w+\.)*(\w+)_pb2_grpc\b(?!\.)")
 SILENCE = grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED  # no reply has come
 CHANNEL_OPTIONS = [
     ("grpc.enable_http_proxy", 0),
@@ -39,10 +41,23 @@ def compile_all(folder: Path) -> dict:
     described, complaint = [], ""
     for proto in sorted(folder.rglob("*.proto")):
         try:
+            proto = _as_imported(proto, folder)
             described.append(base64.b64encode(_generate(proto, folder)).decode())
         except subprocess.CalledProcessError as error:
             complaint += error.stderr.decode(errors="replace")
     return {"described": described, "complaint": complaint}
+
+
+def _as_imported(proto: Path, folder: Path) -> Path:
+    """Return the only .proto file under the name that the scripts import.
+
+    Students rename the file when they hand it in, and their old stubs hide that from them.
+    """
+    code = b"\n".join(path.read_bytes() for path in sources(folder))
+    stems = {stem.decode() for stem in IMPORTED_STUB.findall(code)}
+    if len(stems) != 1 or proto.stem in stems or len(list(folder.rglob("*.proto"))) > 1:
+        return proto
+    return proto.rename(proto.with_stem(stems.pop()))
 
 
 def _generate(proto: Path, folder: Path) -> bytes:
