@@ -91,7 +91,7 @@ def check(args: argparse.Namespace) -> int:
     options = command.read_options(args, [args.lab])
     options.rubric = select(options.tests(args.lab), args.milestone, args.only)
     if args.list:
-        print(listing(options.rubric))
+        sys.stdout.write(f"{listing(options.rubric)}\n")  # in one piece, for `| head`
         return 0
     found = submissions.find_lab(args.path, args.lab)
     with command.installed(args.packages) as options.site, command.this_machine(args) as machine:

@@ -12,6 +12,7 @@ from labtools.grading.checks.lab02 import used_names
 from labtools.grading.checks.lab02_peers import Dialect, results
 from labtools.grading.checks.launching import FIXED_PORT
 from labtools.grading.checks.protos import Services, fill, unfold
+from labtools.grading.judge import without_folders
 
 
 @pytest.mark.parametrize("message", [b"d | 1 |  x", b"d|1| x"])
@@ -79,6 +80,24 @@ def test_a_reply_may_have_its_result_before_the_term(tmp_path):
     )
     method = Services(tmp_path).find("vote", "the RPC RequestVote")
     assert unfold(fill(method.output_type, [1, False])) == [False, 1]
+
+
+@pytest.mark.parametrize(
+    "line",
+    ["import old_pb2_grpc as rpc", "import grpc, old_pb2_grpc", "from old_pb2_grpc import SStub"],
+)
+def test_the_only_proto_file_is_compiled_under_the_imported_name(tmp_path, line):
+    (tmp_path / "new.proto").write_text('syntax = "proto3"; service S {}')
+    (tmp_path / "client.py").write_text(line)
+    assert not Services(tmp_path).complaint
+    assert "class SStub" in (tmp_path / "old_pb2_grpc.py").read_text()
+
+
+@pytest.mark.parametrize("folder", ["submission", "copy2"])
+def test_a_traceback_names_a_script_without_its_temporary_folder(tmp_path, folder):
+    scene = Mock(sandbox=Mock(home=tmp_path))
+    line = f'File "{tmp_path / folder / "server.py"}", line 8'
+    assert without_folders(scene, line) == 'File "server.py", line 8'
 
 
 def test_the_report_for_the_student_leaves_hidden_tests_out():
