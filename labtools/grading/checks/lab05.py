@@ -315,11 +315,16 @@ def key_and_text_may_have_blanks(scene: Scene) -> None:
         check(is_whole, f"{command} sends the key `{key}`", client.program.tail())
 
 
-def _join_into_keys(ring: Ring) -> tuple[Node, list[str]]:
-    """Let a node join among keys that need no wrapping interval; return it, and its keys."""
+def _save_inner_keys(ring: Ring) -> list[str]:
+    """Save keys that need neither an interval that wraps nor the end of one."""
     inside = [k for node in ring.nodes if 0 not in ring.arc(node) for k in ring.arc(node)[1:-1]]
     keys = ring.fill(inside[::2])
     check(keys, "save works at the owner of a key", "for no key")
+    return keys
+
+
+def _join_among(ring: Ring, keys: list[str]) -> tuple[Node, list[str]]:
+    """Add nodes until one owns some of these keys; return it, and its keys."""
     for _ in range(4):  # with the ids of the example, the first will do
         node = ring.grow()
         if own := [key for key in keys if ring.key_id(key) in ring.arc(node)[1:-1]]:
@@ -329,7 +334,7 @@ def _join_into_keys(ring: Ring) -> tuple[Node, list[str]]:
 
 def keys_move_to_a_node_that_joins(scene: Scene) -> None:
     ring = Ring(scene, 3)
-    node, keys = _join_into_keys(ring)
+    node, keys = _join_among(ring, _save_inner_keys(ring))
     if not all(ring.ask("find", key, node).success for key in keys):
         ring.settle()  # some fetch their keys only after their first finger table
     for key in keys:
@@ -345,7 +350,12 @@ def keys_move_to_a_node_that_joins(scene: Scene) -> None:
 
 def moved_key_leaves_no_copy(scene: Scene) -> None:
     ring = Ring(scene, 3)
-    node, moved = _join_into_keys(ring)
+    keys = _save_inner_keys(ring)
+    try:
+        node, moved = _join_among(ring, keys)
+    except Failed:
+        scene.remark("A node cannot join a ring that has keys; that costs only the test of a join.")
+        return
     moved = [key for key in moved if ring.ask("remove", key, node).success]
     removed = [key for key in moved if not ring.ask("find", key, node).success]
     ring.leave(node)

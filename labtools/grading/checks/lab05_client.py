@@ -88,7 +88,10 @@ class Result:
 
     @property
     def peers(self) -> list[tuple[int, int]]:
-        return peers_in(self.printed) or peers_in(self.wire)
+        if not (shown := peers_in(self.printed)):
+            return peers_in(self.wire)
+        # A printed protobuf message leaves out the id 0.
+        return [it for it in peers_in(self.wire) if it[0] == 0 and it not in shown] + shown
 
     def __str__(self) -> str:
         reply = self.call.error or self.wire or "none" if self.call else "none, it made no call"

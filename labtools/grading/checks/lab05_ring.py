@@ -24,7 +24,7 @@ from labtools.waiting import pass_time
 REGISTRY_PORT = 5000
 M = 5
 JOIN_TIME = 3.0  # s for a node that listens to be in the ring
-POLL_TIME = 5.5  # s; nodes ask for their finger table every second, and one test demands that
+POLL_TIME = 11.0  # s; some ask for their finger table every 10 s, and one test charges for that
 # Command lines: first the task's, of which the registry has two.
 FORMS = {
     "registry": [
@@ -69,6 +69,7 @@ class Ring:
         self.scene, self.m = scene, m
         self.nodes: list[Node] = []
         self.client = Client(scene)
+        self._patience = 2.5 if scene.learned.get("unrelayed") else POLL_TIME  # for a poll
         self._saved: dict[int, str] = {}  # the latest key of each id
         self.port = scene.learned.get("fixed_port") or port or self.spare_port()
         self.registry = self._start("registry", "registry", port=self.port, m=m)
@@ -163,23 +164,24 @@ class Ring:
     def settle(self, nodes: list[Node] | None = None) -> None:
         """Wait until these nodes, or all, have asked the registry for their finger tables again."""
         begun = time.perf_counter()
-        longest = 2.5 if self.scene.learned.get("unrelayed") else POLL_TIME
         self.scene.note_step("wait until the nodes have new finger tables")
-        with contextlib.suppress(Failed):
+        try:
             self.scene.until(
                 lambda: all(
                     node.polls(begun) or not node.program.running for node in nodes or self.nodes
                 ),
                 "polls",
-                longest,
+                self._patience,
             )
+        except Failed:  # they ask only when they need a table, or never
+            self._patience = 2.5
         pass_time(0.1)  # for the last to read its reply
 
     def leave(self, node: Node) -> None:
         """Press Ctrl-C in a node, and wait until it has gone."""
         self.nodes.remove(node)
         node.program.press_ctrl_c()
-        node.program.ends(5)
+        node.program.ends(POLL_TIME)  # some wait for the thread that polls
 
     def deregister(self, node_id: int) -> Result:
         method = self.scene.services.find("(de|un)regist|^leave$", "the RPC deregister")
