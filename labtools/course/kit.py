@@ -5,7 +5,6 @@ Both have their own copy of the grader, and neither has a solution.
 
 import argparse
 import re
-from dataclasses import replace
 from pathlib import Path
 
 import jinja2
@@ -80,17 +79,11 @@ def render(name: str, **values: object) -> str:
     return TEMPLATES.get_template(f"{name}.j2").render(values)
 
 
-def with_milestones(tests: list[Test]) -> list[Test]:
-    """Give each row that names no milestone the one that it has in the default rubric."""
-    default = {(test.lab, test.test): test.milestone for test in read_rubric(DEFAULT_RUBRIC)}
-    return [replace(t, milestone=t.milestone or default.get((t.lab, t.test), 0)) for t in tests]
-
-
 def write(args: argparse.Namespace) -> str:
     """Write the kit; return what to do with it. Raise Unusable for a mistake of the user."""
     if args.out.exists() and (args.out.is_file() or any(args.out.iterdir())):
         raise Unusable(f"{args.out} is already there: remove it, or choose another name")
-    tests = with_milestones(read_rubric(args.rubric))
+    tests = read_rubric(args.rubric)
     known = {test.lab for test in tests}
     labs = args.labs or sorted(known.intersection(REQUIRED) or known)
     if absent := set(labs) - known:

@@ -24,6 +24,7 @@ from labtools.grading.grade import Grader, Options
 from labtools.grading.reports.marks import Sheet
 from labtools.grading.results import VERSION, LabResult
 from labtools.grading.submissions import Overrides, Roster, Unusable
+from labtools.grading.submissions.finding import ALSO_FIT
 
 Work = dict[str, tuple[Path, Options]]  # by the name of the submission
 Graded = tuple[str, list[LabResult]]
@@ -134,6 +135,12 @@ def conclude(
         names = " ".join([*args.packages, *missing])
         say(f"submissions miss packages; if you know and allow them, add: --with {names}")
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
+    if doubtful := list(reports.needs_review(sheets)):
+        say(f'{reports.submissions(len(doubtful))} under "Needs review" on that page')
+    first, *others = roster.submissions.values()
+    notes = [note for lab in graded[first.name] for note in lab.notes]
+    if not others and not first.lms and any(ALSO_FIT in note for note in notes):
+        say(f"{first.name} was graded as one student; if it is the class, give it as SUBS")
     unjudged = [sheet.submission.name for sheet in sheets if not sheet.judged]
     if unjudged:
         say(f"not judged, see the reports: {', '.join(unjudged)}")

@@ -19,7 +19,7 @@ import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
-from distributed import Client, Future
+from distributed import Client, Future, Security
 
 from labtools.grading.command import LATE
 from labtools.grading.earlier import edition
@@ -65,6 +65,9 @@ def connect(scheduler: str) -> Client:
     logging.getLogger("distributed").setLevel(logging.CRITICAL)  # each task reports its own failure
     logging.getLogger("distributed.client").setLevel(logging.CRITICAL)
     try:
+        # Without this check, Dask fails with a traceback after 40 s.
+        if scheduler.startswith("tls://") and not Security().tls_ca_file:
+            raise ValueError("this shell has no key: set the DASK_ variables of docs/grading.md")
         return Client(scheduler, timeout=20, set_as_default=False)
     except (OSError, ValueError, TypeError, RuntimeError) as error:
         raise Unusable(f"cannot use the scheduler {scheduler}: {error}") from error
@@ -81,8 +84,8 @@ def finishing(client: Client, tasks: list[Future], deadline: float) -> Iterator[
         with contextlib.suppress(OSError):
             has_workers = client.status != "running" or bool(client.nthreads())
         if had_workers and not has_workers:
-            how = f"dask worker {client.scheduler.address}"
-            print(f"waiting: the scheduler has no worker; start one with `{how}`", file=sys.stderr)
+            how = "docs/grading.md shows how to start one"
+            print(f"waiting: the scheduler has no worker; {how}", file=sys.stderr)
         had_workers = has_workers
         with contextlib.suppress(queue.Empty):
             yield ended.get(timeout=1)

@@ -1,6 +1,7 @@
 """Small submissions and results for the tests of what the grader reads and writes."""
 
 import io
+import tarfile
 import zipfile
 from pathlib import Path
 
@@ -30,6 +31,23 @@ def zipped(files):
     with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
         for name, content in files.items():
             archive.writestr(name, content)
+    return buffer.getvalue()
+
+
+def tarred(files, links=(), mode="w:gz"):
+    buffer = io.BytesIO()
+    with tarfile.open(fileobj=buffer, mode=mode) as archive:
+        for name, target in links:
+            link = tarfile.TarInfo(name)
+            link.type, link.linkname = tarfile.SYMTYPE, target
+            archive.addfile(link)
+        for name, content in files.items():
+            item, data = (
+                tarfile.TarInfo(name),
+                content.encode() if isinstance(content, str) else content,
+            )
+            item.size = len(data)
+            archive.addfile(item, io.BytesIO(data))
     return buffer.getvalue()
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from labtools.grading.submissions import Student, Unusable, collect, digest, find, unpack
-from tests.grading.samples import lab_files, put, zipped
+from tests.grading.samples import lab_files, put, tarred, zipped
 
 LAB = lab_files(1)
 METADATA = """\
@@ -42,6 +42,10 @@ EXPORTS = {
             "roeal_LATE_124_458_lab_1_2.zip": zipped(LAB),
         },
         {"123": "doejane", "124": "roeal"},
+    ),
+    "Canvas, second upload of a tar": (
+        {"doe-lijane_123_456_lab.tar-1.gz": tarred(LAB), "roeal_124_458_lab.tgz": tarred(LAB)},
+        {"123": "doe-lijane", "124": "roeal"},
     ),
     "Canvas, anonymous": (
         lab_files(1, "anon_aB3xZ_456_") | lab_files(1, "LATE_anon_Qr7sT_457_"),

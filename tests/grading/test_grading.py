@@ -65,6 +65,19 @@ def test_what_could_not_be_judged_is_graded_by_the_next_run(machine, arguments, 
     assert (len(machine.jobs["gate"]), scores(out)) == (3, {"ann": 25, "bob": 25})
 
 
+def test_a_class_that_was_taken_for_one_student_is_pointed_out(machine, arguments, subs, capsys):
+    lab1(subs / "bob/week 1", "import socket; socket.SOCK_DGRAM, 's | 0'")
+    assert grading.main(arguments) == 0
+    assert "Needs review" not in capsys.readouterr().err
+    (subs / "class").mkdir()
+    for name in "ann", "bob":
+        (subs / name).rename(subs / "class" / name)
+    assert grading.main(arguments) == 0
+    errors = capsys.readouterr().err
+    assert '1 submission under "Needs review"' in errors
+    assert "class was graded as one student" in errors
+
+
 def test_the_rubric_is_read_once(machine, arguments, rubric, out):
     machine.run = lambda *_, **__: rubric.write_text("[]") and Outcome("passed")
     assert grading.main(arguments) == 0

@@ -1,6 +1,5 @@
 """The grader and the many forms in which submissions arrive."""
 
-import io
 import shutil
 import subprocess
 import sys
@@ -10,7 +9,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from labtools.grading.submissions import Unusable, archives, collect, digest, find, pack, unpack
-from tests.grading.samples import lab_files, put, zipped
+from tests.grading.samples import lab_files, put, tarred, zipped
 
 PLAIN = ROOT / "labtools/course/plain"
 
@@ -60,23 +59,6 @@ def test_what_cannot_be_read_is_named_and_not_judged(tmp_path):
         "gil,0,0,100,lab1",
     ]
     assert "dora.rar cannot be unpacked" in (out / "dora" / "report.md").read_text()
-
-
-def tarred(files, links=(), mode="w:gz"):
-    buffer = io.BytesIO()
-    with tarfile.open(fileobj=buffer, mode=mode) as archive:
-        for name, target in links:
-            link = tarfile.TarInfo(name)
-            link.type, link.linkname = tarfile.SYMTYPE, target
-            archive.addfile(link)
-        for name, content in files.items():
-            item, data = (
-                tarfile.TarInfo(name),
-                content.encode() if isinstance(content, str) else content,
-            )
-            item.size = len(data)
-            archive.addfile(item, io.BytesIO(data))
-    return buffer.getvalue()
 
 
 def unpack_file(tmp_path, name, content):

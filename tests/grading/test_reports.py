@@ -76,7 +76,7 @@ def test_a_case_leaves_the_review_list_when_the_teacher_has_decided(tmp_path):
     [
         (lab(result("acks", "unsteady")), "passed only when repeated: It acks"),
         (lab(result("acks", "failed", seen="No module named 'rich'")), "cannot import rich"),
-        (lab(result("acks", "failed")), "get no points"),
+        (lab(result("acks", "failed", seen="no datagram")), "no points; first seen: no datagram"),
         (lab(result("acks", "passed"), version=1), "older version"),
         (lab(result("acks", "passed"), notes=["would fit as well"]), "would fit as well"),
         (lab(result("acks", "passed")), "Needs review: nothing"),
@@ -144,8 +144,17 @@ def test_the_line_of_a_failed_test_has_the_server_s_exception():
 
 def test_a_gap_of_a_starter_is_explained_once():
     rows = (result(name, "failed", seen="NotImplementedError: milestone 2") for name in "abc")
-    report = reports.terminal(lab(*rows))
-    assert report.count("NotImplementedError") == 1 and "stops 2 more tests" in report
+    starter = lab(*rows)
+    for report in reports.terminal(starter), reports.markdown("ann", [starter]):
+        assert report.count("NotImplementedError") == 1 and "stops 2 more tests" in report
+
+
+def test_a_report_says_when_its_points_are_not_final(tmp_path):
+    files = write_reports(tmp_path, a_class())
+    decided = write_reports(tmp_path, a_class(), OVERRIDES)
+    for page in "report.md", "report.html":
+        assert "ed: 0 of 20 points so far, not fully judged" in files[f"ed/{page}"]
+        assert "so far" not in files[f"cy/{page}"] + decided[f"ed/{page}"]
 
 
 def test_the_first_thing_to_do_is_in_the_earliest_milestone():

@@ -1,6 +1,7 @@
 """The map, the rubric and the overrides, as Excel and Notepad save them."""
 
 import json
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -78,7 +79,13 @@ def test_an_unclear_map_is_refused_with_the_cause(file, content, complaint):
 def test_every_form_of_a_rubric_gives_the_same(file, text):
     for encoding in ENCODINGS:
         (test,) = submissions.read_rubric(file(text.encode(encoding)))
-        assert test == type(test)(**ROW)
+        assert test == type(test)(**ROW, milestone=test.milestone)
+
+
+def test_a_row_with_only_points_has_the_words_of_the_default_rubric(file):
+    default = submissions.read_rubric(submissions.DEFAULT_RUBRIC)[0]
+    rubric = file(f"lab,test,points\n{default.lab},{default.test},99")
+    assert submissions.read_rubric(rubric) == [replace(default, points=99)]
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ from labtools.grading.reports import formats, review
 from labtools.grading.reports.console import line, terminal
 from labtools.grading.reports.marks import Sheet, labs_of
 from labtools.grading.reports.pages import render
-from labtools.grading.reports.review import missing_packages
+from labtools.grading.reports.review import missing_packages, needs_review
 from labtools.grading.reports.words import explain, number, plain, submissions
 from labtools.grading.results import LabResult
 from labtools.grading.submissions import Overrides, Roster, Submission
@@ -22,6 +22,7 @@ __all__ = [
     "line",
     "markdown",
     "missing_packages",
+    "needs_review",
     "number",
     "plain",
     "submissions",
@@ -79,7 +80,7 @@ def write_all(
         sheets=sheets,
         labs=labs_of(sheets),
         strays=roster.strays,
-        review=list(review.needs_review(sheets)),
+        review=list(needs_review(sheets)),
         packages=missing_packages(graded),
         rates=review.failure_rates(sheets),
         overrides_file=overrides_file.name,

@@ -47,21 +47,14 @@ def terminal(lab: LabResult, most: int | None = None) -> str:
 
 def _details(lab: LabResult, most: int | None) -> list[str]:
     """Return a block for each failure; tests that end in the same gap of a starter share one."""
-    alike: dict[str, list[Result]] = {}
-    for result in lab.results:
-        if result.status in (*LOST, "unjudged"):
-            gap = words.GAP.search(result.seen)
-            alike.setdefault(gap[0] if gap else result.test.test, []).append(result)
-    shown = groups = list(alike.values())
+    shown = groups = words.to_explain(lab)
     if most and sum(map(len, groups)) > most:
         earliest = min(group[0].test.milestone for group in groups)
         shown = [group for group in groups if group[0].test.milestone == earliest][:most]
     blocks = []
-    for first, *others in shown:
-        text = words.explain(first)
-        if others:
-            text += f"\nThe same gap stops {words.counted(len(others), 'more test')}."
-        blocks.append(f"{first.test.name} (--only {first.test.test})\n{indent(text, '    ')}")
+    for alike in shown:
+        test, text = alike[0].test, words.explain_once(alike)
+        blocks.append(f"{test.name} (--only {test.test})\n{indent(text, '    ')}")
     if left := sum(map(len, groups)) - sum(map(len, shown)):
         blocks.append(f"For the details of {left} more, add --verbose, or --only NAME for one.")
     return blocks

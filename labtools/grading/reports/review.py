@@ -70,10 +70,11 @@ def _reasons(mark: Mark) -> list[str]:
     unsteady = "; ".join(result.test.name for result in lab.results if result.status == "unsteady")
     modules = ", ".join(sorted({m for r in lab.results for m in NO_MODULE.findall(r.seen)}))
     has_nothing = mark.state == "graded" and lab.most > lab.score == 0
+    first_loss = next((words.seen(r) for r in lab.results if r.status in LOST), "")
     reasons = {
         "not found; if it is there, name its folder with --map": mark.state == "absent",
         f"the programs do not start or answer: {words.cause(lab.fault)}": mark.state == "blocked",
-        "the programs start, but get no points": has_nothing,
+        f"no points; first seen: {words.cause(first_loss)}": has_nothing,
         f"a program cannot import {modules}": bool(modules),
         lab.found: NO_PROGRAM in lab.found,
         f"passed only when repeated: {unsteady}": bool(unsteady),

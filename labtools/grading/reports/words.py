@@ -106,6 +106,22 @@ def remarks(lab: LabResult) -> list[str]:
     return list(dict.fromkeys([*lab.remarks, *of_tests]))
 
 
+def to_explain(lab: LabResult) -> list[list[Result]]:
+    """Return the lost and unjudged tests; those that end in the same gap of a starter together."""
+    alike: dict[str, list[Result]] = {}
+    for result in lab.results:
+        if result.status in (*LOST, "unjudged"):
+            gap = GAP.search(result.seen)
+            alike.setdefault(gap[0] if gap else result.test.test, []).append(result)
+    return list(alike.values())
+
+
+def explain_once(alike: list[Result]) -> str:
+    """Return the explanation for one group of `to_explain`."""
+    others = f"\nThe same gap stops {counted(len(alike) - 1, 'more test')}."
+    return explain(alike[0]) + others * (len(alike) > 1)
+
+
 def first_step(lab: LabResult) -> str:
     """Return what the student should do first; nothing if no test failed."""
     failed = [result for result in lab.results if result.status in (*LOST, "blocked")]
@@ -122,8 +138,21 @@ def first_step(lab: LabResult) -> str:
     return f'make "{test.name}" pass{where}'
 
 
-def headline(lab: LabResult, score: float) -> str:
-    return f"Lab {label(lab.lab)}: {number(score)} of {number(lab.most)} points"
+def points(score: float, most: float, judged: bool = True) -> str:
+    """Return a mark in words; one that is not final must not read as if it were."""
+    return f"{number(score)} of {number(most)} points{' so far, not fully judged' * (not judged)}"
+
+
+def headline(lab: LabResult, score: float, judged: bool = True) -> str:
+    return f"Lab {label(lab.lab)}: {points(score, lab.most, judged)}"
+
+
+def taken(lab: LabResult) -> str:
+    """Return a sentence on what was graded; nothing where the lab's fault says it all."""
+    if lab.found == lab.fault:
+        return ""
+    is_absent = lab.found.startswith("not found")
+    return f"{'The lab was' if is_absent else 'Taken for this lab:'} {lab.found}."
 
 
 def tone(result: Result) -> str:

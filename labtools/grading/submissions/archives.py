@@ -31,8 +31,8 @@ MAX_UNPACKED = 1 << 30  # bytes in all archives of a submission
 MAX_FILES = 20_000
 MAX_DEPTH = 4  # archives, one inside the other
 MAX_FOLDERS = 40  # in a path
-# .rar and .7z are known only to be reported.
-ENDING = re.compile(r"\.(zip|tgz|tar|tar\.gz|tar\.bz2|tar\.xz|rar|7z)$", re.I)
+# Canvas and browsers number a second copy as lab.tar-1.gz or lab.tar (1).gz.
+ENDING = re.compile(r"\.(zip|tgz|tar|tar[-_ ()\d]*\.(gz|bz2|xz)|rar|7z)$", re.I)
 ENCRYPTED, UTF8_NAME = 0x1, 0x800  # flags of a zip entry
 
 
@@ -158,6 +158,8 @@ def opened(path: Path, budget: Budget) -> Iterator[list[Member]]:
                 members = _tar_members(stack.enter_context(tarfile.open(path)), budget)
             elif zipfile.is_zipfile(path):
                 members = _zip_members(stack.enter_context(zipfile.ZipFile(path)))
+            elif path.suffix.lower() in (".rar", ".7z"):
+                raise Unusable("the grader reads only zip and tar files")
             else:
                 raise Unusable("it is damaged, or neither a zip nor a tar file")
             yield [

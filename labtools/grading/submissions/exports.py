@@ -20,7 +20,7 @@ MOODLE_ENTRY = re.compile(
     r"(?P<owner>(?P<name>.+?)(?:_(?P<id>\d+))?)_assignsubmission_[a-z]+_?(?P<file>.*)"
 )
 CANVAS_ENTRY = re.compile(
-    r"(?:LATE_)?(?P<name>\w+?)_(?:(?:LATE|late)_)?(?P<id>[1-9]\d*|(?<=anon_)[A-Za-z0-9]{5})"
+    r"(?:LATE_)?(?P<name>[\w-]+?)_(?:(?:LATE|late)_)?(?P<id>[1-9]\d*|(?<=anon_)[A-Za-z0-9]{5})"
     r"_(?:(?P<serial>[1-9]\d*)_|(?=(?:text|link)\.html$))(?P<file>.+)"
 )
 

@@ -11,6 +11,7 @@ from labtools.grading.submissions.files import Unusable, encoding_of, work_paths
 MAX_SOURCE = 400_000  # bytes read from a file
 UNTOUCHED = 'raise NotImplementedError("milestone 1")'  # in a starter; see course/gaps.py
 NO_PROGRAM = "no program for:"
+ALSO_FIT = "would fit as well:"
 RAFT = {6, REPLICATION}  # one folder may serve for both
 
 
@@ -165,7 +166,7 @@ def _choose(number: int, folders: dict[Path, "_Folder"]) -> Found | None:
     ]
     if best.others:
         others = ", ".join(folders[other].name for other in best.others)
-        best.notes.append(f"The folder {taken.name} was graded; would fit as well: {others}")
+        best.notes.append(f"The folder {taken.name} was graded; {ALSO_FIT} {others}")
     return best
 
 

@@ -21,15 +21,24 @@ YES, NO = ("true", "yes", "1"), ("false", "no", "0")
 
 
 def read_rubric(path: Path) -> list[Test]:
-    """Return the tests in a file, or in a folder of JSON files; raise Unusable for a mistake."""
+    """Return the tests in a file, or in a folder of JSON files; raise Unusable for a mistake.
+
+    A row that has no name, sentence or milestone gets that of the default rubric.
+    """
+    default = [] if path == DEFAULT_RUBRIC else _all_rows(DEFAULT_RUBRIC)
+    known = {_key(row): row for _, row in default}
     tests = []
-    for file in sorted(path.glob("*.json")) if path.is_dir() else [path]:
-        for place, row in _rows(file):
-            with tables.located(place):
-                tests.append(_parse(row))
+    for place, row in _all_rows(path):
+        with tables.located(place):
+            tests.append(_parse(_described(row, known.get(_key(row), {}))))
     if not tests:
         raise Unusable(f"the rubric {path} has no tests")
     return tests
+
+
+def _all_rows(path: Path) -> Iterator[tuple[str, tables.Row]]:
+    for file in sorted(path.glob("*.json")) if path.is_dir() else [path]:
+        yield from _rows(file)
 
 
 def _rows(path: Path) -> Iterator[tuple[str, tables.Row]]:
@@ -49,8 +58,13 @@ def _rows(path: Path) -> Iterator[tuple[str, tables.Row]]:
             yield place, tables.filled(dict(zip(names, cells, strict=True)), REQUIRED)
 
 
-def _parse(row: tables.Row) -> Test:
+def _key(row: tables.Row) -> tuple[int, str]:
     lab = REPLICATION if row["lab"] == str(REPLICATION) else tables.parse_lab(row["lab"])
+    return lab, row["test"]
+
+
+def _parse(row: tables.Row) -> Test:
+    lab, _ = _key(row)
     if not has_test(lab, row["test"]):
         raise ValueError(f"lab {label(lab)} has no test {row['test']!r}")
     if (points := tables.parse_number(row["points"], "points")) < 0:
@@ -68,6 +82,12 @@ def _parse(row: tables.Row) -> Test:
         milestone=int(tables.parse_number(row.get("milestone", "0"), "milestone")),
         reference=_choice(row, "reference", NO + YES) in YES,
     )
+
+
+def _described(row: tables.Row, default: tables.Row) -> tables.Row:
+    """Return a row with the words that it lacks. A teacher's own sentence has none of our ids."""
+    columns = ["name", "milestone"] + ["sentence", "requirement"] * ("sentence" not in row)
+    return {column: default[column] for column in columns if column in default} | row
 
 
 def _choice(row: tables.Row, column: str, allowed: tuple[str, ...]) -> str:
