@@ -5,6 +5,7 @@ import { recorded } from "./connection.js";
 
 export const MEMORY = recorded ? recorded.events.at(-1).now : 60; // s that can be scrolled back
 const LAG = 0.4; // s until all servers have reported what they did at a moment
+const UNREPORTED = 0.2; // s that a server may have run on after its last report
 
 // By server: {info, marks}. `info` is its latest state; a mark is a state and when it began.
 export const lanes = new Map();
@@ -40,10 +41,22 @@ export function remember(event, isFirst) {
   for (const lane of lanes.values()) closeGap(lane, event.now);
   const dated = (message) => ({ ...message, at: latest, first: message.sent ?? message.received });
   messages.push(...event.messages.map(dated));
+  dateEnds(event.messages, (id) => lanes.get(id)?.marks.at(-1));
   if (event.election) {
     election = { ...event.election, messages: event.election.messages.map(dated) };
+    dateEnds(election.messages, (id) => election.marks.findLast(({ server }) => server === id));
   }
   forgetUntil(event.now - MEMORY - 10);
+}
+
+/** Move a server's end behind its last messages, which only their receivers could report. */
+function dateEnds(news, lastMarkOf) {
+  for (const { from, sent, received } of news) {
+    const mark = sent === null && lastMarkOf(from);
+    if (!mark || !["not running", "no answer"].includes(mark.status)) continue;
+    mark.reported ??= mark.time;
+    if (received < mark.reported + UNREPORTED) mark.time = Math.max(mark.time, received);
+  }
 }
 
 function setClock(time) {

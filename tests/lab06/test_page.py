@@ -28,6 +28,18 @@ FIVE_MINUTES_PASS = """
 import("./history.js").then(({ latest, remember }) =>
   arguments[0](remember({ now: latest + 300, servers: [], marks: [], messages: [] })));
 """
+# Server 7 reports last at 100 s; messages from it arrive at the given times. Returns its end.
+END_OF_A_SERVER = """
+const [times, done] = arguments;
+import("./history.js").then(({ lanes, remember }) => {
+  const state = { status: "not running", role: "leader", term: 1 };
+  const event = { now: 101, servers: [{ id: 7, ...state }], marks: [], messages: [] };
+  remember({ ...event, marks: [{ server: 7, time: 100, ...state }] });
+  const messages = times.map((received) => ({ from: 7, to: 0, sent: null, received }));
+  remember({ ...event, messages });
+  done(lanes.get(7).marks.at(-1).time);
+});
+"""
 
 
 def shown(browser, selector: str) -> str:
@@ -182,3 +194,12 @@ def test_one_click_shows_the_last_election_also_after_minutes(with_page, browser
     browser.find_element("id", "election").click()
     wait_until(lambda: ": yes" in shown(browser, "#arrows .vote title"), "the votes again")
     assert count(browser, "#bands .candidate") and float(shown(browser, "#when").split()[0]) > 290
+
+
+@chromium.needs_browser()
+def test_a_killed_server_ends_after_the_last_message_that_came_from_it(with_page, browser):
+    _, _, port = with_page(1)
+    browser.get(f"http://127.0.0.1:{port}/")
+    of_its_next_start = 100.9
+    times = [100.08, 100.03, of_its_next_start]
+    assert browser.execute_async_script(END_OF_A_SERVER, times) == 100.08
