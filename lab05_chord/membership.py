@@ -21,7 +21,7 @@ from collections.abc import Iterable
 
 import messages
 from chord import MAX_EPOCH, Node, View
-from failure_detector import FailureDetector
+from failure_detector import LATE_TIMEOUT, LONGEST_TICK, FailureDetector  # noqa: F401 (re-exported)
 from host import Host, try_call
 
 RESERVATION_TIMEOUT = 60.0  # s for which an id is kept for a newcomer that copies its records

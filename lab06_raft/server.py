@@ -5,6 +5,7 @@
 The algorithm is in raft.py; node.py drives it; service.py has its RPCs, lines.py what it prints.
 """
 
+# ruff: noqa: F401  (other programs import some of these names from here)
 import argparse
 import asyncio
 import random
@@ -16,12 +17,12 @@ from pathlib import Path
 import cli
 import rpc
 from config import add_config, members_of, parse_id
-from lines import MAX_UNPRINTED, Printer, announcements  # noqa: F401  (part of its interface)
-from node import Node
-from peers import SERVER_OPTIONS, Peer, services
-from raft import ELECTION_TIMEOUT_RANGE, Raft
+from lines import MAX_UNPRINTED, Printer, announcements
+from node import Announced, Node
+from peers import SERVER_OPTIONS, Peer, messages, services
+from raft import ELECTION_TIMEOUT_RANGE, Raft, Role
 from rpc import grpc
-from service import MAX_COMMAND, MAX_INDEX, RETRY_INTERVAL, RaftServicer  # noqa: F401  (the same)
+from service import MAX_COMMAND, MAX_INDEX, RETRY_INTERVAL, RaftServicer
 from storage import Disk, Memory, StorageError
 
 
