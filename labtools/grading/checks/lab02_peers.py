@@ -6,7 +6,7 @@ import select
 import socket
 import struct
 import time
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 
 from labtools.grading.checks import patience, primes
 from labtools.grading.checks.launching import (
@@ -118,6 +118,7 @@ class Run:
         self.server, self.relay = server, relay or Recorder(scene, server.port)
         scene.note_step(f"relay port {self.relay.port} to {server.port}, to see the messages")
         self.client = CLIENT.start(scene, self.relay.port, numbers=changes)
+        self.client.close_stdin()  # some wait for Enter before they end
         self.relay.lanes = self.client.lane, server.program.lane
 
     def results(self) -> list[bool | None]:
@@ -157,6 +158,7 @@ class LearnedClient:
     def __init__(self, server: Server, dialect: Dialect, lane: str = f"{GRADER} as client"):
         self.server, self.dialect, self.lane = server, dialect, lane
         self.scene, self.program = server.scene, server.program
+        self.answers = 0
 
     def ask(self, numbers: list[int], pause: float = 0.0) -> list[bool | None]:
         """Return the server's verdicts; raise Failed if an answer is missing."""
@@ -201,6 +203,7 @@ class LearnedClient:
         if not reply:
             raise patience.failure(f"an answer to {number}", "none", self.program)
         self.scene.trace.message(self.program.lane, self.lane, show(reply))
+        self.answers += 1
         return shape
 
 
@@ -242,7 +245,13 @@ def learn_dialect(scene: Scene) -> None:
 
     def probe(scene: Scene) -> None:
         dialect = candidates.pop(0)
-        shapes = LearnedClient(Server(scene), dialect).shapes([7, 8, 100_003, 100_000])
+        client = LearnedClient(Server(scene), dialect)
+        try:
+            shapes = client.shapes([7, 8, 100_003, 100_000])
+        except Failed:
+            if client.answers == 1 and not dialect.connects_anew:  # one answer for a connection
+                candidates.insert(0, replace(dialect, connects_anew=True))
+            raise
         fits = shapes[:2] == shapes[2:] and shapes[0] != shapes[1]
         check(fits, "one reply for primes, and one for other numbers", shapes)
         dialect.replies = {shapes[0]: True, shapes[1]: False}

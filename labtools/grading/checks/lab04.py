@@ -102,7 +102,7 @@ def _expect(client: Client, fact: Callable[[], object], expected: str) -> None:
 
 
 def _reverse(client: Client, text: str) -> None:
-    client.command(f"reverse {text}")
+    client.ask(f"reverse {text}")
     answers = [answer.strip() for answer in texts(client.replies) if answer.strip()]
     if text not in map(str.strip, client.arguments) and text[::-1] not in answers:
         raise client.failure(f"the client sends the text {text!r}")
@@ -111,7 +111,7 @@ def _reverse(client: Client, text: str) -> None:
 
 
 def _split(client: Client, words: list[str]) -> None:
-    client.command(f"split {' '.join(words)}")
+    client.ask(f"split {' '.join(words)}")
     text, delimiter, *_ = *in_order(method_of(client.scene, "split"), client.arguments), "", ""
     parts = [part for part in texts(client.replies) if part]
     if words not in (text.split(delimiter or None), texts(client.replies)):
@@ -136,7 +136,7 @@ def _isprime(client: Client, numbers: list[int]) -> None:
         printed, got = map(primes.verdict, pieces), verdicts(client.replies)
         return bool(got) and all(verdict in printed for verdict in got)  # in this order
 
-    client.command(f"isprime {' '.join(map(str, numbers))}")
+    client.ask(f"isprime {' '.join(map(str, numbers))}")
     _expect(client, are_sent, f"the client sends the numbers {numbers}")
     _expect(client, are_printed, "the client prints each of the server's answers")
 

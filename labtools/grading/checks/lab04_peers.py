@@ -225,12 +225,27 @@ class Client:
             target, lane, others = play_server(scene), f"{GRADER} as server", []
             scene.note_step(f"serve the .proto's functions on port {port}")
         self.relay = grpc_relay.Relay(scene, port, target, "client", lane)
-        self.program = CLIENT.start(scene, port)
-        self.relay.sender = self.program.lane
-        self.programs = [self.program, *others]
+        self._others = others
+        self._start()
         # Before the last command. A client may keep one stream open for all its commands.
         self._ended: set[int] = set()
         self._requests = self._replies = self._printed = 0
+
+    def _start(self) -> None:
+        self.program = CLIENT.start(self.scene, self.relay.port)
+        self.relay.sender = self.program.lane
+        self.programs = [self.program, *self._others]
+
+    def ask(self, line: str) -> None:
+        """Give a command; a client that has ended after an earlier one is started again."""
+        had_calls = bool(self.relay.calls)
+        try:
+            self.command(line)
+        except Failed:
+            if self.program.running or not had_calls:
+                raise
+            self._start()
+            self.command(line)
 
     def command(self, line: str) -> None:
         """Type a line, and wait until the client has made a call."""
