@@ -238,14 +238,18 @@ def heartbeats_are_sent_every_50_ms(scene: Scene) -> None:
     lone.elect()
     begun = time.perf_counter()
     pass_time(1)
+    every = lone.sent(APPEND, begun)
+    term = lone.sent(VOTE)[-1].term if lone.sent(VOTE) else 1
+    # Many sleep for 50 ms between two rounds of calls, which a busy machine makes slow.
+    longest = min(0.07 + 4 * timer.call_time(lone), 0.095)
     for peer in (0, 2):
-        beats = [beat.call for beat in lone.sent(APPEND, begun) if beat.receiver == peer]
+        beats = [beat.call for beat in every if beat.receiver == peer]
         expected = f"a heartbeat every 50 ms at server {peer}"
         check(len(beats) >= 10, expected, f"{len(beats)} in a second")
         gaps = [b.began - a.began for a, b in itertools.pairwise(beats)]
         short, gap, _ = statistics.quantiles(gaps)  # a busy machine stretches many
-        check(gap >= 0.04 and short <= 0.07, expected, f"one every {gap * 1000:.0f} ms")
-        term, request = lone.sent(VOTE)[-1].term if lone.sent(VOTE) else 1, beats[-1].request
+        check(gap >= 0.04 and short <= longest, expected, f"one every {gap * 1000:.0f} ms")
+        request = beats[-1].request
         check(numbers(request)[:2] == [term, ME], f"AppendEntries({term}, {ME})", show(request))
 
 

@@ -1,5 +1,6 @@
 """Lab 6: measure a server's election timer, from a heartbeat to its next RequestVote."""
 
+import statistics
 import time
 from collections.abc import Callable
 
@@ -17,6 +18,16 @@ def milliseconds(spans: list[float]) -> str:
 
 def differ(spans: list[float]) -> bool:
     return max(spans) - min(spans) > JITTER
+
+
+def call_time(lone: Lone) -> float:
+    """Return how long a call takes on this machine at present."""
+    spans = []
+    for _ in range(5):
+        begun = time.perf_counter()
+        lone.attempt(VOTE, 0, 0)
+        spans.append(time.perf_counter() - begun)
+    return statistics.median(spans)
 
 
 def measure(lone: Lone) -> float:

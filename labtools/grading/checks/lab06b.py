@@ -16,7 +16,7 @@ from labtools.grading.checks.lab06_messages import agrees, numbers
 from labtools.grading.checks.lab06_peers import Lone
 from labtools.grading.checks.lab06_server import APPEND, VOTE
 from labtools.grading.checks.lab06b_replay import COMMIT, PREVIOUS_TERM, Replay
-from labtools.grading.checks.lab06b_store import Store, pair, value_at
+from labtools.grading.checks.lab06b_store import Store, five_if_needed, pair, value_at
 from labtools.grading.checks.protos import show
 from labtools.grading.scene import Scene, check
 from labtools.waiting import pass_time
@@ -93,14 +93,15 @@ def true_means_committed(scene: Scene) -> None:
 
 def waiting_entries_are_committed_later(scene: Scene) -> None:
     store = Store(scene)
-    cluster, term, back = store.cluster, store.term, store.followers[-1]
-    cluster.kill(*store.followers)
+    cluster, term, gone = store.cluster, store.term, store.followers
+    cluster.kill(*gone)
     pairs = [pair(scene), pair(scene)]
     for key, value in pairs:
         cluster.servers[store.leader].launch("SetVal", key, value)
     pass_time(0.3)
-    store.bar(back)
-    cluster.start(back)
+    for follower in gone:  # another test judges whether one of them is enough
+        store.bar(follower)
+    cluster.start(*gone)
     store.follow_the_leader()
     if store.term > term:  # a leader commits older entries only with one of its own term
         store.set(*pair(scene))
@@ -188,14 +189,15 @@ def lagging_log_is_repaired(scene: Scene) -> None:
         store.expect([late], key, value)
 
 
-def conflicting_entries_are_replaced(scene: Scene) -> None:
-    store = Store(scene)
+@five_if_needed
+def conflicting_entries_are_replaced(scene: Scene, size: int) -> None:
+    store = Store(scene, size)
     store.spread(*store.set(*pair(scene)))
     cluster, old = store.cluster, store.leader
     cluster.isolate(old)
     stale, value = pair(scene)
     replies = cluster.servers[old].launch("SetVal", stale, value)
-    store.leader, store.term = cluster.leader(store.followers, above=store.term)
+    store.await_successor()
     pairs = [store.set(*pair(scene)) for _ in range(2)]
     was_applied = value_at(cluster.servers[old], stale)  # then the test of the majority pays
     was_answered = bool(replies)
@@ -211,12 +213,13 @@ def conflicting_entries_are_replaced(scene: Scene) -> None:
     check(was_answered or not any(map(agrees, replies)), expected, "True", certain=True)
 
 
-def values_survive_the_leader(scene: Scene) -> None:
-    store = Store(scene)
+@five_if_needed
+def values_survive_the_leader(scene: Scene, size: int) -> None:
+    store = Store(scene, size)
     key, value = store.set(*pair(scene))
     store.spread(key, value)  # so that either follower may win
     store.cluster.kill(store.leader)
-    store.cluster.leader(above=store.term)
+    store.await_successor()
     store.follow_the_leader()
     store.set(*pair(scene))  # a leader commits older entries only with one of its own term
     store.expect([store.leader], key, value)

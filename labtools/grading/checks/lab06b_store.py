@@ -3,6 +3,7 @@
 import contextlib
 import string
 import time
+from collections.abc import Callable
 
 from labtools.grading.checks.lab06_cluster import Cluster, Sent
 from labtools.grading.checks.lab06_messages import agrees
@@ -29,6 +30,27 @@ def value_at(server: Server, key: str) -> str | None:
     return next((str(v) for v in values if not isinstance(v, bool) and v and v != "None"), None)
 
 
+class NoSuccessor(Failed):
+    """The servers that are left elect no leader."""
+
+
+def five_if_needed(test: Callable[[Scene, int], None]) -> Callable[[Scene], None]:
+    """Run a test with three servers, or with five if two of three elect no leader.
+
+    So a majority that is too large costs only the test of elections.
+    """
+
+    def run(scene: Scene) -> None:
+        try:
+            test(scene, 3)
+        except NoSuccessor:
+            for program in scene.programs:
+                program.stop()
+            test(scene, 5)
+
+    return run
+
+
 class Store:
     """A cluster that has elected its leader."""
 
@@ -40,6 +62,13 @@ class Store:
     def follow_the_leader(self) -> None:
         self.leader, self.term = self.cluster.settled_leader()
         self.followers = self.cluster.others(self.leader)
+
+    def await_successor(self) -> None:
+        """Wait until one of the followers leads."""
+        try:
+            self.leader, self.term = self.cluster.leader(self.followers, above=self.term)
+        except Failed as failure:
+            raise NoSuccessor(failure.expected, failure.seen) from None
 
     def set(self, key: str, value: int | str, at: int | None = None) -> tuple[str, int | str]:
         """Set a value, by default at the leader; return the pair."""
