@@ -43,3 +43,4 @@ def test_the_run_ends_at_its_deadline(arguments, stored, tmp_path):
     lab1(tmp_path / "submission", HANGS)
     assert gradescope.main([*arguments, "--deadline", "1"]) == 0
     assert "the deadline of the run has passed" in stored()["tests"][0]["output"]
+    assert "Not all tests could be judged" in stored()["output"]

@@ -36,6 +36,8 @@ def gradescope(sheet: Sheet, fingerprint: str) -> dict[str, Any]:
 def _overview(mark: Mark) -> str:
     lab = mark.for_student()
     lines = [f"Lab {label(lab.lab)}: {lab.found}", *lab.notes]
+    if not mark.judged:
+        lines.append("Not all tests could be judged, and those count as 0: tell your teacher.")
     lines += [f"Seed: {lab.seed}"] * (lab.seed is not None)
     lines += [f"Remark (costs no points): {remark}" for remark in words.remarks(lab)]
     lines += [f"From the teacher: {decision}" for decision in mark.decisions(lab)]

@@ -101,8 +101,8 @@ def explain(result: Result) -> str:
 
 
 def remarks(lab: LabResult) -> list[str]:
-    """Return the remarks on a lab and its tests, each once."""
-    of_tests = (remark for result in lab.results for remark in result.remarks)
+    """Return the remarks on a lab and its tests, each once. A starter's gap is not worth one."""
+    of_tests = (text for result in lab.results for text in result.remarks if not GAP.search(text))
     return list(dict.fromkeys([*lab.remarks, *of_tests]))
 
 
