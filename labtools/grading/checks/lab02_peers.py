@@ -25,7 +25,9 @@ PORT = 5555
 SERVER = Role("server", SERVER_FORMS, (PORT,))
 CLIENT = Role("client", CLIENT_FORMS, (PORT,))
 NUMBER_TIME = 40.0  # s for one answer; some programs divide by every smaller number
-PAUSE_TIME = 3.0  # s that a program may sleep, such as a worker between two looks at the queue
+# s that a program may sleep, such as a worker between two looks at the queue. Programs choose 3 or
+# 5 s, and a limit equal to theirs would leave the verdict to chance.
+PAUSE_TIME = 4.0
 STOP_TIME = 5.0  # s
 ADDRESS = re.compile(r"\('[^']*', \d+\)|(?:\d+\.){3}\d+(?::\d+)?|localhost(?::\d+)?")
 PACKINGS = ">q", "<q", ">i", "<i"
