@@ -15,7 +15,7 @@ from labtools.catalog import PLAIN, label
 from labtools.grading import submissions
 from labtools.grading.jobs import Job, Outcome
 from labtools.grading.machine import Machine
-from labtools.grading.results import GATE, PASSED, LabResult, Result, Test
+from labtools.grading.results import BUSY, GAP, GATE, PASSED, LabResult, Result, Test
 from labtools.grading.submissions import Found, Unusable
 
 TRIES = 3  # a test fails only if it fails each time
@@ -152,7 +152,7 @@ class Grader:
             postponed = len(earlier) if self.options.hurried else 0
             rank = self._begun, job.test != GATE, postponed, -job.lab, place
             outcome = self.machine.run(job, rank, alone, owner=str(id(self)))
-            if outcome.status == "passed" or outcome.certain or is_last:
+            if outcome.status == "passed" or outcome.certain or is_last or GAP.search(outcome.seen):
                 return concluded(outcome, earlier)
             if not earlier and outcome.status == "failed":
                 self.listener.repeating(name, outcome)
@@ -183,6 +183,8 @@ def concluded(last: Outcome, earlier: list[Outcome]) -> Outcome:
     last.tries = len(earlier) + 1
     if last.status == "passed" and not all(failure.delayed for failure in failures):
         last.status, last.expected = "unsteady", failures[0].expected
+    if last.status == "failed" and failures and all(each.delayed for each in [*failures, last]):
+        last.seen += f"\n{BUSY}"
     if last.status == "unjudged" and failures:
         last.seen += f"\nA try had failed. Expected: {failures[0].expected}\n{failures[0].seen}"
     if last.error:
@@ -192,7 +194,11 @@ def concluded(last: Outcome, earlier: list[Outcome]) -> Outcome:
 
 def scored(test: Test, outcome: Outcome) -> Result:
     """Return the result of a test; one without points can only make a remark."""
-    if not test.points and outcome.status == "failed":
+    if not test.points and outcome.status == "failed" and GAP.search(outcome.seen):
+        outcome = Outcome(
+            "passed", remarks=[f'"{test.name}" can be tried when the gaps are filled.']
+        )
+    elif not test.points and outcome.status == "failed":
         remark = f"Expected: {outcome.expected}. Seen: {outcome.seen}"
         outcome = Outcome("passed", tried=outcome.tried, remarks=[*outcome.remarks, remark])
     return Result(

@@ -1,5 +1,6 @@
 """What grading yields: a result for each row of the rubric, and their form in results.json."""
 
+import re
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
@@ -9,6 +10,8 @@ VERSION = 2  # of the grader; the results of version 1 name none
 GATE = "gate"
 PASSED = "passed", "unsteady"  # statuses that bring all points
 LOST = "failed", "unsafe"
+BUSY = "The machine was busy during each try: repeat this check on a calm one."
+GAP = re.compile(r"NotImplementedError: milestone (\d)")  # of a starter; see course/gaps.py
 
 
 @dataclass

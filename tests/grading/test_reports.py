@@ -7,7 +7,7 @@ from xml.etree import ElementTree
 import pytest
 
 from labtools.grading import reports
-from labtools.grading.results import from_json
+from labtools.grading.results import BUSY, from_json
 from labtools.grading.submissions import Student, Submission
 from labtools.grading.trace import Event
 from tests.grading.samples import a_class, lab, result, write_reports
@@ -51,6 +51,11 @@ def test_nothing_of_a_hidden_test_reaches_the_student(tmp_path, visibility):
     for text in student_texts(files, "ann"):
         assert "secret" not in text and "It elects" in text
     assert "It secret" in files["index.html"]
+
+
+def test_a_failure_on_a_busy_machine_needs_review(tmp_path):
+    graded = lab(result("acks", "failed", seen=f"none\n{BUSY}"), result("saves", "passed"))
+    assert "failed on a busy machine" in review_list(write_reports(tmp_path, {"ann": [graded]}))
 
 
 def test_overrides_change_every_mark_but_not_the_stored_results(tmp_path):
@@ -162,5 +167,7 @@ def test_the_first_thing_to_do_is_in_the_earliest_milestone():
     report = reports.terminal(lab(later, sooner, result("mixes", "teacher")))
     assert report.endswith('make "It acks" pass (milestone 2, R1 in the task).')
     assert "Run by the teacher: 1 more test, for 10 points\nLab 1: 0 of 20 points" in report
+    gap = result("votes", "failed", milestone=2, seen="NotImplementedError: milestone 2")
+    assert reports.terminal(lab(sooner, gap)).endswith('gaps marked "TODO milestone 2".')
     starter = lab(result("acks", "blocked"), fault="NotImplementedError: milestone 1")
     assert reports.terminal(starter).endswith('fill in the gaps marked "TODO milestone 1".')

@@ -15,6 +15,7 @@ from tests.grading.scripted import ScriptedMachine, lab1
 CALM = Outcome("failed", "an ack", "none")
 DELAYED = Outcome("failed", "an ack", "none", delayed=True)
 CERTAIN = Outcome("failed", "an ack", "none", delayed=True, certain=True)
+IN_A_GAP = Outcome("failed", "an ack", "NotImplementedError: milestone 1")
 CUT_OFF = Outcome("unjudged", seen="too late", certain=True)
 
 
@@ -32,6 +33,7 @@ def graded(machine, *rows, folder=PLAIN / "lab1", **options):
         ([], "passed", 5, [False]),
         ([CALM], "unsteady", 5, [False, False]),
         ([CERTAIN], "failed", 0, [False]),
+        ([IN_A_GAP], "failed", 0, [False]),
         ([DELAYED, DELAYED], "passed", 5, [False, False, True]),
         ([DELAYED, DELAYED, DELAYED], "failed", 0, [False, False, True]),
         ([DELAYED, CALM, DELAYED], "failed", 0, [False, False, False]),
@@ -44,6 +46,12 @@ def test_a_failure_that_may_come_from_load_is_judged_again_alone(outcomes, statu
     assert (result.status, result.score, result.tries) == (status, score, len(alone))
     assert machine.alone["a"] == alone
     assert len({job.seed for job in machine.jobs["a"]}) == 1
+
+
+def test_a_failure_says_so_if_the_machine_was_busy_in_every_try():
+    machine = ScriptedMachine(a=[DELAYED] * 3, b=[DELAYED, CALM, DELAYED])
+    a, b = graded(machine, row("a"), row("b")).results
+    assert (a.seen, b.seen) == (f"none\n{results.BUSY}", "none")
 
 
 def test_after_a_failed_gate_nothing_is_tried():

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from labtools.catalog import label
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Mark, Sheet
-from labtools.grading.results import LOST, PASSED, VERSION, LabResult, Test
+from labtools.grading.results import BUSY, LOST, PASSED, VERSION, LabResult, Test
 from labtools.grading.submissions.finding import NO_PROGRAM
 from labtools.grading.submissions.overrides import WHOLE_LAB
 
@@ -68,6 +68,7 @@ def _reasons(mark: Mark) -> list[str]:
     if WHOLE_LAB in override.points or WHOLE_LAB in dict(override.comments):
         return []  # the teacher has had a look
     unsteady = "; ".join(result.test.name for result in lab.results if result.status == "unsteady")
+    busy = "; ".join(result.test.name for result in lab.results if BUSY in result.seen)
     modules = ", ".join(sorted({m for r in lab.results for m in NO_MODULE.findall(r.seen)}))
     has_nothing = mark.state == "graded" and lab.most > lab.score == 0
     first_loss = next((words.seen(r) for r in lab.results if r.status in LOST), "")
@@ -78,6 +79,7 @@ def _reasons(mark: Mark) -> list[str]:
         f"a program cannot import {modules}": bool(modules),
         lab.found: NO_PROGRAM in lab.found,
         f"passed only when repeated: {unsteady}": bool(unsteady),
+        f"failed on a busy machine; delete its folder in OUT to grade again: {busy}": bool(busy),
         "graded by an older version of the grader": lab.version < VERSION,
     }
     return [reason for reason, holds in reasons.items() if holds] + lab.notes

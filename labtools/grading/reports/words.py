@@ -4,7 +4,7 @@ import itertools
 import re
 
 from labtools.catalog import label
-from labtools.grading.results import LOST, PASSED, LabResult, Result
+from labtools.grading.results import GAP, LOST, PASSED, LabResult, Result
 
 STATUS = {
     "passed": "passed",
@@ -16,7 +16,6 @@ STATUS = {
     "unjudged": "could not be judged",
     "teacher": "run by the teacher",
 }
-GAP = re.compile(r"NotImplementedError: milestone (\d)")  # of a starter; see course/gaps.py
 # Control characters but tab and newline, marks that reorder text, and what XML forbids.
 UNPRINTABLE = re.compile(
     r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]"
@@ -90,7 +89,7 @@ def explain(result: Result) -> str:
     """Return what was tried, expected and seen in a test."""
     lines = [f"Assignment: {requirement(result)}"]
     if result.status in LOST:
-        lines += ["Tried (the same can be done by hand):"] * bool(result.tried)
+        lines += ["What the check did:"] * bool(result.tried)
         lines += [f"  {i}. {without_folders(step)}" for i, step in enumerate(result.tried, 1)]
         lines += [f"Expected: {result.expected}", f"Seen: {seen(result)}"]
         lines += [f"It was tried {result.tries} times."] * (result.tries > 1)
@@ -128,7 +127,8 @@ def first_step(lab: LabResult) -> str:
     if not failed:
         return ""
     first = min(failed, key=lambda result: result.test.milestone or float("inf"))
-    if gaps := GAP.findall(lab.fault or first.seen):
+    due = (result.seen for result in failed if result.test.milestone == first.test.milestone)
+    if gaps := GAP.findall(lab.fault or "\n".join(due)):
         return f'fill in the gaps marked "TODO milestone {min(gaps)}"'
     test = first.test
     places = [f"milestone {test.milestone}" * bool(test.milestone), test.requirement]

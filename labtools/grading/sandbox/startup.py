@@ -4,6 +4,7 @@ So a mark does not depend on what else is installed beside the grader.
 """
 
 import os
+import socket
 import sys
 from importlib.machinery import ModuleSpec, PathFinder
 from types import ModuleType
@@ -65,6 +66,8 @@ def listen_for_ctrl_c() -> None:
 
 if __name__ == "sitecustomize":
     forget_installed_packages()
+    # A program may bind its machine's name, and the checks reach it on the loopback only.
+    socket.gethostname = lambda: "localhost"
     sys.meta_path.append(LabPackages(os.environ["LABS_PACKAGES"]))
     if sys.platform == "win32":
         listen_for_ctrl_c()

@@ -3,6 +3,7 @@
 import socket
 import sys
 import time
+import traceback
 
 BUF_SIZE = 1024
 
@@ -73,11 +74,12 @@ def main():
         try:
             message, address = sock.recvfrom(BUF_SIZE)
             clean(sessions)
-            sock.sendto(handle(sessions, message, address).encode(), address)
+            if ack := handle(sessions, message, address):  # None: no ack
+                sock.sendto(ack.encode(), address)
         except TimeoutError:
             clean(sessions)
-        except (ValueError, KeyError):
-            print("strange message")
+        except (ValueError, KeyError):  # a strange message, or a mistake in handle()
+            traceback.print_exc()
         except OSError as error:  # on Windows, also for an ack to a client that has gone
             print(error)
 
