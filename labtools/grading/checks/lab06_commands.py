@@ -50,12 +50,14 @@ def client_starts_and_ends(scene: Scene) -> None:
 
 def client_names_an_unavailable_server(scene: Scene) -> None:
     port, seen = new_port(scene), []
+    line = rf"(?i)server .*{port}.* is unavailable"
     for separator in SEPARATORS:
         client = start_client(scene, [port])
-        client.answer(f"connect {HOST}{separator}{port}", timeout=0.5)
+        if re.search(line, client.answer(f"connect {HOST}{separator}{port}", timeout=0.5)):
+            return  # some already make a call for connect
         try:
             for command in ("getleader", "suspend 1"):
-                client.ask(command, rf"(?i)server .*{port}.* is unavailable", "", 4)
+                client.ask(command, line, "", 4)
             return
         except Failed as failure:
             seen.append(failure.seen)
