@@ -1,5 +1,7 @@
 """Finding the labs in a submission."""
 
+import shutil
+
 import pytest
 
 from labtools.catalog import PLAIN, REPLICATION, REQUIRED, ROOT, TASKS, label
@@ -42,6 +44,12 @@ def test_a_lab_is_found_by_its_source_alone(tmp_path):
     found = find(tmp_path)
     assert found.pop(REPLICATION).folder == found[6].folder
     assert {lab: hit.folder.name for lab, hit in found.items()} == dict(enumerate("abcdef", 1))
+
+
+def test_a_cyrillic_letter_that_looks_like_c_is_read_as_one(tmp_path):
+    shutil.copytree(PLAIN / "lab5", tmp_path / "lab5")
+    (tmp_path / "lab5/client.py").rename(tmp_path / "lab5/\u0421lient.py")
+    assert find(tmp_path)[5].scripts["client"] == "\u0421lient.py"
 
 
 def folders(top, mapped=None):

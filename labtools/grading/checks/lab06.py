@@ -200,7 +200,7 @@ def late_votes_do_not_count(scene: Scene) -> None:
         ("after a heartbeat of a higher term", after_a_heartbeat),
         ("600 ms late", after_its_timer),
     ):
-        scene.note_step(f"vote for it, but {when}")
+        scene.note_step(f"answer its next RequestVote with true, but only {when}")
         lone.election(since=time.perf_counter())
         pass_time(0.9)
         expected = f"votes that come {when} make no leader"

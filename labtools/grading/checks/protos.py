@@ -157,7 +157,10 @@ def unfold(message) -> list[object]:
     found = []
     for field in sorted(message.DESCRIPTOR.fields, key=lambda field: field.number):
         value = getattr(message, field.name)
-        if _repeated(field):
+        if field.message_type and field.message_type.GetOptions().map_entry:
+            is_message = field.message_type.fields_by_name["value"].message_type
+            found.append([[k, unfold(value[k]) if is_message else value[k]] for k in sorted(value)])
+        elif _repeated(field):
             is_message = field.cpp_type == FieldDescriptor.CPPTYPE_MESSAGE
             found.append([unfold(item) if is_message else item for item in value])
         elif field.cpp_type == FieldDescriptor.CPPTYPE_MESSAGE:

@@ -245,7 +245,8 @@ class _Folder:
 
     def _rank(self, name: str, role: str, aliases: tuple[str, ...], number: int) -> tuple | None:
         """Return how well a file's name fits a role, or None if it does not; less is better."""
-        stem = name[:-3]
+        # The Cyrillic letter es looks like C, and shares its key.
+        stem = name[:-3].replace("\u0421", "C").replace("\u0441", "c")
         numbered = re.match(r"(?:lab|week)\D*(\d)", stem, re.I)
         foreign = bool(numbered and numbered[1] != label(number)[0])  # another lab's number
         if stem in (role, role.capitalize()):

@@ -42,7 +42,7 @@ class Server(rpc.ElectionsServicer):
         # End. Starter: pass
 
     def reset_timer(self):
-        # Milestone 2: set self.deadline to self.timeout from now (R7).
+        # Milestone 2: set self.deadline to time.monotonic() + self.timeout (R7).
         self.deadline = time.monotonic() + self.timeout
         # End. Starter: pass
 
@@ -103,7 +103,7 @@ class Server(rpc.ElectionsServicer):
 
     def suspend(self, request, context):
         self.check_awake(context)
-        # Milestone 4: set self.sleep_until (R12), and print the lines of R13.
+        # Milestone 4: set self.sleep_until by time.monotonic() (R12), and print the lines of R13.
         print("Command from client: suspend", request.seconds)
         print("Sleeping for", request.seconds, "seconds")
         self.sleep_until = time.monotonic() + request.seconds
@@ -142,7 +142,13 @@ class Server(rpc.ElectionsServicer):
                     then(answer, term)
                 # End. Starter: pass
 
-        method.future(message, timeout=0.2).add_done_callback(done)
+        def show_errors(future):  # gRPC would not print their traceback
+            try:
+                done(future)
+            except Exception:
+                logging.exception("cannot handle an answer")
+
+        method.future(message, timeout=0.2).add_done_callback(show_errors)
 
     def count(self, answer, term):
         # Milestone 3: count a vote, if the election of this term is still on (R8).

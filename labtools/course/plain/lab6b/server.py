@@ -152,7 +152,13 @@ class Server(rpc.ElectionsServicer):
                 elif then:
                     then(answer, term)
 
-        method.future(message, timeout=0.2).add_done_callback(done)
+        def show_errors(future: grpc.Future) -> None:  # gRPC would not print their traceback
+            try:
+                done(future)
+            except Exception:
+                logging.exception("cannot handle an answer")
+
+        method.future(message, timeout=0.2).add_done_callback(show_errors)
         # End.
 
     def count(self, answer: pb.Answer, term: int) -> None:
