@@ -72,6 +72,8 @@ def lab3(stage: Stage) -> str:
     stage.start("prime", "prime.py", *ports[2:])
     stage.start("gcd", "gcd.py", *ports[2:])
     stage.start("server", "server.py", *ports)
+    for name in ("prime", "gcd"):  # a client waits only 3 s for a server, and a start may be slower
+        stage.expect(name, "^Ready")
     stage.ask("ann", "isprime 15492781", "15492781 is prime")  # bob may not be connected yet
     for name, line, answer in (
         ("bob", "gcd 1071 462", "gcd for 1071 462 is 21"),
