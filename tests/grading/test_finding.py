@@ -52,6 +52,16 @@ def test_a_cyrillic_letter_that_looks_like_c_is_read_as_one(tmp_path):
     assert find(tmp_path)[5].scripts["client"] == "\u0421lient.py"
 
 
+def test_the_one_program_that_is_left_takes_the_one_role_that_is_left(tmp_path):
+    lab = shutil.copytree(PLAIN / "lab1", tmp_path / "lab1")
+    (lab / "client.py").rename(lab / "upload.py")
+    (lab / "constants.py").write_text("SIZE = 1024")
+    found = find(tmp_path)[1]
+    assert found.scripts["client"] == "upload.py" and "upload.py was taken" in found.notes[0]
+    shutil.copy(lab / "upload.py", lab / "attempt.py")
+    assert "client" not in find(tmp_path)[1].scripts
+
+
 def folders(top, mapped=None):
     return {lab: hit.folder.relative_to(top).as_posix() for lab, hit in find(top, mapped).items()}
 

@@ -158,6 +158,7 @@ def _choose(number: int, folders: dict[Path, "_Folder"]) -> Found | None:
         return None
     best, *rest = fitting
     taken = folders[best.folder]
+    taken.fill_last_role(best)
     best.others = [
         hit.folder
         for hit in rest
@@ -265,6 +266,22 @@ class _Folder:
             for role, script in child.as_part(number, self).items():
                 found.setdefault(role, f"{child.folder.name}/{script}")
         return {role: found[role] for role in LABS[number].roles if role in found}
+
+    def fill_last_role(self, found: Found) -> None:
+        """If one role has no program and one program has no role, put the two together."""
+        absent = [role for role in LABS[found.lab].roles if role not in found.scripts]
+        text = self.text(found.scripts)
+        spare = [
+            name
+            for name in self.sources
+            if name.endswith(".py")
+            and name not in found.scripts.values()
+            and not re.search(rf"\b(from|import) +{re.escape(name[:-3])}\b", text)
+            and re.search(r"\b(argv|argparse|input|stdin)\b", self.sources[name])
+        ]
+        if len(absent) == len(spare) == 1:
+            found.scripts[absent[0]] = spare[0]
+            found.notes.append(f"{spare[0]} was taken for the {absent[0]}: no name fits that role")
 
     def as_part(self, number: int, parent: "_Folder") -> dict[str, str]:
         """Return its scripts if it is named after a role, and is no lab by itself."""
