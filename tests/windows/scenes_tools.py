@@ -67,8 +67,9 @@ def test_a_new_starter_is_judged_and_gets_a_report(labs, tmp_path):
     assert labs("new", 4, "моя работа").wait() == 0
     assert "**R1.**" in (tmp_path / "моя работа" / "TASK.md").read_text("utf-8")
     check = labs("check", 4, "моя работа", "--only", "server_reverses", "--report", "report.html")
-    assert status(check) == 1 and 'First thing to do: make "reverse' in check.out
-    assert "<svg" in (tmp_path / "report.html").read_text("utf-8")
+    assert status(check) == 1 and "NotImplementedError: milestone 1" in check.out
+    report = (tmp_path / "report.html").read_text("utf-8")
+    assert "моя работа" in report and 'class="diagram' in report
 
 
 @pytest.mark.parametrize("lab", "14")
