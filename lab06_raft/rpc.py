@@ -105,8 +105,10 @@ def working_directory(folder: Path) -> Iterator[None]:
 
 
 def is_our_error(record: logging.LogRecord) -> bool:
-    """Tell whether gRPC logs more than that a peer has sent bytes that are no message."""
-    return not (record.exc_info and isinstance(record.exc_info[1], DecodeError))
+    """Tell whether gRPC logs more than that a peer has sent no message, or has not waited."""
+    error = record.exc_info and record.exc_info[1]
+    # grpc.aio raises the second if the caller gives up just as the reply is sent; it is not public.
+    return not (isinstance(error, DecodeError) or type(error).__name__ == "ExecuteBatchError")
 
 
 for name in ("grpc._common", "grpc._cython.cygrpc"):  # the loggers of grpc and grpc.aio

@@ -1,5 +1,6 @@
 """A programming error in a handler or thread of labs 3 and 4 prints its traceback."""
 
+import logging
 import shutil
 
 import grpc
@@ -7,6 +8,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from tests.lab03.parts import Parts
+from tests.support.harness import load
 
 
 @pytest.fixture
@@ -52,6 +54,14 @@ def test_bytes_that_are_no_message_are_no_programming_error(spawn):
         assert call.code() is grpc.StatusCode.INTERNAL
     server.interrupt()
     assert (server.wait(), server.err) == (0, "")
+
+
+@pytest.mark.parametrize(
+    "error, is_ours", [(grpc._cython.cygrpc.ExecuteBatchError(), False), (NameError(), True)]
+)
+def test_a_caller_that_gives_up_during_the_reply_is_no_programming_error(error, is_ours):
+    record = logging.makeLogRecord({"exc_info": (type(error), error, None)})
+    assert load(ROOT / "lab06_raft/rpc.py").is_our_error(record) == is_ours
 
 
 def test_an_error_in_lab_3s_thread_for_answers_is_printed(spawn, broken):
