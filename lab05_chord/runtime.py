@@ -6,6 +6,7 @@ import inspect
 import logging
 import random
 import secrets
+import socket
 import sys
 import time
 from collections.abc import Awaitable, Callable
@@ -21,6 +22,10 @@ from wire import ANY_LENGTH, BULK_OPTIONS, Channel, Channels, is_bulk
 # An RPC takes several turns of the event loop, and asyncio.sleep(0) would give it only one.
 SHORTEST_SLEEP = 0.001  # s
 CLOSE_INTERVAL = 0.1  # s between two checks whether an old channel still has calls
+# Windows reports a closed port only after 2 s, when gRPC has given up. On loopback a process that
+# listens is connected at once, even if it hangs, so a connection that takes long means no process.
+REFUSES_LATE = sys.platform == "win32"
+LOOPBACK_TIMEOUT = 0.25  # s
 
 log = logging.getLogger(__name__)
 T = TypeVar("T")
@@ -92,7 +97,7 @@ class AsyncioHost:
         except grpc.RpcError as error:
             log.info("%s: %s fails: %s", address, method, error.code().name)
             other_ring = error.code() is grpc.StatusCode.FAILED_PRECONDITION
-            if other_ring or is_refused(error):
+            if other_ring or is_refused(error) or await will_be_refused(address):
                 self.channels.forget(channel)
                 raise Refused(address) from None
             if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
@@ -113,6 +118,21 @@ class AsyncioHost:
             await registry.get_chord_info(protobuf.Empty(), timeout=timeout, wait_for_ready=True)
         except grpc.RpcError:
             raise Unreachable(address) from None
+
+
+async def will_be_refused(address: str) -> bool:
+    """Tell whether no process listens at an address of this machine; see REFUSES_LATE."""
+    host, _, port = address.rpartition(":")
+    if not REFUSES_LATE or host not in ("127.0.0.1", "localhost"):
+        return False
+    try:  # in a thread: a busy event loop must not make a connection look slow
+        probe = await asyncio.to_thread(
+            socket.create_connection, (host, int(port)), LOOPBACK_TIMEOUT
+        )
+    except OSError as error:
+        return isinstance(error, TimeoutError | ConnectionRefusedError)
+    probe.close()
+    return False
 
 
 async def close(channel: Channel) -> None:

@@ -3,8 +3,10 @@
 import asyncio
 import random
 import shutil
+import socket
 import time
 from types import SimpleNamespace
+from unittest import mock
 
 import pytest
 
@@ -43,6 +45,21 @@ def test_the_clock_goes_on_while_the_machine_sleeps(monkeypatch):
     clocks = {getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC): 7.0}
     monkeypatch.setattr(time, "clock_gettime", clocks.__getitem__)
     assert runtime.AsyncioHost().now() == 7.0
+
+
+def test_where_refusals_come_late_a_closed_port_is_told_from_a_process_that_hangs(monkeypatch):
+    def is_closed():
+        return asyncio.run(runtime.will_be_refused(address))
+
+    monkeypatch.setattr(runtime, "REFUSES_LATE", True)
+    with socket.create_server(("127.0.0.1", 0)) as hanging:
+        address = f"127.0.0.1:{hanging.getsockname()[1]}"
+        assert not is_closed()
+    assert is_closed()
+    monkeypatch.setattr(socket, "create_connection", mock.Mock(side_effect=TimeoutError))
+    assert is_closed()
+    address = "192.0.2.1:5000"  # on another machine, silence proves nothing
+    assert not is_closed()
 
 
 class SlowMember:
