@@ -4,6 +4,8 @@ import importlib
 import importlib.util
 import sys
 
+from labtools import system
+
 LAUNCHER = "labtools.launcher"
 # A module is imported only for its command: `labs run 1` needs none of the grader's packages.
 COMMANDS = {
@@ -21,6 +23,7 @@ COMMANDS = {
 
 
 def main(argv: list[str] | None = None) -> int:
+    system.use_utf8()
     name, *arguments = (sys.argv[1:] if argv is None else argv) or ["--help"]
     # The copy of this package in a kit lacks the commands that need the solutions.
     commands = {key: entry for key, entry in COMMANDS.items() if importlib.util.find_spec(entry[0])}

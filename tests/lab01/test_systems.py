@@ -4,6 +4,7 @@ import errno
 import fcntl
 import os
 import runpy
+import socket
 import types
 from unittest import mock
 
@@ -65,3 +66,16 @@ def test_on_macos_fsync_stands_in_only_where_a_full_sync_is_not_supported(macos)
     with pytest.raises(OSError, match="broken"):
         system.sync(8)
     macos.fsync.assert_called_once_with(7)
+
+
+def test_the_server_starts_where_the_system_refuses_its_buffers(monkeypatch):
+    """macOS does, above kern.ipc.maxsockbuf."""
+
+    def setsockopt(self, level, option, value):
+        if option in (socket.SO_RCVBUF, socket.SO_SNDBUF):
+            raise OSError(errno.ENOBUFS, "No buffer space available")
+
+    monkeypatch.setattr(socket.socket, "setsockopt", setsockopt)
+    endpoint = load(ROOT / "lab01_udp/endpoint.py").Endpoint("127.0.0.1", 0, 1.0)
+    endpoint.close()
+    assert endpoint.port
