@@ -98,11 +98,10 @@ soak: $(VENV)/ready
 # Measure the labs beside other programs, into bench-results/: make bench, or make bench BENCH="1 3"
 bench: $(VENV)/bench
 	$(RUN) -m tests.benchmarks $(BENCH)
-	$(if $(BENCH),,$(RUN) -m tests.benchmarks.grader)
 
-# Only the grader, beside that of cab5e79: make bench-grader, or make bench-grader BENCH=right
+# Only the grader, beside that of cab5e79: make bench-grader, or make bench-grader BENCH=class
 bench-grader: $(VENV)/ready
-	$(RUN) -m tests.benchmarks.grader $(BENCH)
+	$(RUN) -m tests.benchmarks grader --only "$(BENCH)"
 
 # Install the programs to compare with that are not on PyPI.
 DEBIAN_PEERS := tftpd-hpa atftp curl etcd-server

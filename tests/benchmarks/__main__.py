@@ -1,8 +1,8 @@
 """Measure the labs and other programs: python -m tests.benchmarks, or with the labs 1 3
 
-Each module lab0N.py has a generator `rows(stack)`, which yields the Rows to measure. It may start
-servers before a row and end them after it; servers for the whole lab go onto the stack.
-The table and the charts go to bench-results/.
+Each module lab0N.py, and grader.py, has a generator `rows(stack)`, which yields the Rows to
+measure. It may start servers before a row and end them after it; servers for the whole lab go onto
+the stack. The table and the charts go to bench-results/.
 """
 
 import argparse
@@ -10,7 +10,6 @@ import contextlib
 import importlib
 import itertools
 import sys
-from pathlib import Path
 
 from labtools.catalog import ROOT
 from labtools.processes import leftovers
@@ -19,19 +18,16 @@ from tests.benchmarks.measure import Missing, Result, measure
 
 RESULTS = ROOT / "bench-results"
 ROUNDS = 5
+MODULES = {lab: f"lab0{lab}" for lab in "123456"} | {"grader": "grader"}
 
 
-def known_labs() -> list[int]:
-    return sorted(int(path.stem[3:]) for path in Path(__file__).parent.glob("lab0*.py"))
-
-
-def run_lab(lab: int, rounds: int, only: str, say) -> list[Result]:
-    """Measure the rows of a lab whose names contain `only`, and print each result at once."""
-    module = importlib.import_module(f"tests.benchmarks.lab{lab:02}")
+def run_part(part: str, rounds: int, only: str, say) -> list[Result]:
+    """Measure the rows of a part whose names contain `only`, and print each result at once."""
+    module = importlib.import_module(f"tests.benchmarks.{MODULES[part]}")
     results = []
     with contextlib.ExitStack() as stack:
         rows = stack.enter_context(contextlib.closing(module.rows(stack)))
-        for row in itertools.chain(rows, startup.rows(lab)):
+        for row in itertools.chain(rows, startup.rows(int(part)) if part.isdigit() else ()):
             if not any(text in row.what for text in only.split("|")):
                 continue
             results.append(measure(row, rounds))
@@ -39,26 +35,25 @@ def run_lab(lab: int, rounds: int, only: str, say) -> list[Result]:
     return results
 
 
-def draw(lab: int, results: list[Result], say) -> None:
-    """Write the charts of a lab."""
+def draw(stem: str, results: list[Result], say) -> None:
+    """Write the charts of a part."""
     chart = "\n".join(report.text_chart(results))
-    (RESULTS / f"lab{lab}.txt").write_text(chart)
+    (RESULTS / f"{stem}.txt").write_text(chart)
     try:
-        report.plot(results, RESULTS / f"lab{lab}.png")
+        report.plot(results, RESULTS / f"{stem}.png")
     except Missing as reason:
         say(f"    {reason}")
 
 
 def main(argv: list[str] | None = None) -> int:
-    labs = known_labs()
     parser = argparse.ArgumentParser(prog="benchmarks", description=__doc__.splitlines()[0])
-    parser.add_argument("labs", nargs="*", type=int, metavar="LAB", help="number; default: all")
+    parser.add_argument("parts", nargs="*", metavar="LAB", help="1 to 6, or grader; default: all")
     parser.add_argument("--rounds", type=int, default=ROUNDS, help="how often each is measured")
     parser.add_argument(
         "--only", default="", metavar="TEXT", help="rows with it in their name: A|B"
     )
     args = parser.parse_args(argv)
-    if wrong := set(args.labs) - set(labs):
+    if wrong := set(args.parts) - set(MODULES):
         parser.error(f"no such lab: {min(wrong)}")
     RESULTS.mkdir(exist_ok=True)
     results = []
@@ -70,13 +65,13 @@ def main(argv: list[str] | None = None) -> int:
                 print(line, file=file, flush=True)
 
         say(*report.heading())
-        for lab in args.labs or labs:
-            found = run_lab(lab, args.rounds, args.only, say)
+        for part in args.parts or MODULES:
+            found = run_part(part, args.rounds, args.only, say)
             if found:
-                draw(lab, found, say)
+                draw(f"lab{part}" if part.isdigit() else part, found, say)
             results += found
+            overview.write(results, RESULTS)
         say("", report.summary(results))
-    overview.write(results, RESULTS)
     print(f"The table and the charts are in {RESULTS}")
     if left := leftovers():
         print(f"processes are left behind: {left}", file=sys.stderr)

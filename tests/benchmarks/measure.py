@@ -29,12 +29,17 @@ class Goal(NamedTuple):
 class Row(NamedTuple):
     """One thing to measure, and the contestants that do it."""
 
-    lab: int
+    lab: int | str  # its number, or "grader"
     what: str
     unit: str
     better: str  # "lower" or "higher"
     contestants: dict[str, Contestant]  # the first is the lab
     goals: list[Goal] = []
+    rounds: int | None = None  # fewer than usual, if a round takes minutes
+
+    @property
+    def title(self) -> str:
+        return f"lab {self.lab}: {self.what}" if isinstance(self.lab, int) else self.what
 
 
 class Result(NamedTuple):
@@ -69,7 +74,7 @@ def measure(row: Row, rounds: int) -> Result:
     """Let the contestants take turns for some rounds."""
     figures: dict[str, list[float]] = {name: [] for name in row.contestants}
     missing: dict[str, str] = {}
-    for _ in range(rounds):
+    for _ in range(row.rounds or rounds):
         for name, contestant in row.contestants.items():
             if name not in missing:
                 try:

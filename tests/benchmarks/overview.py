@@ -35,7 +35,7 @@ def plot(comparisons: list[Comparison], path: Path) -> None:
     ax = figure.subplots()
     for result, goal in comparisons:
         power = 1 if result.row.better == "higher" else -1
-        name = f"lab {result.row.lab}: {result.row.what}\nbeside {goal.beside}"
+        name = f"{result.row.title}\nbeside {goal.beside}"
         color = "tab:blue" if result.met(goal) else "tab:orange"
         ax.barh(name, result.ratio(goal.beside) ** power, color=color, height=0.6)
         ax.plot(goal.ratio**power, name, "k|", markersize=20)

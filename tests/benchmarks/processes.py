@@ -7,14 +7,18 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
+
 from labtools.processes import Script, running
 from labtools.waiting import Failure
 from tests.benchmarks.measure import Missing
+from tests.support import releases
 
 BARE = Path(__file__).parent / "bare.py"
 BARE_GRPC = BARE.with_name("bare_grpc.py")
 PEERS = Path(__file__).parent / "peers.py"
 MEMORY = Path("/dev/shm")  # Linux's tmpfs
+RELEASE = "cab5e79"  # the earlier release that some rows compare with
 
 
 def program(name: str) -> Path:
@@ -30,6 +34,14 @@ def library(name: str) -> Path:
     if importlib.util.find_spec(name) is None:
         raise Missing(f"{name} is not installed")
     return PEERS
+
+
+def earlier_release() -> Path:
+    """Return a folder with RELEASE; raise Missing if git's history does not have it."""
+    try:
+        return releases.unpacked(RELEASE)
+    except pytest.skip.Exception as reason:
+        raise Missing(str(reason)) from None
 
 
 def serving(stack: contextlib.ExitStack, *command) -> int:

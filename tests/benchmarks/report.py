@@ -62,7 +62,7 @@ def cpu() -> str:
 def table(result: Result) -> list[str]:
     """Return the lines of one row."""
     row = result.row
-    lines = [f"lab {row.lab}: {row.what} [{row.unit}, {row.better} is better]"]
+    lines = [f"{row.title} [{row.unit}, {row.better} is better]"]
     for name in row.contestants:
         if name in result.missing:
             lines.append(f"    {name}: left out: {result.missing[name]}")

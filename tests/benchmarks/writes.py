@@ -6,16 +6,17 @@ import itertools
 import statistics
 import time
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from labtools.catalog import ROOT
 from labtools.ports import free_port
-from labtools.processes import running
+from labtools.processes import resident, running
 from labtools.waiting import PATIENCE, wait_until
 from tests.benchmarks.clusters import ETCD, Etcd, Ours, ours
 from tests.benchmarks.measure import Goal, Row, attempt
-from tests.benchmarks.processes import BARE_GRPC, MEMORY, library
+from tests.benchmarks.processes import BARE_GRPC, MEMORY, RELEASE, earlier_release, library
 from tests.lab06.cluster import messages, rpc, services
 from tests.support.harness import load
 
@@ -23,6 +24,7 @@ grpc = rpc.grpc
 CLIENTS = 16
 WRITES = 300, 3200  # in a round: of one client, and of all clients together
 DISK_WRITES = 100, 800
+KEYS = 200_000  # of a leader whose memory is measured
 PAUSE = 0.3  # s during an election
 TIMEOUT = 5.0  # s
 CALLS = "bare gRPC, 2 calls"
@@ -42,6 +44,7 @@ def rows() -> Iterator[Row]:
     yield from writing(MEMORY, *WRITES)
     yield from writing(None, *DISK_WRITES)
     yield from with_snapshots()
+    yield memory_row()
 
 
 def writing(memory: Path | None, one: int, many: int) -> Iterator[Row]:
@@ -88,6 +91,24 @@ def with_snapshots() -> Iterator[Row]:
         yield Row(6, what, "1/s", "higher", contestants, [Goal(PLAIN, 0.97)])
 
 
+def memory_row() -> Row:
+    contestants = {
+        "ours": partial(leader_memory, ROOT),
+        RELEASE: lambda: leader_memory(earlier_release()),
+    }
+    what = f"memory of a leader with {KEYS:,} keys"
+    return Row(6, what, "MB", "lower", contestants, [Goal(RELEASE, 1.1)], rounds=1)
+
+
+def leader_memory(root: Path) -> float:
+    """Fill a cluster of the servers in a checkout; return the megabytes of its leader."""
+    with contextlib.ExitStack() as stack:
+        cluster = ours(stack, 3, script=root / "lab06_raft/server.py")
+        for first in range(0, KEYS, 2000):  # in parts: `rate` has a timeout
+            rate(our_target(cluster, keys=range(first, first + 2000)), 2000)
+        return resident(cluster.servers[cluster.leader()].pid) / 1e6
+
+
 class Target(NamedTuple):
     """The server that gets the writes.
 
@@ -102,7 +123,7 @@ def ready(target: Target) -> Callable[[], Target]:
     return lambda: target
 
 
-def our_target(cluster: Ours, sessions: bool = False) -> Target:
+def our_target(cluster: Ours, sessions: bool = False, keys: range = range(100)) -> Target:
     ids = itertools.count(1)
 
     def writer(channel):
@@ -111,7 +132,8 @@ def our_target(cluster: Ours, sessions: bool = False) -> Target:
         numbers = itertools.count(1)
 
         def write(number: int):
-            request = messages.SetValRequest(key=f"key{number % 100}", value=f"{number}")
+            key = f"key{keys[number % len(keys)]}"
+            request = messages.SetValRequest(key=key, value=f"{number}")
             if sessions:
                 request.client_id = clients[number % CLIENTS]
                 request.sequence = next(numbers)
