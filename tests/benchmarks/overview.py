@@ -7,6 +7,7 @@ from tests.benchmarks.measure import OPERATORS, Goal, Result
 from tests.benchmarks.report import number
 
 Comparison = tuple[Result, Goal]
+TICKS = 0.125, 0.25, 0.5, 1, 2, 4, 8  # of the chart; longer bars are cut off
 
 
 def write(results: list[Result], folder: Path) -> None:
@@ -31,17 +32,20 @@ def table(comparisons: list[Comparison]) -> str:
 def plot(comparisons: list[Comparison], path: Path) -> None:
     from matplotlib.figure import Figure
 
-    figure = Figure(figsize=(11, 1 + 0.4 * len(comparisons)), layout="constrained")
+    figure = Figure(figsize=(12, 1 + 0.19 * len(comparisons)), layout="constrained")
     ax = figure.subplots()
     for result, goal in comparisons:
         power = 1 if result.row.better == "higher" else -1
-        name = f"{result.row.title}\nbeside {goal.beside}"
+        name = f"{result.row.title}; beside {goal.beside}"
         color = "tab:blue" if result.met(goal) else "tab:orange"
-        ax.barh(name, result.ratio(goal.beside) ** power, color=color, height=0.6)
-        ax.plot(goal.ratio**power, name, "k|", markersize=20)
+        ax.barh(name, result.ratio(goal.beside) ** power - 1, left=1, color=color, height=0.7)
+        ax.plot(goal.ratio**power, name, "k|", markersize=11)
     ax.axvline(1, color="gray", linewidth=0.8)
-    ax.margins(y=0.01)
+    ax.set_xscale("log", base=2)
+    ax.set_xlim(TICKS[0], TICKS[-1])
+    ax.set_xticks(TICKS, [f"{tick:g}" for tick in TICKS])
+    ax.margins(y=0.005)
     ax.invert_yaxis()
     ax.tick_params(axis="y", labelsize=9)
-    ax.set_xlabel("times as fast as the other (black: the goal; orange: missed)")
+    ax.set_xlabel("times as good as the other (black: the goal; orange: missed)")
     figure.savefig(path, dpi=90)
