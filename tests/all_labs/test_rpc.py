@@ -123,6 +123,11 @@ def test_a_large_message_on_a_slow_link_is_not_taken_for_silence(hosts, spawn):
     ):
         for host in hosts:
             host.run("tc", *command.split())
+    for host in hosts:
+        # A queue of half a second, as on a real link. The default one holds so many seconds of
+        # data that a ping behind them may really time out.
+        host.ip("link set eth0 gso_max_segs 1")
+        host.run("tc", "qdisc", "add", "dev", "eth0", "parent", "1:1", "pfifo", "limit", "40")
     spawn(SERVER, PORT, "--host", "0.0.0.0", host=far).port()
     client = spawn(CLIENT, f"{far.address}:{PORT}", host=near)
     began = time.monotonic()
