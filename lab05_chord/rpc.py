@@ -46,6 +46,9 @@ SERVER_OPTIONS = [
     *KEEPALIVE_OPTIONS,
     # A client that pings more often gets ENHANCE_YOUR_CALM and loses its connection.
     ("grpc.http2.min_ping_interval_without_data_ms", KEEPALIVE_INTERVAL // 2),
+    # Calls that wait for Python to take them. By default, gRPC cancels some from 1000 on.
+    ("grpc.server.max_pending_requests", 10_000),
+    ("grpc.server.max_pending_requests_hard_limit", 10_000),
 ]
 CHANNEL_OPTIONS = [
     ("grpc.enable_http_proxy", 0),

@@ -110,6 +110,16 @@ def test_two_thousand_idle_streams_are_the_limit_and_do_not_hold_up_the_end(
     assert server.wait(END) == 0
 
 
+@pytest.mark.slow
+def test_a_burst_of_calls_within_the_limit_is_answered(server, stub, proto):
+    request = proto[0].ReverseRequest(text="abc")
+    stub.reverse(request, timeout=20)  # connects
+    server.pause()
+    calls = [stub.reverse.future(request, timeout=60) for _ in range(1900)]
+    server.resume()
+    assert {call.result().message for call in calls} == {"cba"}
+
+
 def test_a_hundred_connections_do_not_stop_a_new_client(spawn_after, proto):
     port = spawn_after(FEW_DESCRIPTORS, SERVER, 0).port()
     with contextlib.ExitStack() as stack:
