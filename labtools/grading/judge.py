@@ -62,7 +62,8 @@ def observe(scene: Scene, job: Job) -> Outcome:
     begun, delays = time.monotonic(), Delays()
     outcome = verdict(scene, test)
     outcome.seconds = round(time.monotonic() - begun, 1)
-    outcome.tried, outcome.remarks = scene.tried, scene.remarks
+    outcome.tried = [without_folders(scene, step) for step in scene.tried]
+    outcome.remarks = scene.remarks
     if scene.sandbox.overrun and outcome.status != "unsafe":
         outcome.status, outcome.certain = "failed", True
         outcome.expected = "programs that keep within the limits"

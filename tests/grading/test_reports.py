@@ -149,7 +149,7 @@ def test_the_line_of_a_failed_test_has_the_server_s_exception():
 
 def test_a_gap_of_a_starter_is_explained_once():
     rows = (result(name, "failed", seen="NotImplementedError: milestone 2") for name in "abc")
-    starter = lab(*rows, result("d", "passed", remarks=["NotImplementedError: milestone 2"]))
+    starter = lab(*rows)
     for report in reports.terminal(starter), reports.markdown("ann", [starter]):
         assert report.count("NotImplementedError") == 1 and "stops 2 more tests" in report
 

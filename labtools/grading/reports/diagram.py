@@ -12,7 +12,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from itertools import groupby
 
-from labtools.grading.reports.words import without_folders
 from labtools.grading.trace import Event
 
 LANDMARKS = "start", "typed", "fault", "exit", "failure", "gap"
@@ -64,9 +63,8 @@ class Diagram:
             end = column.get(event.receiver, start)
             in_term = not self._terms.isdisjoint(TERM.findall(event.text)[:1])
             blamed = in_term and not event.lost and bool(ELECTION.search(event.text))
-            text = without_folders(event.text) if event.kind == "start" else event.text
             if event.text.strip() or event.kind != "printed":
-                yield Row(event.kind, event.time, text, start, end, event.lost, blamed)
+                yield Row(event.kind, event.time, event.text, start, end, event.lost, blamed)
 
     def _shown(self, rows: list[Row]) -> list[bool]:
         """Tell for each row whether it stays outside of the folds."""

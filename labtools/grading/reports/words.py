@@ -52,11 +52,6 @@ def shorten(text: str, width: int = 160) -> str:
     return line if len(line) <= width else f"{line[: width - 3]}..."
 
 
-def without_folders(command: str) -> str:
-    """Return a command line without the path of the test's own folder, which is gone by now."""
-    return re.sub(r"\S*[/\\]work[/\\]", "", command)
-
-
 def seen(result: Result) -> str:
     """Return what was seen in a test, in words where that was an empty value."""
     return re.sub(r"\A(b?''|\[\]|\{\}|set\(\)|\s*\Z)(?=\n|\Z)", "nothing", result.seen)
@@ -90,7 +85,7 @@ def explain(result: Result) -> str:
     lines = [f"Assignment: {requirement(result)}"]
     if result.status in LOST:
         lines += ["What the check did:"] * bool(result.tried)
-        lines += [f"  {i}. {without_folders(step)}" for i, step in enumerate(result.tried, 1)]
+        lines += [f"  {i}. {step}" for i, step in enumerate(result.tried, 1)]
         lines += [f"Expected: {result.expected}", f"Seen: {seen(result)}"]
         lines += [f"It was tried {result.tries} times."] * (result.tries > 1)
     else:
@@ -100,8 +95,8 @@ def explain(result: Result) -> str:
 
 
 def remarks(lab: LabResult) -> list[str]:
-    """Return the remarks on a lab and its tests, each once. A starter's gap is not worth one."""
-    of_tests = (text for result in lab.results for text in result.remarks if not GAP.search(text))
+    """Return the remarks on a lab and its tests, each once."""
+    of_tests = (text for result in lab.results for text in result.remarks)
     return list(dict.fromkeys([*lab.remarks, *of_tests]))
 
 
