@@ -44,9 +44,9 @@ class Warden:
             self._requests.flush()
             return jobs.decode_outcome(self._answers.readline())
         except (OSError, ValueError):
-            if self._requests.closed:
+            if self._requests.closed:  # each wait of a test is bounded, so load is the likely cause
                 seen = f"none within {TEST_TIME:g} s"
-                return Outcome("failed", "an end of the test", seen, certain=True)
+                return Outcome("failed", "an end of the test", seen, delayed=True)
             self.reusable = False
             return Outcome("unjudged", seen="the process that ran the test has died")
         finally:

@@ -9,8 +9,9 @@ from labtools.catalog import PLAIN
 from labtools.grading import budget, delays, grade, results, submissions, trace
 from labtools.grading.budget import Budget, Turn
 from labtools.grading.jobs import Findings, Outcome
+from labtools.grading.machine import Machine
 from labtools.waiting import wait_until
-from tests.grading.scripted import ScriptedMachine, lab1
+from tests.grading.scripted import HANGS, ScriptedMachine, lab1
 
 CALM = Outcome("failed", "an ack", "none")
 DELAYED = Outcome("failed", "an ack", "none", delayed=True)
@@ -54,6 +55,14 @@ def test_a_failure_says_so_if_the_machine_was_busy_in_every_try():
     assert (a.seen, b.seen) == (f"none\n{results.BUSY}", "none")
 
 
+@pytest.mark.slow
+def test_a_try_that_runs_out_of_time_counts_as_delayed(monkeypatch, tmp_path):
+    with Machine() as machine:
+        monkeypatch.setattr("labtools.grading.machine.TEST_TIME", 0.5)
+        lab = graded(machine, row("a"), folder=lab1(tmp_path / "lab1", HANGS).parent)
+    assert "Expected: an end of the test" in lab.fault and results.BUSY in lab.fault
+
+
 def test_after_a_failed_gate_nothing_is_tried():
     machine = ScriptedMachine(gate=[CERTAIN])
     lab = graded(machine, row("a"))
@@ -74,9 +83,16 @@ def test_a_violation_of_safety_costs_its_part_and_no_more():
     assert lab.results[1].seen == "two (in the test: a)"
 
 
-def test_a_test_without_points_makes_a_remark():
-    [result] = graded(ScriptedMachine(a=[CALM] * 3), row("a", 0)).results
-    assert (result.status, result.remarks) == ("passed", ["Expected: an ack. Seen: none"])
+@pytest.mark.parametrize(
+    "failure, remark",
+    [
+        (CALM, "Expected: an ack. Seen: none"),
+        (IN_A_GAP, '"a" can be tried when the gaps are filled.'),
+    ],
+)
+def test_a_test_without_points_makes_a_remark(failure, remark):
+    [result] = graded(ScriptedMachine(a=[failure] * 3), row("a", 0)).results
+    assert (result.status, result.remarks) == ("passed", [remark])
 
 
 def test_without_solutions_a_test_that_needs_them_is_left_to_the_teacher(monkeypatch, tmp_path):
