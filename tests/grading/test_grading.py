@@ -78,6 +78,13 @@ def test_a_class_that_was_taken_for_one_student_is_pointed_out(machine, argument
     assert "class was graded as one student" in errors
 
 
+@pytest.mark.parametrize("name", ["index.html", "Overrides.csv"])
+def test_a_submission_may_have_the_name_of_a_report(machine, arguments, subs, out, name):
+    (subs / "bob").rename(subs / name)
+    assert grading.main(arguments) == grading.main(arguments) == 0
+    assert scores(out) == {"ann": 25, f"{name} (2)": 25}
+
+
 def test_the_rubric_is_read_once(machine, arguments, rubric, out):
     machine.run = lambda *_, **__: rubric.write_text("[]") and Outcome("passed")
     assert grading.main(arguments) == 0

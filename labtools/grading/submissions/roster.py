@@ -22,6 +22,8 @@ from labtools.grading.submissions.finding import lab_in_name
 
 MAX_EXPORT = 20 << 30  # bytes in the archive of a whole class
 MAX_EXPORT_FILES = 1_000_000
+# These lie in OUT beside the folders of the submissions.
+CLASS_FILES = "index.html", "summary.csv", "gradebook.csv", "junit.xml", "overrides.csv"
 
 
 @dataclass
@@ -68,7 +70,7 @@ class Roster:
         if not new.lms and new.name.casefold() in map(str.casefold, self.submissions):
             new.name = readable(new.path.name)
         wanted, count = new.name, 1
-        while new.name in self.submissions:
+        while new.name in self.submissions or new.name.casefold() in CLASS_FILES:
             count += 1
             new.name = f"{wanted} ({count})"
         self.submissions[new.name] = new
