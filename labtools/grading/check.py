@@ -89,18 +89,18 @@ def listing(tests: list[Test]) -> str:
 def check(args: argparse.Namespace) -> int:
     """Check one lab folder and print the report; return the exit status."""
     options = command.read_options(args, [args.lab])
-    options.rubric = select(options.tests(args.lab), args.milestone, args.only)
+    chosen = select(options.tests(args.lab), args.milestone, args.only)
     if args.list:
-        sys.stdout.write(f"{listing(options.rubric)}\n")  # in one piece, for `| head`
+        sys.stdout.write(f"{listing(chosen)}\n")  # in one piece, for `| head`
         return 0
     found = submissions.find_lab(args.path, args.lab)
     with command.installed(args.packages) as options.site, command.this_machine(args) as machine:
         grader = Grader(machine, options, Lines(machine, args.exitfirst))
-        result = grader.grade_lab(args.lab, found, args.path.resolve())
+        result = grader.grade_lab(args.lab, found, args.path.resolve(), chosen)
     result.results = [row for row in result.results if not row.seen.startswith(STOPPED)]
     print(reports.terminal(result, None if args.verbose else EXPLAINED))
-    if left := len(options.rubric) - len(result.results):
-        print(f"{STOPPED.capitalize()}: {left} of {len(options.rubric)} checks have not run.")
+    if left := len(chosen) - len(result.results):
+        print(f"{STOPPED.capitalize()}: {left} of {len(chosen)} checks have not run.")
     for path in args.report:
         write_report(path, args.path.resolve().name, result)
     if not args.report and (result.trace or any(row.trace for row in result.results)):

@@ -92,9 +92,11 @@ class Grader:
                     raise Unusable(f"lab {label(lab)} has no {script}, which the overrides name")
         return found
 
-    def grade_lab(self, lab: int, found: Found | None, top: Path) -> LabResult:
-        """Grade one lab of the submission."""
-        tests = self.options.tests(lab)
+    def grade_lab(
+        self, lab: int, found: Found | None, top: Path, chosen: list[Test] | None = None
+    ) -> LabResult:
+        """Grade one lab of the submission, with the chosen tests or else with all."""
+        tests = self.options.tests(lab) if chosen is None else chosen
         if found:
             result = LabResult(lab, submissions.describe(found, top), notes=list(found.notes))
             self._run_tests(result, self._job(found), tests)
@@ -112,7 +114,10 @@ class Grader:
         arguments = {role: line[1:] for role, line in options.commands.get(found.lab, {}).items()}
         seed = seed_of(found) if options.seed is None else options.seed
         folder, scripts = str(found.folder.resolve()), found.scripts
-        return Job(found.lab, GATE, folder, scripts, arguments, seed, options.hidden, options.site)
+        rubric = [test.test for test in options.tests(found.lab)]
+        return Job(
+            found.lab, GATE, folder, scripts, arguments, seed, options.hidden, options.site, rubric
+        )
 
     def _run_tests(self, lab: LabResult, job: Job, tests: list[Test]) -> None:
         gate = self.attempt(job, "The programs start and answer", -1)

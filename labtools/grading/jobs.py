@@ -31,6 +31,7 @@ class Job:
     seed: int = 0
     hidden: list[str] = field(default_factory=list)  # paths that programs must not read
     site: str = ""  # a folder with more packages
+    rubric: list[str] = field(default_factory=list)  # the lab's tests, also those that do not run
     findings: Findings = field(default_factory=Findings)
     # The machine that runs the job fills in the rest.
     isolation: str = ""

@@ -47,6 +47,7 @@ class Scene(contextlib.ExitStack):
         self.sandbox = sandbox
         self.folder = sandbox.folder  # of the submission's copy
         self.scripts = job.scripts  # its programs, by role
+        self.rubric = job.rubric  # a check may leave a fault to another of these tests
         self.tried: list[str] = []
         self.programs: list[Program] = []
         self.learned = job.findings.learned  # JSON that the gate fills and every test gets

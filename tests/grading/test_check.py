@@ -117,3 +117,13 @@ def test_a_program_that_does_not_start_is_reported_with_its_last_output(tmp_path
     result = python("labtools", "check", 1, lab1(tmp_path, "import packagethatisnotthere"))
     assert (result.returncode, result.stdout.count("No test was run")) == (1, 1)
     assert "No module named 'packagethatisnotthere'" in result.stdout
+
+
+@pytest.mark.slow
+def test_a_rubric_without_a_row_for_duplicate_fingers_charges_them_with_the_tables(tmp_path):
+    edit = {"file": "registry.py", "old": " and f not in fingers", "new": ""}
+    folder = plant({"lab": 5, "edits": [edit]}, tmp_path)
+    command = "labtools", "check", 5, folder, "--only", "finger_tables_are_right"
+    older = python(*command, "--rubric", "tests/grading/rubric.json")
+    assert "Expected: the fingers of node" in older.stdout
+    assert (older.returncode, python(*command).returncode) == (1, 0)

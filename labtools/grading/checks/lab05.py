@@ -131,7 +131,9 @@ def client_lists_nodes_and_quits(scene: Scene) -> None:
 def finger_tables_are_right(scene: Scene) -> None:
     ring = Ring(scene, 6)
     for node in ring.nodes:
-        shown, wanted = sorted(set(ring.table(node))), ring.fingers(node)
+        shown, wanted = ring.table(node), ring.fingers(node)
+        if "fingers_are_listed_once" in scene.rubric:
+            shown = sorted(set(shown))
         check(shown == wanted, f"the fingers of node {node.id}, as (id, port): {wanted}", shown)
 
 

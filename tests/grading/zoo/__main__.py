@@ -21,14 +21,15 @@ def examine(specimen: Specimen, machine: Machine, rubric: list, args) -> tuple[b
     tests = [test for test in rubric if test.lab == specimen.lab]
     needed = specimen.needed({test.test for test in tests})
     chosen = [test for test in tests if args.whole or test.test in needed]
-    grader = grade.Grader(machine, grade.Options([specimen.lab], chosen, seed=args.seed))
+    grader = grade.Grader(machine, grade.Options([specimen.lab], tests, seed=args.seed))
     title = f"lab {label(specimen.lab)}: {specimen.title}"
     with tempfile.TemporaryDirectory(prefix="zoo-") as scratch:
         try:
             folder = specimen.row.get("path") or specimens.plant(specimen.row, Path(scratch))
         except ValueError as error:
             return False, f"{title}: {error}"
-        lab = grader.grade_lab(specimen.lab, submissions.find_lab(folder, specimen.lab), folder)
+        found = submissions.find_lab(folder, specimen.lab)
+        lab = grader.grade_lab(specimen.lab, found, folder, chosen)
     misses = list(specimen.misses(lab))
     notable = [r for r in lab.results if args.verbose or r.status != "passed" or r.tries > 1]
     lines = ["; ".join([f"{title}: {lab.score:g} of {lab.most:g}", *misses])]
