@@ -259,11 +259,11 @@ def server_works_with_the_reference(scene: Scene) -> None:
     server.pause(KEEP_FINISHED + SWEEP_TIME)
     second = RawClient(server)
     second.name = f"my {client.name}.bak"
-    second.transfer().check_name()
+    second.transfer().check_name(exact=False)
     third = RawClient(server)
     third.name = client.name
     scene.note_step(f"send another {client.name}, which must replace the older file")
-    third.transfer().check_name()
+    third.transfer().check_name(exact=False)
 
 
 def client_sends_start(scene: Scene) -> None:

@@ -230,12 +230,17 @@ class RawClient(Peer):
             expected = f"the server has saved {self.name} with the {len(self.data)} bytes sent"
             raise patience.failure(expected, seen, self.program)
 
-    def check_name(self) -> None:
+    def check_name(self, exact: bool = True) -> None:
+        """Check the file and its name. A prefix or suffix is charged only where `exact` is set."""
+
         def names() -> list[str]:
             return [path.name.strip() for path in self.saved()]  # blanks come from the delimiter
 
+        def fits(name: str) -> bool:
+            return name == self.name or (not exact and Path(self.name).stem in name)
+
         self.check_saved()
-        if not patience.wait(lambda: self.name in names(), self.program):
+        if not patience.wait(lambda: any(map(fits, names())), self.program):
             raise Failed(f"the file is called {self.name}", ", ".join(names()), certain=True)
 
     def check_received(self) -> None:

@@ -143,17 +143,17 @@ def _isprime(client: Client, numbers: list[int]) -> None:
 
 def client_reverses(scene: Scene) -> None:
     client = Client(scene, "reverse")
-    _reverse(client, "Hello there!")
+    _reverse(client, "hello there!")
     _reverse(client, " ".join(_words(scene, 3)))
 
 
 def client_sends_the_whole_text(scene: Scene) -> None:
-    _reverse(Client(scene, "reverse"), "see  reverse split isprime exit 12 reverse")
+    _reverse(Client(scene, "reverse"), "See  reverse split isprime exit 12 reverse")
 
 
 def client_splits(scene: Scene) -> None:
     client = Client(scene, "split")
-    _split(client, ["Hello", "there!"])
+    _split(client, ["hello", "there!"])
     _split(client, _words(scene, scene.random.randint(4, 7)))
 
 
