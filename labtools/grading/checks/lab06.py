@@ -67,11 +67,14 @@ def _keeps_its_own_vote(lone: Lone) -> None:
         expected = f"RequestVote({term}, 0) returns False: it has voted for itself"
         check(not agrees(lone.attempt(VOTE, term, 0)), expected, f"True, {when}")
 
-    term = lone.election(since=time.perf_counter()).term
-    pass_time(0.05)  # some ask themselves by a call
-    refuses(term, "as a candidate")
-    pass_time(LONGEST)
-    refuses(term, "after it has lost the election")
+    for _ in range(3):
+        term = lone.election(since=time.perf_counter()).term
+        pass_time(0.05)  # some ask themselves by a call
+        refuses(term, "as a candidate")
+        pass_time(LONGEST)
+        refuses(term, "after it has lost the election")
+        if not lone.sent(VOTE, above=term):  # or it has refused because that term was over
+            break
     try:
         term = lone.elect(timeout=2)
     except Failed:  # another test judges that
