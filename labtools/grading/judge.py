@@ -1,15 +1,19 @@
 """The judge: runs one try of one test in a sandbox."""
 
 import importlib
+import itertools
 import os
 import re
+import shutil
 import sys
 import time
 import traceback
 from collections.abc import Callable
+from pathlib import Path
 from types import ModuleType
 
-from labtools.grading import checks, sandbox
+from labtools.grading import checks, sandbox, stray_imports
+from labtools.grading.checks.launching import sources
 from labtools.grading.delays import Delays
 from labtools.grading.jobs import PROBE, Findings, Job, Outcome
 from labtools.grading.results import GATE, LOST
@@ -56,6 +60,8 @@ def probe(box: Sandbox) -> Outcome:
 def observe(scene: Scene, job: Job) -> Outcome:
     """Run a test; return its verdict with all that a report needs."""
     test = getattr(checks_of(job), job.test)
+    for remark in stray_imports.remove(sources(scene.folder)):
+        scene.remark(remark)
     if job.lab >= FIRST_WITH_PROTO:
         compile_protos(scene, job.findings)
     scene.sandbox.seal()
@@ -102,9 +108,9 @@ def verdict(scene: Scene, test: Callable[[Scene], None]) -> Outcome:
 
 
 def without_folders(scene: Scene, text: str) -> str:
-    """Shorten the paths in the test's temporary copies to what the student knows."""
-    home, sep = re.escape(str(scene.sandbox.home)), re.escape(os.sep)
-    return re.sub(rf"{home}{sep}\w+{sep}", "", text)
+    """Shorten the paths in the copies of any test, also the gate, to what the student knows."""
+    homes, sep = re.escape(str(scene.sandbox.home.parent)), re.escape(os.sep)
+    return re.sub(rf"{homes}{sep}\w+{sep}\w+{sep}", "", text)
 
 
 def with_causes(scene: Scene, seen: str) -> str:
@@ -128,4 +134,9 @@ def compile_protos(scene: Scene, findings: Findings) -> None:
             findings.stubs[name] = path.read_bytes().decode("latin-1")
     for name, source in findings.stubs.items():
         (scene.folder / name).write_bytes(source.encode("latin-1"))
+    # An IDE finds the stubs in any folder of the project; Python does beside the script.
+    for name, script in itertools.product(findings.stubs, scene.scripts.values()):
+        beside = (scene.folder / script).with_name(Path(name).name)
+        if not beside.exists():
+            shutil.copyfile(scene.folder / name, beside)
     scene.services = protos.Services(findings.protos)

@@ -127,3 +127,11 @@ def test_a_rubric_without_a_row_for_duplicate_fingers_charges_them_with_the_tabl
     older = python(*command, "--rubric", "tests/grading/rubric.json")
     assert "Expected: the fingers of node" in older.stdout
     assert (older.returncode, python(*command).returncode) == (1, 0)
+
+
+@pytest.mark.slow
+def test_programs_find_the_stubs_of_a_proto_in_another_folder(tmp_path):
+    folder = plant({"lab": 4}, tmp_path)
+    (tmp_path / "protos").mkdir()
+    (folder / "tools.proto").rename(tmp_path / "protos/tools.proto")
+    assert python("labtools", "check", 4, tmp_path, "--only", "client_reverses").returncode == 0

@@ -87,6 +87,14 @@ def test_programs_in_a_folder_each_are_one_lab(tmp_path, server, client):
     assert found.scripts == find_lab(tmp_path, 1).scripts == {"server": server, "client": client}
 
 
+@pytest.mark.parametrize("others, folder", [({}, "."), (lab_files(1, "udp/"), "app")])
+def test_a_proto_beside_the_programs_folder_belongs_to_the_only_lab(tmp_path, others, folder):
+    files = {f"{'protos' if '.proto' in n else 'app'}/{n}": t for n, t in lab_files(4).items()}
+    found = find(put(tmp_path, files | others))[4]
+    assert found.folder == tmp_path / folder
+    assert found.folder / found.scripts["server"] == tmp_path / "app/server.py"
+
+
 def test_whole_labs_in_folders_named_after_a_program_are_not_mixed(tmp_path):
     put(tmp_path, lab_files(1, "file_server/") | lab_files(2, "prime_client/"))
     assert folders(tmp_path) == {1: "file_server", 2: "prime_client"}

@@ -93,9 +93,9 @@ def test_the_only_proto_file_is_compiled_under_the_imported_name(tmp_path, line)
     assert "class SStub" in (tmp_path / "old_pb2_grpc.py").read_text()
 
 
-@pytest.mark.parametrize("folder", ["submission", "copy2"])
+@pytest.mark.parametrize("folder", ["of_a_test/submission", "of_the_gate/copy2"])
 def test_a_traceback_names_a_script_without_its_temporary_folder(tmp_path, folder):
-    scene = Mock(sandbox=Mock(home=tmp_path))
+    scene = Mock(sandbox=Mock(home=tmp_path / "of_a_test"))
     line = f'File "{tmp_path / folder / "server.py"}", line 8'
     assert without_folders(scene, line) == 'File "server.py", line 8'
 

@@ -12,6 +12,7 @@ MAX_SOURCE = 400_000  # bytes read from a file
 UNTOUCHED = 'raise NotImplementedError("milestone 1")'  # in a starter; see course/gaps.py
 NO_PROGRAM = "no program for:"
 ALSO_FIT = "would fit as well:"
+REACHES_UP = re.compile(r"""["']\.\.[/\\]+\w|sys\.path\..*(\.\.|parent|dirname)""")
 RAFT = {6, REPLICATION}  # one folder may serve for both
 
 
@@ -168,7 +169,21 @@ def _choose(number: int, folders: dict[Path, "_Folder"]) -> Found | None:
     if best.others:
         others = ", ".join(folders[other].name for other in best.others)
         best.notes.append(f"The folder {taken.name} was graded; {ALSO_FIT} {others}")
+    _widen(best, folders)
     return best
+
+
+def _widen(found: Found, folders: dict[Path, "_Folder"]) -> None:
+    """Take the folder above, if the programs need files from there and it has no other lab."""
+    inner, outer = folders[found.folder], folders.get(found.folder.parent)
+    text = inner.text(found.scripts)
+    has_proto = any(name.endswith(".proto") for each in inner.tree() for name in each.sources)
+    if not outer or not (REACHES_UP.search(text) or ("_pb2" in text and not has_proto)):
+        return
+    others = set(outer.tree()) - set(inner.tree())
+    if not any(folder.as_lab(number) for folder in others for number in LABS):
+        found.scripts = {role: f"{found.folder.name}/{s}" for role, s in found.scripts.items()}
+        found.folder = outer.folder
 
 
 def _preference(found: Found) -> tuple[int, int, int]:
@@ -215,6 +230,10 @@ class _Folder:
         self.is_starter = False  # then its name is right, whatever its source still lacks
         self.sources: dict[str, str] = {}
         self.children: list[_Folder] = []
+
+    def tree(self) -> list["_Folder"]:
+        """Return this folder and all below it."""
+        return [self, *(folder for child in self.children for folder in child.tree())]
 
     def read(self, path: Path) -> None:
         """Take in a file of this folder, if it is a source or a starter's task."""

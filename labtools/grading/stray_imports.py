@@ -1,0 +1,77 @@
+"""Take out the imports that an editor has added by mistake, and that work only on some machines.
+
+Code completion turns `width` into `from turtle import width`. The program runs at home, and would
+not start here.
+"""
+
+import ast
+import re
+from collections.abc import Iterable
+from pathlib import Path
+
+# Modules that come with some Pythons: by system, by build, or up to some version.
+UNPORTABLE = re.compile(
+    r"\b(?:asyncio\.(?:windows|unix)_\w+|msilib|msvcrt|nt|winreg|winsound|_winapi"
+    r"|curses|fcntl|grp|posix|pty|pwd|resource|syslog|termios|tty"
+    r"|idlelib|pip|setuptools|test|tkinter|turtle|turtledemo"
+    r"|aifc|asynchat|asyncore|audioop|binhex|cgi|cgitb|chunk|crypt|distutils|formatter|imghdr|imp"
+    r"|lib2to3|mailcap|nis|nntplib|ossaudiodev|parser|pipes|smtpd|sndhdr|spwd|sunau|symbol"
+    r"|telnetlib|uu|xdrlib)\b"
+)
+NULL = "from asyncio.windows_events import NULL"  # what completion makes of C's NULL; it is 0
+
+
+def remove(sources: Iterable[Path]) -> list[str]:
+    """Rewrite these files without their stray imports; return a remark for each."""
+    trees = {path: tree for path in sources if (tree := _parse(path))}
+    own = {name for path in trees for name in (path.stem, path.parent.name)}
+    remarks = []
+    for path, tree in trees.items():
+        for node in reversed(tree.body):  # so that the places of the others stay
+            modules = _modules(node)
+            is_unportable = modules and all(map(UNPORTABLE.match, modules))
+            if not is_unportable or own & {module.partition(".")[0] for module in modules}:
+                continue
+            statement = ast.unparse(node)
+            if statement == NULL or not _is_used(node, tree):
+                _replace(path, node, b"NULL = 0" if statement == NULL else b"pass")
+                remarks.append(f"`{statement}` in {path.name} fails on some machines: remove it.")
+    return remarks
+
+
+def _parse(path: Path) -> ast.Module | None:
+    try:
+        return ast.parse(path.read_bytes())
+    except (SyntaxError, ValueError, RecursionError, MemoryError):  # Python reports it at the start
+        return None
+
+
+def _modules(node: ast.stmt) -> list[str]:
+    if isinstance(node, ast.ImportFrom) and node.module and not node.level:
+        return [node.module]
+    return [alias.name for alias in node.names] if isinstance(node, ast.Import) else []
+
+
+def _is_used(node: ast.stmt, tree: ast.Module) -> bool:
+    """Tell whether a file reads a name of an import, and gives that name no value of its own."""
+    aliases = (each for each in ast.walk(node) if isinstance(each, ast.alias))
+    imported = {alias.asname or alias.name.partition(".")[0] for alias in aliases}
+    read: set[str] = set()
+    bound: set[str] = set()
+    for each in ast.walk(tree):
+        if isinstance(each, ast.Name):
+            (read if isinstance(each.ctx, ast.Load) else bound).add(each.id)
+        elif isinstance(each, ast.arg):
+            bound.add(each.arg)
+        elif isinstance(each, ast.FunctionDef):
+            bound.add(each.name)
+    return "*" in imported or bool(imported & (read - bound))
+
+
+def _replace(path: Path, node: ast.stmt, statement: bytes) -> None:
+    """Replace a statement, and keep the numbers of all lines."""
+    lines = path.read_bytes().removeprefix(b"\xef\xbb\xbf").splitlines(keepends=True)
+    first, last = node.lineno - 1, (node.end_lineno or node.lineno) - 1
+    line = lines[first][: node.col_offset] + statement
+    lines[first : last + 1] = [line + lines[last][node.end_col_offset :], *[b"\n"] * (last - first)]
+    path.write_bytes(b"".join(lines))
