@@ -82,6 +82,13 @@ def test_a_case_leaves_the_review_list_when_the_teacher_has_decided(tmp_path):
         (lab(result("acks", "unsteady")), "passed only when repeated: It acks"),
         (lab(result("acks", "failed", seen="No module named 'rich'")), "cannot import rich"),
         (lab(result("acks", "failed", seen="no datagram")), "no points; first seen: no datagram"),
+        (
+            lab(
+                result("a", "passed"),
+                *(result(f"t{k}", "failed", seen=f"port {k}") for k in range(5)),
+            ),
+            "5 tests fail in the same way: port 0",
+        ),
         (lab(result("acks", "passed"), version=1), "older version"),
         (lab(result("acks", "passed"), notes=["would fit as well"]), "would fit as well"),
         (lab(result("acks", "passed")), "Needs review: nothing"),

@@ -13,6 +13,7 @@ from labtools.grading.results import BUSY, LOST, PASSED, VERSION, LabResult, Tes
 from labtools.grading.submissions.finding import NO_PROGRAM
 from labtools.grading.submissions.overrides import WHOLE_LAB
 
+MANY = 5  # tests with one cause, which may be a habit that the checks do not know
 NO_MODULE = re.compile(r"No module named '([A-Za-z]\w*)'", re.ASCII)
 PACKAGE_OF = {  # modules that pip knows under another name
     "Crypto": "pycryptodome",
@@ -72,10 +73,12 @@ def _reasons(mark: Mark) -> list[str]:
     modules = ", ".join(sorted({m for r in lab.results for m in NO_MODULE.findall(r.seen)}))
     has_nothing = mark.state == "graded" and lab.most > lab.score == 0
     first_loss = next((words.seen(r) for r in lab.results if r.status in LOST), "")
+    shared = _shared_cause(lab)
     reasons = {
         "not found; if it is there, name its folder with --map": mark.state == "absent",
         f"the programs do not start or answer: {words.cause(lab.fault)}": mark.state == "blocked",
         f"no points; first seen: {words.cause(first_loss)}": has_nothing,
+        shared: bool(shared) and not (has_nothing or modules),
         f"a program cannot import {modules}": bool(modules),
         lab.found: NO_PROGRAM in lab.found,
         f"passed only when repeated: {unsteady}": bool(unsteady),
@@ -83,6 +86,17 @@ def _reasons(mark: Mark) -> list[str]:
         "graded by an older version of the grader": lab.version < VERSION,
     }
     return [reason for reason, holds in reasons.items() if holds] + lab.notes
+
+
+def _shared_cause(lab: LabResult) -> str:
+    """Return a line on the tests that fail in one way, if they cost a large part of the points."""
+    alike = defaultdict(list)
+    for result in (result for result in lab.results if result.status == "failed"):
+        alike[re.sub(r"\d+", "", words.cause(words.seen(result)))].append(result)
+    most = max(alike.values(), key=len, default=[])
+    if len(most) < MANY or sum(result.test.points for result in most) < lab.most / 4:
+        return ""
+    return f"{len(most)} tests fail in the same way: {words.cause(words.seen(most[0]))}"
 
 
 def missing_packages(graded: dict[str, list[LabResult]]) -> dict[str, int]:
