@@ -114,7 +114,7 @@ class Services:
 
 
 def _own_import(path: Path, stem: str) -> re.Match | None:
-    form = rf"^(?:from \S+ )?import {re.escape(stem)}_pb2 as \w+$"
+    form = rf"^(?:from \S+ )?import {re.escape(stem)}_pb2 as "
     with contextlib.suppress(OSError):
         return re.search(form, path.read_text(errors="replace"), re.M)
     return None

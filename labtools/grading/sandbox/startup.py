@@ -11,7 +11,7 @@ from types import ModuleType
 
 
 class LabPackages:
-    """Finds each offered package in the folder in which the grader has found it."""
+    """Finds each offered package as if its folder were the last of sys.path."""
 
     def __init__(self, offers: str) -> None:
         self.folders = dict(line.split("=", 1) for line in offers.splitlines())
@@ -21,7 +21,13 @@ class LabPackages:
     ) -> ModuleSpec | None:
         if name == "grpc":
             show_errors_of_handlers()
-        return PathFinder.find_spec(name, [self.folders[name]]) if name in self.folders else None
+        if name not in self.folders:
+            return None
+        spec = PathFinder.find_spec(name, [*sys.path, self.folders[name]])
+        if spec and spec.submodule_search_locations:
+            # `google` is a namespace package, which would follow each change of sys.path.
+            spec.submodule_search_locations = list(spec.submodule_search_locations)
+        return spec
 
     def find_distributions(self, context: object) -> object:
         """Let importlib.metadata tell the versions of the packages."""
@@ -68,6 +74,6 @@ if __name__ == "sitecustomize":
     forget_installed_packages()
     # A program may bind its machine's name, and the checks reach it on the loopback only.
     socket.gethostname = lambda: "localhost"
-    sys.meta_path.append(LabPackages(os.environ["LABS_PACKAGES"]))
+    sys.meta_path.insert(0, LabPackages(os.environ["LABS_PACKAGES"]))
     if sys.platform == "win32":
         listen_for_ctrl_c()

@@ -49,6 +49,7 @@ def plant(row: dict, folder: Path) -> Path:
             if source.count(edit["old"]) != 1:
                 raise ValueError(f"{edit['old']!r} is not once in {target.name}/{edit['file']}")
             text = source.replace(edit["old"], edit["new"])
+        path.parent.mkdir(exist_ok=True)
         path.write_text(text, "utf-8")
     return target
 
