@@ -23,7 +23,7 @@ from labtools.grading.checks.lab05_registry import (  # noqa: F401 (rubrics name
     registry_lists_all_nodes,
     unknown_id_is_not_deregistered,
 )
-from labtools.grading.checks.lab05_ring import FORMS, REGISTRY_PORT, M, Node, Ring
+from labtools.grading.checks.lab05_ring import REGISTRY_PORT, M, Node, Ring, forms
 from labtools.grading.scene import Failed, Scene, check
 from labtools.grading.trace import Trace
 from labtools.waiting import pass_time
@@ -52,7 +52,7 @@ def gate(scene: Scene) -> None:
 
 def _in_any_form(scene: Scene, role: str, start):
     failures = []
-    for form in range(len(FORMS[role])):
+    for form in range(len(forms(scene, role))):
         scene.learned[role] = form
         try:
             return start()

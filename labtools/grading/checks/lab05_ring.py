@@ -17,7 +17,7 @@ from labtools.grading.checks.lab05_client import (
     ids_in,
     replied,
 )
-from labtools.grading.checks.launching import new_port
+from labtools.grading.checks.launching import declared_options, named_form, new_port
 from labtools.grading.scene import Failed, Program, Scene, check
 from labtools.waiting import pass_time
 
@@ -43,6 +43,21 @@ FORMS = {
         "{host}:{port}",
     ],
 }
+
+
+def forms(scene: Scene, role: str) -> list[str]:
+    """Return the command lines to try for a program, last that with its own named options."""
+    options = declared_options(scene, role)
+    ports = [option for option in options if "port" in option]
+    values = {
+        "port": ["{port}"],
+        "host|ip|addr|listen|node": ["{host}" if ports else "{host}:{port}"],
+        r"-m\b|bit|size": ["{m}"] * (role == "registry"),
+    }
+    if role == "node":
+        registry = "{host}" if any("reg" in option for option in ports) else "{host}:{registry}"
+        values = {"reg.*port": ["{registry}"], "reg": [registry]} | values
+    return list(filter(None, [*FORMS[role], named_form(options, values)]))
 
 
 @dataclass(eq=False)
@@ -92,7 +107,7 @@ class Ring:
     def _start(self, role: str, lane: str, **values: int) -> Program:
         if why := self.scene.learned.get(f"no_{role}"):
             raise Failed(*why, certain=True)
-        form = FORMS[role][self.scene.learned.get(role, 0)]
+        form = forms(self.scene, role)[self.scene.learned.get(role, 0)]
         return self.scene.start(role, *form.format(host=HOST, **values).split(), lane=lane)
 
     def _wait(self, program: Program, port: int) -> set[int]:

@@ -224,11 +224,14 @@ def five_servers_need_three(scene: Scene) -> None:
 
 def minority_elects_no_leader(scene: Scene) -> None:
     lone = Lone(scene, peers=())
-    terms = {0}
+    terms, pause = {0}, 2 * LONGEST
 
     def keeps_trying() -> bool:
-        pass_time(2 * LONGEST)  # asking for its term may reset its timer
-        terms.add(lone.server.term())
+        nonlocal pause
+        pass_time(pause)
+        if (term := lone.server.term()) in terms:  # asking may reset a timer that is too long
+            pause = min(2.5 * pause, patience(scene))
+        terms.add(term)
         return len(terms) > 2 or lone.has_led()
 
     expected = "one server of three has no majority: it starts one election after another"
@@ -411,7 +414,8 @@ def suspended_server_is_silent(scene: Scene) -> None:
     )
     slept = min(request.call.began for request in calls) - begun
     check(slept > 2.9, "it sends nothing for 3 s", f"a request after {slept:.1f} s")
-    lone.heartbeat(term + 100)
+    expected = "an answer to AppendEntries after its sleep"  # some open their port anew
+    lone.until(lambda: lone.attempt(APPEND, term + 100, 0) is not None, expected, 2)
 
 
 def server_prints_the_required_lines(scene: Scene) -> None:

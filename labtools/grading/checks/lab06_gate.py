@@ -5,9 +5,12 @@ import contextlib
 from labtools.grading.checks.lab06_client import start_client
 from labtools.grading.checks.lab06_peers import ME, Lone
 from labtools.grading.checks.lab06_server import ELECTION_TIME, VOTE
-from labtools.grading.checks.launching import new_port
+from labtools.grading.checks.launching import declared_options, named_form, new_port
 from labtools.grading.checks.patience import is_unfinished
 from labtools.grading.scene import Failed, Scene
+
+FORMS = "{id}", "{id} config.conf", "config.conf {id}"  # the task's first
+OPTIONS = {"conf": ["config.conf"], "id|node|server|num|index": ["{id}"]}
 
 
 def gate(scene: Scene) -> None:
@@ -39,17 +42,21 @@ def _stands(lone: Lone, timeout: float) -> bool:
     return bool(lone.sent(VOTE))
 
 
-def _start_somehow(scene: Scene) -> Lone:
-    try:
-        lone = Lone(scene)
-    except Failed as failure:
-        if any(program.running for program in scene.programs):
-            raise
-        scene.learned["arguments"] = ["config.conf"]
+def _in_any_form(scene: Scene) -> Lone:
+    named = named_form(declared_options(scene, "server"), OPTIONS)
+    failures = []
+    for scene.learned["arguments"] in filter(None, [*FORMS, named]):
         try:
-            lone = Lone(scene)
-        except Failed:
-            raise failure from None
+            return Lone(scene)
+        except Failed as failure:
+            failures.append(failure)
+            if any(program.running or is_unfinished(program) for program in scene.programs):
+                break
+    raise failures[0]
+
+
+def _start_somehow(scene: Scene) -> Lone:
+    lone = _in_any_form(scene)
     if lone.server.port in (ports := lone.server.wait()):
         return lone
     lone.server.program.stop()

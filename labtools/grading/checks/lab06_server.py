@@ -72,8 +72,8 @@ class Server:
         self.port, self.lane = ports[number], f"server {number}"
         folder = scene.copy_folder(f"copy{len(scene.programs)}")
         configure(scene, folder, ports)
-        more = scene.learned.get("arguments", [])
-        self.program = scene.start("server", number, *more, lane=self.lane, folder=folder)
+        words = scene.learned.get("arguments", "{id}").format(id=number).split()
+        self.program = scene.start("server", *words, lane=self.lane, folder=folder)
         self.program.title = self.lane
         self.caller = Caller(f"{HOST}:{self.port}", scene, self.lane)
         scene.callback(self.caller.close)

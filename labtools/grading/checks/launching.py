@@ -97,22 +97,16 @@ class Role:
 
     def _named_options(self, scene: Scene) -> list[str]:
         """Return the forms with the options that its script declares for argparse, if any."""
-        own = scene.folder / scene.scripts.get(self.name, "")
-        code = own.read_text("latin-1") if own in sources(scene.folder) else ""
-        options = re.findall(r"""add_argument\([^)]*?["'](--[\w-]+)""", code)
+        options = declared_options(scene, self.name)
         has_port = any("port" in option for option in options)
-        unused = {
+        values = {
             "file|path|name": [word for word in ("{path}", "{name}") if word in self.forms[0]],
             "port|put": [f"{{{k}}}" for k in range(len(self.ports))],
             "host|ip|addr|server": ["{host}" if has_port else "{host}:{0}"],
         }
-        words = []
-        for option in options:
-            fitting = [left for sign, left in unused.items() if left and re.search(sign, option)]
-            words += [option, fitting[0].pop(0)] if fitting else []
-        form = " ".join(words)
+        form = named_form(options, values)
         swapped = re.sub(r"\{0\}(.*)\{1\}", r"{1}\1{0}", form)  # "input" is read from either side
-        return list(dict.fromkeys([form, swapped])) if words else []
+        return list(dict.fromkeys([form, swapped])) if form else []
 
     def _fixed_ports(self, scene: Scene) -> list[int]:
         """Return the numbers that look like its ports, in its script or else in the others."""
@@ -125,6 +119,22 @@ class Role:
             if len(found) >= len(self.ports):
                 return found[: len(self.ports)]
         return []
+
+
+def declared_options(scene: Scene, role: str) -> list[str]:
+    """Return the long options that a program's script declares for argparse."""
+    own = scene.folder / scene.scripts.get(role, "")
+    code = own.read_text("latin-1") if own in sources(scene.folder) else ""
+    return re.findall(r"""add_argument\([^)]*?["'](--[\w-]+)""", code)
+
+
+def named_form(options: list[str], values: dict[str, list[str]]) -> str:
+    """Return a command line: each option takes the next value whose pattern is in its name."""
+    unused, words = {sign: list(left) for sign, left in values.items()}, []
+    for option in options:
+        fitting = [left for sign, left in unused.items() if left and re.search(sign, option)]
+        words += [option, fitting[0].pop(0)] if fitting else []
+    return " ".join(words)
 
 
 def attempt(scene: Scene, trial: Callable[[Scene], object]) -> Failed | None:
