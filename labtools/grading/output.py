@@ -16,6 +16,7 @@ CATCH_UP_TIME = 0.5  # s; some programs never pause
 LAST_LINES = 15  # that a report shows
 TRACEBACK = "Traceback (most recent call last)"
 RPC_ERROR = "RPC that terminated with:"  # this exception goes on for some lines
+TERMINAL_CODE = re.compile(r"\x1b\[[\d;?]*[A-Za-z]")  # such as a colour; its digits are no answer
 LIBRARY_LOG = re.compile(r"[IWE]\d{4} [\d:.]+ +\d+ \S+:\d+\]|WARNING: All log messages before absl")
 
 
@@ -95,8 +96,9 @@ class Output:
             if size > MAX_TEXT:
                 time.sleep(0.01)  # a full pipe slows down a program that prints without end
                 continue
+            piece = TERMINAL_CODE.sub("", decoder.decode(data)).replace("\r\n", "\n")
             with self.changed:
-                self._add(pipe, decoder.decode(data).replace("\r\n", "\n"), is_stderr)
+                self._add(pipe, piece, is_stderr)
                 self._reading.remove(pipe)
         with self.changed, pipe:
             if rest := self._unfinished[pipe]:

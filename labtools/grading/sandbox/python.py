@@ -48,5 +48,6 @@ def environment(home: Path, site: str) -> dict[str, str]:
         "PYTHONPATH": os.pathsep.join(filter(None, [str(startup), site])),
         "PYTHONUNBUFFERED": "1",  # the assignment asks for no flush
         "PYTHONUTF8": "1",
+        "PYTHONWARNINGS": "ignore",  # a warning quotes the source, and would be read as an answer
         "PYTHONDONTWRITEBYTECODE": "1",
     }
