@@ -407,15 +407,17 @@ def suspended_server_is_silent(scene: Scene) -> None:
         # An empty reply is as good as none.
         if agrees(reply) if values else server.named(reply) is not None:
             raise Failed(f"no answer to {name} during the sleep", show(reply), server.lane)
-    calls = lone.until(
-        lambda: lone.sent(VOTE, begun + 0.4) + lone.sent(APPEND, begun + 0.4),
-        "it takes part again after 3 s",
-        begun + 4.5 - time.perf_counter(),
-    )
-    slept = min(request.call.began for request in calls) - begun
+    pass_time(max(0, begun + 3.3 - time.perf_counter()))
+    calls = lone.sent(VOTE, begun + 0.4) + lone.sent(APPEND, begun + 0.4)
+    slept = min((request.call.began - begun for request in calls), default=3)
     check(slept > 2.9, "it sends nothing for 3 s", f"a request after {slept:.1f} s")
-    expected = "an answer to AppendEntries after its sleep"  # some open their port anew
-    lone.until(lambda: lone.attempt(APPEND, term + 100, 0) is not None, expected, 2)
+    lone.until(  # some open their port anew
+        lambda: lone.attempt(APPEND, term + 100, 0, timeout=0.5) is not None,
+        "it answers again after 3 s",
+        1.2,
+    )
+    if not calls:  # it has waited for a message, which must set it going
+        lone.election(above=term + 100)
 
 
 def server_prints_the_required_lines(scene: Scene) -> None:

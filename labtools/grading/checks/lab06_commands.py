@@ -53,11 +53,13 @@ def client_names_an_unavailable_server(scene: Scene) -> None:
     line = rf"(?i)server .*{port}.* is unavailable"
     for separator in SEPARATORS:
         client = start_client(scene, [port])
-        if re.search(line, client.answer(f"connect {HOST}{separator}{port}", timeout=0.5)):
+        connect = f"connect {HOST}{separator}{port}"
+        if re.search(line, client.answer(connect, timeout=0.5)):
             return  # some already make a call for connect
         try:
-            for command in ("getleader", "suspend 1"):
-                client.ask(command, line, "", 4)
+            client.ask("getleader", line, "", 4)
+            client.answer(connect, timeout=0.5)  # some forget a server that has failed
+            client.ask("suspend 1", line, "", 4)
             return
         except Failed as failure:
             seen.append(failure.seen)
