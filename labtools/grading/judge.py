@@ -77,7 +77,10 @@ def observe(scene: Scene, job: Job) -> Outcome:
     if outcome.status in LOST:
         outcome.delayed = delays.matter([p.pid for p in scene.programs if p.running])
         outcome.trace = scene.trace.events()
-        outcome.seen = without_folders(scene, with_causes(scene, outcome.seen))
+        seen = with_causes(scene, outcome.seen)
+        if "_pb2" in seen and (complaint := job.findings.protos.get("complaint")):
+            seen += f"\nprotoc says: {complaint.strip()}"
+        outcome.seen = without_folders(scene, seen)
         for event in outcome.trace:
             event.text = without_folders(scene, event.text)
     if job.test == GATE:

@@ -135,3 +135,10 @@ def test_programs_find_the_stubs_of_a_proto_in_another_folder(tmp_path):
     (tmp_path / "protos").mkdir()
     (folder / "tools.proto").rename(tmp_path / "protos/tools.proto")
     assert python("labtools", "check", 4, tmp_path, "--only", "client_reverses").returncode == 0
+
+
+@pytest.mark.slow
+def test_missing_stubs_are_explained_by_the_mistake_in_the_proto(tmp_path):
+    edit = {"file": "raft.proto", "old": "bool yes", "new": "boolean yes"}
+    out = python("labtools", "check", 6, plant({"lab": 6, "edits": [edit]}, tmp_path)).stdout
+    assert 'protoc says: raft.proto:22:3: "boolean" is not defined' in out

@@ -7,9 +7,9 @@ import pytest
 from google.protobuf.message_factory import GetMessageClass
 
 from labtools.grading.checks.grpc_relay import Call, Relay, serve
-from labtools.grading.checks.lab05_client import ids_in, peers_in, replied, verdict
+from labtools.grading.checks.lab05_client import Result, ids_in, peers_in, replied, verdict
 from labtools.grading.checks.lab06_messages import agrees, build, numbers
-from labtools.grading.checks.protos import Caller, Services, show
+from labtools.grading.checks.protos import Caller, Services, fill, show, unfold
 from labtools.grading.trace import Trace
 from labtools.ports import free_port
 
@@ -18,6 +18,7 @@ message Ballot { int32 id = 1; int32 term = 2; }
 message Reply { bool ok = 1; int32 term = 2; }
 message Wrapped { Ballot ballot = 1; repeated Reply entries = 2; uint32 commit = 3; }
 message Table { repeated int32 ids = 1; repeated string addresses = 2; }
+message Outcome { enum Status { FAILURE = 0; } Status status = 1; bytes text = 2; }
 service Raft { rpc Vote(Ballot) returns (Reply); }
 """
 
@@ -50,10 +51,31 @@ def test_a_result_is_read_in_any_words(text, success, ids):
         "Node id: 24\nFinger table:\n2:\t127.0.0.1:5003",
         "[(2, '127.0.0.1:5003')]",
         'id: 2\nip: "127.0.0.1"\nport: 5003',
+        "127.0.0.1:5003 has the id 2",
     ],
 )
 def test_a_list_of_nodes_is_read_in_any_layout(text):
     assert peers_in(text) == [(2, 5003)]
+
+
+@pytest.mark.parametrize("row", ["{id} {address}", "{address} {id}"])
+@pytest.mark.parametrize("blank", [" ", "\n"])
+def test_no_node_of_a_list_gets_the_id_of_the_next(row, blank):
+    nodes = [(0, 5003), (16, 5004), (2, 5005)]
+    rows = (row.format(id=i, address=f"127.0.0.1:{port}") for i, port in nodes)
+    assert peers_in(blank.join(rows)) == nodes
+
+
+@pytest.mark.parametrize(
+    "error, success", [("NOT_FOUND", False), ("ALREADY_EXISTS: x", False), ("UNKNOWN", None)]
+)
+def test_a_node_may_refuse_with_a_status_but_not_with_an_exception(error, success):
+    assert Result("False", Call(None, error=error)).success is success
+
+
+def test_enums_and_bytes_are_read_as_words(services):
+    outcome = fill(described(services, "Outcome"), ["some text"])
+    assert unfold(outcome) == ["FAILURE", "some text"]
 
 
 def test_the_term_is_found_wherever_a_message_has_it(services):

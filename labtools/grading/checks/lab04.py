@@ -19,6 +19,7 @@ from labtools.grading.checks.lab04_peers import (
     Server,
     in_order,
     method_of,
+    parts,
     takes_lines,
     texts,
     values,
@@ -83,10 +84,8 @@ def _client_connects(scene: Scene, host: str = HOST) -> None:
 
 def gate(scene: Scene) -> None:
     """The server listens, or the client connects."""
-    complaint = scene.services.complaint
     failures = SERVER.learn(scene, _learn_functions), CLIENT.learn(scene, _client_connects)
     if all(failures):
-        failures[0].seen += f"\nprotoc says: {complaint}" if complaint else ""
         raise failures[0]
     note_broken(scene, [SERVER, CLIENT])
 
@@ -113,16 +112,16 @@ def _reverse(client: Client, text: str) -> None:
 def _split(client: Client, words: list[str]) -> None:
     client.ask(f"split {' '.join(words)}")
     text, delimiter, *_ = *in_order(method_of(client.scene, "split"), client.arguments), "", ""
-    parts = [part for part in texts(client.replies) if part]
-    if words not in (text.split(delimiter or None), texts(client.replies)):
+    got = [part for part in parts(client.replies) if part]
+    if words not in (text.split(delimiter or None), got):
         raise client.failure(f"the client sends {' '.join(words)!r}, and a blank as the delimiter")
     counts = [value for value in values(client.replies) if type(value) is int][:1]
     patterns = [
         rf"\b({'|'.join(map(str, [len(words), *counts]))})\b",
-        "(?s)" + ".*".join(word for part in parts for word in re.findall(r"\w+", part)),
+        "(?s)" + ".*".join(word for part in got for word in re.findall(r"\w+", part)),
     ]
     expected = "the client prints the number of parts and the parts from the server's reply"
-    _expect(client, lambda: parts and all(re.search(p, client.output) for p in patterns), expected)
+    _expect(client, lambda: got and all(re.search(p, client.output) for p in patterns), expected)
 
 
 def _isprime(client: Client, numbers: list[int]) -> None:
@@ -211,9 +210,9 @@ def server_reverses_any_text(scene: Scene) -> None:
 def _check_split(server: Server, text: str, delimiter: str, with_number: bool) -> None:
     replies, wanted = server.call("split", text, delimiter), text.split(delimiter)
     found = values(replies)
-    parts = [part for part in texts(replies) if part != str(len(wanted))]
+    got = [part for part in parts(replies) if part != str(len(wanted))]
     has_number = str(len(wanted)) in map(str, found)
-    fits = parts == wanted and (has_number or not with_number)
+    fits = got == wanted and (has_number or not with_number)
     check(fits, f"{len(wanted)} and {wanted}", found, certain=True)
 
 

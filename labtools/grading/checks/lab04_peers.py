@@ -60,6 +60,12 @@ def texts(messages: Iterable[Message]) -> list[str]:
     return [value for value in values(messages) if isinstance(value, str)]
 
 
+def parts(messages: Sequence[Message]) -> list[str]:
+    """Return the parts in the replies of split: their list, or without one, all their texts."""
+    lists = [value for message in messages for value in unfold(message) if isinstance(value, list)]
+    return [value for value in flat(lists) if isinstance(value, str)] or texts(messages)
+
+
 def verdicts(messages: Iterable[Message]) -> list[bool]:
     """Return what the replies of isprime say, in words or else as booleans."""
     said = [primes.verdict(line) for text in texts(messages) for line in text.splitlines()]

@@ -16,9 +16,14 @@ HOST = "127.0.0.1"
 ANSWER_TIME = 4.0  # s
 ADDRESS = r"(?:(?:\d{1,3}\.){3}\d+|localhost)\D{1,14}(\d{4,5})"
 PEER = re.compile(rf"(?<![\d.])(\d+)[^\d.]{{1,30}}?{ADDRESS}")
+PEER_ID_LAST = re.compile(rf"{ADDRESS}[^\d.]{{1,30}}(\d+)(?![\d.])")
 QUOTES = '""', "“”"  # around the key of `save`; one kind is enough
 DENIED = r"\bnot?\b|n['’]t|cannot|already|error|fail|unab|unavail|unsucc|none|collis|wrong|missing"
 AGREED = r"sav|stor|remov|found|delet|\bok|succe|compl|done|locat|node"
+REFUSALS = (
+    *("NOT_FOUND", "ALREADY_EXISTS", "INVALID_ARGUMENT", "FAILED_PRECONDITION"),
+    *("RESOURCE_EXHAUSTED", "OUT_OF_RANGE", "ABORTED", "PERMISSION_DENIED"),
+)
 # What the name of a command's RPC contains.
 RPCS = {"save": "save", "find": "find", "remove": "remove|delete", "get_info": "info|finger|all"}
 
@@ -40,7 +45,14 @@ def ids_in(text: str) -> list[int]:
 
 def peers_in(text: str) -> list[tuple[int, int]]:
     """Return each (id, port) of a list of nodes."""
-    return [(int(node), int(port)) for node, port in PEER.findall(text)]
+    id_first = [(int(node), int(port)) for node, port in PEER.findall(text)]
+    id_last = [(int(node), int(port)) for port, node in PEER_ID_LAST.findall(text)]
+    return max(id_first, id_last, key=len)
+
+
+def is_refusal(call: Call) -> bool:
+    """Tell whether a call has ended with a status that only a handler sets on purpose."""
+    return call.error.startswith(REFUSALS)
 
 
 def asked(call: Call) -> list[object]:
@@ -77,7 +89,7 @@ class Result:
     def success(self) -> bool | None:
         """Return the node's verdict; None if it gave none."""
         if not self.call or not self.call.replies:
-            return None
+            return False if self.call and is_refusal(self.call) else None
         said = verdict(self.wire)
         has_flag = re.search(r"\b(True|False)\b", self.wire)
         return said if has_flag or verdict(self.printed) is None else verdict(self.printed)
@@ -91,7 +103,8 @@ class Result:
         if not (shown := peers_in(self.printed)):
             return peers_in(self.wire)
         # A printed protobuf message leaves out the id 0.
-        return [it for it in peers_in(self.wire) if it[0] == 0 and it not in shown] + shown
+        ports = {port for _, port in shown}
+        return [it for it in peers_in(self.wire) if it[0] == 0 and it[1] not in ports] + shown
 
     def __str__(self) -> str:
         reply = self.call.error or self.wire or "none" if self.call else "none, it made no call"

@@ -4,7 +4,7 @@ import random
 import re
 from collections.abc import Callable
 
-from labtools.grading.checks.lab05_client import replied
+from labtools.grading.checks.lab05_client import is_refusal, replied
 from labtools.grading.checks.lab05_ring import REGISTRY_PORT, M, Ring
 from labtools.grading.scene import START_TIME, Failed, Scene, check
 
@@ -75,7 +75,8 @@ def full_ring_takes_no_node(scene: Scene, with_nodes: bool) -> None:
         call = scene.until(third.registration, expected, 3, ring.registry)
     else:
         call = ring.register(ring.spare_port())
-    check(re.search(r"(?i)-1|false|full", replied(call)), expected, call.error or replied(call))
+    is_refused = is_refusal(call) or re.search(r"(?i)-1|false|full", replied(call))
+    check(is_refused, expected, call.error or replied(call))
     after = ring.listed()
     check(after == before, f"the registry lists its two nodes as before: {before}", after)
 

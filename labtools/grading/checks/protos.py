@@ -139,6 +139,8 @@ def _fitting(field: FieldDescriptor, value: object):
         return None
     if field.type == field.TYPE_STRING:
         return str(value)
+    if field.type == field.TYPE_BYTES:
+        return str(value).encode()
     if field.type == field.TYPE_BOOL:
         return value if isinstance(value, bool) else None
     if field.cpp_type not in NUMBERS or isinstance(value, str):
@@ -158,16 +160,22 @@ def unfold(message) -> list[object]:
     for field in sorted(message.DESCRIPTOR.fields, key=lambda field: field.number):
         value = getattr(message, field.name)
         if field.message_type and field.message_type.GetOptions().map_entry:
-            is_message = field.message_type.fields_by_name["value"].message_type
-            found.append([[k, unfold(value[k]) if is_message else value[k]] for k in sorted(value)])
+            inner = field.message_type.fields_by_name["value"]
+            found.append([[key, _readable(inner, value[key])] for key in sorted(value)])
         elif _repeated(field):
-            is_message = field.cpp_type == FieldDescriptor.CPPTYPE_MESSAGE
-            found.append([unfold(item) if is_message else item for item in value])
-        elif field.cpp_type == FieldDescriptor.CPPTYPE_MESSAGE:
-            found.append(unfold(value))
+            found.append([_readable(field, item) for item in value])
         else:
-            found.append(value)
+            found.append(_readable(field, value))
     return found
+
+
+def _readable(field: FieldDescriptor, value: object) -> object:
+    """Return one value of a field: a message as a list, an enum by its name, bytes as text."""
+    if field.message_type:
+        return unfold(value)
+    if field.enum_type and isinstance(value, int) and value in field.enum_type.values_by_number:
+        return field.enum_type.values_by_number[value].name
+    return value.decode(errors="replace") if isinstance(value, bytes) else value
 
 
 def flat(values: list) -> list[object]:
