@@ -211,7 +211,8 @@ def late_votes_do_not_count(scene: Scene) -> None:
 
 
 def five_servers_need_three(scene: Scene) -> None:
-    for size in (5, 4) if "fixed_port" not in scene.learned else (3,):
+    counts_refusals = scene.learned.pop("counts_refusals", False)
+    for size in (3,) if counts_refusals or "fixed_port" in scene.learned else (5, 4):
         voters = [0] if size > 3 else []
         lone = Lone(scene, size, vote=lambda it, voters=voters: (it.term, it.receiver in voters))
         scene.note_step(f"only the servers {voters} vote for it")

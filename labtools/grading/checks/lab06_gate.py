@@ -2,12 +2,14 @@
 
 import contextlib
 
+from labtools.grading.checks import lab06_timer as timer
 from labtools.grading.checks.lab06_client import start_client
 from labtools.grading.checks.lab06_peers import ME, Lone
-from labtools.grading.checks.lab06_server import ELECTION_TIME, VOTE
+from labtools.grading.checks.lab06_server import ELECTION_TIME, HEARTBEAT, LONGEST, VOTE
 from labtools.grading.checks.launching import declared_options, named_form, new_port
 from labtools.grading.checks.patience import is_unfinished
 from labtools.grading.scene import Failed, Scene
+from labtools.waiting import pass_time
 
 FORMS = "{id}", "{id} config.conf", "config.conf {id}"  # the task's first
 OPTIONS = {"conf": ["config.conf"], "id|node|server|num|index": ["{id}"]}
@@ -33,6 +35,25 @@ def gate(scene: Scene) -> None:
         scene.remark("A server answers only some time after its start. The tests wait for that.")
     else:  # there is nothing to wait for
         scene.learned["patience"] = 1.5
+    if lone.sent(VOTE):
+        with contextlib.suppress(Failed):  # the tests charge for what does not work
+            _learn_habits(lone)
+
+
+def _learn_habits(lone: Lone) -> None:
+    """Note what would fail many tests: refusals that count as votes, and a slow timer."""
+    learned = lone.scene.learned
+    pass_time(LONGEST + HEARTBEAT)  # some count the votes when their timer has run out
+    if lone.has_led():
+        learned["counts_refusals"] = True
+        lone.server.program.stop()
+        lone.start()
+        try:
+            lone.elect(timeout=2)
+        except Failed:
+            learned["counts_only_refusals"] = True
+    elif (span := timer.measure(lone)) > 2 * LONGEST:
+        learned["patience"] = min(max(ELECTION_TIME, 8 * span), 3 * ELECTION_TIME)
 
 
 def _stands(lone: Lone, timeout: float) -> bool:

@@ -79,7 +79,12 @@ class Lone:
         request = sent(ME, peer, Call(method, requests=[decode(method.input_type, data)]))
         self.scene.trace.message(*lanes, f"{method.name} {show(request.call.request)}")
         self.requests[name].append(request)
-        reply = build(method.output_type, *self.answers[name](request))
+        term, result = self.answers[name](request)
+        if name == VOTE and term == request.term:  # only the test of majorities charges for these
+            if not result and self.scene.learned.get("counts_refusals"):
+                context.abort(grpc.StatusCode.UNAVAILABLE, "no vote")
+            result = result and not self.scene.learned.get("counts_only_refusals")
+        reply = build(method.output_type, term, result)
         self.scene.trace.message(*reversed(lanes), f"{method.name} reply {show(reply)}")
         return reply.SerializeToString()
 
