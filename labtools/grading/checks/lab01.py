@@ -36,6 +36,9 @@ def gate(scene: Scene) -> None:
 
 def command_lines(scene: Scene) -> None:
     def client(scene: Scene) -> None:
+        own = scene.learned.get("own file")
+        seen = f"it opens {own}; the other tests put their data there"
+        check(not own, "the client sends the file that it is given", seen, certain=True)
         for host in (OTHER_HOST, "localhost"):
             RawServer(scene, host=host)
 
@@ -114,6 +117,26 @@ def duplicate_data_is_acked_once_saved(scene: Scene) -> None:
 
 
 def late_duplicates_change_nothing(scene: Scene) -> None:
+    if failure := attempt(scene, _send_late_duplicates):
+        if not attempt(scene, _save_despite_a_duplicate) or attempt(scene, _send_a_file):
+            raise failure
+        scene.remark("Any duplicate damages a file; that costs only the test of duplicate data.")
+
+
+def _send_a_file(scene: Scene) -> None:
+    RawClient(Server(scene)).transfer().check_received()
+
+
+def _save_despite_a_duplicate(scene: Scene) -> None:
+    client = RawClient(Server(scene))
+    messages = client.begin()
+    client.deliver(messages[:2])
+    client.is_acked(messages[1])
+    client.deliver(messages[2:])
+    client.check_received()
+
+
+def _send_late_duplicates(scene: Scene) -> None:
     client = RawClient(Server(scene))
     messages = client.begin()
     client.deliver(messages[:3])
@@ -154,10 +177,18 @@ def _wake(server: Server) -> None:
         other.is_acked(other.start)
 
 
+def _serves_one_file(server: Server) -> bool:
+    """Tell whether it has ended on purpose, as it does after a file; one test charges for that."""
+    if server.program.running or "Traceback" in server.program.err:
+        return False
+    return RawClient(Server(server.scene)).transfer().program.ends(KEEP_FINISHED + SWEEP_TIME)
+
+
 def _check_abandoned(client: RawClient, rest: list[bytes]) -> None:
     expected = f"the session is abandoned after {ABANDON_AFTER:g} s of silence"
     left = [path.name for path in client.namesakes() if path.stat().st_size]
-    check(client.program.running, f"{expected}, and the server runs on", client.program.tail())
+    runs_on = client.program.running or _serves_one_file(client.server)
+    check(runs_on, f"{expected}, and the server runs on", client.program.tail())
     if client.is_acked(rest[0]):
         # A server may acknowledge data of no session, as long as it makes no file of it.
         check(client.scene.learned.get("saves"), expected, "its next message is acknowledged")
@@ -245,7 +276,8 @@ def finished_session_is_removed(scene: Scene) -> None:
     last = client.pieces()[-1]
     server.pause(KEEP_FINISHED + SWEEP_TIME)
     _wake(server)
-    check(server.program.running, "the server runs on after a transfer", server.program.tail())
+    runs_on = server.program.running or _serves_one_file(server)
+    check(runs_on, "the server runs on after a transfer", server.program.tail())
     if client.is_acked(last):
         scene.note_step("see whether the server acknowledges that for any client")
         expected = f"the finished session is removed after {KEEP_FINISHED:g} s"
@@ -269,7 +301,7 @@ def server_works_with_the_reference(scene: Scene) -> None:
 def client_sends_start(scene: Scene) -> None:
     server = RawServer(scene)
     fields = [field.strip() for field in server.start[2].decode("latin-1").split("|")]
-    wanted = [server.name, str(server.size)]
+    wanted = [fields[0] if "own file" in scene.learned else server.name, str(server.size)]
     expected = " | ".join(["s", "seqno0", *wanted])
     check(fields == wanted, expected, show(server.start[0]), certain=True)
 
@@ -288,16 +320,27 @@ def client_sends_any_file(scene: Scene) -> None:
     RawServer(scene, b"")
 
 
-def client_keeps_to_buf_size(scene: Scene) -> None:
+def _longest_message(scene: Scene, least: int) -> int:
+    """Offer a buf_size just above `least`; raise Failed unless the client keeps to it."""
     server = RawServer(scene, content(scene, 20_000))
-    server.buf_size = scene.random.randint(120, 160)
+    server.buf_size = least + scene.random.randint(0, 40)
     expected = f"no data message is longer than the buf_size of {server.buf_size}"
-    message, left = server.start, server.size * 0.8  # another test is about the file's end
-    while left > 0:
+    message, lengths = server.start, [0]
+    while sum(lengths) < server.size * 0.8:  # another test is about the file's end
         message = server.follow(message)
-        left -= len(message[0])
-        seen = f"`{show(message[0])}` has {len(message[0])} bytes with its header"
-        check(len(message[0]) <= server.buf_size, expected, seen, certain=True)
+        lengths.append(len(message[0]))
+        seen = f"`{show(message[0])}` has {lengths[-1]} bytes with its header"
+        check(lengths[-1] <= server.buf_size, expected, seen, certain=True)
+    return max(lengths)
+
+
+def client_keeps_to_buf_size(scene: Scene) -> None:
+    try:
+        _longest_message(scene, 120)
+    except Failed:  # some leave so much room for the header that none is left for data
+        if _longest_message(scene, 400) >= _longest_message(scene, 700):
+            raise
+        scene.remark("The client keeps to a buf_size of 400, but not to one of 120.")
 
 
 def _check_waits(server: RawServer, message: bytes) -> None:

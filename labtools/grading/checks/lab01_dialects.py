@@ -2,6 +2,7 @@
 
 import re
 import time
+from pathlib import Path
 
 from labtools.grading.checks.lab01_peers import (
     CLIENT,
@@ -11,6 +12,7 @@ from labtools.grading.checks.lab01_peers import (
     RawClient,
     RawServer,
     Server,
+    own_file,
 )
 from labtools.grading.checks.launching import attempt, sources
 from labtools.grading.scene import Failed, Scene, check
@@ -19,11 +21,38 @@ DISK_TIME = 1.5  # s for the file of a server that does not put off writing it
 
 
 def learn_client(scene: Scene) -> Failed | None:
-    """Learn how the client starts; one that opens its file as a picture is given pictures."""
+    """Learn how the client starts, and whether it opens a fixed file, or its file as a picture."""
     code = b"".join(path.read_bytes() for path in sources(scene.folder))
     if re.search(rb"Image\.open|imread", code) and attempt(scene, RawServer):
         scene.learned["pictures"] = True
-    return CLIENT.learn(scene, RawServer)
+    failure = CLIENT.learn(scene, RawServer)
+    known = dict(scene.learned)
+    for name in _fixed_names(scene, code, failure):
+        scene.learned["own file"] = name
+        if not CLIENT.learn(scene, _check_size):
+            return None
+        del scene.learned["own file"]
+        scene.learned.update(known)
+    return failure
+
+
+def _check_size(scene: Scene) -> None:
+    server = RawServer(scene)
+    check(server.start[2].strip().endswith(b"%d" % server.size), "the file's size", server.start[0])
+
+
+def _fixed_names(scene: Scene, code: bytes, failure: Failed | None) -> list[str]:
+    """Return what may be the name of the file that a client opens whatever it is given."""
+    if failure:
+        names = re.findall(r"FileNotFoundError: .*: '([\w./ -]{1,80})'", failure.seen)[:1]
+    elif attempt(scene, _check_size):
+        folder = (scene.folder / scene.scripts["client"]).parent
+        names = sorted(path.relative_to(folder).as_posix() for path in folder.rglob("*.*"))
+    else:
+        names = []
+    return [name for name in names if Path(name).name.encode() in code and own_file(scene, name)][
+        :2
+    ]
 
 
 def learn(scene: Scene) -> None:

@@ -48,6 +48,13 @@ def new_name(scene: Scene) -> str:
     return f"{content(scene, 6).decode().lower()}.txt"
 
 
+def own_file(scene: Scene, name: str) -> Path | None:
+    """Return a file that the client opens by a fixed name, unless that leads out of its copy."""
+    path = ((scene.folder / scene.scripts.get("client", "")).parent / name).resolve()
+    is_inside = path.is_relative_to(scene.folder.resolve())
+    return path if name and is_inside and path.suffix != ".py" and not path.is_dir() else None
+
+
 def show(datagram: bytes) -> str:
     """Return a datagram as reports have it."""
     if data := DATA.fullmatch(datagram):
@@ -264,6 +271,9 @@ class RawServer(Peer):
         if takes_pictures := scene.learned.get("pictures"):
             self.data = PICTURE_HEADER + content(scene, PICTURE_SIZE)
         path.write_bytes(self.data)
+        if own := own_file(scene, scene.learned.get("own file", "")):
+            own.parent.mkdir(parents=True, exist_ok=True)
+            own.write_bytes(self.data)
         self.program = CLIENT.start(scene, port, host=host, path=path, name=self.name)
         first = patience.wait(self.listen, self.program, idle=3)
         if not (start := START.fullmatch(first or b"")):
