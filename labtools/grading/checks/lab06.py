@@ -418,7 +418,7 @@ def suspended_server_is_silent(scene: Scene) -> None:
         1.2,
     )
     if not calls:  # it has waited for a message, which must set it going
-        lone.election(above=term + 100)
+        lone.election(since=begun + 0.4)
 
 
 def server_prints_the_required_lines(scene: Scene) -> None:
