@@ -6,8 +6,11 @@ not start here.
 
 import ast
 import re
+import sys
 from collections.abc import Iterable
 from pathlib import Path
+
+from labtools.grading.sandbox.python import OFFERED
 
 # Modules that come with some Pythons: by system, by build, or up to some version.
 UNPORTABLE = re.compile(
@@ -24,13 +27,11 @@ NULL = "from asyncio.windows_events import NULL"  # what completion makes of C's
 def remove(sources: Iterable[Path]) -> list[str]:
     """Rewrite these files without their stray imports; return a remark for each."""
     trees = {path: tree for path in sources if (tree := _parse(path))}
-    own = {name for path in trees for name in (path.stem, path.parent.name)}
+    own = {name for path in trees for name in (path.stem, *path.parent.parts[-2:])}
     remarks = []
     for path, tree in trees.items():
         for node in reversed(tree.body):  # so that the places of the others stay
-            modules = _modules(node)
-            is_unportable = modules and all(map(UNPORTABLE.match, modules))
-            if not is_unportable or own & {module.partition(".")[0] for module in modules}:
+            if not _may_fail(node, own):
                 continue
             statement = ast.unparse(node)
             if statement == NULL or not _is_used(node, tree):
@@ -46,16 +47,28 @@ def _parse(path: Path) -> ast.Module | None:
         return None
 
 
-def _modules(node: ast.stmt) -> list[str]:
-    if isinstance(node, ast.ImportFrom) and node.module and not node.level:
-        return [node.module]
-    return [alias.name for alias in node.names] if isinstance(node, ast.Import) else []
+def _may_fail(node: ast.stmt, own: set[str]) -> bool:
+    """Tell whether a statement imports what only some machines have.
+
+    A plain `import numpy` was typed on purpose; the teacher decides whether to allow the package.
+    """
+    if isinstance(node, ast.Import):
+        return all(UNPORTABLE.match(it.name) and _top(it.name) not in own for it in node.names)
+    if not isinstance(node, ast.ImportFrom) or not node.module or node.level:
+        return False
+    top = _top(node.module)
+    is_known = top in sys.stdlib_module_names or top in map(_top, OFFERED) or "_pb2" in top
+    return top not in own and (not is_known or bool(UNPORTABLE.match(node.module)))
+
+
+def _top(module: str) -> str:
+    return module.partition(".")[0]
 
 
 def _is_used(node: ast.stmt, tree: ast.Module) -> bool:
     """Tell whether a file reads a name of an import, and gives that name no value of its own."""
     aliases = (each for each in ast.walk(node) if isinstance(each, ast.alias))
-    imported = {alias.asname or alias.name.partition(".")[0] for alias in aliases}
+    imported = {alias.asname or _top(alias.name) for alias in aliases}
     read: set[str] = set()
     bound: set[str] = set()
     for each in ast.walk(tree):
