@@ -79,6 +79,7 @@ def _learn_commands(ring: Ring) -> None:
         if call and "probe" in asked(call):
             return
     del learned["separator"], learned["quotes"]
+    learned["broken"] = ["save"]  # what it saves in place of the key could be in the way
 
 
 def command_lines_are_as_assigned(scene: Scene) -> None:

@@ -73,6 +73,8 @@ def _in_any_form(scene: Scene) -> Lone:
             failures.append(failure)
             if any(program.running or is_unfinished(program) for program in scene.programs):
                 break
+            for program in scene.programs:
+                program.stop()  # so that its last words stay out of the report
     raise failures[0]
 
 

@@ -31,6 +31,7 @@ ME = 1  # not 0, which a field also has when it was never set
 # log, counted from 0 or from -1, and one that is ahead of its own, yet before `next_term`.
 LOGS = (0, 0), (-1, -1), (0, -1), (-1, 0), (1000, 99)
 RETRY_TIME = 1.0  # s after which a candidate that has lost seems to have given up
+Answer = tuple[int | None, bool]
 
 
 def yes(request: Sent) -> tuple[int, bool]:
@@ -138,11 +139,11 @@ class Lone:
         latest = max((request.term for request in self.sent(VOTE)), default=0)
         return latest + self.scene.random.randint(100, 200)
 
-    def vote(self, term: int, candidate: int = 0) -> tuple[int, bool]:
+    def vote(self, term: int, candidate: int = 0) -> Answer:
         """Ask for a vote; return (term, result)."""
         return self.call(VOTE, term, candidate)
 
-    def heartbeat(self, term: int, leader: int = 0) -> tuple[int, bool]:
+    def heartbeat(self, term: int, leader: int = 0) -> Answer:
         """Send an AppendEntries without entries; return (term, success)."""
         return self.call(APPEND, term, leader)
 
@@ -160,7 +161,7 @@ class Lone:
         self.attempt(VOTE, term, leader)
         with contextlib.suppress(Failed):  # another test judges the reply
             return self.lead(term, leader)
-        return self.heartbeat(term, leader)[0]
+        return self.heartbeat(term, leader)[0] or term
 
     def _until_taken(self, name: str, term: int, sender: int) -> int:
         """Repeat a call, with the next term and another log, until its result is True."""
@@ -186,7 +187,7 @@ class Lone:
         """Return the reply to a call, or None if there is none."""
         return self.server.attempt(name, term, sender, *self._log(name), timeout=timeout)
 
-    def call(self, name: str, term: int, sender: int, timeout=CALL_TIME) -> tuple[int, bool]:
+    def call(self, name: str, term: int, sender: int, timeout=CALL_TIME) -> Answer:
+        """Return (term, result) of the reply; the term is None if it has none."""
         reply = self.server.call(name, term, sender, *self._log(name), timeout=timeout)
-        check(numbers(reply), f"{name} returns a term and a result", show(reply), certain=True)
-        return numbers(reply)[0], agrees(reply)
+        return next(iter(numbers(reply)), None), agrees(reply)

@@ -119,12 +119,13 @@ class Server:
         return replies
 
     def term(self) -> int:
-        """Return its term, which it tells when it refuses a request of term 0; else 0."""
+        """Return its term, which it tells when it refuses a request of term 0, or else prints."""
         for name in (VOTE, APPEND):
             reply = self.attempt(name, 0, (self.id + 1) % len(self.ports))
             if reply is not None and any(numbers(reply)[:1]):
                 return numbers(reply)[0]
-        return 0
+        printed = self.states() if self.scene.learned.get("asks_for_votes") else []
+        return max((term for _, term in printed), default=0)
 
     def suspend(self, seconds: int) -> None:
         self.scene.trace.fault(self.lane, f"suspended for {seconds} s")
