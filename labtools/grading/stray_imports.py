@@ -31,11 +31,9 @@ def remove(sources: Iterable[Path]) -> list[str]:
     remarks = []
     for path, tree in trees.items():
         for node in reversed(tree.body):  # so that the places of the others stay
-            if not _may_fail(node, own):
-                continue
-            statement = ast.unparse(node)
-            if statement == NULL or not _is_used(node, tree):
-                _replace(path, node, b"NULL = 0" if statement == NULL else b"pass")
+            if _may_fail(node, own) and (substitute := _substitute(node, tree)):
+                _replace(path, node, substitute.encode())
+                statement = ast.unparse(node)
                 remarks.append(f"`{statement}` in {path.name} fails on some machines: remove it.")
     return remarks
 
@@ -65,20 +63,23 @@ def _top(module: str) -> str:
     return module.partition(".")[0]
 
 
-def _is_used(node: ast.stmt, tree: ast.Module) -> bool:
-    """Tell whether a file reads a name of an import, and gives that name no value of its own."""
+def _substitute(node: ast.stmt, tree: ast.Module) -> str:
+    """Return a statement to take the place of an import; nothing if the file needs the import."""
+    if ast.unparse(node) == NULL:
+        return "NULL = 0"
     aliases = (each for each in ast.walk(node) if isinstance(each, ast.alias))
     imported = {alias.asname or _top(alias.name) for alias in aliases}
-    read: set[str] = set()
-    bound: set[str] = set()
-    for each in ast.walk(tree):
-        if isinstance(each, ast.Name):
-            (read if isinstance(each.ctx, ast.Load) else bound).add(each.id)
-        elif isinstance(each, ast.arg):
-            bound.add(each.arg)
-        elif isinstance(each, ast.FunctionDef):
-            bound.add(each.name)
-    return "*" in imported or bool(imported & (read - bound))
+    nodes = list(ast.walk(tree))
+    hints = {getattr(each, field, None) for each in nodes for field in ("annotation", "returns")}
+    names = [each for each in nodes if isinstance(each, ast.Name)]
+    read = {name.id for name in names if isinstance(name.ctx, ast.Load) and name not in hints}
+    bound = {name.id for name in names if isinstance(name.ctx, ast.Store)}
+    bound |= {each.arg for each in nodes if isinstance(each, ast.arg)}
+    bound |= {each.name for each in nodes if isinstance(each, ast.FunctionDef)}
+    if "*" in imported or imported & (read - bound):
+        return ""
+    hinted = imported & {name.id for name in names if name in hints}
+    return " = ".join([*sorted(hinted), "None"]) if hinted else "pass"
 
 
 def _replace(path: Path, node: ast.stmt, statement: bytes) -> None:

@@ -13,6 +13,7 @@ from labtools.grading import stray_imports
         ("from asyncio.windows_events import NULL\nx = NULL\n", "NULL = 0\nx = NULL\n"),
         ("\ufeffimport msilib; import cgi  # é\r\n", "pass; pass  # é\r\n"),
         ("from requests import delete\nprint(1)\n", "pass\nprint(1)\n"),
+        ("from traitlets import Bool\nx: Bool\n", "Bool = None\nx: Bool\n"),
         ("from tkinter import (\n    NO,\n)\nprint(1)\n", "pass\n\n\nprint(1)\n"),
     ],
 )
