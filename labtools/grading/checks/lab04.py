@@ -115,11 +115,10 @@ def _split(client: Client, words: list[str]) -> None:
     got = [part for part in parts(client.replies) if part]
     if words not in (text.split(delimiter or None), got):
         raise client.failure(f"the client sends {' '.join(words)!r}, and a blank as the delimiter")
-    counts = [value for value in values(client.replies) if type(value) is int][:1]
-    patterns = [
-        rf"\b({'|'.join(map(str, [len(words), *counts]))})\b",
-        "(?s)" + ".*".join(word for part in got for word in re.findall(r"\w+", part)),
-    ]
+    patterns = ["(?s)" + ".*".join(word for part in got for word in re.findall(r"\w+", part))]
+    # The test of the server charges for a reply without the number.
+    if counts := [str(value) for value in values(client.replies) if str(value).isdigit()]:
+        patterns.append(rf"\b({len(words)}|{counts[0]})\b")
     expected = "the client prints the number of parts and the parts from the server's reply"
     _expect(client, lambda: got and all(re.search(p, client.output) for p in patterns), expected)
 
