@@ -13,6 +13,7 @@ from labtools.grading.checks.lab05_client import (
     Client,
     Result,
     asked,
+    has_key,
     ids_in,
     peers_in,
     verdict,
@@ -76,7 +77,7 @@ def _learn_commands(ring: Ring) -> None:
     relay = ring.nodes[0].front
     for learned["separator"], learned["quotes"] in itertools.product(": ", [*QUOTES, ""]):
         call = Client(ring.scene).type(relay, "save", "probe", "text").call
-        if call and "probe" in asked(call):
+        if has_key(call, "probe"):
             return
     del learned["separator"], learned["quotes"]
     learned["broken"] = ["save"]  # what it saves in place of the key could be in the way
@@ -285,7 +286,7 @@ def client_prints_the_results(scene: Scene) -> None:
     key, methods = ring.key_of(owner), {}
     for command in ("save", "save", "find", "remove", "find", "remove"):
         result = ring.client.type(owner.front, command, key, "text")
-        is_sent = result.call and key in asked(result.call)
+        is_sent = has_key(result.call, key)
         is_own = is_sent and methods.setdefault(result.call.method, command) == command
         check(is_own, f"{command} calls its RPC with the key {key}", str(result))
         if command == "save" or result.success is not None:

@@ -60,6 +60,13 @@ def asked(call: Call) -> list[object]:
     return flat([unfold(request) for request in call.requests])
 
 
+def has_key(call: Call | None, key: str) -> bool:
+    """Tell whether a call names a key: in a field of its own, or in its only one, before a text."""
+    values = asked(call) if call else []
+    joined = len(values) == 1 and re.match(rf"{re.escape(key)}\W+\w", str(values[0]))
+    return key in values or bool(joined)
+
+
 def replied(call: Call) -> str:
     """Return the values of a call's reply as a text."""
     return " ".join(map(str, flat([_in_rows(unfold(reply)) for reply in call.replies])))
@@ -151,7 +158,7 @@ class Client:
         if not key and peers_in(printed):  # some keep the list that `connect` has brought
             before = 0
         calls = [call for call in relay.calls[before:] if call.error != "UNIMPLEMENTED"]
-        calls = [call for call in calls if key in asked(call)] or calls
+        calls = [call for call in calls if has_key(call, key)] or calls
         if calls and not calls[-1].done and not printed.strip(" >\n"):
             program.stop()  # its late answer would be taken for that of the next command
         return Result(printed, calls[-1] if calls else None)
@@ -163,20 +170,25 @@ class Client:
         """
         if command not in self._broken and "client" in self.scene.scripts:
             result = self.type(relay, command, *values)
-            if result.call and (not values or values[0] in asked(result.call)):
+            if result.call and (not values or has_key(result.call, values[0])):
                 return result
             self._broken.add(command)
         self.scene.note_step(f"call {command}({', '.join(values)}) at the {relay.receiver}")
         methods = self.scene.services.methods
         named = [method for method in methods if re.search(RPCS[command], method.name, re.I)]
         for method in sorted(named, key=lambda method: len(method.name)):
-            fields = method.input_type.fields  # that of get_info may have an unused text
-            if fields if values else all(field.type == field.TYPE_STRING for field in fields):
+            if method.input_type.fields if values else _needs_no_id(method):
                 call = call_past(self.scene, relay, method, *values)
                 if not call.error.startswith("UNIMPLEMENTED"):
                     return Result("", call)
         seen = self._program.tail() if self._program else "there is no client"
         raise Failed(f"an answer of the {relay.receiver} to {command}", seen, relay.receiver)
+
+
+def _needs_no_id(method: MethodDescriptor) -> bool:
+    """Tell get_info's RPCs from the one that makes a finger table. They may have unused fields."""
+    has_only_text = all(field.type == field.TYPE_STRING for field in method.input_type.fields)
+    return has_only_text or bool(re.match(r"(?i)get", method.name))
 
 
 def call_past(scene: Scene, relay: Relay, method: MethodDescriptor, *values: object) -> Call:

@@ -55,6 +55,7 @@ class Lone:
         self.answers = {VOTE: vote, APPEND: yes}
         self.requests: dict[str, list[Sent]] = {VOTE: [], APPEND: []}
         self.logs: dict[str, tuple[int, ...]] = {}  # that it has accepted, by RPC
+        self._highest = 0  # term that the judge has sent; some servers go back to an older one
         self.ports = choose_ports(scene, size)
         scene.note_step(f"write config.conf with the ports {self.ports}")
         scene.note_step(f"answer as the servers {list(peers)}")
@@ -106,7 +107,7 @@ class Lone:
         with contextlib.suppress(Failed):
             return self.until(fact, expected, RETRY_TIME)
         for latest in self.sent(VOTE)[-1:]:
-            self.attempt(APPEND, latest.term, 0)
+            self.attempt(APPEND, max(latest.term, self._highest), 0)
         return self.until(fact, expected, timeout - RETRY_TIME)
 
     def election(self, since: float = 0.0, above: int = -1, timeout: float = 0.0) -> Sent:
@@ -189,5 +190,6 @@ class Lone:
 
     def call(self, name: str, term: int, sender: int, timeout=CALL_TIME) -> Answer:
         """Return (term, result) of the reply; the term is None if it has none."""
+        self._highest = max(self._highest, term)
         reply = self.server.call(name, term, sender, *self._log(name), timeout=timeout)
         return next(iter(numbers(reply)), None), agrees(reply)

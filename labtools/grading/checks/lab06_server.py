@@ -120,11 +120,13 @@ class Server:
 
     def term(self) -> int:
         """Return its term, which it tells when it refuses a request of term 0, or else prints."""
+        printed: list[tuple[str, int]] = []
         for name in (VOTE, APPEND):
             reply = self.attempt(name, 0, (self.id + 1) % len(self.ports))
             if reply is not None and any(numbers(reply)[:1]):
                 return numbers(reply)[0]
-        printed = self.states() if self.scene.learned.get("asks_for_votes") else []
+            if reply is not None and not numbers(reply):  # another test wants a term there
+                printed = self.states()
         return max((term for _, term in printed), default=0)
 
     def suspend(self, seconds: int) -> None:
