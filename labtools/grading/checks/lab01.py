@@ -1,10 +1,19 @@
 """Lab 1, reliable file transfer over UDP: the judge is the other side and loses messages."""
 
-import contextlib
-import statistics
-import time
-
-from labtools.grading.checks import lab01_dialects, patience
+from labtools.grading.checks import lab01_dialects
+from labtools.grading.checks.lab01_client import (  # noqa: F401 (rubrics name them)
+    client_gives_up,
+    client_gives_up_in_the_middle,
+    client_keeps_to_buf_size,
+    client_repeats_what_is_not_acked,
+    client_sends_any_file,
+    client_sends_file,
+    client_sends_start,
+    client_takes_the_awaited_ack_only,
+    client_waits_for_each_ack,
+    client_waits_half_a_second,
+    client_works_with_the_reference,
+)
 from labtools.grading.checks.lab01_peers import (
     CLIENT,
     MAX_DATAGRAM,
@@ -13,6 +22,7 @@ from labtools.grading.checks.lab01_peers import (
     RawClient,
     RawServer,
     Server,
+    binary,
     content,
     show,
 )
@@ -22,7 +32,6 @@ from labtools.grading.scene import Failed, Scene, check
 ABANDON_AFTER = 3.0  # s of silence
 KEEP_FINISHED = 1.0  # s
 SWEEP_TIME = 1.3  # s by which a server may be late: many look for old sessions once a second
-SENDS = 5, 6  # of one message; "5 retries" is read with and without the first
 
 
 def gate(scene: Scene) -> None:
@@ -43,11 +52,6 @@ def command_lines(scene: Scene) -> None:
             RawServer(scene, host=host)
 
     check_command_lines(scene, {SERVER: Server, CLIENT: client})
-
-
-def _binary(scene: Scene) -> bytes:
-    """Return data that a program changes if it decodes, strips or splits it."""
-    return b" | d | 2 | " + bytes(range(256)) + scene.random.randbytes(1500) + b"| |\r\n | 7 | \n"
 
 
 def start_is_acked(scene: Scene) -> None:
@@ -74,7 +78,7 @@ def file_is_saved(scene: Scene) -> None:
 
 
 def data_is_raw(scene: Scene) -> None:
-    RawClient(Server(scene), _binary(scene)).transfer().check_saved()
+    RawClient(Server(scene), binary(scene)).transfer().check_saved()
 
 
 def datagram_of_buf_size(scene: Scene) -> None:
@@ -118,7 +122,8 @@ def duplicate_data_is_acked_once_saved(scene: Scene) -> None:
 
 def late_duplicates_change_nothing(scene: Scene) -> None:
     if failure := attempt(scene, _send_late_duplicates):
-        if not attempt(scene, _save_despite_a_duplicate) or attempt(scene, _send_a_file):
+        any_damages = attempt(scene, _save_despite_a_duplicate) and not attempt(scene, _send_a_file)
+        if not any_damages:
             raise failure
         scene.remark("Any duplicate damages a file; that costs only the test of duplicate data.")
 
@@ -296,129 +301,3 @@ def server_works_with_the_reference(scene: Scene) -> None:
     third.name = client.name
     scene.note_step(f"send another {client.name}, which must replace the older file")
     third.transfer().check_name(exact=False)
-
-
-def client_sends_start(scene: Scene) -> None:
-    server = RawServer(scene)
-    fields = [field.strip() for field in server.start[2].decode("latin-1").split("|")]
-    wanted = [fields[0] if "own file" in scene.learned else server.name, str(server.size)]
-    expected = " | ".join(["s", "seqno0", *wanted])
-    check(fields == wanted, expected, show(server.start[0]), certain=True)
-
-
-def client_sends_file(scene: Scene) -> None:
-    server = RawServer(scene)
-    for seqno, message in enumerate(server.check_file(), int(server.start[1]) + 1):
-        check(int(message[1]) == seqno, f"the seqno {seqno}", show(message[0]), certain=True)
-
-
-def client_sends_any_file(scene: Scene) -> None:
-    seen = "it takes pictures only"
-    check(not scene.learned.get("pictures"), "the client sends any file", seen, certain=True)
-    for data in (b"x", _binary(scene), content(scene, 120_000)):
-        RawServer(scene, data).check_file()
-    RawServer(scene, b"")
-
-
-def _longest_message(scene: Scene, least: int) -> int:
-    """Offer a buf_size just above `least`; raise Failed unless the client keeps to it."""
-    server = RawServer(scene, content(scene, 20_000))
-    server.buf_size = least + scene.random.randint(0, 40)
-    expected = f"no data message is longer than the buf_size of {server.buf_size}"
-    message, lengths = server.start, [0]
-    while sum(lengths) < server.size * 0.8:  # another test is about the file's end
-        message = server.follow(message)
-        lengths.append(len(message[0]))
-        seen = f"`{show(message[0])}` has {lengths[-1]} bytes with its header"
-        check(lengths[-1] <= server.buf_size, expected, seen, certain=True)
-    return max(lengths)
-
-
-def client_keeps_to_buf_size(scene: Scene) -> None:
-    try:
-        _longest_message(scene, 120)
-    except Failed:  # some leave so much room for the header that none is left for data
-        if _longest_message(scene, 400) >= _longest_message(scene, 700):
-            raise
-        scene.remark("The client keeps to a buf_size of 400, but not to one of 120.")
-
-
-def _check_waits(server: RawServer, message: bytes) -> None:
-    server.scene.note_step(f"hold back the ack to `{show(message)}`")
-    for datagram in server.replies(0.2):
-        if datagram != message:
-            expected = f"no other message or data before the ack to `{show(message)}`"
-            same = " again, but with other data" if show(datagram) == show(message) else ""
-            raise patience.failure(expected, f"`{show(datagram)}`{same}", server.program)
-
-
-def client_waits_for_each_ack(scene: Scene) -> None:
-    server = RawServer(scene)
-    message = server.start
-    for _ in range(3):
-        _check_waits(server, message[0])
-        message = server.follow(message)
-
-
-def client_takes_the_awaited_ack_only(scene: Scene) -> None:
-    server = RawServer(scene)
-    first = server.follow(server.start)
-    second = server.follow(first)
-    scene.note_step("acknowledge the first data message once more")
-    scene.trace.fault(server.lane, "a delayed ack arrives")
-    server.ack(first)
-    _check_waits(server, second[0])
-    server.follow(second)
-
-
-def client_repeats_what_is_not_acked(scene: Scene) -> None:
-    server = RawServer(scene)
-    message = server.start
-    for _ in range(2):
-        if (again := server.retry(message)) != message[0]:
-            raise server.failure(f"`{show(message[0])}` again, since its ack was lost", again)
-        message = server.follow(message)
-
-
-def client_waits_half_a_second(scene: Scene) -> None:
-    for kind in ("start", "data"):
-        server = RawServer(scene)
-        message = server.start if kind == "start" else server.follow(server.start)
-        waits, again = [], True
-        while again and len(waits) < 3 and sum(waits) < 2:
-            begun = time.monotonic()
-            again = server.retry(message)
-            waits.append(time.monotonic() - begun - (0 if again else patience.LAST_TIME))
-        waited = statistics.median(waits)
-        expected = f"the client waits 0.5 s for the ack to a {kind} message"
-        check(0.35 < waited < 0.75, expected, f"{waited:.1f} s\n{server.program.tail()}")
-
-
-def client_gives_up(scene: Scene) -> None:
-    server = RawServer(scene)
-    has_waited = not server.program.ends(0.3)
-    count = server.fall_silent(server.start)
-    never_retries = count == 1 and has_waited  # client_repeats_what_is_not_acked charges that
-    check(count in SENDS or never_retries, "the start message and 5 retries", f"{count} in all")
-
-
-def client_gives_up_in_the_middle(scene: Scene) -> None:
-    server = RawServer(scene)
-    message = server.follow(server.start)
-    count = 1
-    if server.retry(message) and server.retry(message):  # these do not count for the next message
-        count = server.fall_silent(server.follow(message))
-    check(server.program.ends(0), "the client ends when no ack comes", server.program.tail())
-    if count not in SENDS:
-        with contextlib.suppress(Failed):
-            other = RawServer(scene)
-            if other.fall_silent(other.start) == count:
-                return  # client_gives_up charges this count
-        raise Failed("each data message and 5 retries", f"{count} in all")
-
-
-def client_works_with_the_reference(scene: Scene) -> None:
-    server = RawServer(scene)
-    server.dialect = Dialect(server.dialect.delimiter)
-    server.check_file()
-    server.check_end()

@@ -50,9 +50,8 @@ def _fixed_names(scene: Scene, code: bytes, failure: Failed | None) -> list[str]
         names = sorted(path.relative_to(folder).as_posix() for path in folder.rglob("*.*"))
     else:
         names = []
-    return [name for name in names if Path(name).name.encode() in code and own_file(scene, name)][
-        :2
-    ]
+    in_source = (name for name in names if Path(name).name.encode() in code)
+    return [name for name in in_source if own_file(scene, name)][:2]
 
 
 def learn(scene: Scene) -> None:

@@ -44,6 +44,11 @@ def content(scene: Scene, size: int) -> bytes:
     return bytes(scene.random.choices(string.ascii_letters.encode(), k=size))
 
 
+def binary(scene: Scene) -> bytes:
+    """Return data that a program changes if it decodes, strips or splits it."""
+    return b" | d | 2 | " + bytes(range(256)) + scene.random.randbytes(1500) + b"| |\r\n | 7 | \n"
+
+
 def new_name(scene: Scene) -> str:
     return f"{content(scene, 6).decode().lower()}.txt"
 
