@@ -103,7 +103,9 @@ def check_second_start(scene: Scene) -> None:
     client.exchange(messages[0])
     other = RawClient(client.server)
     other.send(other.start)
-    client.exchange(messages[1])
+    client.deliver(messages[1:])
+    if scene.learned.get("saves"):  # some acknowledge any number
+        client.check_saved()
 
 
 def check_sessions(scene: Scene) -> None:
