@@ -178,7 +178,9 @@ class Client:
         named = [method for method in methods if re.search(RPCS[command], method.name, re.I)]
         for method in sorted(named, key=lambda method: len(method.name)):
             if method.input_type.fields if values else _needs_no_id(method):
-                call = call_past(self.scene, relay, method, *values)
+                is_joined = values and len(method.input_type.fields) == 1
+                sent = [" ".join(values)] if is_joined else values
+                call = call_past(self.scene, relay, method, *sent)
                 if not call.error.startswith("UNIMPLEMENTED"):
                     return Result("", call)
         seen = self._program.tail() if self._program else "there is no client"
