@@ -111,13 +111,18 @@ def duplicate_start_is_acked(scene: Scene) -> None:
     client.check_received()
 
 
-def duplicate_data_is_acked_once_saved(scene: Scene) -> None:
+def _save_despite_a_duplicate(scene: Scene, needs_ack: bool = False) -> None:
     client = RawClient(Server(scene))
     messages = client.begin()
     client.deliver(messages[:2])
-    client.repeat(messages[1])
+    resend = client.repeat if needs_ack else client.is_acked
+    resend(messages[1])
     client.deliver(messages[2:])
     client.check_received()
+
+
+def duplicate_data_is_acked_once_saved(scene: Scene) -> None:
+    _save_despite_a_duplicate(scene, needs_ack=True)
 
 
 def late_duplicates_change_nothing(scene: Scene) -> None:
@@ -130,15 +135,6 @@ def late_duplicates_change_nothing(scene: Scene) -> None:
 
 def _send_a_file(scene: Scene) -> None:
     RawClient(Server(scene)).transfer().check_received()
-
-
-def _save_despite_a_duplicate(scene: Scene) -> None:
-    client = RawClient(Server(scene))
-    messages = client.begin()
-    client.deliver(messages[:2])
-    client.is_acked(messages[1])
-    client.deliver(messages[2:])
-    client.check_received()
 
 
 def _send_late_duplicates(scene: Scene) -> None:
