@@ -24,7 +24,7 @@ from labtools.grading.checks.lab05_registry import (  # noqa: F401 (rubrics name
     registry_lists_all_nodes,
     unknown_id_is_not_deregistered,
 )
-from labtools.grading.checks.lab05_ring import REGISTRY_PORT, M, Node, Ring, forms
+from labtools.grading.checks.lab05_ring import FORMS, REGISTRY_PORT, M, Node, Ring, forms
 from labtools.grading.scene import Failed, Scene, check
 from labtools.grading.trace import Trace
 from labtools.waiting import pass_time
@@ -40,7 +40,7 @@ def gate(scene: Scene) -> None:
     except Failed as failure:
         known = dict(scene.learned)
         try:  # the nodes may have the registry's address built in
-            scene.learned.update(node=0, unrelayed=True)
+            scene.learned.update(node=FORMS["node"][0], unrelayed=True)
             ring = _restart(ring, scene.learned.get("fixed_port", REGISTRY_PORT))
             ring.join()
         except Failed:
@@ -53,7 +53,7 @@ def gate(scene: Scene) -> None:
 
 def _in_any_form(scene: Scene, role: str, start):
     failures = []
-    for form in range(len(forms(scene, role))):
+    for form in forms(scene, role):
         scene.learned[role] = form
         try:
             return start()
@@ -80,12 +80,14 @@ def _learn_commands(ring: Ring) -> None:
         if has_key(call, "probe"):
             return
     del learned["separator"], learned["quotes"]
-    learned["broken"] = ["save"]  # what it saves in place of the key could be in the way
+    learned["broken_commands"] = ["save"]  # what it saves in place of the key could be in the way
 
 
 def command_lines_are_as_assigned(scene: Scene) -> None:
     learned = scene.learned
-    learned.update(node=0, registry=int(learned["registry"] == 1), fixed_port=0, unrelayed=False)
+    learned.update(node=FORMS["node"][0], fixed_port=0, unrelayed=False)
+    if learned["registry"] not in FORMS["registry"][:2]:
+        learned["registry"] = FORMS["registry"][0]
     ring = Ring(scene, 0)
     expected = f"the registry listens on port {ring.port}"
     check(ring.port in ring.listening, expected, f"on {sorted(ring.listening)}", certain=True)

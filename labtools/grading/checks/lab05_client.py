@@ -127,7 +127,7 @@ class Client:
         self.quotes: str = scene.learned.get("quotes", QUOTES[0])
         self._program: Program | None = None
         self._port = 0
-        self._broken = set(scene.learned.get("broken", []))
+        self._broken = set(scene.learned.get("broken_commands", []))
 
     @property
     def program(self) -> Program:

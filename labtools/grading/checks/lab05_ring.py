@@ -107,7 +107,7 @@ class Ring:
     def _start(self, role: str, lane: str, **values: int) -> Program:
         if why := self.scene.learned.get(f"no_{role}"):
             raise Failed(*why, certain=True)
-        form = forms(self.scene, role)[self.scene.learned.get(role, 0)]
+        form = self.scene.learned.get(role, FORMS[role][0])
         return self.scene.start(role, *form.format(host=HOST, **values).split(), lane=lane)
 
     def _wait(self, program: Program, port: int) -> set[int]:
