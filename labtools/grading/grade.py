@@ -15,7 +15,7 @@ from labtools.catalog import PLAIN, label
 from labtools.grading import submissions
 from labtools.grading.jobs import Job, Outcome
 from labtools.grading.machine import Machine
-from labtools.grading.results import BUSY, GAP, GATE, PASSED, LabResult, Result, Test
+from labtools.grading.results import BUSY, GAP, GATE, PASSED, LabResult, Result, Test, gaps_due
 from labtools.grading.submissions import Found, Unusable
 
 TRIES = 3  # a test fails only if it fails each time
@@ -135,7 +135,7 @@ class Grader:
                 result = Result(test, 0, "teacher")
             else:
                 own = replace(job, test=test.test, findings=gate.findings)
-                result = scored(test, self.attempt(own, test.name, place))
+                result = scored(test, self.attempt(own, test.name, place, test.milestone))
             lab.results[place] = result
             self.listener.judged(result)
             self.listener.changed(replace(lab, results=without_unsafe_parts(list(lab.results))))
@@ -143,7 +143,7 @@ class Grader:
         self._each(judge, list(range(len(tests))))
         lab.results = without_unsafe_parts(lab.results)
 
-    def attempt(self, job: Job, name: str, place: int) -> Outcome:
+    def attempt(self, job: Job, name: str, place: int, milestone: int = 0) -> Outcome:
         """Run a test until it passes, at most TRIES times; return the last outcome.
 
         If a busy machine may have caused all failures so far, the last try runs alone.
@@ -157,7 +157,7 @@ class Grader:
             postponed = len(earlier) if self.options.hurried else 0
             rank = self._begun, job.test != GATE, postponed, -job.lab, place
             outcome = self.machine.run(job, rank, alone, owner=str(id(self)))
-            if outcome.status == "passed" or outcome.certain or is_last or GAP.search(outcome.seen):
+            if outcome.status == "passed" or is_last or is_final(outcome, milestone):
                 return concluded(outcome, earlier)
             if not earlier and outcome.status == "failed":
                 self.listener.repeating(name, outcome)
@@ -180,6 +180,14 @@ def seed_of(found: Found) -> int:
         with contextlib.suppress(OSError):  # the gate reports it
             seed = zlib.crc32((found.folder / script).read_bytes().replace(b"\r", b""), seed)
     return seed % 1_000_000
+
+
+def is_final(outcome: Outcome, milestone: int) -> bool:
+    """Tell whether another try of a test of this milestone would end the same way."""
+    if outcome.status == "failed" and GAP.search(outcome.seen):
+        # Chance can lead into the gap of a later milestone, as when Raft elects a new leader.
+        return bool(gaps_due(outcome.seen, milestone))
+    return outcome.certain
 
 
 def concluded(last: Outcome, earlier: list[Outcome]) -> Outcome:

@@ -14,6 +14,11 @@ BUSY = "The machine was busy during each try: repeat this check on a calm one."
 GAP = re.compile(r"NotImplementedError: milestone (\d)")  # of a starter; see course/gaps.py
 
 
+def gaps_due(seen: str, milestone: int) -> list[int]:
+    """Return the gaps named in a failure that must be filled by this milestone; with 0, all."""
+    return [gap for gap in map(int, GAP.findall(seen)) if not milestone or gap <= milestone]
+
+
 @dataclass
 class Test:
     """A row of the rubric: a sentence of the assignment and what it is worth."""

@@ -10,6 +10,7 @@ from labtools.grading import budget, delays, grade, results, submissions, trace
 from labtools.grading.budget import Budget, Turn
 from labtools.grading.jobs import Findings, Outcome
 from labtools.grading.machine import Machine
+from labtools.grading.reports.words import first_step
 from labtools.waiting import wait_until
 from tests.grading.scripted import HANGS, ScriptedMachine, lab1
 
@@ -47,6 +48,27 @@ def test_a_failure_that_may_come_from_load_is_judged_again_alone(outcomes, statu
     assert (result.status, result.score, result.tries) == (status, score, len(alone))
     assert machine.alone["a"] == alone
     assert len({job.seed for job in machine.jobs["a"]}) == 1
+
+
+@pytest.mark.parametrize("certain", [False, True])
+@pytest.mark.parametrize("milestone, status", [(2, "passed"), (4, "failed"), (5, "failed")])
+def test_a_try_that_ends_in_the_gap_of_a_later_milestone_is_repeated(milestone, status, certain):
+    seen = "NotImplementedError: milestone 4"
+    machine = ScriptedMachine(a=[Outcome("failed", "an ack", seen, delayed=True, certain=certain)])
+    [result] = graded(machine, row("a", milestone=milestone)).results
+    assert result.status == status
+
+
+@pytest.mark.parametrize(
+    "milestone, step",
+    [
+        (2, 'make "a" pass (milestone 2 in the task)'),
+        (4, 'fill in the gaps marked "TODO milestone 4"'),
+    ],
+)
+def test_the_first_step_is_not_the_gap_of_a_later_milestone(milestone, step):
+    machine = ScriptedMachine(a=[Outcome("failed", "", "NotImplementedError: milestone 4")] * 3)
+    assert first_step(graded(machine, row("a", milestone=milestone))) == step
 
 
 def test_a_failure_says_so_if_the_machine_was_busy_in_every_try():

@@ -4,7 +4,7 @@ import itertools
 import re
 
 from labtools.catalog import label
-from labtools.grading.results import GAP, LOST, PASSED, LabResult, Result
+from labtools.grading.results import GAP, LOST, PASSED, LabResult, Result, gaps_due
 
 STATUS = {
     "passed": "passed",
@@ -123,7 +123,7 @@ def first_step(lab: LabResult) -> str:
         return ""
     first = min(failed, key=lambda result: result.test.milestone or float("inf"))
     due = (result.seen for result in failed if result.test.milestone == first.test.milestone)
-    if gaps := GAP.findall(lab.fault or "\n".join(due)):
+    if gaps := gaps_due(lab.fault, 0) or gaps_due("\n".join(due), first.test.milestone):
         return f'fill in the gaps marked "TODO milestone {min(gaps)}"'
     test = first.test
     places = [f"milestone {test.milestone}" * bool(test.milestone), test.requirement]
