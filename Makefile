@@ -22,9 +22,9 @@ ring cluster watch: $(VENV)/ready
 test: $(VENV)/ready
 	$(RUN) -m pytest -m "not slow"
 
-# What `make test` leaves out.
+# What `make test` leaves out. Many of these compute, so six at once would starve the labs' timers.
 test-slow: $(VENV)/ready
-	$(RUN) -m pytest -m slow
+	$(RUN) -m pytest -m slow -n 3
 
 # Build the package, and try it in a new environment: make test-install FROM="wheel sdist git"
 FROM ?= wheel
