@@ -97,7 +97,7 @@ def run(spawn, tmp_path):
         runner = spawn(ROOT / "tests/all_labs/command_lines.py", ROOT / script, cwd=tmp_path)
         runner.write(json.dumps(lines))
         runner.close_stdin()
-        assert runner.wait() == 0, runner.transcript()
+        assert runner.wait(120) == 0, runner.transcript()
         return json.loads(runner.out)
 
     return run

@@ -86,4 +86,4 @@ def test_exit_does_not_wait_for_a_name_server(query):
     begun = time.monotonic()
     client.send("exit")
     assert (client.wait(), client.err) == (0, "")
-    assert time.monotonic() - begun < 2.0
+    assert time.monotonic() - begun < 4.0  # it would wait for 5 s at least

@@ -86,7 +86,7 @@ def test_a_server_closes_the_connections_of_a_client_that_has_vanished(hosts, sp
     near, far = hosts
     connected_client(near, far, spawn)
     near.vanish()
-    wait_until(lambda: not connections(far), "the connection to be closed", RECOVERY)
+    wait_until(lambda: not connections(far), "the connection to be closed")
 
 
 @contextlib.contextmanager

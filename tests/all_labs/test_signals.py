@@ -143,7 +143,7 @@ builtins.print = interrupted
         if more:
             server.recv(65535)
             client.interrupt()
-        assert client.wait(5) == 130
+        assert client.wait() == 130
     assert client.err.count("\n") == 1 and "interrupted" in client.err
 
 

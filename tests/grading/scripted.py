@@ -68,4 +68,4 @@ def running(word):
 def python(module, *args, before=(), cwd=ROOT, **options):
     """Run a module to its end."""
     command = [*before, sys.executable, "-m", module, *map(str, args)]
-    return subprocess.run(command, cwd=cwd, capture_output=True, text=True, timeout=200, **options)
+    return subprocess.run(command, cwd=cwd, capture_output=True, text=True, timeout=600, **options)

@@ -162,7 +162,7 @@ def test_ctrl_c_ends_the_grader_and_its_programs(arguments, subs, out):
     with subprocess.Popen(command, cwd=ROOT, stderr=subprocess.PIPE, text=True) as grader:
         try:
             family = partial(psutil.Process(grader.pid).children, recursive=True)
-            wait_until(lambda: set(family()) & set(running("server.py")), "a test runs")
+            wait_until(lambda: set(family()) & set(running("server.py")), "a test runs", 60)
             children = family()
             grader.send_signal(signal.SIGINT)
             _, errors = grader.communicate(timeout=20)

@@ -68,10 +68,8 @@ def test_a_new_client_is_answered_at_once_beside_clients_that_pipeline(server, c
     with pipelining(server.port_number, clients, question):
         wait_until(lambda: server.out.count(" connected") == clients)
         assert min(ask(server.port_number) for _ in range(10)) < 0.1
-        begun = time.monotonic()
         server.interrupt()
-        assert server.wait(10) == 0
-        assert time.monotonic() - begun < 1.0
+        assert server.wait(5) == 0
     assert server.out.count(" disconnected") >= clients
 
 

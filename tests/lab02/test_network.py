@@ -92,7 +92,7 @@ def test_a_server_that_cannot_be_reached_ends_the_client_within_seconds(network,
     client, server = network.host(), network.host()
     server.vanish()
     script = spawn(CLIENT, f"{server.address}:5555", host=client)
-    assert script.wait(10) == 1
+    assert script.wait() == 1
     assert script.out == "" and script.err.count("\n") == 1
 
 

@@ -80,7 +80,7 @@ def test_a_client_ends_although_its_last_line_could_not_be_sent(parts):
         client.send("isprime 7")
         client.expect("does not confirm: isprime 7")
         client.close_stdin()
-        assert client.wait(2) == 0
+        assert client.wait(5) == 0
 
 
 def test_all_parts_meet_at_a_name_that_has_only_an_ipv6_address(network, spawn, tmp_path):

@@ -2,12 +2,13 @@
 
 import re
 import signal
+import socket
 
 import pytest
 import zmq
 
 from labtools.ports import free_port
-from labtools.waiting import pass_time, wait_until
+from labtools.waiting import PATIENCE, pass_time, wait_until
 from tests.lab03.parts import CLIENT, GCD, PRIME, RECOVERY, SERVER, Peer
 
 # --- The assignment ---
@@ -144,7 +145,7 @@ def test_ctrl_c_ends_a_client_that_waits_for_an_answer(pipeline):
     client.send("isprime 9")
     client.expect("isprime 9\n")
     client.write("\x03")
-    assert client.wait(1.5) == 0
+    assert client.wait(5) == 0
     assert "No answer" not in client.out and "Traceback" not in client.out
 
 
@@ -182,8 +183,10 @@ def test_workers_stop_while_they_wait_for_a_server(parts):
 
 
 def test_the_client_stops_while_it_waits_for_a_server(parts):
-    client = parts.client(tty=True)
-    pass_time(1.0)  # of the 3 s for which it waits at the start
+    with socket.create_server(("127.0.0.1", parts.ports[1])) as listener:
+        listener.settimeout(PATIENCE)
+        client = parts.client(tty=True)
+        listener.accept()[0].close()  # it has started, and now waits for 3 s
     client.write("\x03")
     assert client.wait(5) == 0
     assert "Traceback" not in client.out

@@ -13,7 +13,7 @@ from tests.lab04.scripts import CLIENT, COMMANDS, SERVER
 from tests.support.harness import load
 from tests.support.relays import TcpRelay
 
-REPORTED = 7.0  # s: a call may take 5
+REPORTED = 9.0  # s: silence may take 5, and a whole stream of one number 10
 
 
 def test_no_server_is_one_line_for_each_command_and_the_prompt_stays(spawn, server):
@@ -73,12 +73,15 @@ def test_a_connection_that_a_tunnel_has_forgotten_fails_one_command(server, spaw
 @pytest.mark.parametrize("command", ["reverse abc", "isprime 7 9", "isprime 7"])
 def test_a_function_that_hangs_is_reported_when_it_has_been_silent_for_5_s(fake, spawn, command):
     """The server's process goes on, and so does the connection."""
-    go_on = threading.Event()
+    called, go_on = threading.Event(), threading.Event()
 
     def hang(messages, request, context):
+        called.set()
         go_on.wait(20)
+        return messages.ReverseReply()
 
     def answer_once(messages, requests, context):
+        called.set()
         yield messages.IsPrimeReply(text="the first")
         go_on.wait(20)
 
@@ -86,6 +89,7 @@ def test_a_function_that_hangs_is_reported_when_it_has_been_silent_for_5_s(fake,
     client = spawn(CLIENT, address)
     begun = time.monotonic()
     client.send(command)
+    wait_until(called.is_set, "the call")  # the start of the client does not count
     client.expect(f"The server {address} does not answer", REPORTED)
     assert time.monotonic() - begun >= 5
     go_on.set()

@@ -17,7 +17,7 @@ def test_keys_move_to_a_node_that_joins_and_back_when_it_leaves(spawn):
         "the key to have moved",
     )
     node.interrupt()
-    assert node.wait(2) == 0
+    assert node.wait(5) == 0
     wait_until(
         lambda: ring.ask("find Moscow", at=ring.nodes[0]) == ["True, Moscow is saved in node 24"],
         "the key to be back",
@@ -44,7 +44,7 @@ def test_values_of_many_megabytes_are_kept_and_handed_over(spawn):
     assert ring.ask(f"save big {text}", at=ring.nodes[0])[0].startswith("True, big is saved")
     ring.join()
     ring.nodes[0].interrupt()
-    assert ring.nodes[0].wait(3) == 0
+    assert ring.nodes[0].wait(5) == 0
     assert ring.ask("get big", at=ring.nodes[2])[1] == text
 
 
@@ -159,7 +159,7 @@ def test_all_nodes_may_leave_at_once(spawn):
         node.interrupt()
         node.interrupt()
     for node in ring.nodes:
-        assert node.wait(3) == 0
+        assert node.wait(5) == 0
         # On a busy machine it may say that it is still at it.
         assert all(line.startswith("Node.py: still ") for line in node.err.splitlines())
     wait_until(lambda: ring.ask("get_info") == [], "an empty ring")

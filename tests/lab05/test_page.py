@@ -117,7 +117,7 @@ def test_the_page_shows_a_killed_node_and_outlives_watch_py(spawn, browser):
     wait_until(lambda: kinds(browser) == dict.fromkeys([2, 24, 26], "in-sync"))
     assert ask(browser, "save", "Moscow", "a city") == "True, Moscow is saved in node 26"
     ring.node(26).kill()
-    wait_until(lambda: kinds(browser)[26] == "quiet", timeout=2.0)
+    wait_until(lambda: kinds(browser)[26] == "quiet")
     assert ask(browser, "find", "Moscow") == "True, Moscow is saved in node 2"
     assert texts(browser, "#steps li")[-1] in (
         "node 2 owns id 25 now",

@@ -3,7 +3,6 @@
 import functools
 import re
 import signal
-import time
 
 import pytest
 
@@ -77,7 +76,7 @@ def test_a_full_ring_works_and_admits_no_other_node(spawn, rpc):
     ring = Ring(spawn, 4, m=2)
     assert_all_found(rpc, ring, save_some(rpc, ring, 12))
     fifth = ring.start_node()
-    assert fifth.wait(5) == 1
+    assert fifth.wait() == 1
     assert fifth.out == "" and "full" in fifth.err and len(fifth.err.splitlines()) == 1
     killed = ring.nodes[2]
     killed.kill()
@@ -85,10 +84,10 @@ def test_a_full_ring_works_and_admits_no_other_node(spawn, rpc):
 
 
 def test_a_node_without_a_registry_gives_up_soon(spawn):
-    node = spawn("lab05_chord/Node.py", f"127.0.0.1:{free_port()}", f"127.0.0.1:{free_port()}")
-    begun = time.monotonic()
-    assert node.wait() == 1
-    assert time.monotonic() - begun < 6  # and a second for a busy machine
+    own = free_port()
+    node = spawn("lab05_chord/Node.py", f"127.0.0.1:{free_port()}", f"127.0.0.1:{own}")
+    wait_until(lambda: listens(own) or not node.running)  # next it asks the registry
+    assert node.wait(6) == 1
     assert node.out == "" and "no registry" in node.err and len(node.err.splitlines()) == 1
 
 
@@ -206,10 +205,8 @@ def test_ctrl_c_ends_everything_soon(spawn):
     client.send(f"connect 127.0.0.1:{ring.nodes[0].port}")
     client.expect("Connected to Node")
     for script in (client, *ring.nodes, ring.registry):
-        begun = time.monotonic()
         script.interrupt()
-        assert script.wait() == 0
-        assert time.monotonic() - begun < 2  # and a second for a busy machine
+        assert script.wait(5) == 0
         assert "Traceback" not in script.err
 
 

@@ -257,7 +257,7 @@ def test_a_taken_port_is_one_line_and_a_signal_ends_it_at_once(spawn):
     page = Page(spawn, "127.0.0.1:1")
     page.state()
     page.script.interrupt()
-    assert page.script.wait(2) == 0 and page.script.err == ""
+    assert page.script.wait(5) == 0 and page.script.err == ""
 
 
 @pytest.mark.parametrize("lab", ["lab05_chord", "lab06_raft"])

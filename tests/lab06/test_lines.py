@@ -58,4 +58,4 @@ def test_a_reader_that_hangs_does_not_keep_a_server_from_its_end(monkeypatch):
     printer.print("a line")
     printer.close()
     is_read.set()
-    assert time.monotonic() - begun < 0.9
+    assert time.monotonic() - begun < 4

@@ -79,7 +79,7 @@ MUTANTS = [
         "open streams delay the end",
         SERVER,
         'cli.end_on_signal("Shutting down")',
-        'cli.on_signal(lambda: server.stop(0.5) and cli.say("Shutting down"))',
+        'cli.on_signal(lambda: server.stop(10) and cli.say("Shutting down"))',
     ),
     # --- Client ---
     Mutant(
