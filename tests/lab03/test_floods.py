@@ -165,7 +165,7 @@ def test_a_stranger_that_subscribes_and_does_not_read_stops_lines_for_a_moment_o
         wait_until(
             lambda: peer.ask(pipeline.ports[0], b"isprime 13") and outputs.poll(200),
             "an answer",
-            60,  # the worker first computes all lines that were accepted
+            RECOVERY,
         )
 
 

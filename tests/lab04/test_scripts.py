@@ -187,7 +187,7 @@ def test_ctrl_c_ends_a_client_that_waits_for_an_answer(server, spawn):
     client.send("reverse abc")
     client.expect("reverse abc\n")
     client.write("\x03")
-    assert client.wait(5) == 0
+    assert client.wait(3.5) == 0  # the call would end by itself after 4 to 5 s
     assert client.lines[-1] == "Shutting down" and "does not answer" not in client.out
 
 
