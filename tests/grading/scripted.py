@@ -2,16 +2,15 @@
 
 import json
 import shutil
-import subprocess
-import sys
 from collections import defaultdict
 from dataclasses import replace
 from types import SimpleNamespace
 
 import psutil
 
-from labtools.catalog import PLAIN, ROOT
+from labtools.catalog import PLAIN
 from labtools.grading.jobs import Outcome
+from tests.tools import commands
 
 HANGS = "import time; time.sleep(300)"
 
@@ -65,7 +64,6 @@ def running(word):
     return [p for p in psutil.process_iter(["cmdline"]) if word in str(p.info["cmdline"])]
 
 
-def python(module, *args, before=(), cwd=ROOT, **options):
+def python(module, *args, **options):
     """Run a module to its end."""
-    command = [*before, sys.executable, "-m", module, *map(str, args)]
-    return subprocess.run(command, cwd=cwd, capture_output=True, text=True, timeout=600, **options)
+    return commands.python("-m", module, *args, **options)

@@ -7,9 +7,9 @@ import sys
 from labtools.catalog import ROOT
 
 
-def python(*arguments, cwd=ROOT):
-    command = [sys.executable, *map(str, arguments)]
-    return subprocess.run(command, cwd=cwd, capture_output=True, text=True, timeout=600)
+def python(*arguments, before=(), cwd=ROOT, **options):
+    command = [*before, sys.executable, *map(str, arguments)]
+    return subprocess.run(command, cwd=cwd, capture_output=True, text=True, timeout=600, **options)
 
 
 def labs(*arguments, cwd=ROOT):
