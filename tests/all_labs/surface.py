@@ -1,10 +1,13 @@
-"""Print what a lab's folder offers to other programs, as JSON: python surface.py FOLDER
+"""Print what a lab or labtools offers to other programs, as JSON: python surface.py FOLDER
 
+With --again it reads a release's surface from stdin, and prints what FOLDER has of it. It looks
+each name up as a program would, so a name that has moved counts if it can still be imported.
 It runs as a process of its own, because two releases have modules of the same names.
 """
 
 import argparse
 import contextlib
+import functools
 import importlib
 import inspect
 import json
@@ -27,30 +30,70 @@ def parameters(thing):
     ]
 
 
-def names(module):
-    """Yield (dotted name, whether it is defined here, parameters) for names and class members."""
-    for name, thing in inspect.getmembers(module):
-        if not name.startswith("_"):
-            is_own = callable(thing) and getattr(thing, "__module__", "") == module.__name__
-            yield f"{module.__name__}.{name}", is_own, parameters(thing)
-            for key in dir(thing) if inspect.isclass(thing) else ():
-                if not key.startswith("_"):
-                    dotted = f"{module.__name__}.{name}.{key}"
-                    yield dotted, is_own and key in vars(thing), parameters(getattr(thing, key, 0))
+def modules_in(folder):
+    if folder.name != "labtools":
+        return [each.name for each in pkgutil.iter_modules([str(folder)])]
+    return ["labtools", *(each.name for each in pkgutil.walk_packages([str(folder)], "labtools."))]
 
 
-def flags(module):
-    """Return the options of a script with their defaults, and its positional arguments."""
-    stop = mock.patch.object(
-        argparse.ArgumentParser, "parse_args", autospec=True, side_effect=SystemExit
+def own_names(module):
+    """Yield "module:name" for its public functions and classes, and "module:class.member"."""
+    for name, thing in inspect.getmembers(module, callable):
+        is_own = getattr(thing, "__module__", "") == module.__name__
+        if (is_own or name in getattr(module, "__all__", ())) and not name.startswith("_"):
+            yield f"{module.__name__}:{name}"
+            members = vars(thing) if inspect.isclass(thing) else ()
+            yield from (f"{module.__name__}:{name}.{key}" for key in members if key[0] != "_")
+
+
+def look_up(names):
+    """Return {name: the thing} for the names that a program can import."""
+    found = {}
+    for name in names:
+        module, _, path = name.partition(":")
+        with contextlib.suppress(ImportError, AttributeError):
+            steps = path.split(".") if path else ()
+            found[name] = functools.reduce(getattr, steps, importlib.import_module(module))
+    return found
+
+
+def actions(function, *arguments):
+    """Return the actions of the parser that a function builds."""
+    stop = mock.create_autospec(argparse.ArgumentParser.parse_args, side_effect=SystemExit)
+    patch = mock.patch.multiple(
+        argparse.ArgumentParser, parse_args=stop, parse_intermixed_args=stop
     )
+    with patch, contextlib.suppress(SystemExit):
+        function(*arguments)
+    return stop.call_args.args[0]._actions
+
+
+def script_flags(module):
+    """Yield the options of a script with their defaults, and its positional arguments."""
+    if not hasattr(module, "parse_args"):
+        return
     required = sum(is_required for *_, is_required in parameters(module.parse_args))
-    with stop as parse, contextlib.suppress(SystemExit):
-        module.parse_args([], *[""] * (required - 1))
-    actions = parse.call_args.args[0]._actions
-    positional = [action.dest for action in actions if not action.option_strings]
-    options = [f"{flag}={action.default}" for action in actions for flag in action.option_strings]
-    return [f"{module.__name__} {each}".replace(sys.path[0], "") for each in (positional, *options)]
+    found = actions(module.parse_args, [], *[""] * (required - 1))
+    yield f"{module.__name__} {[action.dest for action in found if not action.option_strings]}"
+    for action in found:
+        for flag in action.option_strings:
+            yield f"{module.__name__} {flag}={action.default}".replace(sys.path[0], "")
+
+
+def command_flags():
+    """Yield the arguments and options of each `labs` command, with the values that they take."""
+    labs = importlib.import_module("labtools.__main__")
+    mains = {f"labs {name}": (labs.main, [name]) for name in labs.COMMANDS}
+    mains["gradescope"] = importlib.import_module("labtools.grading.gradescope").main, []
+    for command, call in mains.items():
+        for place, action in enumerate(sorted(actions(*call), key=is_option)):
+            for flag in action.option_strings or [f"argument {place + 1}"]:
+                yield f"{command} {flag}{' without a value' * (action.nargs == 0)}"
+                yield from (f"{command} {flag} {choice}" for choice in action.choices or ())
+
+
+def is_option(action):
+    return bool(action.option_strings)
 
 
 def wire(proto):
@@ -67,14 +110,22 @@ def wire(proto):
                 yield f"{file.package}.{owner.name} {' '.join(str(part).split())}"
 
 
-if __name__ == "__main__":
-    sys.path[0] = folder = sys.argv[1]
-    modules = [importlib.import_module(each.name) for each in pkgutil.iter_modules([folder])]
-    surface = {
-        "modules": [module.__name__ for module in modules],
-        "names": {name: rest for module in modules for name, *rest in names(module)},
-        "flags": [flag for m in modules if hasattr(m, "parse_args") for flag in flags(m)],
-        "wire": [line for proto in Path(folder).glob("*.proto") for line in wire(proto)],
-        "page": [file.name for file in Path(folder).glob("page/*")],
+def surface(folder, release=None):
+    is_package = folder.name == "labtools"
+    sys.path[0] = str(folder.parent if is_package else folder)
+    modules = look_up(release["modules"] if release else modules_in(folder))
+    own = (name for module in modules.values() for name in own_names(module))
+    names = look_up(release["names"] if release else own)
+    of_scripts = (flag for module in modules.values() for flag in script_flags(module))
+    return {
+        "modules": list(modules),
+        "names": {name: parameters(thing) for name, thing in names.items()},
+        "flags": list(command_flags() if is_package else of_scripts),
+        "wire": [line for proto in folder.glob("*.proto") for line in wire(proto)],
+        "page": [file.name for file in folder.glob("page/*")],
     }
-    print(json.dumps(surface))
+
+
+if __name__ == "__main__":
+    release = json.load(sys.stdin) if "--again" in sys.argv else None
+    print(json.dumps(surface(Path(sys.argv[1]), release)))

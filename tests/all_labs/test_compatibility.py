@@ -1,4 +1,4 @@
-"""What the release cab5e79 offers is still there: names, flags, RPCs, routes and make targets."""
+"""What the releases offer is still there: names, flags, RPCs, routes and make targets."""
 
 import contextlib
 import http.client
@@ -14,12 +14,13 @@ from labtools.catalog import LABS, ROOT
 from labtools.ports import free_port
 from tests.support.releases import unpacked
 
-RELEASE = "cab5e79"
+RELEASES = "a784c89", "cab5e79", "fd99408"
 WITHDRAWN = {"Editor", "Threads", "Wait", "ThreadPool"}  # see docs/compatibility.md
 
 
-def python(*arguments, cwd=ROOT):
-    done = subprocess.run([sys.executable, *arguments], cwd=cwd, capture_output=True, text=True)
+def python(*arguments, cwd=ROOT, stdin=""):
+    command = [sys.executable, *arguments]
+    done = subprocess.run(command, cwd=cwd, input=stdin, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     return done.stdout
 
@@ -38,24 +39,34 @@ def takes_every_call(old, new):
     )
 
 
-@pytest.mark.parametrize("lab", LABS)
-def test_a_lab_keeps_its_modules_names_flags_rpcs_and_field_numbers(lab):
+def lost_since(release, folder):
+    """Return what a release's lab folder or labtools offered, and today's does not."""
     script = Path(__file__).with_name("surface.py")
-    old, new = (json.loads(python(script, root / lab)) for root in (unpacked(RELEASE), ROOT))
+    offered = python(script, unpacked(release) / folder)
+    old = json.loads(offered)
+    new = json.loads(python(script, ROOT / folder, "--again", stdin=offered))
     assert old["flags"] and old["names"]
-    kinds = "modules", "flags", "wire", "page"
-    lost = [each for kind in kinds for each in old[kind] if each not in new[kind]]
-    for name, (is_own, parameters) in old["names"].items():
-        if not is_own or name.split(".")[1] in WITHDRAWN:
-            continue
-        if name not in new["names"]:
-            lost.append(name)
-        elif not takes_every_call(parameters, new["names"][name][1]):
-            lost.append(f"the parameters of {name}")
+    lost = [each for kind in old for each in old[kind] if each not in new[kind]]
+    return lost + [
+        f"{name} (parameters)"
+        for name, parameters in new["names"].items()
+        if not takes_every_call(old["names"][name], parameters)
+    ]
+
+
+@pytest.mark.parametrize("release", RELEASES[1:])
+@pytest.mark.parametrize("lab", LABS)
+def test_a_lab_keeps_its_modules_names_flags_rpcs_and_field_numbers(lab, release):
+    lost = [each for each in lost_since(release, lab) if not WITHDRAWN & {*re.split("[:.]", each)}]
     assert not lost, "\n".join(lost)
 
 
-@pytest.mark.parametrize("release", ["a784c89", RELEASE])
+def test_labtools_keeps_its_commands_flags_modules_and_names():
+    lost = lost_since("fd99408", "labtools")
+    assert not lost, "\n".join(lost)
+
+
+@pytest.mark.parametrize("release", RELEASES)
 def test_make_keeps_its_targets_and_variables(release):
     def offered(root):
         text = (root / "Makefile").read_text()
@@ -78,7 +89,7 @@ def test_make_keeps_its_targets_and_variables(release):
 def test_a_tool_keeps_its_command_and_flags(command):
     old, new = (
         set(re.findall(r"^  (-[\w-]+)", python(*command.split(), "--help", cwd=root), re.M))
-        for root in (unpacked(RELEASE), ROOT)
+        for root in (unpacked("cab5e79"), ROOT)
     )
     assert "-h" in old <= new
 
