@@ -3,7 +3,7 @@ PYTHON ?= python3
 VENV := .venv
 RUN := $(VENV)/bin/python
 
-# The suite starts the same scripts hundreds of times: let Python keep them compiled.
+# Most targets start the same scripts hundreds of times: let Python keep them compiled.
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: venv demo ring cluster watch test test-slow test-install test-all test-short test-lossy test-windows copies lint sim sim-chord sim-picture mutants soak bench bench-grader bench-peers grade zoo pictures clean
@@ -19,8 +19,9 @@ demo: $(VENV)/ready
 ring cluster watch: $(VENV)/ready
 	@$(RUN) -m labtools $@$(if $(N), -n $(N))$(if $(M), -m $(M))
 
+# All but the slow tests, as plain `pytest` does.
 test: $(VENV)/ready
-	$(RUN) -m pytest -m "not slow"
+	$(RUN) -m pytest
 
 # What `make test` leaves out. Many of these compute, so six at once would starve the labs' timers.
 test-slow: $(VENV)/ready
@@ -33,7 +34,7 @@ test-install: $(VENV)/ready
 
 # The whole suite.
 test-all: $(VENV)/ready
-	$(RUN) -m pytest
+	$(RUN) -m pytest -m "slow or not slow"
 
 # The cores and one script of each lab: a short suite for each further version of Python.
 SHORT := tests/lab0*/test_core.py \

@@ -19,6 +19,11 @@ from labtools.processes import STATE, leftovers, spawning
 from labtools.waiting import Failure, wait_until
 from tests.support import chromium, namespaces
 
+# The suite starts the same scripts hundreds of times: let Python keep them compiled, also in a
+# container that switches this off.
+os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+sys.dont_write_bytecode = False
+
 # The same examples in each run, however slow the machine is.
 settings.register_profile(
     "labs",
@@ -46,6 +51,21 @@ def pytest_configure(config):
         chosen = [lab for lab in LABS if any(lab[:5] in path for path in config.args)] or LABS
         test = f"{ROOT}/tests/own_labs.py::test_the_lab_gets_all_points"
         config.args = [f"{test}[{lab}]" for lab in chosen]
+    if not chooses_tests(config):
+        config.option.markexpr = "not slow"
+
+
+def chooses_tests(config) -> bool:
+    """Tell whether the command line names some tests: by path, mark, name or last failure."""
+    paths = {(config.invocation_params.dir / path).resolve() for path in config.args}
+    options = (config.getoption(name, None) for name in ("markexpr", "keyword", "lf"))
+    return any(options) or not paths <= {ROOT, ROOT / "tests"}
+
+
+def pytest_report_header(config):
+    if config.option.markexpr == "not slow":
+        return "The slow tests are left out; `make test-all` has them too."
+    return None
 
 
 def pytest_itemcollected(item):
