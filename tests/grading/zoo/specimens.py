@@ -9,6 +9,9 @@ Each of these folders has a JSON list for each lab:
 
 An edit replaces `old` by `new` in a `file`; without `old` it writes the whole file. A row may also
 have a `folder` to copy over the lab, a pattern that a `remark` must match, and points `at_least`.
+
+Edits apply to the plain solutions of the release BASE, from git's history, so rewording a solution
+breaks no row. A row with `"base": "today"` edits those of this tree.
 """
 
 import json
@@ -22,8 +25,10 @@ from pathlib import Path
 from labtools.catalog import LABS, PLAIN, ROOT, label
 from labtools.course import gaps
 from labtools.grading.results import LOST, PASSED
+from tests.support.releases import unpacked
 
 HERE = Path(__file__).parent
+BASE = "fd99408"
 TITLES = {"bugs": "bug", "habits": "habit", "fakes": "fake", "cases": "name"}  # the key of each
 
 
@@ -37,7 +42,9 @@ def read(kind: str, labs: Iterable[int]) -> list[dict]:
 def plant(row: dict, folder: Path) -> Path:
     """Return a copy of the plain lab with a row's edits; raise ValueError if one does not apply."""
     target = folder / f"lab{label(row['lab'])}"
-    shutil.copytree(PLAIN / target.name, target)
+    base = row.get("base", BASE)
+    plain = PLAIN if base == "today" else unpacked(base) / PLAIN.relative_to(ROOT)
+    shutil.copytree(plain / target.name, target)
     for path in target.glob("*.py"):
         path.write_text(gaps.solved(path.read_text("utf-8")), "utf-8")
     if "folder" in row:
@@ -114,10 +121,14 @@ def edited(labs: list[int]) -> list[Specimen]:
 
 
 def solutions(labs: list[int]) -> list[Specimen]:
-    """Return the plain and the full solution of these labs."""
+    """Return the plain and the full solution of these labs, and the plain one of BASE."""
     found = []
     for lab in labs:
         row = {"lab": lab, "expect": "all points"}
         full = row | {"path": ROOT / LABS[min(lab, len(LABS)) - 1]}
-        found += [Specimen("plain solution", row), Specimen("full solution", full)]
+        found += [
+            Specimen("plain solution", row | {"base": "today"}),
+            Specimen("full solution", full),
+            Specimen(f"solution of {BASE}", row),
+        ]
     return found
