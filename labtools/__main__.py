@@ -4,7 +4,7 @@ import importlib
 import importlib.util
 import sys
 
-from labtools import system
+from labtools import __version__, system
 
 LAUNCHER = "labtools.launcher"
 # A module is imported only for its command: `labs run 1` needs none of the grader's packages.
@@ -29,7 +29,11 @@ def main(argv: list[str] | None = None) -> int:
     commands = {key: entry for key, entry in COMMANDS.items() if importlib.util.find_spec(entry[0])}
     if name in ("-h", "--help", "help"):
         rows = (f"  {key:9}{purpose}" for key, (_, purpose) in commands.items())
-        print("usage: labs COMMAND ...\n", *rows, "\n`labs COMMAND --help` tells more.", sep="\n")
+        more = "`labs COMMAND --help` tells more, and `labs --version` names the version."
+        print("usage: labs COMMAND ...", "", *rows, "", more, sep="\n")
+        return 0
+    if name == "--version":
+        print(f"labs {__version__} (Python {sys.version.split()[0]})")
         return 0
     if name not in commands:
         return refuse(f"there is no command {name!r}, only {', '.join(commands)}")

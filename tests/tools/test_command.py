@@ -71,3 +71,9 @@ def test_pytest_with_labs_grades_the_folders_that_are_there(tmp_path):
     write_missing({"server.py": "1 / 0", "client.py": "1 / 0"}, tmp_path / "lab01_udp")
     done = python("-m", "pytest", f"--labs={tmp_path}", "-n", 2, "-p", "no:cacheprovider")
     assert "1 failed, 1 passed, 4 skipped" in done.stdout and "ZeroDivisionError" in done.stdout
+
+
+def test_the_version_is_the_one_that_the_docs_give_this_tree(capsys):
+    assert main(["--version"]) == 0
+    number = re.fullmatch(r"labs (\d+\.\d+\.\d+) \(Python 3\..+\)\n", capsys.readouterr().out)[1]
+    assert f"| {number} | this tree |" in (ROOT / "docs/compatibility.md").read_text()
