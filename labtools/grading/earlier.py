@@ -4,6 +4,7 @@ import functools
 import hashlib
 import json
 import shutil
+import sys
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -43,7 +44,8 @@ def fingerprint(path: Path, options: Options, packages: list[str]) -> str:
     """Return a hash of all that a submission's results depend on."""
     tests = [options.tests(lab) for lab in options.labs]
     choices = sorted(options.mapped.items()), options.commands, options.seed, sorted(packages)
-    return hashlib.sha256(ascii((edition(), digest(path), tests, choices)).encode()).hexdigest()
+    grader = edition(), sys.version_info[:2]  # a program may work on one Python and not on the next
+    return hashlib.sha256(ascii((grader, digest(path), tests, choices)).encode()).hexdigest()
 
 
 def read(out: Path, labs: list[int]) -> dict[str, Earlier]:

@@ -1,6 +1,7 @@
 """Grade a submission: find its labs, run the gate of each, then all their tests side by side."""
 
 import contextlib
+import platform
 import sys
 import tempfile
 import time
@@ -121,7 +122,7 @@ class Grader:
 
     def _run_tests(self, lab: LabResult, job: Job, tests: list[Test]) -> None:
         gate = self.attempt(job, "The programs start and answer", -1)
-        lab.seed, lab.remarks = job.seed, gate.remarks
+        lab.seed, lab.remarks, lab.python = job.seed, gate.remarks, platform.python_version()
         if gate.status not in PASSED:
             lab.fault, lab.trace = reason(gate), gate.trace
             status, why = ("unjudged", gate.seen) if gate.status == "unjudged" else ("blocked", "")

@@ -74,6 +74,7 @@ class LabResult:
     trace: list[Event] = field(default_factory=list)  # of a gate that did not pass
     notes: list[str] = field(default_factory=list)  # reasons for the teacher to have a look
     version: int = VERSION
+    python: str = ""  # the version that ran the programs, such as "3.12.1"
 
     @property
     def score(self) -> float:

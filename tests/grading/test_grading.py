@@ -1,6 +1,7 @@
 """`labs grade`: marks, going on with an earlier run, and mistakes in the command line."""
 
 import json
+import platform
 import shlex
 import signal
 import subprocess
@@ -57,6 +58,14 @@ def test_only_what_has_changed_is_graded_again(machine, arguments, subs, out):
     assert machine.jobs["gate"][0].arguments == {"server": ["1"]}
     assert gates("--seed", "5") == 2
     assert scores(out) == {"ann": 3, "bob": 25}
+
+
+def test_another_python_grades_again(machine, arguments, out, monkeypatch):
+    grading.main(arguments)
+    assert f"Python: {platform.python_version()}" in (out / "ann/report.md").read_text()
+    monkeypatch.setattr(sys, "version_info", (3, 99, 0))
+    grading.main(arguments)
+    assert len(machine.jobs["gate"]) == 4
 
 
 def test_what_could_not_be_judged_is_graded_by_the_next_run(machine, arguments, out):

@@ -31,12 +31,12 @@ def review_list(files):
     return files["index.html"].partition('<section id="review">')[2].partition("</section>")[0]
 
 
-def test_every_report_has_the_seed_the_notes_and_each_remark_once(tmp_path):
+def test_every_report_has_the_seed_the_python_the_notes_and_each_remark_once(tmp_path):
     rows = (result(name, "passed", remarks=["1 is not prime"]) for name in "ab")
-    graded = lab(*rows, seed=48151, notes=["saved as UTF-16"])
+    graded = lab(*rows, seed=48151, python="3.99.1", notes=["saved as UTF-16"])
     files = write_reports(tmp_path, {"ann": [graded]})
     for text in (*student_texts(files, "ann"), files["index.html"], reports.terminal(graded)):
-        assert "48151" in text and "saved as UTF-16" in text
+        assert "48151" in text and "3.99.1" in text and "saved as UTF-16" in text
         assert text.count("1 is not prime") == 1
     assert "<h1>1 submission</h1>" in files["index.html"]
 

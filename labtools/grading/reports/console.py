@@ -38,7 +38,8 @@ def terminal(lab: LabResult, most: int | None = None) -> str:
     if later := [result.test.points for result in lab.results if result.status == "teacher"]:
         tests = words.counted(len(later), "more test")
         lines.append(f"Run by the teacher: {tests}, for {number(sum(later))} points")
-    seed = "" if lab.seed is None else f" (seed {lab.seed})"
+    python = lab.python and f", Python {lab.python}"
+    seed = "" if lab.seed is None else f" (seed {lab.seed}{python})"
     lines.append(words.headline(lab, lab.score) + seed)
     if step := words.first_step(lab):
         lines.append(f"First thing to do: {step}.")

@@ -39,6 +39,7 @@ def _overview(mark: Mark) -> str:
     if not mark.judged:
         lines.append("Not all tests could be judged, and those count as 0: tell your teacher.")
     lines += [f"Seed: {lab.seed}"] * (lab.seed is not None)
+    lines += [f"Python: {lab.python}"] * bool(lab.python)
     lines += [f"Remark (costs no points): {remark}" for remark in words.remarks(lab)]
     lines += [f"From the teacher: {decision}" for decision in mark.decisions(lab)]
     return plain("\n".join(lines))
