@@ -14,6 +14,7 @@ from functools import partial
 from labtools.catalog import ROOT
 from tests.benchmarks.measure import Contestant, Goal, Missing, Row, attempt, one_core
 from tests.benchmarks.processes import BARE, serving
+from tests.lab02.clients import PRIME_24, PRIME_150, ask, pipelining
 from tests.support.harness import load
 
 REQUEST = b"15492781\n"
@@ -50,6 +51,10 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
             yield row("1 connection, requests", "1/s", lambda p: rate(p, 1), RATE)
             yield row("8 connections, requests", "1/s", lambda p: rate(p, 8), RATE)
             yield row("a connection for each request, requests", "1/s", connect_rate, RATE)
+    yield new_client("200 idle clients", partial(idle, clients=200))
+    for clients, number in ((50, PRIME_150), (200, PRIME_24)):
+        what = f"{clients} clients that pipeline numbers of {len(number.strip())} digits"
+        yield new_client(what, partial(pipelining, clients=clients, question=number))
     yield from primality()
 
 
@@ -99,6 +104,28 @@ def connect_rate(port: int) -> float:
             sock.send(REQUEST)
             sock.recv(4096)
     return CONNECTIONS / (time.perf_counter() - begun)
+
+
+def new_client(what: str, crowd: Callable[[int], contextlib.AbstractContextManager]) -> Row:
+    """A new client asks once, while a crowd of others is connected."""
+
+    def ours() -> float:
+        with contextlib.ExitStack() as stack:
+            port = serving(stack, OURS, 0)
+            stack.enter_context(crowd(port))
+            return statistics.median(ask(port) for _ in range(10)) * 1e3
+
+    contestants = {"ours": ours, "100 ms": lambda: 100.0}
+    what = f"p50 of a new client's request, beside {what}"
+    return Row(2, what, "ms", "lower", contestants, [Goal("100 ms", 1.0)])
+
+
+@contextlib.contextmanager
+def idle(port: int, clients: int) -> Iterator[None]:
+    with contextlib.ExitStack() as stack:
+        for _ in range(clients):
+            stack.enter_context(connect(port))
+        yield
 
 
 # --- Primality ---

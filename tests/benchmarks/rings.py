@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from labtools.processes import processor_time, spawning
 from labtools.waiting import pass_time, wait_until
 from tests.benchmarks.measure import Goal, Row
+from tests.lab05.page import Page
 from tests.lab05.ring import Ring, Rpc
 
 KEYS = 100_000
@@ -28,6 +29,8 @@ def rows() -> Iterator[Row]:
         yield row("an idle node's load of a core, 64 nodes", "%", ring.load_of_a_node, 0.5)
     with scene(8) as ring:
         yield row("longest find while another node hangs, 8 nodes", "s", ring.hang, 0.4)
+    with scene(6) as ring:
+        yield row("a node's load of a core, ten live pages", "%", ring.load_of_pages, 3.0)
     with scene(1) as ring:
         what = f"{KEYS:,} keys, {NODES} nodes"
         yield row(f"a join, {what}", "s", lambda: ring.join_and_leave().join, 2.0)
@@ -92,6 +95,18 @@ class Scene:
         before = sum(map(processor_time, pids))
         pass_time(IDLE)
         return (sum(map(processor_time, pids)) - before) / len(pids) / IDLE * 100
+
+    def load_of_pages(self) -> float:
+        """Return how much of a core a node needs while ten pages show the ring, in percent."""
+        with spawning() as spawn, contextlib.ExitStack() as stack:
+            page = Page(spawn, self.ring.address)
+            readers = [stack.enter_context(page.reading()) for _ in range(10)]
+            pids = [node.pid for node in self.ring.nodes]
+            begun, before = time.monotonic(), sum(map(processor_time, pids))
+            for pictures in readers * 20:
+                next(pictures)
+            used = sum(map(processor_time, pids)) - before
+            return used / len(pids) / (time.monotonic() - begun) * 100
 
     def fill(self, count: int) -> None:
         """Save keys through all nodes, if that has not been done."""

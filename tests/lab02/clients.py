@@ -1,6 +1,9 @@
 """What the tests of lab 2 share: plain sockets as clients, numbers, and the right answers."""
 
+import contextlib
 import socket
+import threading
+import time
 
 SERVER, CLIENT = "lab02_tcp_threads/server.py", "lab02_tcp_threads/client.py"
 # The output of the client for its own list of numbers.
@@ -32,3 +35,39 @@ def receive(sock, lines=1):
     while text.count(b"\n") < lines and (data := sock.recv(65536)):
         text += data
     return text
+
+
+def ask(port, question=b"7\n"):
+    """Have a new client ask for a prime; return the seconds until it has the answer."""
+    begun = time.monotonic()
+    with connect(port) as sock:
+        sock.sendall(question)
+        assert receive(sock) == question.strip() + b" is prime\n"
+    return time.monotonic() - begun
+
+
+@contextlib.contextmanager
+def pipelining(port, clients, question):
+    """Keep clients that ask all the time, without waiting for the answers."""
+    ended = threading.Event()
+    sockets = [connect(port) for _ in range(clients)]
+    for sock in sockets:
+        sock.setblocking(False)
+
+    def pipeline():
+        while not ended.wait(0.005):
+            for sock in sockets:
+                with contextlib.suppress(OSError):
+                    sock.send(question * (4096 // len(question)))
+                with contextlib.suppress(OSError):
+                    sock.recv(65536)
+
+    thread = threading.Thread(target=pipeline)
+    thread.start()
+    try:
+        yield
+    finally:
+        ended.set()
+        thread.join()
+        for sock in sockets:
+            sock.close()

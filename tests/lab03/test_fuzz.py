@@ -4,6 +4,7 @@ import math
 import re
 import time
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -80,6 +81,13 @@ def new_broker(start_deadline):
     broker.worker_inputs, broker.client_inputs = Sent(), Sent()
     broker.start_deadline = start_deadline
     return broker
+
+
+def test_a_keyword_is_found_without_a_search_through_all_topics(monkeypatch):
+    broker = new_broker(0.0)
+    broker.topics = {b"isprime", *(b"stranger%d" % number for number in range(100))}
+    monkeypatch.setattr(server, "begins_with", lambda line, topic: pytest.fail("it searches"))
+    assert broker.has_worker(b"isprime 7")
 
 
 def test_at_most_a_thousand_lines_wait_for_a_worker_at_the_start():

@@ -1,7 +1,5 @@
 """Lab 3's keywords: which worker takes a line, and which answer belongs to it."""
 
-import time
-
 import pytest
 import zmq
 
@@ -105,6 +103,4 @@ def test_a_refusal_names_twenty_keywords_however_many_there_are(pipeline):
         text = wait_until(refusal, "the server to hear of all")
         assert len(text) < 1000
         assert text.startswith(b"no worker takes such a line; now taken: gcd, isprime, stranger")
-        began = time.monotonic()
         assert peer.ask(pipeline.ports[0], b"isprime 7") == b"accepted"
-        assert time.monotonic() - began < 1.0

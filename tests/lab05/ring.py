@@ -3,7 +3,6 @@
 import contextlib
 import itertools
 import threading
-import time
 
 from labtools.catalog import ROOT
 from labtools.ports import free_port, listens
@@ -127,7 +126,6 @@ class Load(threading.Thread):
         super().__init__()
         self.rpc, self.ring, self.name = rpc, ring, name
         self.dictionary, self.unknown, self.wrong, self.count = {}, set(), [], 0
-        self.slowest = 0.0
         self.stopping = threading.Event()
         self.stubs = {}
         self.start()
@@ -140,10 +138,8 @@ class Load(threading.Thread):
             node = nodes[number % len(nodes)]
             stub = self.stubs.setdefault(node.port, self.rpc.node(node))
             key = f"{self.name} {number // 3}"
-            begun = time.monotonic()
             try:
                 self.one(stub, key, ("save", "get", "remove")[number % 3], number)
-                self.slowest = max(self.slowest, time.monotonic() - begun)
             except self.rpc.error:
                 self.unknown.add(key)
 

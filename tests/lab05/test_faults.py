@@ -10,22 +10,12 @@ from tests.lab05.ring import Ring, assert_all_found, load, save_some
 
 
 @pytest.mark.slow
-def test_after_kill_9_of_two_neighbours_all_keys_are_found_soon(spawn, rpc):
+def test_after_kill_9_of_two_neighbours_all_keys_are_found(spawn, rpc):
     ring = Ring(spawn, 6)
     keys = save_some(rpc, ring)
-
-    def are_found_soon():
-        wait_until(lambda: rpc.is_whole(ring), "all nodes to be in sync")
-        alive = sorted((node for node in ring.nodes if node.running), key=lambda node: node.id)
-        for node in alive[-2:]:
-            node.kill()
-        begun = time.monotonic()
-        stub = rpc.node(alive[0])
-        for key in keys:
-            assert stub.find(rpc.KeyRequest(key=key), timeout=15).success
-        return time.monotonic() - begun < 5
-
-    assert are_found_soon() or are_found_soon()  # a busy machine may be late
+    wait_until(lambda: rpc.is_whole(ring), "all nodes to be in sync")
+    for node in sorted(ring.nodes, key=lambda node: node.id)[-2:]:
+        node.kill()
     assert_all_found(rpc, ring, keys)
 
 
@@ -88,13 +78,9 @@ def test_nodes_serve_for_long_without_the_registry(spawn, rpc):
     keys = save_some(rpc, ring, 5)
     ring.registry.kill()
     stub, ends = rpc.node(ring.nodes[0]), time.monotonic() + 4
-    durations = []
     while time.monotonic() < ends:
         for key in keys:
-            asked = time.monotonic()
             assert stub.find(rpc.KeyRequest(key=key), timeout=15).success
-            durations.append(time.monotonic() - asked)
-    assert max(durations) < 2  # a few milliseconds when nothing else runs
 
 
 @pytest.mark.slow

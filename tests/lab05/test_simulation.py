@@ -164,6 +164,33 @@ def test_without_a_registry_the_keys_behind_a_dead_node_are_found(seed, end):
     ring.close()
 
 
+def time_to_find_all(ring, entry):
+    """Ask a node for a key of each id, one after the other; return the time for all of them."""
+    begun = ring.sim.now
+    for key in ring.key_of.values():
+        assert outcome_of(ring, entry.rules.operate(messages.Kind.FIND, key)) is not None, key
+    return ring.sim.now - begun
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_all_keys_are_found_soon_after_two_neighbours_have_died(seed):
+    ring = settled_ring(seed, 6)
+    entry, *_, one, other = sorted(ring.nodes(), key=lambda node: node.rules.place.id)
+    one.kill()
+    other.kill()
+    assert time_to_find_all(ring, entry) < 5
+    ring.close()
+
+
+def test_no_find_waits_for_a_registry_that_has_died():
+    ring = settled_ring(0, 3)
+    ring.registry.kill()
+    ends = ring.sim.now + 4  # s, longer than its lease
+    while ring.sim.now < ends:
+        assert time_to_find_all(ring, ring.nodes()[0]) < 2
+    ring.close()
+
+
 def assert_all_are(ring, text, entry):
     """Ask a node for a key of each id; each must have this text."""
     for key in ring.key_of.values():

@@ -1,16 +1,13 @@
 """Lab 5's live page: what watch.py tells it of a real ring, and the actions of the page."""
 
-import contextlib
 import re
 import socket
-import time
 import zlib
-from pathlib import Path
 
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.processes import processor_time, spawning
+from labtools.processes import spawning
 from labtools.waiting import wait_until
 from tests.lab05.example import CLOCKWISE, FINGERS
 from tests.lab05.page import Page, shows
@@ -122,21 +119,6 @@ def test_a_registry_that_goes_away_and_comes_back_takes_no_node_off_the_page(exa
     page.wait_for(WELL)
     assert "the registry answers again" in page.texts()
     assert not any("dropped" in text or "left" in text for text in page.texts())
-
-
-@pytest.mark.slow
-@pytest.mark.skipif(not Path("/proc/self/stat").exists(), reason="needs Linux's /proc")
-def test_ten_pages_cost_a_node_less_than_three_percent_of_a_core(example):
-    ring, page = example
-    with contextlib.ExitStack() as stack:
-        pages = [stack.enter_context(page.reading()) for _ in range(10)]
-        pids = [node.pid for node in ring.nodes]
-        begun, used = time.monotonic(), sum(map(processor_time, pids))
-        for _ in range(20):
-            for each in pages:
-                next(each)
-        used = sum(map(processor_time, pids)) - used
-        assert used / 6 < 0.03 * (time.monotonic() - begun)
 
 
 @pytest.mark.slow

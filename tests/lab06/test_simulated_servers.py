@@ -10,6 +10,7 @@ from labtools.catalog import ROOT
 from tests.lab06.sim_servers import clients
 from tests.lab06.sim_servers.cluster import Cluster
 from tests.lab06.sim_servers.faults import run, violation
+from tests.lab06.sim_servers.network import messages
 
 
 def history(seed: int) -> list:
@@ -296,3 +297,48 @@ def test_a_follower_drops_an_incomplete_snapshot_when_its_leader_dies(seed):
         saved = lambda: cluster.disks[member].load().snapshot.values  # noqa: E731
         cluster.wait(saved, 3.0, "no snapshot of the next leader")
         assert saved() == behind.values == values
+
+
+# How long it takes
+
+
+def lose(cluster: Cluster, member: int, fault: str) -> None:
+    if fault == "kill":
+        cluster.kill(member)
+    elif fault == "stop":
+        cluster.processes[member].loop.pause()
+    else:
+        request = messages.SuspendRequest(period=2)
+        cluster.world.outside.create_task(cluster.clients[0].ask(member, "Suspend", request))
+        cluster.wait(lambda: cluster.processes[member].node.suspended, 0.1, "not suspended")
+
+
+@pytest.mark.parametrize("fault", ["kill", "stop", "suspend"])
+@pytest.mark.parametrize("seed", range(3))
+def test_a_lost_follower_delays_no_command(seed, fault):
+    with led(seed) as (cluster, leader):
+        lose(cluster, followers(cluster, leader)[0].member, fault)
+        for _ in range(20):
+            (task,) = writes(cluster, leader, "a")
+            cluster.wait(task.done, 0.02, "a command waits")  # heartbeats are 50 ms apart
+            assert task.result() is not None
+            cluster.advance(0.03)
+
+
+@pytest.mark.parametrize("fault", ["kill", "stop", "suspend"])
+@pytest.mark.parametrize("seed", range(3))
+def test_another_server_leads_within_a_second_when_the_leader_is_lost(seed, fault):
+    with led(seed) as (cluster, leader):
+        lose(cluster, leader, fault)
+        cluster.wait(lambda: set(cluster.leaders.values()) > {leader}, 1.0, "no new leader")
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_command_passed_on_to_a_hung_leader_is_answered_in_time_without_a_session(seed):
+    with led(seed) as (cluster, leader):
+        cluster.processes[leader].loop.pause()
+        client, request = cluster.clients[0], messages.SetValRequest(key="a", value="1")
+        stub = client.stubs[followers(cluster, leader)[0].member]
+        task = cluster.world.outside.create_task(client.call(stub, "SetVal", request, 5.0))
+        cluster.wait(task.done, 2.5, "no answer")
+        assert task.result() is not None
