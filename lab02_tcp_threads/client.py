@@ -53,7 +53,7 @@ def ask(sock: socket.socket, number: int) -> str:
     return cli.printable(b" ".join(words).decode("ascii", "backslashreplace"))
 
 
-def run(host: str, port: int, numbers: list[int]) -> None:
+def run(host: str, port: int, numbers: list[int] = NUMBERS) -> None:
     """Ask for all numbers; raise ServerGone or OSError if the server is not there or goes."""
     with socket.create_connection((host, port), CONNECT_TIMEOUT) as sock:
         if sock.getsockname() == sock.getpeername():  # TCP lets a port connect to itself
@@ -91,6 +91,9 @@ def main(argv: list[str] | None = None) -> int:
         return cli.complain(f"{cli.join_address(host, port)}: {reason}")
     return 0
 
+
+# Not used here: programs written against version 1.0.0 import these names from this module.
+parse_address, parse_port, say = cli.parse_address, cli.parse_port, cli.show
 
 if __name__ == "__main__":
     sys.exit(main())

@@ -202,3 +202,7 @@ def bind_address(server: grpc.Server | grpc.aio.Server, address: tuple, port: in
         # It raises what the system says, which gRPC keeps to itself.
         probe.bind((ip, port, *ipv6_fields))
     raise OSError("is the port taken?")
+
+
+# Not used here: programs written against version 1.0.0 import these names from this module.
+from cli import parse_address, parse_port  # noqa: E402, F401

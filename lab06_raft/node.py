@@ -281,3 +281,10 @@ class Node:
 def _release(future: asyncio.Future) -> None:
     if not future.done():  # it is done if the peer no longer waits for the reply
         future.set_result(None)
+
+
+# Not used here: programs written against version 1.0.0 import these names from this module.
+from peers import Peer  # noqa: E402, F401
+from protocol import Place  # noqa: E402, F401
+
+View = Announced

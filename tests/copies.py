@@ -12,6 +12,7 @@ SHARED = {
     "cli/*.py": (5, 1, 2, 3, 4, 6),
     "shell.py": (5, 3, 4, 6),
     "editing.py": (5, 3, 4, 6),
+    "process.py": (5, 3, 4, 6),
     "rpc.py": (5, 4, 6),
     "web.py": (5, 6),
     "page/connection.js": (5, 6),

@@ -74,9 +74,11 @@ def script_flags(module):
         return
     required = sum(is_required for *_, is_required in parameters(module.parse_args))
     found = actions(module.parse_args, [], *[""] * (required - 1))
-    yield f"{module.__name__} {[action.dest for action in found if not action.option_strings]}"
-    for action in found:
-        for flag in action.option_strings:
+    for flag, action in named(found):
+        yield f"{module.__name__} {flag}"
+        if not is_option(action):
+            yield f"{module.__name__} {flag} is {action.dest}"
+        elif action.default is not None:
             yield f"{module.__name__} {flag}={action.default}".replace(sys.path[0], "")
 
 
@@ -86,10 +88,16 @@ def command_flags():
     mains = {f"labs {name}": (labs.main, [name]) for name in labs.COMMANDS}
     mains["gradescope"] = importlib.import_module("labtools.grading.gradescope").main, []
     for command, call in mains.items():
-        for place, action in enumerate(sorted(actions(*call), key=is_option)):
-            for flag in action.option_strings or [f"argument {place + 1}"]:
-                yield f"{command} {flag}{' without a value' * (action.nargs == 0)}"
-                yield from (f"{command} {flag} {choice}" for choice in action.choices or ())
+        for flag, action in named(actions(*call)):
+            yield f"{command} {flag}{' without a value' * (action.nargs == 0)}"
+            yield from (f"{command} {flag} {choice}" for choice in action.choices or ())
+
+
+def named(actions):
+    """Yield each action with each of its flags, or with its place among the positional ones."""
+    for place, action in enumerate(sorted(actions, key=is_option), 1):
+        for flag in action.option_strings or [f"argument {place}"]:
+            yield flag, action
 
 
 def is_option(action):
@@ -104,10 +112,11 @@ def wire(proto):
     with tempfile.TemporaryDirectory() as folder:
         protoc.main(["protoc", f"-I{proto.parent}", f"-o{folder}/set", proto.name])
         (file,) = FileDescriptorSet.FromString(Path(folder, "set").read_bytes()).file
+    yield f"{proto.name} in the package {file.package}"
     for owner in (*file.service, *file.message_type, *file.enum_type):
         for kind in ("method", "field", "value", "nested_type"):
             for part in getattr(owner, kind, ()):
-                yield f"{file.package}.{owner.name} {' '.join(str(part).split())}"
+                yield f"{proto.name}:{owner.name}.{part.name} {' '.join(str(part).split())}"
 
 
 def surface(folder, release=None):

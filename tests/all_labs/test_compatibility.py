@@ -14,8 +14,8 @@ from labtools.catalog import LABS, ROOT
 from labtools.ports import free_port
 from tests.support.releases import unpacked
 
-RELEASES = "a784c89", "cab5e79", "fd99408"
-WITHDRAWN = {"Editor", "Threads", "Wait", "ThreadPool"}  # see docs/compatibility.md
+RELEASES = {"a784c89": "1.0.0", "cab5e79": "1.0.1", "fd99408": "1.1.0"}
+PAGE = (ROOT / "docs/compatibility.md").read_text("utf-8")
 
 
 def python(*arguments, cwd=ROOT, stdin=""):
@@ -54,11 +54,30 @@ def lost_since(release, folder):
     ]
 
 
-@pytest.mark.parametrize("release", RELEASES[1:])
+def withdrawn(release, lab):
+    """Return the names of a release's lab that the page lists as not kept."""
+    section = PAGE.partition(f"### Parts of {RELEASES[release]} ")[2].partition("\n#")[0]
+    rows = re.findall(rf"(?m)^\| [\d, ]*{lab[4]}[\d, ]* \|(.*?)\|", section)
+    return re.findall("`(.*?)`", "".join(rows))
+
+
+def covers(name, lost):
+    """Tell whether a lost item is this name or a part of it, as a method is of its class."""
+    return re.match(rf"{re.escape(name)}\b", lost.replace(":", ".", 1))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("release", RELEASES)
 @pytest.mark.parametrize("lab", LABS)
-def test_a_lab_keeps_its_modules_names_flags_rpcs_and_field_numbers(lab, release):
-    lost = [each for each in lost_since(release, lab) if not WITHDRAWN & {*re.split("[:.]", each)}]
-    assert not lost, "\n".join(lost)
+def test_a_lab_keeps_its_names_flags_and_wire_but_for_what_the_page_lists(lab, release):
+    lost, listed = lost_since(release, lab), withdrawn(release, lab)
+    unlisted = [each for each in lost if not any(covers(name, each) for name in listed)]
+    assert not unlisted, "\n".join(unlisted)
+    assert not [name for name in listed if not any(covers(name, each) for each in lost)]
+
+
+def test_the_page_gives_each_release_its_number():
+    assert all(f"| {number} | {commit}" in PAGE for commit, number in RELEASES.items())
 
 
 def test_labtools_keeps_its_commands_flags_modules_and_names():
@@ -77,19 +96,20 @@ def test_make_keeps_its_targets_and_variables(release):
 
 
 @pytest.mark.parametrize(
-    "command",
+    "release, command",
     [
-        "demo.py",
-        "tests/start.py",
-        "-m tests.grading",
-        "-m tests.grading.zoo",
-        "-m tests.benchmarks",
+        ("a784c89", "-m tests.sim_chord"),
+        ("cab5e79", "demo.py"),
+        ("cab5e79", "tests/start.py"),
+        ("cab5e79", "-m tests.grading"),
+        ("cab5e79", "-m tests.grading.zoo"),
+        ("cab5e79", "-m tests.benchmarks"),
     ],
 )
-def test_a_tool_keeps_its_command_and_flags(command):
+def test_a_tool_keeps_its_command_and_flags(release, command):
     old, new = (
         set(re.findall(r"^  (-[\w-]+)", python(*command.split(), "--help", cwd=root), re.M))
-        for root in (unpacked("cab5e79"), ROOT)
+        for root in (unpacked(release), ROOT)
     )
     assert "-h" in old <= new
 

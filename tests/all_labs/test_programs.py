@@ -1,4 +1,4 @@
-"""Small programs that call the modules of the release cab5e79 print the same with today's."""
+"""Small programs that call the modules of a release print the same with today's."""
 
 import subprocess
 import sys
@@ -74,23 +74,34 @@ after = server.Announced(raft.role, raft.current_term, raft.voted_for)
 print(*server.announcements(server.Announced(server.Role.FOLLOWER, 0, None), after))
 print(server.messages.RequestVoteRequest(term=disk.load().current_term), end="")
 """
+ARGUMENTS = """
+import client, server
+client.say(str((client.parse_address("[::1]:5"), server.parse_port("7"))))
+"""
+CONSOLE = """
+import process, rpc
+with process.console("bye") as terminal:
+    process.say(str((terminal, rpc.parse_address("localhost:5"))))
+"""
 PROGRAMS = {  # each with the end of its output
-    "lab01_udp": (TRANSFER, "b'abc'\nTrue"),
-    "lab02_tcp_threads": (WORKER, "7 is prime"),
-    "lab03_zmq": (SHELL, "commands: gcd A B, help, exit\n1"),
-    "lab04_grpc": (SERVICE, 'message: "cba"'),
-    "lab05_chord": (RECORDS, "('key', 5, 'text')"),
-    "lab06_raft": (ELECTION, "I am a leader. Term: 1\nterm: 1"),
+    ("a784c89", "lab01_udp"): (ARGUMENTS, "(('::1', 5), 7)"),
+    ("a784c89", "lab04_grpc"): (CONSOLE, "(False, ('localhost', 5))\nbye"),
+    ("cab5e79", "lab01_udp"): (TRANSFER, "b'abc'\nTrue"),
+    ("cab5e79", "lab02_tcp_threads"): (WORKER, "7 is prime"),
+    ("cab5e79", "lab03_zmq"): (SHELL, "commands: gcd A B, help, exit\n1"),
+    ("cab5e79", "lab04_grpc"): (SERVICE, 'message: "cba"'),
+    ("cab5e79", "lab05_chord"): (RECORDS, "('key', 5, 'text')"),
+    ("cab5e79", "lab06_raft"): (ELECTION, "I am a leader. Term: 1\nterm: 1"),
 }
 
 
-@pytest.mark.parametrize("lab", PROGRAMS)
-def test_a_program_prints_the_same_as_with_the_release(lab, tmp_path):
-    program, end = PROGRAMS[lab]
+@pytest.mark.parametrize("release, lab", PROGRAMS)
+def test_a_program_prints_the_same_as_with_the_release(release, lab, tmp_path):
+    program, end = PROGRAMS[release, lab]
 
     def output(root):
         command = [sys.executable, "-c", program, tmp_path / root.name]
         return subprocess.check_output(command, cwd=root / lab, text=True, timeout=60)
 
-    before = output(unpacked("cab5e79"))
+    before = output(unpacked(release))
     assert before.endswith(f"{end}\n") and output(ROOT) == before

@@ -1,0 +1,6 @@
+"""Not part of the lab: programs written against version 1.0.0 import these names from here."""
+
+from cli import end_on_signal, say
+from shell import console
+
+__all__ = ["console", "end_on_signal", "say"]
