@@ -178,3 +178,24 @@ def test_the_first_thing_to_do_is_in_the_earliest_milestone():
     assert reports.terminal(lab(sooner, gap)).endswith('gaps marked "TODO milestone 2".')
     starter = lab(result("acks", "blocked"), fault="NotImplementedError: milestone 1")
     assert reports.terminal(starter).endswith('fill in the gaps marked "TODO milestone 1".')
+
+
+def test_junit_has_a_class_for_each_student_and_lab(tmp_path):
+    write_reports(tmp_path, a_class())
+    cases = ElementTree.parse(tmp_path / "junit.xml").iter("testcase")
+    assert {case.get("classname") for case in cases} == {f"{name}.lab1" for name in a_class()}
+
+
+def test_fractions_of_points_add_up_as_on_paper(tmp_path):
+    overrides = "submission,lab,points,adjust\nann,1,0.7,0.1"
+    data = json.loads(write_reports(tmp_path, a_class(), overrides)["ann/results.json"])
+    assert (data["score"], data["tests"][-1]["score"]) == (0.8, -19.2)
+
+
+@pytest.mark.linux
+def test_a_full_disk_is_reported_with_the_path_and_leaves_the_old_file(tmp_path):
+    reports.write(tmp_path / "index.html", "old")
+    (tmp_path / ".index.html.new").symlink_to("/dev/full")
+    with pytest.raises(OSError, match=r"No space left.*/index\.html"):
+        reports.write(tmp_path / "index.html", "new")
+    assert [path.read_text() for path in tmp_path.iterdir()] == ["old"]

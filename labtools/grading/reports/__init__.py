@@ -91,12 +91,24 @@ def write_all(
     write(out / "gradebook.csv", formats.as_csv(formats.gradebook(sheets)))
 
 
-def write(path: Path, text: str) -> None:
-    """Write a file atomically, unless it has this text already."""
-    data = text.encode("utf-8", "backslashreplace")
+def write(path: Path, text: str | bytes, durable: bool = False) -> None:
+    """Write a file atomically, unless it has this text already.
+
+    Args:
+        durable: wait until it is on the disk, so that a power cut cannot leave it empty.
+    """
+    data = text.encode("utf-8", "backslashreplace") if isinstance(text, str) else text
     if path.is_file() and path.read_bytes() == data:
         return
     path.parent.mkdir(parents=True, exist_ok=True)
     temporary = path.with_name(f".{path.name}.new")
-    temporary.write_bytes(data)
+    try:
+        with temporary.open("wb") as file:
+            file.write(data)
+            if durable:
+                file.flush()
+                os.fsync(file.fileno())
+    except OSError as error:  # that of a full disk names no file
+        temporary.unlink(missing_ok=True)
+        raise OSError(error.errno, error.strerror, str(path)) from error
     os.replace(temporary, path)

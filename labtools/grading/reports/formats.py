@@ -9,7 +9,7 @@ from xml.etree import ElementTree as xml
 
 from labtools.catalog import label
 from labtools.grading.reports import words
-from labtools.grading.reports.marks import Mark, Sheet, labs_of
+from labtools.grading.reports.marks import Mark, Sheet, labs_of, rounded
 from labtools.grading.reports.words import number, plain
 from labtools.grading.results import PASSED, as_json
 from labtools.grading.submissions.exports import CANVAS, MOODLE, Student
@@ -56,7 +56,7 @@ def _entries(mark: Mark) -> Iterator[dict[str, Any]]:
         output = words.explain(shown.get(test.test, result))
         entry = _entry(f"{title}: {test.name}", result.score, test.points, passed, output)
         yield entry | {"visibility": test.visibility}
-    if change := mark.score - lab.score:
+    if change := rounded(mark.score - lab.score):
         yield _entry(f"{title}: changed by the teacher", change, 0, change > 0, "")
 
 
@@ -75,11 +75,14 @@ def junit(sheets: list[Sheet]) -> str:
     """Return the results as JUnit XML, which most CI systems can show."""
     suites = xml.Element("testsuites")
     for sheet in sheets:
-        suite = xml.SubElement(suites, "testsuite", name=plain(sheet.submission.name))
+        name = plain(sheet.submission.name)
+        suite = xml.SubElement(suites, "testsuite", name=name)
         for lab in (mark.lab for mark in sheet.marks.values()):
             for result in lab.results:
                 case = xml.SubElement(suite, "testcase", name=plain(result.test.name))
-                case.attrib.update(classname=f"lab{label(lab.lab)}", time=str(result.seconds))
+                case.attrib.update(
+                    classname=f"{name}.lab{label(lab.lab)}", time=str(result.seconds)
+                )
                 if result.status not in PASSED:
                     tag = JUNIT_TAGS.get(result.status, "failure")
                     reason = xml.SubElement(case, tag, message=words.STATUS[result.status])

@@ -8,6 +8,11 @@ from labtools.grading.submissions import Overrides, Submission
 from labtools.grading.submissions.overrides import WHOLE_LAB, Override
 
 
+def rounded(points: float) -> float:
+    """Return a sum of points without the error of binary fractions, as in 0.7 + 0.1."""
+    return round(points, 9)
+
+
 class Mark:
     """One lab of one submission. The results that it is given stay as they are."""
 
@@ -16,7 +21,7 @@ class Mark:
         points = override.points
         results = [replace(r, score=points.get(r.test.test, r.score)) for r in graded.results]
         self.lab = replace(graded, results=results)
-        self.score = max(0, points.get(WHOLE_LAB, self.lab.score) + override.adjust)
+        self.score = rounded(max(0, points.get(WHOLE_LAB, self.lab.score) + override.adjust))
 
     @property
     def judged(self) -> bool:
@@ -77,11 +82,11 @@ class Sheet:
 
     @property
     def score(self) -> float:
-        return sum(mark.score for mark in self.marks.values())
+        return rounded(sum(mark.score for mark in self.marks.values()))
 
     @property
     def most(self) -> float:
-        return sum(mark.lab.most for mark in self.marks.values())
+        return rounded(sum(mark.lab.most for mark in self.marks.values()))
 
     @property
     def judged(self) -> bool:

@@ -75,7 +75,7 @@ def _apply(row: tables.Row, override: Override, lab: int, tests: list[Test]) -> 
             raise ValueError(f"the rubric has no test {row['test']!r} for lab {label(lab)}")
         subject = tests[0].test
     if "points" in row:
-        points = _points(row["points"], sum(test.points for test in tests))
+        points = _points(row["points"], round(sum(test.points for test in tests), 9))
         if override.points.setdefault(subject, points) != points:
             raise ValueError("an earlier row sets other points for this: keep one of them")
     if "command" in row:
