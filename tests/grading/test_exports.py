@@ -142,3 +142,30 @@ def test_a_student_without_files_in_gradescope_s_list_has_a_row(tmp_path):
 def test_damaged_metadata_is_refused_with_the_way_out(tmp_path, text):
     with pytest.raises(Unusable, match="export again"):
         submissions_of(tmp_path, {"submission_metadata.yml": text})
+
+
+def test_a_name_that_is_too_long_for_the_disk_keeps_its_student_and_its_ending(tmp_path):
+    long = f"Ян Ли_124_assignsubmission_file_{'Лабораторная работа ' * 9}"
+    files = lab_files(1, long) | lab_files(1, "Jane Doe_123_assignsubmission_file_")
+    found = submissions_of(tmp_path, {"all.zip": zipped(files)})
+    assert set(found) == {"Jane Doe_123", "Ян Ли_124"}
+    assert set(find(found["Ян Ли_124"].path)[1].scripts) == {"server", "client"}
+
+
+def test_a_file_that_cannot_be_unpacked_concerns_only_its_student(tmp_path):
+    files = {"Ann_1_assignsubmission_file/a": "", "Ann_1_assignsubmission_file/a/b.py": ""}
+    files |= {f"Cy_3_assignsubmission_file/{'deep/' * 50}a.py": ""}
+    files |= lab_files(1, "Bob_2_assignsubmission_file/")
+    found = submissions_of(tmp_path, {"all.zip": zipped(files)}).values()
+    assert {one.title: bool(one.fault) for one in found} == {"Ann": True, "Bob": False, "Cy": True}
+
+
+def test_canvas_s_names_give_the_id_in_any_script_and_tell_who_was_late(tmp_path):
+    files = {"शर्माप्रिया_12_34_lab.zip": zipped(LAB), "roeal_LATE_13_35_lab.zip": zipped(LAB)}
+    found = submissions_of(tmp_path, files).values()
+    assert {one.ids: one.receipt.late for one in found} == {"12": False, "13": True}
+
+
+def test_a_download_of_one_known_student_is_an_export_under_any_name(tmp_path):
+    subs = put(tmp_path / "subs", {"tuesday.zip": zipped(lab_files(1, "doe_12_34_"))})
+    assert list(collect(subs, tmp_path / "scratch", owners={"12"}).submissions) == ["doe_12"]

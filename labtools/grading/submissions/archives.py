@@ -5,6 +5,7 @@ Sizes are added up from the headers first: an archive over a limit is refused be
 """
 
 import contextlib
+import errno
 import io
 import posixpath
 import re
@@ -34,6 +35,7 @@ MAX_FOLDERS = 40  # in a path
 # Canvas and browsers number a second copy as lab.tar-1.gz or lab.tar (1).gz.
 ENDING = re.compile(r"\.(zip|tgz|tar|tar[-_ ()\d]*\.(gz|bz2|xz)|rar|7z)$", re.I)
 ENCRYPTED, UTF8_NAME = 0x1, 0x800  # flags of a zip entry
+DISK_FULL = errno.ENOSPC, errno.EDQUOT
 
 
 @dataclass
@@ -133,19 +135,39 @@ def pack(path: Path) -> tuple[str, bytes]:
     return f"{path.name}.tar.gz", buffer.getvalue()
 
 
-def extract(path: Path, folder: Path, budget: Budget) -> None:
-    """Unpack one archive into a folder; raise Unusable if it is damaged or over the budget."""
+def extract(
+    path: Path, folder: Path, budget: Budget, faults: dict[Path, str] | None = None
+) -> None:
+    """Unpack one archive into a folder; raise Unusable if it is damaged or over the budget.
+
+    Args:
+        faults: if given, a member that cannot be unpacked is entered there, and the rest goes on.
+    """
     with opened(path, budget) as members:
         budget.spend(sum(member.size for member in members), len(members))
-        if any(len(member.parts) > MAX_FOLDERS for member in members):
-            raise Unusable(f"it has more than {MAX_FOLDERS} folders inside one another")
         folder.mkdir(parents=True, exist_ok=True)
         for member in members:
             target = folder.joinpath(*member.parts)
-            (target.parent if member.open else target).mkdir(parents=True, exist_ok=True)
-            if member.open:
-                with member.open() as source, target.open("wb") as copy:
-                    shutil.copyfileobj(source, copy)
+            try:
+                _write(member, target)
+            except Exception as error:  # a damaged archive can raise almost anything
+                if isinstance(error, OSError) and error.errno in DISK_FULL:
+                    raise Unusable(f"{error.strerror}: {folder}") from error
+                if faults is None:
+                    raise
+                faults[target] = f"{target.name} cannot be unpacked: {error}"
+                with contextlib.suppress(OSError):  # so that its owner is still in the list
+                    folder.joinpath(*member.parts[:-1][:3]).mkdir(parents=True, exist_ok=True)
+                    target.touch()
+
+
+def _write(member: Member, target: Path) -> None:
+    if len(member.parts) > MAX_FOLDERS:
+        raise Unusable(f"it has more than {MAX_FOLDERS} folders inside one another")
+    (target.parent if member.open else target).mkdir(parents=True, exist_ok=True)
+    if member.open:
+        with member.open() as source, target.open("wb") as copy:
+            shutil.copyfileobj(source, copy)
 
 
 @contextlib.contextmanager

@@ -8,6 +8,7 @@ Gradescope  submission_789/server.py                        names in submission_
 """
 
 import re
+from collections.abc import Container
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -20,7 +21,9 @@ MOODLE_ENTRY = re.compile(
     r"(?P<owner>(?P<name>.+?)(?:_(?P<id>\d+))?)_assignsubmission_[a-z]+_?(?P<file>.*)"
 )
 CANVAS_ENTRY = re.compile(
-    r"(?:LATE_)?(?P<name>[\w-]+?)_(?:(?:LATE|late)_)?(?P<id>[1-9]\d*|(?<=anon_)[A-Za-z0-9]{5})"
+    # Canvas keeps the vowel signs of Indic scripts in a name, and Python's \w does not match them.
+    r"(?P<first>LATE_)?(?P<name>(?:[\w-]|[^\x00-\x7f])+?)_(?P<late>LATE_|late_)?"
+    r"(?P<id>[1-9]\d*|(?<=anon_)[A-Za-z0-9]{5})"
     r"_(?:(?P<serial>[1-9]\d*)_|(?=(?:text|link)\.html$))(?P<file>.+)"
 )
 
@@ -48,14 +51,36 @@ class Upload:
     students: tuple[Student, ...]
     file: str = ""
     serial: int = 0
+    late: bool = False
 
 
-def is_export(container: str, names: list[str]) -> bool:
-    """Tell whether a folder or archive with these entries is an export, and not one student's."""
+@dataclass(frozen=True)
+class Receipt:
+    """How a submission came in, and so how its mark and its report go back."""
+
+    lms: str = ""
+    name: str = ""  # of the submission in its download
+    id: str = ""  # under which the LMS takes the mark; Moodle has a new one in each assignment
+    file: str = ""  # one of its files, as the download names it
+    serial: int = 0  # higher for a later upload; only Canvas has one
+    late: bool = False
+    date: float = 0  # of the download, or of the newest file in a folder; seconds since 1970
+    place: str = ""  # the path of the download
+    group: tuple[str, ...] = ()  # the words that name its group, if it is a group's
+
+
+def is_export(container: str, names: list[str], owners: Container[str] = ()) -> bool:
+    """Tell whether a folder or archive with these entries is an export, and not one student's.
+
+    Args:
+        owners: the ids of students whom Canvas is known to have.
+    """
     if METADATA in names or re.match(r"assignment_\d+_export", container):
         return True
     canvas = _canvas(names)
-    if len({upload.owner for upload in canvas.values()}) < 2 and "submissions" not in container:
+    is_known = any(upload.late or upload.students[0].id in owners for upload in canvas.values())
+    is_class = len({upload.owner for upload in canvas.values()}) > 1
+    if not (is_class or is_known or "submissions" in container):
         canvas = {}  # a student's own files can look like Canvas's: lab_1_2024_server.py
     moodle = _moodle(names)
     return len(moodle) > 1 or 2 * len(moodle | canvas) > len(names)
@@ -67,6 +92,11 @@ def uploads(folder: Path, paths: list[Path]) -> dict[str, Upload]:
         return _gradescope(folder / METADATA)
     files = [path.name for path in paths if path.is_file()]
     return _canvas(files) | _moodle([path.name for path in paths])
+
+
+def by_name(names: list[str]) -> dict[str, Upload]:
+    """Return those of some names that Moodle or Canvas has given."""
+    return _canvas(names) | _moodle(names)
 
 
 def _moodle(names: list[str]) -> dict[str, Upload]:
@@ -94,6 +124,7 @@ def _canvas(names: list[str]) -> dict[str, Upload]:
             (Student(hit["name"], hit["id"]),),
             re.sub(r"(-\d+)+(?=\.(py|proto|conf)$)", "", hit["file"]),
             int(hit["serial"] or 0),
+            bool(hit["first"] or hit["late"]),
         )
         for name, hit in hits.items()
     }

@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import unicodedata
+import zlib
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -15,6 +16,7 @@ IGNORED = {  # folders that have no work of a student
 }
 NOT_COPIED = shutil.ignore_patterns(*IGNORED)
 LITTER = {"Thumbs.db", "desktop.ini", "__MACOSX"}  # what file managers leave
+MAX_NAME = 240  # bytes; file systems allow 255, and the grader adds endings such as "-unpacked"
 
 
 class Unusable(Exception):
@@ -98,4 +100,8 @@ def readable(name: str) -> str:
 def portable(name: str) -> str:
     """Return a file name that every system accepts, and that stays in its folder."""
     name = re.sub(r'[\x00-\x1f<>:"/\\|?*]|[. ]$', "_", name)
+    if len(data := name.encode("utf-8", "replace")) > MAX_NAME:
+        # The beginning names the student and the end the program; the hash keeps two names apart.
+        cut = data[: MAX_NAME - 50] + b"~%08x~" % zlib.crc32(data) + data[-40:]
+        name = cut.decode("utf-8", "ignore")
     return f"_{name}" if re.match(r"(?i)(con|prn|aux|nul|com\d|lpt\d)$", name) else name

@@ -4,11 +4,12 @@ import difflib
 import shutil
 import tempfile
 from collections import defaultdict
-from dataclasses import dataclass, field
+from collections.abc import Container
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from labtools.grading.submissions import archives, exports
-from labtools.grading.submissions.exports import Student, Upload
+from labtools.grading.submissions.exports import Receipt, Student, Upload
 from labtools.grading.submissions.files import (
     IGNORED,
     Unusable,
@@ -17,18 +18,22 @@ from labtools.grading.submissions.files import (
     is_litter,
     portable,
     readable,
+    work_files,
 )
 from labtools.grading.submissions.finding import lab_in_name
 
 MAX_EXPORT = 20 << 30  # bytes in the archive of a whole class
 MAX_EXPORT_FILES = 1_000_000
 # These lie in OUT beside the folders of the submissions.
-CLASS_FILES = "index.html", "summary.csv", "gradebook.csv", "junit.xml", "overrides.csv"
+CLASS_FILES = (
+    *("index.html", "summary.csv", "gradebook.csv", "junit.xml", "overrides.csv"),
+    *("feedback.zip", "gradebooks", "record", "similarity"),
+)
 
 
 @dataclass
 class Submission:
-    """The work of a student or group.
+    """The work of a student or group in a download, or all that a student has in the term.
 
     Args:
         name: of its folder in OUT. path: a folder or an archive.
@@ -39,6 +44,10 @@ class Submission:
     path: Path
     students: tuple[Student, ...] = ()
     lms: str = ""
+    receipt: Receipt = Receipt()  # in a download
+    fault: str = ""  # why some of its files could not be taken out of the download
+    receipts: dict[int, Receipt] = field(default_factory=dict)  # in the term, by lab
+    also_known_as: tuple[str, ...] = ()
 
     @property
     def title(self) -> str:
@@ -52,7 +61,7 @@ class Submission:
     def aliases(self) -> set[str]:
         """Return the words by which a teacher may name it."""
         known = (word for one in self.students for word in (one.name, one.id, one.email))
-        return {self.name, self.title, _stem(self.path), *known} - {""}
+        return {self.name, self.title, _stem(self.path), *known, *self.also_known_as} - {""}
 
 
 @dataclass
@@ -75,6 +84,14 @@ class Roster:
             new.name = f"{wanted} ({count})"
         self.submissions[new.name] = new
 
+    def members(self, word: str, lab: int) -> list[str]:
+        """Return the students who have handed in a lab as the group that a word stands for."""
+        return [
+            name
+            for name, one in self.submissions.items()
+            if _as_typed(word) in map(_as_typed, one.receipts.get(lab, Receipt()).group)
+        ]
+
     def resolve(self, word: str) -> str:
         """Return the name of the submission that a word stands for; raise ValueError if unclear."""
         if word in self.submissions:
@@ -90,88 +107,137 @@ class Roster:
         return names[0]
 
 
-def collect(subs: Path, scratch: Path, out: Path | None = None) -> Roster:
+def collect(
+    subs: Path, scratch: Path, out: Path | None = None, owners: Container[str] = ()
+) -> Roster:
     """Return the submissions in a folder or archive; raise Unusable if there is none.
 
     Args:
         scratch: a folder for unpacked exports, which must last while they are graded.
         out: the folder of the reports, which is no submission if it lies in `subs`.
+        owners: Canvas's ids of the class, which tell a download of one student from a submission.
     """
+    collector = _Collector(scratch, out and out.resolve(), owners)
     if subs.is_dir():
-        folder = subs
+        collector.add_folder(subs, subs.resolve(), 0)
     elif subs.is_file() and archives.is_archive(subs.name):
-        folder = _without_wrapper(_extract(subs, scratch))
+        folder = _without_wrapper(collector.extract(subs))
+        collector.add_folder(folder, subs.resolve(), subs.stat().st_mtime)
     else:
         raise Unusable(f"{subs} is not a folder or an archive")
-    roster = Roster()
-    _add_folder(roster, folder, scratch, out and out.resolve())
-    if not roster.submissions:
+    if not collector.roster.submissions:
         raise Unusable(f"there is no submission in {subs}: neither a folder nor a .zip or .tar.gz")
-    return roster
+    return collector.roster
 
 
-def _add_folder(roster: Roster, folder: Path, scratch: Path, out: Path | None) -> None:
-    skipped = *IGNORED, exports.METADATA
-    paths = [path for path in entries(folder) if path.name not in skipped and path.resolve() != out]
-    uploads = exports.uploads(folder, paths)
-    by_owner: dict[str, dict[Path, Upload]] = defaultdict(dict)
-    for path in paths:
-        if upload := uploads.pop(path.name, None):
-            by_owner[upload.owner][path] = upload
-        elif export := _export_in(path, scratch):
-            _add_folder(roster, export, scratch, out)
-        elif path.is_dir() or archives.is_archive(path.name):
-            roster.add(Submission(_stem(path), path))
-        else:
-            roster.strays.append(readable(path.name))
-    for own in by_owner.values():
-        roster.add(_assemble(own, scratch))
-    for upload in uploads.values():  # listed by the LMS, but without files
-        roster.add(Submission(portable(upload.owner), _new(scratch), upload.students, upload.lms))
+@dataclass
+class _Collector:
+    """Walks through SUBS and the exports in it."""
+
+    scratch: Path
+    out: Path | None
+    owners: Container[str]
+    roster: Roster = field(default_factory=Roster)
+    faults: dict[Path, str] = field(default_factory=dict)  # files that could not be unpacked
+
+    def add_folder(self, folder: Path, place: Path, date: float) -> None:
+        """Add the submissions of one download. `date` is its archive's; 0 if it had none."""
+        skipped = *IGNORED, exports.METADATA
+        paths = [p for p in entries(folder) if p.name not in skipped and p.resolve() != self.out]
+        uploads = exports.uploads(folder, paths)
+        by_owner: dict[str, dict[Path, Upload]] = defaultdict(dict)
+        receipt = Receipt(date=date, place=str(place))
+        for path in paths:
+            if upload := uploads.pop(path.name, None):
+                by_owner[upload.owner][path] = upload
+            elif export := self._export_in(path):
+                own_date = date if export.is_relative_to(path) else date or _newest([path])
+                self.add_folder(export, place / path.name, own_date)
+            elif path.is_dir() or archives.is_archive(path.name):
+                self._add(Submission(_stem(path), path), [path], receipt)
+            else:
+                self.roster.strays.append(readable(path.name))
+        for own in by_owner.values():
+            self._add(self._assemble(own), list(own), _with_uploads(receipt, own))
+        for upload in uploads.values():  # listed by the LMS, but without files
+            empty = Submission(portable(upload.owner), self._new(), upload.students, upload.lms)
+            self._add(empty, [], receipt)
+
+    def extract(self, archive: Path) -> Path:
+        folder = self._new() / portable(_stem(archive))
+        budget = archives.Budget(MAX_EXPORT, MAX_EXPORT_FILES)
+        archives.extract(archive, folder, budget, self.faults)
+        return folder
+
+    def _add(self, submission: Submission, paths: list[Path], receipt: Receipt) -> None:
+        faults = (why for file, why in self.faults.items() if any(map(file.is_relative_to, paths)))
+        submission.fault = next(faults, "")
+        date = receipt.date or _newest(paths)
+        submission.receipt = replace(receipt, lms=submission.lms, name=submission.name, date=date)
+        self.roster.add(submission)
+
+    def _assemble(self, uploads: dict[Path, Upload]) -> Submission:
+        """Return one submission of a student's uploads, with the files under their own names."""
+        path, first = next(iter(uploads.items()))
+        name = readable(path.name) if path.is_dir() else first.owner
+        if len(uploads) == 1 and (path.is_dir() or archives.is_archive(path.name)):
+            return Submission(name, path, first.students, first.lms)
+        folder = self._new()
+        for path, upload in sorted(uploads.items(), key=lambda item: -item[1].serial):
+            target = folder / portable(upload.file)
+            try:
+                if path.is_dir():
+                    archives.copy_work(path, target)
+                else:
+                    shutil.copyfile(path, folder / path.name if target.exists() else target)
+            except OSError as error:
+                self.faults[path] = f"{path.name} cannot be copied to {folder}: {error.strerror}"
+        return Submission(name, folder, first.students, first.lms)
+
+    def _export_in(self, path: Path) -> Path | None:
+        """Return the folder of the export that a path is or wraps; None for anything else."""
+        try:
+            inside = entries(path) if path.is_dir() else []
+            is_packed = path.is_file() and archives.is_archive(path.name) and self._holds_one(path)
+        except (OSError, Unusable):  # grading reports it, for this submission alone
+            return None
+        if is_packed:
+            return self._export_in(self.extract(path))
+        if inside and exports.is_export(path.name, [each.name for each in inside], self.owners):
+            return path
+        wraps = len(inside) == 1 and not inside[0].is_symlink()
+        return self._export_in(inside[0]) if wraps else None
+
+    def _holds_one(self, archive: Path) -> bool:
+        """Tell by the names in an archive whether it is an export."""
+        budget = archives.Budget(archives.MAX_UNPACKED, archives.MAX_FILES)
+        with archives.opened(archive, budget) as members:
+            paths = [member.parts for member in members if not any(map(is_litter, member.parts))]
+        container = archive.name
+        while True:
+            names = sorted({parts[0] for parts in paths})
+            if exports.is_export(container, names, self.owners):
+                return True
+            if len(names) != 1:
+                return False
+            container, paths = names[0], [parts[1:] for parts in paths if parts[1:]]
+
+    def _new(self) -> Path:
+        self.scratch.mkdir(parents=True, exist_ok=True)
+        return Path(tempfile.mkdtemp(dir=self.scratch))
 
 
-def _assemble(uploads: dict[Path, Upload], scratch: Path) -> Submission:
-    """Return one submission of a student's uploads, with the files under their own names."""
-    path, first = next(iter(uploads.items()))
-    name = readable(path.name) if path.is_dir() else first.owner
-    if len(uploads) == 1 and (path.is_dir() or archives.is_archive(path.name)):
-        return Submission(name, path, first.students, first.lms)
-    folder = _new(scratch)
-    for path, upload in sorted(uploads.items(), key=lambda item: -item[1].serial):
-        target = folder / portable(upload.file)
-        if path.is_dir():
-            archives.copy_work(path, target)
-        else:
-            shutil.copyfile(path, folder / path.name if target.exists() else target)
-    return Submission(name, folder, first.students, first.lms)
+def _with_uploads(receipt: Receipt, uploads: dict[Path, Upload]) -> Receipt:
+    """Return a receipt with what the names of a student's uploads tell."""
+    last = max(uploads, key=lambda path: uploads[path].serial)
+    upload = uploads[last]
+    return replace(receipt, file=readable(last.name), serial=upload.serial, late=upload.late)
 
 
-def _export_in(path: Path, scratch: Path) -> Path | None:
-    """Return the folder of the export that a path is or wraps; None for anything else."""
-    try:
-        inside = entries(path) if path.is_dir() else []
-        is_packed = path.is_file() and archives.is_archive(path.name) and _holds_export(path)
-    except (OSError, Unusable):  # grading reports it, for this submission alone
-        return None
-    if is_packed:
-        return _export_in(_extract(path, scratch), scratch)
-    if inside and exports.is_export(path.name, [entry.name for entry in inside]):
-        return path
-    wraps = len(inside) == 1 and not inside[0].is_symlink()
-    return _export_in(inside[0], scratch) if wraps else None
-
-
-def _holds_export(archive: Path) -> bool:
-    """Tell by the names in an archive whether it is an export."""
-    budget = archives.Budget(archives.MAX_UNPACKED, archives.MAX_FILES)
-    with archives.opened(archive, budget) as members:
-        paths = [member.parts for member in members if not any(map(is_litter, member.parts))]
-    container = archive.name
-    while not exports.is_export(container, names := sorted({parts[0] for parts in paths})):
-        if len(names) != 1:
-            return False
-        container, paths = names[0], [parts[1:] for parts in paths if parts[1:]]
-    return True
+def _newest(paths: list[Path]) -> float:
+    """Return when the newest of these files, or of those in these folders, was written."""
+    files = [file for path in paths for file in (work_files(path) if path.is_dir() else [path])]
+    return max((file.stat().st_mtime for file in files if file.exists()), default=0)
 
 
 def _without_wrapper(folder: Path) -> Path:
@@ -183,17 +249,6 @@ def _without_wrapper(folder: Path) -> Path:
     labs = [lab_in_name(path.name) for path in below if lab_in_name(path.name)]
     has_labs = 0 < len(labs) == len(set(labs)) or any(path.suffix == ".py" for path in below)
     return folder if has_labs else inside[0]
-
-
-def _extract(archive: Path, scratch: Path) -> Path:
-    folder = _new(scratch) / portable(_stem(archive))
-    archives.extract(archive, folder, archives.Budget(MAX_EXPORT, MAX_EXPORT_FILES))
-    return folder
-
-
-def _new(scratch: Path) -> Path:
-    scratch.mkdir(parents=True, exist_ok=True)
-    return Path(tempfile.mkdtemp(dir=scratch))
 
 
 def _as_typed(word: str) -> str:
