@@ -18,6 +18,11 @@ import psutil
 # Tests at a time. On Windows, starting a process and looking at ports cost far more.
 LEAST_PER_CORE, MOST_PER_CORE = (1, 1) if sys.platform == "win32" else (2, 8)
 MEMORY_PER_TEST = 200 << 20  # bytes
+_OWN_MEMORY = 100 << 20  # bytes that the grader itself takes of a container's limit
+_MEMORY_LIMITS = (  # of a container, in versions 2 and 1 of Linux's control groups
+    Path("/sys/fs/cgroup/memory.max"),
+    Path("/sys/fs/cgroup/memory/memory.limit_in_bytes"),
+)
 INTERVAL = 0.1  # s between two looks at the processors
 
 
@@ -32,10 +37,16 @@ def cores() -> float:
 
 def default_jobs() -> int:
     """Return how many tests at most this machine should run at a time."""
+    return max(1, min(int(MOST_PER_CORE * cores()), jobs_in_memory()))
+
+
+def jobs_in_memory() -> int:
+    """Return how many tests at a time fit into the memory of this machine or container."""
     memory = psutil.virtual_memory().available
-    with contextlib.suppress(OSError, ValueError):
-        memory = min(memory, int(Path("/sys/fs/cgroup/memory.max").read_text()))
-    return max(1, min(int(MOST_PER_CORE * cores()), memory // MEMORY_PER_TEST))
+    for file in _MEMORY_LIMITS:
+        with contextlib.suppress(OSError, ValueError):
+            memory = min(memory, int(file.read_text()) - _OWN_MEMORY)
+    return max(1, memory // MEMORY_PER_TEST)
 
 
 def idle_cores() -> int:

@@ -2,8 +2,10 @@
 
 import argparse
 import contextlib
+import importlib.util
 import io
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -63,13 +65,21 @@ def installed(packages: list[str]) -> Iterator[str]:
     """Install packages for the submissions; yield the folder that has them, if any."""
     with tempfile.TemporaryDirectory(prefix="packages-") as target:
         os.chmod(target, 0o755)
-        pip = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
-        if (
-            packages
-            and subprocess.run([*pip, "--target", target, *packages], umask=0o22).returncode
-        ):
-            raise Unusable(f"pip could not install {' '.join(packages)}")
+        if packages:
+            command = [*_installer(), "--quiet", "--target", target, *packages]
+            if subprocess.run(command, umask=0o22).returncode:
+                raise Unusable(f"could not install {' '.join(packages)}")
         yield os.path.realpath(target) if packages else ""
+
+
+def _installer() -> list[str]:
+    """Return a command that installs packages for this Python. uv's environments have no pip."""
+    if importlib.util.find_spec("pip"):
+        return [sys.executable, "-m", "pip", "install", "--disable-pip-version-check"]
+    if uv := shutil.which("uv"):
+        # Files from its cache would keep their mode, and programs may run as another user.
+        return [uv, "pip", "install", "--no-cache", "--python", sys.executable]
+    raise Unusable(f"--with needs pip or uv: run `{sys.executable} -m ensurepip`")
 
 
 @contextlib.contextmanager

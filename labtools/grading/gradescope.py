@@ -11,13 +11,13 @@ import threading
 from pathlib import Path
 
 from labtools.catalog import REQUIRED, parse_labs
-from labtools.grading import command, reports
+from labtools.grading import budget, command, reports
 from labtools.grading.grade import Grader, Listener, unjudged
 from labtools.grading.results import LabResult
 from labtools.grading.submissions import Unusable
 
 DEADLINE = 540  # s; Gradescope's default timeout is 600
-JOBS = 4  # its default container has half a processor, but may see all of its host's
+JOBS = 4  # at most: its default container has half a processor, but may see all of its host's
 
 
 class ResultsFile(Listener):
@@ -65,7 +65,7 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("--labs", type=parse_labs, default=list(REQUIRED), help="such as 1,3,6b (default: 1 to 6)")
     add("--root", type=Path, default=Path("/autograder"), help="it has submission/ and results/")
     command.add_options(parser)
-    parser.set_defaults(deadline=DEADLINE, jobs=JOBS)
+    parser.set_defaults(deadline=DEADLINE, jobs=min(JOBS, budget.jobs_in_memory()))
     return parser.parse_args(argv)
 
 

@@ -1,10 +1,11 @@
 """Gradescope's autograder always leaves a valid results.json."""
 
 import json
+from types import SimpleNamespace
 
 import pytest
 
-from labtools.grading import gradescope
+from labtools.grading import budget, gradescope
 from labtools.grading.jobs import Outcome
 from labtools.waiting import wait_until
 from tests.grading.scripted import HANGS, lab1
@@ -44,3 +45,12 @@ def test_the_run_ends_at_its_deadline(arguments, stored, tmp_path):
     assert gradescope.main([*arguments, "--deadline", "1"]) == 0
     assert "the deadline of the run has passed" in stored()["tests"][0]["output"]
     assert "Not all tests could be judged" in stored()["output"]
+
+
+@pytest.mark.parametrize("limit, jobs", [(384 << 20, 1), (768 << 20, 3), (6 << 30, 4), ("max", 4)])
+def test_the_container_s_memory_limits_the_jobs(monkeypatch, tmp_path, limit, jobs):
+    (tmp_path / "limit").write_text(f"{limit}\n")
+    monkeypatch.setattr(budget, "_MEMORY_LIMITS", [tmp_path / "absent", tmp_path / "limit"])
+    monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(available=64 << 30))
+    assert gradescope.parse_args([]).jobs == jobs
+    assert gradescope.parse_args(["--jobs", "9"]).jobs == 9

@@ -116,6 +116,12 @@ def test_too_many_processes_are_ended_and_reported(site, before):
     assert (outcome["score"], outcome["tries"]) == (0, 1)
 
 
+def test_stricter_limits_of_the_grader_keep_the_sandbox_and_hold_for_programs(site, before):
+    limits = ["prlimit", f"--fsize={64 << 20}", "--nofile=500"]
+    source = "from resource import *; exit(f'{getrlimit(RLIMIT_NOFILE)} {getrlimit(RLIMIT_CORE)}')"
+    assert outcome_of(source, site, limits + before)["remarks"][0].startswith("(500, 500) (0, 0)")
+
+
 def test_programs_end_when_the_grader_is_killed(site, before, tmp_path):
     mark = uuid.uuid4().hex
     lab1(

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import resource
 import shutil
 import threading
 import time
@@ -64,7 +65,7 @@ class Limited(Sandbox):
             powerless = [f"--reuid={self.uid}", f"--regid={self.uid}", "--clear-groups"]
         return [
             *(tool("setpriv"), "--no-new-privs", *powerless),
-            *(tool("prlimit"), *(f"--{name}={limit}" for name, limit in LIMITS.items())),
+            *(tool("prlimit"), *(f"--{name}={limit}" for name, limit in _limits().items())),
             *(tool("env"), "-C", str(cwd), *super().command(cwd)),
         ]
 
@@ -75,6 +76,15 @@ class Limited(Sandbox):
             self.overrun = self.overrun or _exceeded(processes)
             if self.overrun:
                 kill_all(processes)
+
+
+def _limits() -> dict[str, int]:
+    """Return LIMITS, or this process's own hard limit where that is lower: it cannot be raised."""
+    limits = {}
+    for name, limit in LIMITS.items():
+        _, hard = resource.getrlimit(getattr(resource, f"RLIMIT_{name.upper()}"))
+        limits[name] = limit if hard == resource.RLIM_INFINITY else min(limit, hard)
+    return limits
 
 
 def _exceeded(processes: list[psutil.Process]) -> str:

@@ -17,7 +17,9 @@ INHERITED = "PATH", "LANG", "LC_ALL", "LD_LIBRARY_PATH", "SYSTEMROOT", "COMSPEC"
 def executable() -> Path:
     """Return the interpreter itself, not a virtual environment's link to it."""
     if sys.platform == "win32":
-        return Path(sys.base_prefix, "python.exe")
+        # The Microsoft Store's Python may only be started through its alias, not from its folder.
+        # This is the path that `venv` uses; it must not be resolved.
+        return Path(getattr(sys, "_base_executable", sys.executable))
     base = Path(sys.base_prefix, "bin", "python{}.{}".format(*sys.version_info))
     return (base if base.exists() else Path(sys.executable)).resolve()
 
