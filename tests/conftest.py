@@ -34,9 +34,6 @@ settings.register_profile(
 )
 settings.load_profile("labs")
 
-# Fixtures that start a ring or a page for all tests of a file that use them.
-SHARED = {"watched", "lone"}
-
 
 def pytest_addoption(parser):
     text = "grade the folders lab01_udp to lab06_raft in DIR, instead of testing this project"
@@ -87,8 +84,7 @@ def pytest_collection_modifyitems(config, items):
     if workers := getattr(config, "workerinput", {}).get("workercount"):
         groups = collections.defaultdict(list)
         for item in items:
-            shared = SHARED.intersection(item.fixturenames)
-            group = (item.path, *shared) if shared else item
+            group = item.path if "shared_spawn" in item.fixturenames else item
             groups["browser" if "browser" in item.fixturenames else group].append(item)
         chance = random.Random(0).random
 
@@ -113,6 +109,14 @@ def labs() -> Path:
 @pytest.fixture
 def spawn(request, labs):
     """Start scripts: `spawn("lab01_udp/server.py", 0)`. All of them end with the test."""
+    with spawning(labs) as start:
+        request.node.scripts = start.scripts
+        yield start
+
+
+@pytest.fixture(scope="module")
+def shared_spawn(request, labs):
+    """Start scripts for all tests of a file, which then run in a row and must not harm them."""
     with spawning(labs) as start:
         request.node.scripts = start.scripts
         yield start
@@ -177,8 +181,9 @@ def browser(chrome):
 def pytest_runtest_makereport(item, call):
     report = yield
     if report.failed:
-        for script in getattr(item, "scripts", []):
-            report.sections.append(("process", script.transcript()))
+        for node in item.listchain():
+            for script in getattr(node, "scripts", []):
+                report.sections.append(("process", script.transcript()))
     return report
 
 

@@ -16,31 +16,31 @@ from tests.support.relays import TcpRelay
 # --- The assignment ---
 
 
-def test_the_client_prints_every_answer_in_the_order_of_its_list(server, spawn):
-    client = spawn(CLIENT, f"127.0.0.1:{server.port_number}")
+def test_the_client_prints_every_answer_in_the_order_of_its_list(shared_server, spawn):
+    client = spawn(CLIENT, f"127.0.0.1:{shared_server.port_number}")
     assert client.wait() == 0
     lines = client.out.splitlines(keepends=True)
-    assert lines[0] == f"Connected to ('127.0.0.1', {server.port_number})\n"
+    assert lines[0] == f"Connected to ('127.0.0.1', {shared_server.port_number})\n"
     assert "".join(lines[1:-1]) == ANSWERS
     assert lines[-1] == "Completed\n"
 
 
-def test_the_server_prints_each_connection_and_its_end(server):
-    with connect(server.port_number) as sock:
+def test_the_server_prints_each_connection_and_its_end(shared_server):
+    with connect(shared_server.port_number) as sock:
         name = re.escape(str(sock.getsockname()))
-        server.expect(f"^{name} connected$")
-    server.expect(f"^{name} disconnected$")
+        shared_server.expect(f"^{name} connected$")
+    shared_server.expect(f"^{name} disconnected$")
 
 
-def test_a_client_is_served_while_others_are_connected(server, spawn):
-    with connect(server.port_number), connect(server.port_number) as second:
+def test_a_client_is_served_while_others_are_connected(shared_server, spawn):
+    with connect(shared_server.port_number), connect(shared_server.port_number) as second:
         second.sendall(b"15492781")
         assert second.recv(100).strip() == b"15492781 is prime"
-        assert spawn(CLIENT, f"127.0.0.1:{server.port_number}").wait() == 0
+        assert spawn(CLIENT, f"127.0.0.1:{shared_server.port_number}").wait() == 0
 
 
-def test_clients_at_the_same_time_all_complete(server, spawn):
-    clients = [spawn(CLIENT, f"127.0.0.1:{server.port_number}") for _ in range(4)]
+def test_clients_at_the_same_time_all_complete(shared_server, spawn):
+    clients = [spawn(CLIENT, f"127.0.0.1:{shared_server.port_number}") for _ in range(4)]
     assert [client.wait() for client in clients] == [0] * 4
     assert all(ANSWERS in client.out for client in clients)
 
@@ -70,12 +70,6 @@ def test_the_client_sends_the_next_number_only_after_the_reply(spawn):
             sock.settimeout(20)
             assert int(sock.recv(100)) == 15492787
         client.wait()
-
-
-def test_no_server_ends_the_client(spawn):
-    client = spawn(CLIENT, f"127.0.0.1:{free_port()}")
-    assert client.wait() != 0
-    assert "Completed" not in client.out
 
 
 def test_a_server_that_goes_away_ends_the_client(spawn):

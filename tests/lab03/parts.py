@@ -15,9 +15,9 @@ RECOVERY = 10.0  # s, in which the parts find each other again
 class Parts:
     """Starts the parts of one pipeline, each on the ports that concern it."""
 
-    def __init__(self, spawn):
+    def __init__(self, spawn, ports=None):
         self.spawn = spawn
-        self.ports = [free_port() for _ in range(4)]
+        self.ports = ports or [free_port() for _ in range(4)]
 
     def server(self):
         script = self.spawn(SERVER, *self.ports)

@@ -39,8 +39,8 @@ ANSWERS = [
 ]
 
 
-def test_every_line_gets_exactly_one_line(pipeline):
-    client = pipeline.client()
+def test_every_line_gets_exactly_one_line(shared_pipeline):
+    client = shared_pipeline.client()
     for command, _ in ANSWERS:
         client.send("")
         client.send(command)
@@ -51,15 +51,15 @@ def test_every_line_gets_exactly_one_line(pipeline):
 
 
 @pytest.mark.parametrize("command, status", [("gcd 4 6", 0), ("gcd 4", 1), ("foo", 1)])
-def test_a_refused_command_on_the_command_line_is_exit_1(pipeline, command, status):
-    client = pipeline.spawn(CLIENT, *pipeline.ports[:2], "-c", command)
+def test_a_refused_command_on_the_command_line_is_exit_1(shared_pipeline, command, status):
+    client = shared_pipeline.spawn(CLIENT, *shared_pipeline.ports[:2], "-c", command)
     assert client.wait() == status
     assert len(client.lines) == 1 and client.err == ""
 
 
-def test_from_a_pipe_every_line_is_answered_before_the_next_and_none_is_missing(pipeline):
+def test_from_a_pipe_every_line_is_answered_before_the_next_and_none_is_missing(shared_pipeline):
     lines = [f"isprime {n}" for n in range(100)] + [f"gcd {n} 12" for n in range(100)]
-    client = pipeline.client()
+    client = shared_pipeline.client()
     client.write("\n".join(lines))  # the last without a line end
     client.close_stdin()
     assert client.wait() == 0
@@ -99,11 +99,11 @@ def test_an_answer_to_another_client_is_not_taken_for_the_awaited_one(parts, lin
     assert client.lines == [other, own, "2 is no answer", "1 was next", "2 was last"]
 
 
-def test_output_that_is_held_up_does_not_count_as_a_missing_answer(pipeline):
+def test_output_that_is_held_up_does_not_count_as_a_missing_answer(shared_pipeline):
     """A pipe holds 64 KB. What is behind it here, such as `less`, reads only after 5 s."""
     command = '"$0" "$@" | { sleep 5; cat; }'
-    python = (sys.executable, ROOT / CLIENT, *pipeline.ports[:2])
-    client = pipeline.spawn(Path("/bin/sh"), "-c", command, *python, interpreter=())
+    python = (sys.executable, ROOT / CLIENT, *shared_pipeline.ports[:2])
+    client = shared_pipeline.spawn(Path("/bin/sh"), "-c", command, *python, interpreter=())
     number = "7" * 900
     client.write(f"gcd {number} {number}\n" * 30)
     client.close_stdin()
@@ -111,11 +111,11 @@ def test_output_that_is_held_up_does_not_count_as_a_missing_answer(pipeline):
     assert client.lines == [f"gcd for {number} {number} is {number}"] * 30
 
 
-def test_answers_to_other_clients_are_printed_at_once(pipeline):
-    waiting = pipeline.client()
+def test_answers_to_other_clients_are_printed_at_once(shared_pipeline):
+    waiting = shared_pipeline.client()
     waiting.send("isprime 3")
     waiting.expect("3 is prime")
-    other = pipeline.client()
+    other = shared_pipeline.client()
     other.send("isprime 1000003")
     waiting.expect("1000003 is prime")
 
@@ -129,12 +129,12 @@ def test_a_line_is_written_at_once_with_its_end(monkeypatch):
     assert "".join(written) == written[0] == "7 is prime\n"
 
 
-def test_an_answer_to_another_client_leaves_the_typed_line_on_the_screen(pipeline):
-    typing = pipeline.client(tty=True)
+def test_an_answer_to_another_client_leaves_the_typed_line_on_the_screen(shared_pipeline):
+    typing = shared_pipeline.client(tty=True)
     typing.expect("> ")
     typing.write("isprime 1")
     typing.expect("isprime 1")
-    other = pipeline.client()
+    other = shared_pipeline.client()
     other.send("gcd 8 12")
     typing.expect(r"gcd for 8 12 is 4\n\s*> isprime 1")
     typing.write("3\n")
@@ -168,15 +168,15 @@ def test_after_a_stop_during_a_command_answers_still_go_above_the_typed_line(pip
     assert "isprime 1gcd" not in client.out
 
 
-def test_control_characters_in_an_answer_do_not_reach_the_terminal(pipeline):
-    client = pipeline.client()
+def test_control_characters_in_an_answer_do_not_reach_the_terminal(shared_pipeline):
+    client = shared_pipeline.client()
     client.send("gcd \x1b[2J 1")
     client.expect(r"gcd \\x1b\[2J 1 : expected")
     assert "\x1b" not in client.out
 
 
-def test_many_clients_get_every_answer_they_asked_for(pipeline):
-    clients = [pipeline.client() for _ in range(6)]
+def test_many_clients_get_every_answer_they_asked_for(shared_pipeline):
+    clients = [shared_pipeline.client() for _ in range(6)]
     for k, client in enumerate(clients):
         client.write("".join(f"gcd {k} {n}\n" for n in range(50)))
         client.close_stdin()
@@ -186,8 +186,8 @@ def test_many_clients_get_every_answer_they_asked_for(pipeline):
         assert all(f"gcd for {k} {n} is " in client.out for n in range(50))
 
 
-def test_a_line_longer_than_the_server_takes_is_refused_by_the_client(pipeline):
-    client = pipeline.client()
+def test_a_line_longer_than_the_server_takes_is_refused_by_the_client(shared_pipeline):
+    client = shared_pipeline.client()
     client.send("isprime " + "1" * 70_000)
     client.expect("The line is longer than 60000 bytes")
     client.send("isprime 7")
@@ -204,9 +204,9 @@ def test_a_line_longer_than_the_server_takes_is_refused_by_the_client(pipeline):
     ],
     ids=["CRLF and tabs", "NUL", "1 MB", "empty lines"],
 )
-def test_input_of_any_kind_from_a_pipe_is_answered(pipeline, typed, printed):
+def test_input_of_any_kind_from_a_pipe_is_answered(shared_pipeline, typed, printed):
     environment = {"LANG": "C", "TERM": "dumb", "http_proxy": "http://127.0.0.1:1"}
-    client = pipeline.client(env=environment)
+    client = shared_pipeline.client(env=environment)
     client.write(typed)
     client.close_stdin()
     assert client.wait() == 0

@@ -23,14 +23,14 @@ from tests.lab03.parts import CLIENT, GCD, PRIME, RECOVERY, SERVER, Peer
         ("gcd 17 5", "gcd for 17 5 is 1"),
     ],
 )
-def test_a_command_from_the_terminal_is_answered(pipeline, command, answer):
-    client = pipeline.client()
+def test_a_command_from_the_terminal_is_answered(shared_pipeline, command, answer):
+    client = shared_pipeline.client()
     client.send(command)
     client.expect(f"^{answer}$")
 
 
-def test_two_clients_work_at_the_same_time(pipeline):
-    first, second = pipeline.client(), pipeline.client()
+def test_two_clients_work_at_the_same_time(shared_pipeline):
+    first, second = shared_pipeline.client(), shared_pipeline.client()
     first.send("isprime 101")
     first.expect("^101 is prime$")
     second.send("gcd 100 75")
@@ -39,12 +39,12 @@ def test_two_clients_work_at_the_same_time(pipeline):
     first.expect("^100 is not prime$")
 
 
-def test_a_client_of_any_author_gets_its_answer(pipeline):
+def test_a_client_of_any_author_gets_its_answer(shared_pipeline):
     with Peer() as peer:
-        outputs = peer.connect(zmq.SUB, pipeline.ports[1])
+        outputs = peer.connect(zmq.SUB, shared_pipeline.ports[1])
 
         def answered():
-            peer.ask(pipeline.ports[0], b"isprime 13")
+            peer.ask(shared_pipeline.ports[0], b"isprime 13")
             return outputs.poll(200) and outputs.recv() == b"13 is prime"
 
         wait_until(answered, "an answer on client_outputs")
@@ -71,9 +71,11 @@ def test_a_worker_of_any_author_gets_its_lines_and_its_answers_are_published(par
         wait_until(printed, "the answer to reach the client")
 
 
-def test_a_client_whose_output_has_no_reader_ends_with_the_next_answer_to_any_client(pipeline):
-    client = pipeline.client(head=0)
-    other = pipeline.client()
+def test_a_client_whose_output_has_no_reader_ends_with_an_answer_to_any_client(
+    shared_pipeline,
+):
+    client = shared_pipeline.client(head=0)
+    other = shared_pipeline.client()
 
     def ended():
         other.send("isprime 7")

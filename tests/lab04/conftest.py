@@ -10,14 +10,24 @@ from tests.lab04.scripts import SERVER
 from tests.support.harness import load
 
 
-@pytest.fixture
-def server(spawn):
+def start_server(spawn):
     script = spawn(SERVER, 0)
     script.address = f"127.0.0.1:{script.port()}"
     return script
 
 
+@pytest.fixture
+def server(spawn):
+    return start_server(spawn)
+
+
 @pytest.fixture(scope="module")
+def shared_server(shared_spawn):
+    """A server for the tests of a file that only call it."""
+    return start_server(shared_spawn)
+
+
+@pytest.fixture(scope="session")
 def proto():
     """(messages, services) of our service.proto."""
     return load(ROOT / "lab04_grpc/rpc.py").compile_proto("service.proto")
@@ -26,6 +36,12 @@ def proto():
 @pytest.fixture
 def stub(server, proto):
     with grpc.insecure_channel(server.address) as channel:
+        yield proto[1].TextToolsStub(channel)
+
+
+@pytest.fixture
+def shared_stub(shared_server, proto):
+    with grpc.insecure_channel(shared_server.address) as channel:
         yield proto[1].TextToolsStub(channel)
 
 

@@ -12,11 +12,11 @@ from labtools.waiting import wait_until
 from tests.lab04.scripts import CLIENT, COMMANDS, SERVER
 
 
-@pytest.fixture
-def port(spawn):
+@pytest.fixture(scope="module")
+def port(shared_spawn):
     """The port of a server started as the assignment has it."""
     port = free_port()
-    spawn(SERVER, port)
+    shared_spawn(SERVER, port)
     wait_until(lambda: listens(port), "the server to listen")
     return port
 
@@ -25,20 +25,14 @@ def port(spawn):
 
 
 def test_a_session_of_the_assignment(port, spawn):
+    """The output has a blank line after `reverse` and `split` only."""
     client = spawn(CLIENT, f"127.0.0.1:{port}")
     client.write("reverse Hello there!\nsplit Hello there!\nisprime 2 5 9\nexit\n")
     assert client.wait() == 0
-    lines = [line.removeprefix("> ").strip() for line in client.lines]
-    assert [line for line in lines if line] == [
-        'message: "!ereht olleH"',
-        "number: 2",
-        'parts: "Hello"',
-        'parts: "there!"',
-        "2 is prime",
-        "5 is prime",
-        "9 is not prime",
-        "Shutting down",
-    ]
+    assert client.out == (
+        'message: "!ereht olleH"\n\nnumber: 2\nparts: "Hello"\nparts: "there!"\n\n'
+        "2 is prime\n5 is prime\n9 is not prime\nShutting down\n"
+    )
 
 
 def test_clients_are_served_at_the_same_time(port, spawn):
@@ -62,16 +56,6 @@ def test_an_idle_client_does_not_stop_another(port, spawn):
 
 
 # --- Ours: the session ---
-
-
-def test_the_output_has_a_blank_line_after_reverse_and_split_only(server, spawn):
-    client = spawn(CLIENT, server.address)
-    client.write("reverse Hello there!\nsplit Hello there!\nisprime 2 5 9\nexit\n")
-    assert client.wait() == 0
-    assert client.out == (
-        'message: "!ereht olleH"\n\nnumber: 2\nparts: "Hello"\nparts: "there!"\n\n'
-        "2 is prime\n5 is prime\n9 is not prime\nShutting down\n"
-    )
 
 
 OUTPUTS = [
@@ -104,8 +88,8 @@ OUTPUTS = [
 ]
 
 
-def test_every_command_prints_exactly_this(server, spawn):
-    client = spawn(CLIENT, server.address)
+def test_every_command_prints_exactly_this(shared_server, spawn):
+    client = spawn(CLIENT, shared_server.address)
     for command, _ in OUTPUTS:
         client.send(command)
     client.close_stdin()
@@ -130,8 +114,8 @@ def test_an_answer_of_isprime_is_printed_before_the_next_has_come(fake, spawn):
     client.expect("^the second$")
 
 
-def test_the_prompt_is_there_on_a_terminal_with_history_and_completion(server, spawn):
-    client = spawn(CLIENT, server.address, tty=True, env={"TERM": "dumb"})
+def test_the_prompt_is_there_on_a_terminal_with_history_and_completion(shared_server, spawn):
+    client = spawn(CLIENT, shared_server.address, tty=True, env={"TERM": "dumb"})
     client.expect("> ")
     client.send("reverse abc")
     client.expect('message: "cba"')
@@ -143,8 +127,8 @@ def test_the_prompt_is_there_on_a_terminal_with_history_and_completion(server, s
     assert client.wait(5) == 0
 
 
-def test_a_text_over_the_message_limit_is_one_line(server, spawn):
-    client = spawn(CLIENT, server.address)
+def test_a_text_over_the_message_limit_is_one_line(shared_server, spawn):
+    client = spawn(CLIENT, shared_server.address)
     client.send("reverse " + "x" * (5 << 20))
     client.expect("^Too long: a text and its answer may have 4 MB each$")
     client.send("reverse abc")
@@ -164,16 +148,18 @@ def test_a_text_over_the_message_limit_is_one_line(server, spawn):
     ],
     ids=["CRLF and tabs", "NUL and escape", "1 MB", "empty lines"],
 )
-def test_input_of_any_kind_from_a_pipe_is_answered(server, spawn, typed, printed):
-    client = spawn(CLIENT, server.address, env={"LANG": "C", "TERM": "dumb"})
+def test_input_of_any_kind_from_a_pipe_is_answered(shared_server, spawn, typed, printed):
+    client = spawn(CLIENT, shared_server.address, env={"LANG": "C", "TERM": "dumb"})
     client.write(typed)
     client.close_stdin()
     assert client.wait() == 0
     assert (client.out, client.err) == (printed + "Shutting down\n", "")
 
 
-def test_characters_that_the_output_cannot_encode_are_replaced(server, spawn):
-    client = spawn(CLIENT, server.address, env={"PYTHONIOENCODING": "ascii", "PYTHONUTF8": "0"})
+def test_characters_that_the_output_cannot_encode_are_replaced(shared_server, spawn):
+    client = spawn(
+        CLIENT, shared_server.address, env={"PYTHONIOENCODING": "ascii", "PYTHONUTF8": "0"}
+    )
     client.write("reverse 日本\nreverse abc\n")
     client.close_stdin()
     assert client.wait() == 0
@@ -201,9 +187,9 @@ def test_ipv6_and_a_host_that_does_not_resolve(spawn):
     nowhere.expect("^The server no-such-host.invalid:1 is unavailable$")
 
 
-def test_proxies_in_the_environment_are_not_used(server, spawn):
+def test_proxies_in_the_environment_are_not_used(shared_server, spawn):
     proxy = f"http://127.0.0.1:{free_port()}"
-    client = spawn(CLIENT, server.address, env={"http_proxy": proxy, "https_proxy": proxy})
+    client = spawn(CLIENT, shared_server.address, env={"http_proxy": proxy, "https_proxy": proxy})
     client.send("reverse abc")
     client.expect("cba")
 

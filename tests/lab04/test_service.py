@@ -14,9 +14,9 @@ from tests.support.patches import FEW_DESCRIPTORS
 END = 5.0  # s from a signal to the exit, on a busy machine
 
 
-def test_an_empty_delimiter_is_an_invalid_argument(stub, proto):
+def test_an_empty_delimiter_is_an_invalid_argument(shared_stub, proto):
     with pytest.raises(grpc.RpcError) as error:
-        stub.split(proto[0].SplitRequest(text="abc", delim=""), timeout=20)
+        shared_stub.split(proto[0].SplitRequest(text="abc", delim=""), timeout=20)
     assert error.value.code() == grpc.StatusCode.INVALID_ARGUMENT
 
 
@@ -24,14 +24,14 @@ def test_an_empty_delimiter_is_an_invalid_argument(stub, proto):
     "text, delim, parts",
     [("a,b,,c", ",", ["a", "b", "", "c"]), ("a<>b", "<>", ["a", "b"]), ("", ",", [""])],
 )
-def test_split_divides_at_every_delimiter(stub, proto, text, delim, parts):
-    reply = stub.split(proto[0].SplitRequest(text=text, delim=delim), timeout=20)
+def test_split_divides_at_every_delimiter(shared_stub, proto, text, delim, parts):
+    reply = shared_stub.split(proto[0].SplitRequest(text=text, delim=delim), timeout=20)
     assert (reply.number, list(reply.parts)) == (len(parts), parts)
 
 
-def test_a_reply_may_be_as_long_as_a_client_takes(stub, proto):
+def test_a_reply_may_be_as_long_as_a_client_takes(shared_stub, proto):
     """Each part takes two bytes more than its text; a client takes 4 MiB."""
-    longest = stub.split(proto[0].SplitRequest(text="," * 2_000_000, delim=","), timeout=20)
+    longest = shared_stub.split(proto[0].SplitRequest(text="," * 2_000_000, delim=","), timeout=20)
     assert longest.number == 2_000_001
 
 
@@ -43,14 +43,14 @@ def test_a_reply_may_be_as_long_as_a_client_takes(stub, proto):
     ],
     ids=["in characters", "in bytes"],
 )
-def test_a_reply_that_a_client_could_not_take_is_not_sent(stub, proto, text, reason):
+def test_a_reply_that_a_client_could_not_take_is_not_sent(shared_stub, proto, text, reason):
     with pytest.raises(grpc.RpcError) as raised:
-        stub.split(proto[0].SplitRequest(text=text, delim=","), timeout=20)
+        shared_stub.split(proto[0].SplitRequest(text=text, delim=","), timeout=20)
     assert reason in raised.value.details()
     assert raised.value.code() == grpc.StatusCode.RESOURCE_EXHAUSTED
 
 
-def test_isprime_answers_each_number_before_the_next_is_sent(stub, proto):
+def test_isprime_answers_each_number_before_the_next_is_sent(shared_stub, proto):
     step = threading.Semaphore(0)
 
     def numbers():
@@ -58,7 +58,7 @@ def test_isprime_answers_each_number_before_the_next_is_sent(stub, proto):
             yield proto[0].IsPrimeRequest(num=num)
             step.acquire(timeout=20)
 
-    replies = stub.isprime(numbers(), timeout=30)
+    replies = shared_stub.isprime(numbers(), timeout=30)
     for expected in ("2 is prime", "9 is not prime", "2147483647 is prime"):
         assert next(replies).text == expected
         step.release()

@@ -6,7 +6,7 @@ import pytest
 
 from tests.lab05.loop import Loop
 from tests.lab05.parts import FakeHost, membership, serving_node
-from tests.lab05.ring import Rpc
+from tests.lab05.ring import Ring, Rpc
 
 
 @pytest.fixture
@@ -32,3 +32,9 @@ def node():
 def loop():
     with Loop() as loop:
         yield loop
+
+
+@pytest.fixture(scope="module")
+def lone_ring(shared_spawn):
+    """A ring of one node, for the tests of a file that leave it so and have keys of their own."""
+    return Ring(shared_spawn, 1)

@@ -12,13 +12,12 @@ from tests.support.patches import FEW_DESCRIPTORS
 from tests.support.relays import TcpRelay
 
 
-def test_connect_tells_what_is_there(spawn):
-    ring = Ring(spawn, 1)
+def test_connect_tells_what_is_there(spawn, lone_ring):
     client = spawn("lab05_chord/Client.py")
     client.send(f"connect 127.0.0.1:{free_port()}")
-    client.send(f"connect {ring.address}")
+    client.send(f"connect {lone_ring.address}")
     client.expect("Connected to Registry")
-    client.send(f"connect 127.0.0.1:{ring.nodes[0].port}")
+    client.send(f"connect 127.0.0.1:{lone_ring.nodes[0].port}")
     client.expect("Connected to Node")
     client.send("quit")
     assert client.wait() == 0
@@ -116,20 +115,18 @@ def test_of_several_saves_of_one_key_at_the_same_time_one_succeeds(spawn, rpc):
         assert text == f"text {winners[0]}"
 
 
-def test_keys_are_any_text_but_none(spawn):
-    ring = Ring(spawn, 1)
+def test_keys_are_any_text_but_none(lone_ring):
     lines = ['save "Набережные Челны" ÿ \U0001f600', 'get "Набережные Челны"', 'save "" x', "find"]
-    answers = ring.ask(*lines, at=ring.nodes[0])
+    answers = lone_ring.ask(*lines, at=lone_ring.nodes[0])
     assert answers[:2] == ["True, Набережные Челны is saved in node 24"] * 2
     assert answers[2] == "ÿ \U0001f600"
     assert len(answers) == 5 and "needs a key" in answers[3] and "needs one key" in answers[4]
 
 
-def test_a_line_of_the_wrong_form_gets_one_that_shows_the_right_one(spawn):
-    ring = Ring(spawn, 1)
+def test_a_line_of_the_wrong_form_gets_one_that_shows_the_right_one(lone_ring):
     lines = ["save 'Nizhny Novgorod' x", 'save "Kazan x', "save Kazan", "find Some Key", "get 'a'"]
     saving = 'save needs a key and a text: save "some key" some text'
-    assert ring.ask(*lines, at=ring.nodes[0]) == [
+    assert lone_ring.ask(*lines, at=lone_ring.nodes[0]) == [
         *[saving] * 3,
         'find needs one key: find "some key"',
         'get needs one key: get "some key"',

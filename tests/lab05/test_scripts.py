@@ -22,9 +22,9 @@ JOINS = [
 ]
 
 
-@pytest.fixture
-def example(spawn):
-    return Ring(spawn, 6)
+@pytest.fixture(scope="module")
+def example(shared_spawn):
+    return Ring(shared_spawn, 6)
 
 
 # --- The assignment ---
@@ -91,16 +91,15 @@ def test_a_node_without_a_registry_gives_up_soon(spawn):
     assert node.out == "" and "no registry" in node.err and len(node.err.splitlines()) == 1
 
 
-def test_a_node_whose_port_is_taken_registers_nowhere(spawn):
-    ring = Ring(spawn, 1)
-    address = f"127.0.0.1:{ring.nodes[0].port}"
-    node = spawn("lab05_chord/Node.py", ring.address, address)
+def test_a_node_whose_port_is_taken_registers_nowhere(spawn, lone_ring):
+    address = f"127.0.0.1:{lone_ring.nodes[0].port}"
+    node = spawn("lab05_chord/Node.py", lone_ring.address, address)
     assert node.wait() == 1
     assert address in node.err and len(node.err.splitlines()) == 1
-    assert ring.ask("get_info") == [f"24: {address}"]
-    registry = spawn("lab05_chord/Registry.py", ring.address, 5)
+    assert lone_ring.ask("get_info") == [f"24: {address}"]
+    registry = spawn("lab05_chord/Registry.py", lone_ring.address, 5)
     assert registry.wait() == 1
-    assert ring.address in registry.err and len(registry.err.splitlines()) == 1
+    assert lone_ring.address in registry.err and len(registry.err.splitlines()) == 1
 
 
 def test_port_0_is_any_port_and_is_named(spawn):
@@ -145,14 +144,13 @@ def test_others_reach_a_node_by_what_it_announces(spawn, rpc):
             assert node.wait() == 0
 
 
-def test_a_node_that_announces_the_address_of_another_is_refused(spawn):
-    ring = Ring(spawn, 1)
-    taken = f"127.0.0.1:{ring.nodes[0].port}"
+def test_a_node_that_announces_the_address_of_another_is_refused(spawn, lone_ring):
+    taken = f"127.0.0.1:{lone_ring.nodes[0].port}"
     address = f"127.0.0.1:{free_port()}"
-    node = spawn("lab05_chord/Node.py", ring.address, address, "--announce", taken)
+    node = spawn("lab05_chord/Node.py", lone_ring.address, address, "--announce", taken)
     assert node.wait() == 1
     assert taken in node.err and len(node.err.splitlines()) == 1
-    assert ring.ask("get_info") == [f"{ring.nodes[0].id}: {taken}"]
+    assert lone_ring.ask("get_info") == [f"{lone_ring.nodes[0].id}: {taken}"]
 
 
 def test_a_node_that_others_cannot_reach_is_refused(spawn):

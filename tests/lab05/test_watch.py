@@ -7,7 +7,6 @@ import zlib
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.processes import spawning
 from labtools.waiting import wait_until
 from tests.lab05.example import CLOCKWISE, FINGERS
 from tests.lab05.page import Page, shows
@@ -18,13 +17,11 @@ WELL = dict.fromkeys(CLOCKWISE, "in sync")
 
 
 @pytest.fixture(scope="module")
-def watched():
+def watched(shared_spawn):
     """The assignment's ring and its page, for tests that leave its nodes alone."""
-    with spawning() as spawn:
-        ring = Ring(spawn, 6)
-        page = Page(spawn, ring.address)
-        page.wait_for(WELL)
-        yield page
+    page = Page(shared_spawn, Ring(shared_spawn, 6).address)
+    page.wait_for(WELL)
+    return page
 
 
 @pytest.fixture

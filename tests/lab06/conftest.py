@@ -16,6 +16,20 @@ def start(spawn, tmp_path):
     return lambda size, *options, **more: Cluster(spawn, tmp_path, size, *options, **more)
 
 
+@pytest.fixture(scope="module")
+def three(shared_spawn, tmp_path_factory):
+    """A cluster for the tests of a file that leave it running and have keys of their own."""
+    return Cluster(shared_spawn, tmp_path_factory.mktemp("three"), 3)
+
+
+@pytest.fixture(scope="module")
+def one(shared_spawn, tmp_path_factory):
+    """The same with one server, which leads."""
+    cluster = Cluster(shared_spawn, tmp_path_factory.mktemp("one"), 1)
+    cluster.leader()
+    return cluster
+
+
 @pytest.fixture
 def relay():
     with contextlib.ExitStack() as relays:

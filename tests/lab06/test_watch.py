@@ -235,14 +235,11 @@ def test_what_makes_no_sense_is_refused_with_its_reason(lone, action, body):
 
 
 @pytest.fixture(scope="module")
-def lone(tmp_path_factory):
+def lone(shared_spawn, tmp_path_factory):
     """Return the port of a watch.py whose servers do not run."""
-    from labtools.processes import running
-
     folder = tmp_path_factory.mktemp("lone")
     (folder / "config.conf").write_text(f"0 127.0.0.1 {free_port()}\n")
-    with running("lab06_raft/watch.py", "--port", 0, cwd=folder) as script:
-        yield int(script.expect(r":(\d+)$")[1])
+    return int(shared_spawn("lab06_raft/watch.py", "--port", 0, cwd=folder).expect(r":(\d+)$")[1])
 
 
 def test_a_foreign_page_suspends_no_server(with_page):
