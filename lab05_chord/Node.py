@@ -173,10 +173,10 @@ class Heartbeats:
 
 
 async def leave(host: AsyncioHost, member: Member) -> None:
-    """Leave the ring in good order, however long that takes; a second signal ends it at once."""
+    """Leave the ring in good order, however long that takes; a later Ctrl-C ends it at once."""
 
-    async def end_at_next_signal() -> None:
-        await cli.stop_requested()
+    async def end_if_asked_again() -> None:
+        await cli.stop_repeated()
         if leaving.done():
             return  # the process ends in a moment
         if member.store.records:
@@ -184,7 +184,7 @@ async def leave(host: AsyncioHost, member: Member) -> None:
         os._exit(1 if member.store.records else 0)
 
     leaving = asyncio.create_task(member.leave())
-    host.spawn(end_at_next_signal())
+    host.spawn(end_if_asked_again())
     await asyncio.wait([leaving], timeout=LEAVE_SILENCE)
     if not leaving.done():
         cli.complain(f"still {unfinished(member)}; Ctrl-C ends it at once")

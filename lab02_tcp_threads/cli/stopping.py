@@ -15,11 +15,13 @@ import signal
 import socket
 import sys
 import threading
+import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 
 from .printing import complain, flush, say
 
+ECHO_TIME = 0.5  # s after a request to stop in which further signals are the same request
 STOP_SIGNALS = {signal.SIGINT, signal.SIGTERM}
 if sys.platform == "win32":
     STOP_SIGNALS.add(signal.SIGBREAK)
@@ -35,6 +37,7 @@ class Signals:
         self.sender.setblocking(False)
         self.lock = threading.Lock()
         self.act: Callable[[], object] | None = None  # None while no thread waits
+        self.latest = 0  # the signal for which `act` was called last
 
     def on_next(self, act: Callable[[], object]) -> None:
         with self.lock:
@@ -43,10 +46,11 @@ class Signals:
             self.act = act
 
     def wait(self) -> None:
-        while self.receiver.recv(1)[0] not in STOP_SIGNALS:
-            pass
+        number = 0
+        while number not in STOP_SIGNALS:
+            (number,) = self.receiver.recv(1)
         with self.lock:
-            act, self.act = self.act, None
+            act, self.act, self.latest = self.act, None, number
         assert act is not None
         act()
 
@@ -99,6 +103,20 @@ async def stop_requested() -> None:
     stop.set_running_or_notify_cancel()  # so that it takes a result even if we are cancelled
     on_signal(lambda: stop.set_result(None))
     await asyncio.wrap_future(stop)
+
+
+async def stop_repeated() -> None:
+    """Return when the user asks once more to stop, at least ECHO_TIME from now.
+
+    One request may come as several signals: `timeout` signals its child and then its whole group.
+    SIGHUP never counts: when a window is closed, the shell sends one and the kernel another.
+    """
+    earliest = time.monotonic() + ECHO_TIME
+    while True:
+        await stop_requested()
+        is_hangup = signal.Signals(catch_signals().latest).name == "SIGHUP"
+        if not is_hangup and time.monotonic() >= earliest:
+            return
 
 
 def end_on_signal(*last_words: str, tidy: Callable[[], object] = lambda: None) -> None:

@@ -30,6 +30,7 @@ from .stopping import (
     end_on_signal,
     interruptible,
     on_signal,
+    stop_repeated,
     stop_requested,
     wait_for_stop,
 )

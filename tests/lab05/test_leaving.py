@@ -1,10 +1,11 @@
 """Lab 5, a real ring that nodes join and leave: keys are handed over, and what is not is said."""
 
 import re
+import signal
 
 import pytest
 
-from labtools.waiting import wait_until
+from labtools.waiting import pass_time, wait_until
 from tests.lab05.ring import Ring, assert_all_found, load, save_some
 
 
@@ -163,3 +164,21 @@ def test_all_nodes_may_leave_at_once(spawn):
         # On a busy machine it may say that it is still at it.
         assert all(line.startswith("Node.py: still ") for line in node.err.splitlines())
     wait_until(lambda: ring.ask("get_info") == [], "an empty ring")
+
+
+@pytest.mark.skipif(signal.getsignal(signal.SIGHUP) is signal.SIG_IGN, reason="under nohup")
+def test_neither_a_doubled_signal_nor_a_closed_window_cuts_a_handoff_short(spawn, rpc):
+    ring = Ring(spawn, 2)
+    wait_until(lambda: rpc.is_whole(ring), "both nodes to be in sync")
+    keys = save_some(rpc, ring, 10)
+    other, node = ring.nodes
+    other.pause()
+    for signum in (signal.SIGHUP, signal.SIGHUP, signal.SIGINT, signal.SIGTERM):
+        node.signal(signum)
+        pass_time(0.02)  # or the system would merge equal signals
+    node.expect_err("still handing over keys")
+    node.signal(signal.SIGHUP)
+    pass_time(0.1)  # enough for it to end
+    other.resume()
+    assert node.wait() == 0
+    assert_all_found(rpc, ring, keys)
