@@ -7,9 +7,7 @@ import unicodedata
 
 import editing
 import shell
-
-if editing.AVAILABLE:
-    import termios
+from editing import is_editing
 
 # ANSI escape sequences
 CLEAR_ROW, SAVE_CURSOR, RESTORE_CURSOR, DOWN = "\r\x1b[K", "\x1b7", "\x1b8", "\x1b[{}B"
@@ -30,14 +28,6 @@ class Prompt(shell.Shell):
                 super().show(text)
 
 
-def is_editing() -> bool:
-    """Tell whether readline is at work: only then is the terminal's own line editing off."""
-    try:
-        return not (editing.AVAILABLE and termios.tcgetattr(0)[3] & termios.ICANON)
-    except termios.error:  # the window has been closed
-        return False
-
-
 def above(text: str, line: str) -> str:
     """Return the output that puts a text above the line on which the cursor is."""
     columns = shutil.get_terminal_size().columns
@@ -49,5 +39,5 @@ def above(text: str, line: str) -> str:
 
 def width(text: str) -> int:
     """Return how many columns of a terminal a text takes."""
-    spacing = (c for c in text if not unicodedata.combining(c))
+    spacing = (c for c in text.expandtabs() if not unicodedata.combining(c))
     return sum(2 if unicodedata.east_asian_width(c) in "WF" else 1 for c in spacing)

@@ -7,6 +7,7 @@ import contextlib
 import os
 import signal
 import sys
+import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -19,24 +20,44 @@ else:
     AVAILABLE = True
 
 HISTORY_LENGTH = 1000  # lines
+FOREGROUND_POLL = 0.05  # s; a shell sends no signal when `fg` brings back a job that runs
 
 
-def set_up(redraw: Callable[[], None]) -> None:
-    """Let Tab complete words; after Ctrl-Z and `fg`, go on editing and call `redraw`."""
+def set_up(
+    redraw: Callable[[], None], complete: Callable[[str, int], str | None] | None = None
+) -> None:
+    """Let Tab call `complete`; after Ctrl-Z and `fg`, go on editing and call `redraw`."""
 
     def suspend(number: int, frame: object) -> None:
-        restore_mode = save_mode()
+        restore_mode, was_editing = save_mode(), is_editing()
         signal.signal(signal.SIGTSTP, signal.SIG_DFL)
         signal.raise_signal(signal.SIGTSTP)  # returns when the process is continued
         signal.signal(signal.SIGTSTP, suspend)
+        if was_editing:  # else a command is running, which may go on after `bg`
+            wait_for_foreground()
         if restore_mode():
             redraw()
 
     if AVAILABLE:
         signal.signal(signal.SIGTSTP, suspend)
-        readline.set_completer_delims(" ")
-        if is_libedit():
-            readline.parse_and_bind("bind ^I rl_complete")
+        readline.set_completer(complete)
+        readline.set_completer_delims(" \t")
+        readline.parse_and_bind("bind ^I rl_complete" if is_libedit() else "tab: complete")
+
+
+def is_editing() -> bool:
+    """Tell whether a line is being edited: readline then turns the terminal's own editing off."""
+    try:
+        return not (AVAILABLE and termios.tcgetattr(0)[3] & termios.ICANON)
+    except termios.error:  # the window has been closed
+        return False
+
+
+def wait_for_foreground() -> None:
+    """Wait while this process is a background job: the terminal would stop it, even for `kill`."""
+    with contextlib.suppress(OSError):  # the window has been closed, or has no jobs
+        while AVAILABLE and os.tcgetpgrp(0) != os.getpgrp():
+            time.sleep(FOREGROUND_POLL)
 
 
 def is_libedit() -> bool:

@@ -91,18 +91,34 @@ class Shell(cmd.Cmd):
         self.failed = True
         self.show(text)
 
-    # --- What cmd.Cmd calls ---
+    # --- At a terminal: the methods of cmd.Cmd ---
+
+    def cmdloop(self, intro: str | None = None) -> None:
+        """Run as cmd.Cmd does, which cannot tell Ctrl-D from the typed word EOF."""
+        self.preloop()
+        if intro := intro or self.intro:
+            self.show(intro)
+        for line in map(self.precmd, self.typed_lines()):
+            if self.postcmd(self.onecmd(line), line):
+                break
+        self.postloop()
+
+    def typed_lines(self) -> Iterator[str]:
+        try:
+            while True:
+                editing.wait_for_foreground()
+                yield self.cmdqueue.pop(0) if self.cmdqueue else input(self.prompt)
+        except EOFError:  # Ctrl-D, which leaves the cursor behind the prompt
+            self.at_prompt = False
+            self.show("")
 
     def preloop(self) -> None:
-        editing.set_up(self.redraw)
+        editing.set_up(self.redraw, self.complete)
         self.history_file = open_history()
         self.at_prompt = True
 
     def onecmd(self, line: str) -> bool:
         self.at_prompt = False
-        if line == "EOF":  # Ctrl-D, which leaves the cursor behind the prompt
-            self.show("")
-            return True
         if self.history_file and line.strip():
             editing.remember(self.history_file)
         is_last = self.obey(line)
@@ -116,7 +132,15 @@ class Shell(cmd.Cmd):
         return "help" if name == "?" else name, "".join(rest), line
 
     def completenames(self, text: str, *ignored) -> list[str]:
-        return [f"{name} " for name in self.names() if name.startswith(text)]
+        """Complete a command. A whole name needs only a blank, even if a longer one begins so."""
+        names = [name for name in self.names() if name.startswith(text)]
+        return [f"{name} " for name in ([text] if text in names else names)] or [f"{text}\t"]
+
+    complete_help = completenames
+
+    def completedefault(self, text: str, *ignored) -> list[str]:
+        """Insert the Tab where there is nothing to complete: it may be part of pasted text."""
+        return [f"{text}\t"]
 
     def redraw(self) -> None:
         if self.at_prompt:

@@ -1,0 +1,82 @@
+"""The prompt of shell.py at a terminal: Tab, the word EOF, and jobs in the background."""
+
+import os
+import shutil
+import signal
+import sys
+import termios
+
+import psutil
+import pytest
+
+from labtools.catalog import ROOT
+from labtools.waiting import wait_until
+
+CLIENT = """
+import sys
+sys.path.insert(0, {folder!r})
+import cli, shell
+
+class Echo(shell.Shell):
+    commands = dict.fromkeys(["get <key>", "get_info", "isprime <numbers>"], "")
+
+    def obey(self, line):
+        self.show(f"got {{line!a}}")
+        return False
+
+cli.start()
+with shell.console("goodbye") as terminal:
+    Echo(terminal).run()
+"""
+TYPED = {
+    "isprime 1\t3\t7": "isprime 1\t3\t7",
+    'get "ключ"\t\tтекст\t': 'get "ключ"\t\tтекст\t',
+    "lcm\t4 \t6": "lcm\t4 \t6",
+    "get\tkey": "get key",
+    "isp\t7": "isprime 7",
+    "help get_\t": "help get_info ",
+    "EOF": "EOF",
+}
+
+
+@pytest.fixture
+def script(tmp_path):
+    (tmp_path / "echo.py").write_text(CLIENT.format(folder=str(ROOT / "lab05_chord")))
+    return tmp_path / "echo.py"
+
+
+def test_tab_completes_commands_and_all_else_arrives_as_it_was_typed(spawn, script):
+    client = spawn(script, tty=True, env={"LC_ALL": "C.UTF-8"})
+    for typed, line in TYPED.items():
+        client.expect("> ")
+        client.send(typed)
+        assert client.expect(r"got ('.*')")[1] == ascii(line)
+
+
+@pytest.mark.linux
+@pytest.mark.skipif(not shutil.which("bash"), reason="needs bash")
+def test_a_prompt_comes_back_from_the_background_and_can_be_ended_there(spawn, script):
+    def send_to_background():
+        wait_until(lambda: client.status() == psutil.STATUS_SLEEPING, "it to wait for a key")
+        bash.write("\x1a")
+        bash.expect("Stopped")
+        bash.send("bg")
+        bash.expect(r"&\s")
+        wait_until(lambda: client.status() == psutil.STATUS_SLEEPING, "it to run")
+
+    options = {"tty": True, "env": {"PS1": "$ ", "HISTFILE": os.devnull, "LC_ALL": "C"}}
+    bash = spawn(shutil.which("bash"), "--norc", interpreter=(), cwd=script.parent, **options)
+    bash.send(f"'{sys.executable}' {script.name}")
+    bash.expect("> ")
+    (client,) = psutil.Process(bash.pid).children()
+    bash.write("get k")
+    bash.expect("get k")
+    send_to_background()
+    bash.send("fg")
+    bash.expect("> get k")
+    assert not termios.tcgetattr(bash.out_stream.fd)[3] & termios.ICANON
+    bash.send("ey")
+    bash.expect(r"got 'get key'\s+> ")
+    send_to_background()
+    client.send_signal(signal.SIGTERM)
+    bash.expect("goodbye")
