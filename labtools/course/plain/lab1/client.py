@@ -1,49 +1,60 @@
-"""Send a file over UDP: python3 client.py HOST:PORT FILE NAME"""
+"""Send a file over UDP by stop-and-wait: python3 client.py HOST:PORT FILE NAME
 
-import os
+The client numbers its messages, and repeats each until the ack asks for the next number. Any other
+ack is a late duplicate, which says nothing about the message in flight.
+"""
+
 import socket
 import sys
 import time
+from contextlib import suppress
+from pathlib import Path
+
+TIMEOUT = 0.5  # s for an ack
+RETRIES = 5
+
+Address = tuple[str, int]
 
 
-def send_until_acked(sock, server, message, expected):
-    # Milestone 4: send until the ack with the expected number comes, and return its fields.
-    for _ in range(6):
+def send(sock: socket.socket, server: Address, message: bytes, seqno: int) -> list[bytes]:
+    """Send a message until it is acknowledged; return the fields of the ack."""
+    # Milestone 4: wait for the ack with seqno + 1, retry, and exit in the end (R13 to R15).
+    for _ in range(1 + RETRIES):
         sock.sendto(message, server)
-        try:
-            while True:
-                parts = sock.recv(1024).decode().split("|")
-                if parts[0].strip() == "a" and int(parts[1]) == expected:
-                    return parts
-        except TimeoutError:
-            print("no answer, once more")
-        except ConnectionRefusedError:
-            pass
-        except ConnectionResetError:  # Windows reports a closed port at once
-            time.sleep(sock.gettimeout())
-    print("The server is malfunctioning")
-    sys.exit(1)
+        deadline = time.monotonic() + TIMEOUT
+        while (left := deadline - time.monotonic()) > 0:
+            sock.settimeout(left)
+            with suppress(TimeoutError, ConnectionError):  # Windows reports a closed port.
+                ack = [field.strip() for field in sock.recv(1024).split(b"|")]
+                if ack[:2] == [b"a", b"%d" % (seqno + 1)]:
+                    return ack
+    sys.exit("The server does not answer")
     # End.
 
 
-host, port = sys.argv[1].split(":")
-path, name = sys.argv[2:4]
-sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-sock.settimeout(0.5)
-server = (host, int(port))
-size = os.path.getsize(path)
-# Milestone 4: send the start message, and take buf_size from its ack.
-buf_size = int(send_until_acked(sock, server, f"s | 0 | {name} | {size}".encode(), 1)[2])
-# End.
-# Milestone 5: send the file in data messages of at most buf_size bytes.
-seqno = 1
-with open(path, "rb") as f:
-    while True:
+def send_file(sock: socket.socket, server: Address, data: bytes, name: str) -> None:
+    # Milestone 4: send the start message, and take buf_size from its ack (R10).
+    buf_size = int(send(sock, server, f"s | 0 | {name} | {len(data)}".encode(), 0)[2])
+    # End.
+    # Milestone 5: send the data in messages of at most buf_size bytes (R11, R12).
+    seqno, sent = 1, 0
+    while sent < len(data):
         header = f"d | {seqno} | ".encode()
-        chunk = f.read(buf_size - len(header))
-        if not chunk:
-            break
-        send_until_acked(sock, server, header + chunk, seqno + 1)
-        seqno += 1
-# End.
-print("done")
+        if buf_size <= len(header):
+            sys.exit(f"A buf_size of {buf_size} leaves no room for data")
+        piece = data[sent : sent + buf_size - len(header)]
+        send(sock, server, header + piece, seqno)
+        seqno, sent = seqno + 1, sent + len(piece)
+    # End.
+
+
+def main() -> None:
+    address, path, name = sys.argv[1:]
+    host, port = address.split(":")
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
+        send_file(sock, (host, int(port)), Path(path).read_bytes(), name)
+    print(f"Sent {name}")
+
+
+if __name__ == "__main__":
+    main()

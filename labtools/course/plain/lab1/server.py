@@ -1,90 +1,108 @@
-"""Receive files over UDP: python3 server.py PORT"""
+"""Receive files over UDP by stop-and-wait: python3 server.py PORT
+
+    s | seqno0 | filename | total_size   ->   a | next_seqno | buf_size
+    d | seqno | data_bytes               ->   a | next_seqno
+
+UDP may lose, repeat and reorder datagrams. So the server stores only the piece that it awaits, and
+acknowledges a duplicate again: the client repeats a message because it has not got the ack.
+"""
 
 import socket
 import sys
 import time
 import traceback
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
 
-BUF_SIZE = 1024
+BUF_SIZE = 1024  # bytes in a datagram, at most
+ABANDON_AFTER = 3.0  # s of silence in an unfinished session
+KEEP_FINISHED = 1.0  # s, in case the last ack is lost
 
 
+@dataclass
 class Session:
-    def __init__(self, seqno0, filename, total_size):
-        self.seqno0 = seqno0
-        self.filename = filename
-        self.total_size = total_size
-        self.next_seqno = seqno0 + 1
-        self.data = b""
-        self.done = False
-        self.last_time = time.time()
+    start: bytes  # the message that has opened it
+    filename: str
+    total_size: int
+    next_seqno: int
+    data: bytearray = field(default_factory=bytearray)
+    is_finished: bool = False
+    last_heard: float = field(default_factory=time.monotonic)
 
 
-def save(session):
-    # Milestone 2: write the file, and note that the transfer is finished.
-    with open(session.filename, "wb") as f:
-        f.write(session.data)
-    session.done = True
-    print("saved", session.filename)
+Address = tuple[str, int]
+Sessions = dict[Address, Session]
+
+
+def on_start(sessions: Sessions, client: Address, message: bytes) -> str:
+    """Return the ack to a start message."""
+    # Milestone 1: open a session unless this is a duplicate, and save_if_whole (R1, R4, R5).
+    _, seqno0, rest = message.decode().split(" | ", 2)
+    filename, total_size = rest.rsplit(" | ", 1)
+    if client not in sessions or sessions[client].start != message:
+        sessions[client] = Session(message, filename, int(total_size), int(seqno0) + 1)
+    save_if_whole(sessions[client])  # An empty file is whole at once.
+    return f"a | {int(seqno0) + 1} | {BUF_SIZE}"
     # End.
 
 
-def handle(sessions, message, address):
-    kind, seqno, rest = message.split(b" | ", 2)
-    seqno = int(seqno)
-    if kind == b"s":
-        # Milestone 1: open a session unless this is a duplicate, and return the ack as text.
-        name, size = rest.rsplit(b" | ", 1)
-        session = sessions.get(address)
-        if session is None or (session.filename, session.seqno0) != (name.decode(), seqno):
-            session = sessions[address] = Session(seqno, name.decode(), int(size))
-            # Milestone 2: an empty file is complete at once.
-            if session.total_size == 0:
-                save(session)
-            # End. Starter: pass
-        session.last_time = time.time()
-        return f"a | {seqno + 1} | {BUF_SIZE}"
-        # End.
-    # Milestone 2: take the data if it is the awaited piece, save a whole file, return the ack.
-    session = sessions[address]
-    session.last_time = time.time()
-    if seqno == session.next_seqno and not session.done:
-        session.data += rest
+def on_data(session: Session, message: bytes) -> str:
+    """Return the ack to a data message."""
+    # Milestone 2: take the data if it is the awaited piece, and save_if_whole (R2, R5).
+    _, seqno, data = message.split(b" | ", 2)
+    if int(seqno) == session.next_seqno and not session.is_finished:
+        session.data += data
         session.next_seqno += 1
-        if len(session.data) >= session.total_size:
-            save(session)
+    save_if_whole(session)
     return f"a | {session.next_seqno}"
     # End.
 
 
-def clean(sessions):
-    # Milestone 3: remove the sessions that have been silent for too long.
-    for address, session in list(sessions.items()):
-        silence = time.time() - session.last_time
-        if silence > (1.0 if session.done else 3.0):
-            del sessions[address]
+def save_if_whole(session: Session) -> None:
+    # Milestone 2: once all bytes have come, write the file and finish the session (R3).
+    if len(session.data) >= session.total_size and not session.is_finished:
+        name = Path(session.filename).name  # A client must not choose the folder.
+        Path(name).write_bytes(session.data)
+        session.is_finished = True
+        print(f"Saved {name}")
     # End. Starter: pass
 
 
-def main():
-    sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-    sock.bind(("0.0.0.0", int(sys.argv[1])))
-    sock.settimeout(0.5)
-    sessions = {}
+def remove_silent(sessions: Sessions) -> None:
+    # Milestone 3: remove the sessions that have been silent for too long (R7, R9).
+    for client, session in list(sessions.items()):
+        limit = KEEP_FINISHED if session.is_finished else ABANDON_AFTER
+        if time.monotonic() - session.last_heard > limit:
+            del sessions[client]
+    # End. Starter: pass
+
+
+def serve(sock: socket.socket) -> None:
+    sessions: Sessions = {}
     while True:
+        remove_silent(sessions)
         try:
-            message, address = sock.recvfrom(BUF_SIZE)
-            clean(sessions)
-            if ack := handle(sessions, message, address):  # None: no ack
-                sock.sendto(ack.encode(), address)
+            message, client = sock.recvfrom(BUF_SIZE)
+            if client in sessions:
+                sessions[client].last_heard = time.monotonic()
+            if message.startswith(b"s"):
+                sock.sendto(on_start(sessions, client, message).encode(), client)
+            elif message.startswith(b"d") and client in sessions:
+                sock.sendto(on_data(sessions[client], message).encode(), client)
         except TimeoutError:
-            clean(sessions)
-        except (ValueError, KeyError):  # a strange message, or a mistake in handle()
+            pass
+        except (ValueError, OSError):  # One bad message or file must not end the other sessions.
             traceback.print_exc()
-        except OSError as error:  # on Windows, also for an ack to a client that has gone
-            print(error)
 
 
-try:
+def main() -> None:
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock, suppress(KeyboardInterrupt):
+        sock.bind(("", int(sys.argv[1])))
+        sock.settimeout(0.1)  # Sessions must also end while no datagram comes.
+        print(f"Listening on port {sock.getsockname()[1]}")
+        serve(sock)
+
+
+if __name__ == "__main__":
     main()
-except KeyboardInterrupt:
-    print("bye")

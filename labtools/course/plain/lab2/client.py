@@ -1,25 +1,36 @@
-"""Ask the server which numbers are prime: python3 client.py HOST:PORT"""
+"""Ask a server which numbers are prime: python3 client.py HOST:PORT
+
+TCP carries a stream of bytes and no messages. So each number and each answer ends with a newline.
+"""
 
 import socket
-import struct
 import sys
 
-numbers = [15492781, 15492787, 15492803, 15492811, 15492810, 15492833]
-numbers += [15492859, 15502547, 15520301, 15527509, 15522343, 1550784]
+NUMBERS = [15492781, 15492787, 15492803, 15492811, 15492810, 15492833]
+NUMBERS += [15492859, 15502547, 15520301, 15527509, 15522343, 1550784]
+TIMEOUT = 30  # s for an answer, which includes the wait for a free worker
 
-host, port = sys.argv[1].split(":")
-# Milestone 1: connect, ask for each number, and print its result. End if the server is away.
-try:
-    with socket.create_connection((host, int(port))) as sock:
-        print("Connected")
-        for n in numbers:
-            sock.sendall(struct.pack(">q", n))
-            answer = sock.recv(1)
-            if not answer:
-                raise OSError("the server has gone")
-            print(n, "is a prime" if answer == b"Y" else "is not a prime")
-        print("Completed")
-except OSError as error:
-    print("Server problem:", error)
-    sys.exit(1)
-# End.
+
+def ask_all(host: str, port: int) -> None:
+    """Print the answer for each number; raise OSError if the server is not there, or goes."""
+    # Milestone 1: connect; send a number, read a whole line, print it, and so on (R1 to R3).
+    with socket.create_connection((host, port), TIMEOUT) as sock, sock.makefile() as answers:
+        for number in NUMBERS:
+            sock.sendall(f"{number}\n".encode())
+            answer = answers.readline()
+            if not answer.endswith("\n"):
+                raise ConnectionError("it has closed the connection")
+            print(answer, end="")
+    # End.
+
+
+def main() -> None:
+    host, port = sys.argv[1].split(":")
+    try:
+        ask_all(host, int(port))
+    except OSError as error:
+        sys.exit(f"The server is unavailable: {error}")
+
+
+if __name__ == "__main__":
+    main()

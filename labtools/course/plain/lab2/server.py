@@ -1,93 +1,85 @@
-"""Tell TCP clients which numbers are prime: python3 server.py PORT"""
+"""Tell TCP clients which numbers are prime: python3 server.py PORT
 
-import select
+The main thread only accepts connections, and puts them in a queue. Each worker of a fixed pool
+takes one and serves it to its end, so a slow client holds up one worker and not the server. Only
+the main thread sees Ctrl-C. So no thread waits for long without a look at `stopping`.
+"""
+
+import math
 import socket
-import struct
 import sys
+from contextlib import suppress
 from multiprocessing import Queue
 from queue import Empty
-from threading import Thread
+from threading import Event, Thread
 
-stopping = False
+WORKERS = 4
+TIMEOUT = 0.2  # s for each wait
 
 
-def is_prime(n):
-    # Milestone 2: tell whether n is prime.
-    if n < 2:
-        return False
-    if n % 2 == 0:
-        return n == 2
-    i = 3
-    while i * i <= n:
-        if n % i == 0:
-            return False
-        i += 2
-    return True
+def is_prime(n: int) -> bool:
+    # Milestone 2: tell whether n is prime (R4, R5).
+    return n > 1 and all(n % divisor for divisor in range(2, math.isqrt(n) + 1))
     # End.
 
 
-def serve(conn):
-    # Milestone 2: answer each number that comes, until the client closes the connection.
-    conn.settimeout(0.2)
-    data = b""
-    while not stopping:
+def serve(connection: socket.socket, stopping: Event) -> None:
+    """Answer each line with `N is prime` or `N is not prime`, until the client leaves."""
+    connection.settimeout(TIMEOUT)
+    # Milestone 2: one recv may bring half a line, or several; b"" is the end (R4, R8).
+    rest = b""
+    while not stopping.is_set():
         try:
-            part = conn.recv(8 - len(data))
+            data = connection.recv(1024)
         except TimeoutError:
             continue
-        if not part:
+        if not data:
             return
-        data += part
-        if len(data) == 8:
-            conn.sendall(b"Y" if is_prime(struct.unpack(">q", data)[0]) else b"N")
-            data = b""
+        *lines, rest = (rest + data).split(b"\n")
+        for n in map(int, lines):
+            connection.sendall(f"{n} is {'prime' if is_prime(n) else 'not prime'}\n".encode())
     # End.
 
 
-def worker(queue):
-    # Milestone 3: take one connection after the other from the queue, and serve it.
-    while not stopping:
+def work(connections: Queue, stopping: Event) -> None:
+    # Milestone 3: take one connection after the other from the queue, and serve it (R8).
+    while not stopping.is_set():
         try:
-            conn, address = queue.get(timeout=0.2)
+            connection, address = connections.get(timeout=TIMEOUT)
         except Empty:
             continue
         print(address, "connected")
-        with conn:
-            try:
-                serve(conn)
-            except OSError as error:
-                print(error)
+        # A client that resets its connection, or sends no number, must not cost a worker.
+        with connection, suppress(OSError, ValueError):
+            serve(connection, stopping)
         print(address, "disconnected")
     # End.
 
 
-def main():
-    global stopping
-    # Milestone 3: make the queue, and start several workers.
-    queue = Queue()
-    workers = [Thread(target=worker, args=(queue,)) for _ in range(4)]
-    for thread in workers:
-        thread.start()
+def main() -> None:
+    listener = socket.create_server(("", int(sys.argv[1])))
+    listener.settimeout(TIMEOUT)  # On Windows, Ctrl-C does not interrupt an endless wait.
+    stopping = Event()
+    # Milestone 3: make the queue, and start the workers (R6, R7).
+    connections: Queue = Queue()
+    workers = [Thread(target=work, args=(connections, stopping)) for _ in range(WORKERS)]
+    for worker in workers:
+        worker.start()
     # End. Starter: pass
-    with socket.create_server(("", int(sys.argv[1]))) as listener:
-        try:
-            while True:
-                # On Windows, Ctrl-C does not interrupt a call that waits without a timeout.
-                if not select.select([listener], [], [], 0.5)[0]:
-                    continue
-                # Milestone 3: pass the connection and its address to the workers instead.
-                queue.put(listener.accept())
-                # End. Starter: serve(listener.accept()[0])
-        except KeyboardInterrupt:
-            print("Shutting down")
-            # Milestone 4: tell the workers to stop, also those that wait for a client.
-            stopping = True
-            # End. Starter: pass
-    # Milestone 4: wait until all workers have ended.
-    for thread in workers:
-        thread.join()
+    with listener, suppress(KeyboardInterrupt):
+        print(f"Listening on port {listener.getsockname()[1]}")
+        while True:
+            with suppress(TimeoutError, ConnectionError):
+                # Milestone 3: pass the connection and its address to the workers instead (R7).
+                connections.put(listener.accept())
+                # End. Starter: serve(listener.accept()[0], stopping)
+    print("Shutting down")
+    # Milestone 4: tell the workers to stop, and wait until they have (R10).
+    stopping.set()
+    for worker in workers:
+        worker.join()
     # End. Starter: pass
-    print("Done")
 
 
-main()
+if __name__ == "__main__":
+    main()

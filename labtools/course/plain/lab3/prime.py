@@ -1,30 +1,38 @@
-"""The worker that tests numbers: python3 prime.py WORKER_INPUTS WORKER_OUTPUTS"""
+"""The worker that tests numbers: python3 prime.py WORKER_INPUTS WORKER_OUTPUTS
 
+Its subscription makes ZeroMQ deliver only the lines that begin with `isprime`.
+"""
+
+import math
 import sys
+from contextlib import suppress
 
 import zmq
 
-context = zmq.Context()
-inputs = context.socket(zmq.SUB)
-inputs.connect(f"tcp://127.0.0.1:{sys.argv[1]}")
-inputs.subscribe("isprime")
-outputs = context.socket(zmq.PUB)
-outputs.connect(f"tcp://127.0.0.1:{sys.argv[2]}")
 
-
-def is_prime(n):
-    # Milestone 1: tell whether n is prime.
-    return n > 1 and all(n % d for d in range(2, int(n**0.5) + 1))
+def is_prime(n: int) -> bool:
+    # Milestone 1: tell whether n is prime (R1).
+    return n > 1 and all(n % divisor for divisor in range(2, math.isqrt(n) + 1))
     # End.
 
 
-try:
+def main() -> None:
+    context = zmq.Context()
+    worker_outputs = context.socket(zmq.PUB)
+    worker_outputs.connect(f"tcp://127.0.0.1:{sys.argv[2]}")
+    worker_inputs = context.socket(zmq.SUB)
+    worker_inputs.subscribe("isprime")
+    worker_inputs.connect(f"tcp://127.0.0.1:{sys.argv[1]}")
     while True:
-        # Milestone 1: receive a line; if it is `isprime N`, publish the answer.
-        words = inputs.recv_string().split()
-        if len(words) == 2 and words[0] == "isprime" and words[1].lstrip("-").isdigit():
-            n = int(words[1])
-            outputs.send_string(f"{n} is prime" if is_prime(n) else f"{n} is not prime")
+        # Milestone 1: receive a line; if it is `isprime N`, publish the answer (R3, R4).
+        with suppress(ValueError):  # Any other line gets no answer.
+            command, word = worker_inputs.recv_string().split()
+            n = int(word)
+            if command == "isprime":
+                worker_outputs.send_string(f"{n} is {'prime' if is_prime(n) else 'not prime'}")
         # End.
-except KeyboardInterrupt:
-    print("prime ends")
+
+
+if __name__ == "__main__":
+    with suppress(KeyboardInterrupt):
+        main()

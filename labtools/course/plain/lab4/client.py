@@ -1,38 +1,60 @@
-"""Call the server for each typed command: python3 client.py HOST:PORT"""
+"""Call the server for each typed command: python3 client.py HOST:PORT
+
+The stub, which protoc generates from service.proto, makes a remote call look like a local one.
+Unlike a local one it may fail or never return, so each has a timeout and may raise RpcError.
+"""
 
 import logging
 import sys
+from contextlib import suppress
 
 import grpc
-import tools_pb2
-import tools_pb2_grpc
+import service_pb2 as pb
+import service_pb2_grpc as rpc
 
-logging.basicConfig()  # gRPC logs the exceptions of a generator of requests
-stub = tools_pb2_grpc.ToolsStub(grpc.insecure_channel(sys.argv[1]))
-try:
-    while True:
-        command, _, rest = input("> ").partition(" ")
-        if command == "reverse":
-            # Milestone 1: call ReverseText with the rest of the line, and print the reply.
-            print("message:", stub.ReverseText(tools_pb2.Text(value=rest)).value)
-            # End.
-        elif command == "split":
-            # Milestone 2: call SplitText with a blank as the delimiter, and print the reply.
-            answer = stub.SplitText(tools_pb2.SplitQuery(text=rest, delimiter=" "))
-            print("number:", answer.count)
-            for word in answer.words:
-                print("part:", word)
-            # End.
-        elif command == "isprime":
-            # Milestone 3: stream the numbers to IsPrime, and print each reply.
-            numbers = (tools_pb2.Number(n=int(word)) for word in rest.split())
-            for reply in stub.IsPrime(numbers):
-                print(reply.value)
-            # End.
-        elif command == "exit":
-            # Milestone 4: leave the loop.
-            print("Shutting down")
-            break
-            # End.
-except (KeyboardInterrupt, EOFError):
-    print("Shutting down")
+TIMEOUT = 10  # s for a call
+
+
+def run(server: rpc.TextToolsStub, command: str, rest: str) -> None:
+    if command == "reverse":
+        # Milestone 1: call reverse with the rest of the line, and print the reply (R6).
+        reply = server.reverse(pb.ReverseRequest(text=rest), TIMEOUT)
+        print(f'message: "{reply.message}"')
+        # End.
+    elif command == "split":
+        # Milestone 2: call split with a blank as the delimiter, and print the reply (R7).
+        reply = server.split(pb.SplitRequest(text=rest, delim=" "), TIMEOUT)
+        print(f"number: {reply.number}")
+        for part in reply.parts:
+            print(f'parts: "{part}"')
+        # End.
+    elif command == "isprime":
+        # Milestone 3: stream the numbers to isprime, and print each reply (R8).
+        requests = [pb.IsPrimeRequest(num=int(word)) for word in rest.split()]
+        for reply in server.isprime(iter(requests), TIMEOUT):
+            print(reply.text)
+        # End.
+    elif command == "exit":
+        # Milestone 4: end the program (R9).
+        sys.exit()
+        # End.
+    elif command:
+        print("Commands: reverse TEXT, split TEXT, isprime NUMBERS, exit")
+
+
+def main() -> None:
+    logging.basicConfig()  # Without this, gRPC hides the exceptions of a generator of requests.
+    with grpc.insecure_channel(sys.argv[1]) as channel, suppress(KeyboardInterrupt, EOFError):
+        server = rpc.TextToolsStub(channel)
+        while True:
+            command, _, rest = input("> ").partition(" ")
+            try:
+                run(server, command, rest)
+            except grpc.RpcError as error:
+                print(f"The call failed with {error.code().name}: {error.details()}")
+            except ValueError as error:  # of a word that is no number
+                print(error)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,49 +1,65 @@
-"""Serve three functions over gRPC: python3 server.py PORT"""
+"""Serve three functions over gRPC: python3 server.py PORT
+
+protoc turns service.proto into the messages and a base class. The server fills in that class's
+methods, and gRPC runs each call in a thread of a pool. A method that streams is a generator.
+"""
 
 import logging
+import math
 import sys
-from concurrent import futures
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import grpc
-import tools_pb2
-import tools_pb2_grpc
+import service_pb2 as pb
+import service_pb2_grpc as rpc
+from grpc import ServicerContext as Context
 
-logging.basicConfig()  # gRPC logs the exceptions of handlers; without this, they are not shown
 
-
-def is_prime(n):
-    # Milestone 3: tell whether n is prime.
-    return n > 1 and all(n % d for d in range(2, int(n**0.5) + 1))
+def is_prime(n: int) -> bool:
+    # Milestone 3: tell whether n is prime (R4).
+    return n > 1 and all(n % divisor for divisor in range(2, math.isqrt(n) + 1))
     # End.
 
 
-class Handler(tools_pb2_grpc.ToolsServicer):
-    def ReverseText(self, request, context):
-        # Milestone 1: return a Text with the request's value backwards.
-        return tools_pb2.Text(value="".join(reversed(request.value)))
+class TextTools(rpc.TextToolsServicer):
+    def reverse(self, request: pb.ReverseRequest, context: Context) -> pb.ReverseReply:
+        # Milestone 1: return the request's text backwards (R1).
+        return pb.ReverseReply(message=request.text[::-1])
         # End.
 
-    def SplitText(self, request, context):
-        # Milestone 2: return a SplitAnswer with the parts and their number.
-        words = request.text.split(request.delimiter)
-        return tools_pb2.SplitAnswer(count=len(words), words=words)
+    def split(self, request: pb.SplitRequest, context: Context) -> pb.SplitReply:
+        if not request.delim:
+            context.abort(grpc.StatusCode.INVALID_ARGUMENT, "the delimiter is empty")
+        # Milestone 2: return the parts and their number (R2).
+        parts = request.text.split(request.delim)
+        return pb.SplitReply(number=len(parts), parts=parts)
         # End.
 
-    def IsPrime(self, request_iterator, context):
-        # Milestone 3: yield a Text for each request as soon as it arrives.
-        for request in request_iterator:
-            word = "is prime" if is_prime(request.n) else "is not prime"
-            yield tools_pb2.Text(value=f"{request.n} {word}")
+    def isprime(
+        self, requests: Iterator[pb.IsPrimeRequest], context: Context
+    ) -> Iterator[pb.IsPrimeReply]:
+        # Milestone 3: yield a reply for each request as soon as it arrives (R3, R4).
+        for request in requests:
+            verdict = "is prime" if is_prime(request.num) else "is not prime"
+            yield pb.IsPrimeReply(text=f"{request.num} {verdict}")
         # End.
 
 
-# Milestone 4: each open stream holds a thread; let several clients be served at once.
-server = grpc.server(futures.ThreadPoolExecutor(max_workers=20))
-# End. Starter: server = grpc.server(futures.ThreadPoolExecutor(1))
-tools_pb2_grpc.add_ToolsServicer_to_server(Handler(), server)
-server.add_insecure_port(f"127.0.0.1:{sys.argv[1]}")
-server.start()
-try:
-    server.wait_for_termination()
-except KeyboardInterrupt:
-    print("Shutting down")
+def main() -> None:
+    logging.basicConfig()  # Without this, gRPC hides the exceptions of handlers.
+    # Milestone 4: each open stream holds a thread; let several clients be served at once (R5).
+    server = grpc.server(ThreadPoolExecutor(20))
+    # End. Starter: server = grpc.server(ThreadPoolExecutor(1))
+    rpc.add_TextToolsServicer_to_server(TextTools(), server)
+    port = server.add_insecure_port(f"127.0.0.1:{sys.argv[1]}")
+    server.start()
+    print(f"Listening on 127.0.0.1:{port}")
+    try:
+        server.wait_for_termination()
+    except KeyboardInterrupt:
+        server.stop(0)
+
+
+if __name__ == "__main__":
+    main()

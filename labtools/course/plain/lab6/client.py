@@ -1,37 +1,49 @@
+"""Ask one server of a Raft cluster at a time: python3 client.py"""
+
+from contextlib import suppress
+
 import grpc
 import raft_pb2 as pb
 import raft_pb2_grpc as rpc
 
-address = None
-stub = None
+TIMEOUT = 2  # s for a call
+USAGE = "connect HOST PORT, then getleader, suspend SECONDS or quit"
 
 
-def run(words):
-    global address, stub
-    # Milestone 4: connect, getleader and suspend (R14).
-    if words[0] == "connect":
-        address = ":".join(words[1:])
-        stub = rpc.ElectionsStub(grpc.insecure_channel(address))
-    elif stub is None:
-        print("connect first")
-    elif words[0] == "getleader":
-        leader = stub.get_leader(pb.Void(), timeout=2)
-        print(f"{leader.id} {leader.address}" if leader.address else "no leader is known")
-    elif words[0] == "suspend":
-        stub.suspend(pb.Period(seconds=int(words[1])), timeout=2)
-    # End.
-
-
-print("The client starts")
-try:
-    while (line := input("> ").strip()) != "quit":
-        try:
-            if line:
-                run(line.split())
-        except grpc.RpcError:
-            # Milestone 4: say that the server is unavailable (R15).
-            print(f"The server {address} is unavailable")
+def run(server: rpc.RaftStub, words: list[str]) -> None:
+    match words:
+        case ["getleader"]:
+            # Milestone 4: call GetLeader, and print its reply (R14).
+            reply = server.GetLeader(pb.GetLeaderRequest(), TIMEOUT)
+            print(f"{reply.leader_id} {reply.address}" if reply.address else "No leader is known")
             # End.
-except (KeyboardInterrupt, EOFError):
-    pass
-print("The client ends")
+        case ["suspend", period] if period.isdecimal() and len(period) < 10:
+            # Milestone 4: call Suspend (R14).
+            server.Suspend(pb.SuspendRequest(period=int(period)), TIMEOUT)
+            # End.
+        case _:
+            print("Commands:", USAGE)
+
+
+def main() -> None:
+    print("The client starts")
+    address = ""
+    with suppress(KeyboardInterrupt, EOFError):
+        while (words := input("> ").split()) != ["quit"]:
+            if words[:1] == ["connect"]:
+                address = ":".join(words[1:])
+            elif words and not address:
+                print("Commands:", USAGE)
+            elif words:
+                try:
+                    with grpc.insecure_channel(address) as channel:
+                        run(rpc.RaftStub(channel), words)
+                except grpc.RpcError as error:
+                    # Milestone 4: say that the server is unavailable, and the error's code (R15).
+                    print(f"The server {address} is unavailable ({error.code().name})")
+                    # End. Starter: print(error.code().name)
+    print("The client ends")
+
+
+if __name__ == "__main__":
+    main()

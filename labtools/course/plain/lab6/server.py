@@ -1,220 +1,245 @@
+"""A server that takes part in Raft's leader election (Raft paper, §5.2): python3 server.py ID
+
+A follower that hears from no leader begins a new term and asks for votes. A server has one vote in
+a term, and a leader needs a majority. Any two majorities share a server, so no term has two
+leaders. Every message carries its sender's term, from which an outdated server learns that it is.
+"""
+
 import logging
 import random
 import sys
 import threading
 import time
-from concurrent import futures
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
 
 import grpc
 import raft_pb2 as pb
 import raft_pb2_grpc as rpc
+from grpc import ServicerContext as Context
 
-HEARTBEAT = 0.05
-OPTIONS = [("grpc.max_reconnect_backoff_ms", 300), ("grpc.initial_reconnect_backoff_ms", 100)]
+HEARTBEAT = 0.05  # s
+CALL_TIMEOUT = 1  # s
+# By default gRPC waits up to two minutes before it tries a peer again that was down.
+OPTIONS = [("grpc.initial_reconnect_backoff_ms", 100), ("grpc.max_reconnect_backoff_ms", 100)]
 
 
-class Server(rpc.ElectionsServicer):
-    def __init__(self, my_id, addresses):
-        self.my_id = my_id
-        self.addresses = addresses
+class Server(rpc.RaftServicer):
+    def __init__(self, my_id: int, addresses: dict[int, str]) -> None:
+        self.id, self.addresses = my_id, addresses
         self.majority = len(addresses) // 2 + 1
-        self.term = 0
-        self.state = "follower"
-        self.voted_for = None
-        self.leader = None
-        self.votes = 0
-        self.lock = threading.RLock()
-        self.sleep_until = 0.0
-        self.new_timer()
-        self.others = {
-            i: rpc.ElectionsStub(grpc.insecure_channel(address, options=OPTIONS))
-            for i, address in addresses.items()
-            if i != my_id
+        self.peers = {
+            peer: rpc.RaftStub(grpc.insecure_channel(address, OPTIONS))
+            for peer, address in addresses.items()
+            if peer != my_id
         }
+        self.lock = threading.RLock()  # Handlers, replies and the timer hold it while they work.
+        self.state = "follower"  # or "candidate", or "leader"
+        self.current_term = 0
+        self.voted_for: int | None = None  # in this term
+        self.leader_id: int | None = None  # of this term
+        self.votes: set[int] = set()  # the servers that have voted for this candidate
+        self.timeout = 0.0  # s
+        self.deadline = self.next_heartbeat = self.suspended_until = 0.0  # by time.monotonic()
 
-    def say_state(self):
-        print(f"I am a {self.state}. Term: {self.term}")
+    # What other servers and clients call
 
-    def new_timer(self):
+    def RequestVote(self, request: pb.RequestVoteRequest, context: Context) -> pb.RequestVoteReply:
+        with self.lock:
+            self.refuse_if_suspended(context)
+            # Milestone 1: self.observe the term, vote or refuse, and return the reply (R4).
+            self.observe(request.term)
+            is_free = self.voted_for in (None, request.candidate_id)
+            result = request.term == self.current_term and is_free
+            if result:
+                self.vote_for(request.candidate_id)
+            return pb.RequestVoteReply(term=self.current_term, result=result)
+            # End.
+
+    def AppendEntries(
+        self, request: pb.AppendEntriesRequest, context: Context
+    ) -> pb.AppendEntriesReply:
+        with self.lock:
+            self.refuse_if_suspended(context)
+            # Milestone 1: self.observe the term, follow or refuse, and return the reply (R5).
+            self.observe(request.term)
+            success = request.term == self.current_term
+            if success:
+                if self.state != "follower":
+                    self.become("follower")
+                self.leader_id = request.leader_id
+                self.reset_timer()
+            return pb.AppendEntriesReply(term=self.current_term, success=success)
+            # End.
+
+    def GetLeader(self, request: pb.GetLeaderRequest, context: Context) -> pb.GetLeaderReply:
+        with self.lock:
+            self.refuse_if_suspended(context)
+            # Milestone 4: return the reply (R11), and print the lines of R13.
+            print("Command from client: getleader")
+            known = self.voted_for if self.leader_id is None else self.leader_id
+            if known is None:
+                return pb.GetLeaderReply()
+            print(known, self.addresses[known])
+            return pb.GetLeaderReply(leader_id=known, address=self.addresses[known])
+            # End.
+
+    def Suspend(self, request: pb.SuspendRequest, context: Context) -> pb.SuspendReply:
+        with self.lock:
+            self.refuse_if_suspended(context)
+            # Milestone 4: set self.suspended_until and self.deadline (R12); print as in R13.
+            print(f"Command from client: suspend {request.period}")
+            print(f"Sleeping for {request.period} seconds")
+            self.suspended_until = time.monotonic() + request.period
+            self.deadline = self.suspended_until + self.timeout
+            return pb.SuspendReply()
+            # End.
+
+    def is_suspended(self) -> bool:
+        return time.monotonic() < self.suspended_until
+
+    def refuse_if_suspended(self, context: Context) -> None:
+        if self.is_suspended():
+            context.abort(grpc.StatusCode.UNAVAILABLE, "suspended")
+
+    # Terms, votes and states
+
+    def become(self, state: str) -> None:
+        self.state = state
+        print(f"I am a {state}. Term: {self.current_term}")
+
+    def observe(self, term: int) -> None:
+        """Act on the term of a request or a reply."""
+        # Milestone 1: take a higher term, and become a follower without vote or leader (R3).
+        if term > self.current_term:
+            if self.state != "follower":
+                self.reset_timer()
+            self.current_term, self.voted_for, self.leader_id = term, None, None
+            self.become("follower")
+        # End.
+
+    def vote_for(self, candidate: int) -> None:
+        # Milestone 1: note the vote, print it (R13), and reset the timer.
+        self.voted_for = candidate
+        print(f"Voted for node {candidate}")
+        self.reset_timer()
+        # End.
+
+    def start_election(self) -> None:
+        # Milestone 2: become a candidate of the next term; self.request_vote of each peer (R6).
+        print("The leader is dead")
+        self.current_term += 1
+        self.leader_id, self.votes = None, set()
+        self.become("candidate")
+        self.vote_for(self.id)
+        self.count_vote(self.id, True)
+        for peer in self.peers:
+            self.request_vote(peer)
+        # End.
+
+    def count_vote(self, voter: int, is_granted: bool) -> None:
+        # Milestone 3: count it while the election is on; with a majority, self.lead (R8).
+        if is_granted and self.state == "candidate":
+            self.votes.add(voter)
+            if len(self.votes) >= self.majority:
+                self.lead()
+        # End. Starter: pass
+
+    def lead(self) -> None:
+        # Milestone 3: become the leader, whose first heartbeat is due at once (R8, R13).
+        print("Votes received")
+        self.leader_id, self.next_heartbeat = self.id, 0.0
+        self.become("leader")
+        # End.
+
+    # Calls to peers
+
+    def request_vote(self, peer: int) -> None:
+        request = pb.RequestVoteRequest(term=self.current_term, candidate_id=self.id)
+        self.ask(self.peers[peer].RequestVote, request, lambda it: self.count_vote(peer, it.result))
+
+    def append_entries(self, peer: int) -> None:
+        request = pb.AppendEntriesRequest(term=self.current_term, leader_id=self.id)
+        self.ask(self.peers[peer].AppendEntries, request, lambda reply: None)
+
+    def ask(self, method: Callable[..., Any], request: Any, then: Callable[[Any], None]) -> None:
+        """Call a peer in a new thread, so that a silent peer delays nothing else."""
+
+        def call() -> None:
+            try:
+                reply = method(request, CALL_TIMEOUT)
+            except grpc.RpcError:
+                return  # The next heartbeat or election is the retry.
+            with self.lock:
+                if not self.is_suspended():
+                    # Milestone 3: observe its term; then(reply), unless a new term has begun (R8).
+                    self.observe(reply.term)
+                    if request.term == self.current_term:
+                        then(reply)
+                    # End. Starter: pass
+
+        threading.Thread(target=call).start()
+
+    # Time
+
+    def draw_timeout(self) -> None:
         # Milestone 2: draw self.timeout at random, and reset the timer (R7).
         self.timeout = random.uniform(0.15, 0.3)
         self.reset_timer()
         # End. Starter: pass
 
-    def reset_timer(self):
-        # Milestone 2: set self.deadline to time.monotonic() + self.timeout (R7).
+    def reset_timer(self) -> None:
+        # Milestone 2: set self.deadline (R7).
         self.deadline = time.monotonic() + self.timeout
         # End. Starter: pass
 
-    def follow(self, term):
-        # Milestone 1: become a follower; a higher term also clears vote and leader (R3).
-        if term > self.term:
-            self.term, self.voted_for, self.leader = term, None, None
-            self.state = "follower"
-            self.say_state()
-        elif self.state != "follower":
-            self.state = "follower"
-            self.say_state()
-        # End.
-
-    def check_awake(self, context):
-        # Milestone 4: before self.sleep_until, abort the call as UNAVAILABLE (R12).
-        if time.monotonic() < self.sleep_until:
-            context.abort(grpc.StatusCode.UNAVAILABLE, "suspended")
-        # End. Starter: pass
-
-    def request_vote(self, request, context):
-        self.check_awake(context)
-        with self.lock:
-            # Milestone 1: vote or refuse, and return a pb.Answer (R4).
-            if request.candidate_term > self.term:
-                self.follow(request.candidate_term)
-            yes = request.candidate_term == self.term and self.voted_for is None
-            if yes:
-                self.voted_for = request.candidate
-                self.reset_timer()
-                print("Voted for node", request.candidate)
-            return pb.Answer(my_term=self.term, yes=yes)
+    def tick(self, now: float) -> None:
+        """Do what is due."""
+        if self.state == "leader":
+            # Milestone 3: when a heartbeat is due, self.append_entries to each peer (R9).
+            if now >= self.next_heartbeat:
+                self.next_heartbeat = now + HEARTBEAT
+                for peer in self.peers:
+                    self.append_entries(peer)
             # End.
+        elif now >= self.deadline:
+            # Milestone 2: a follower starts an election, and a candidate gives up (R6, R7).
+            if self.state == "follower":
+                self.start_election()
+            else:
+                self.become("follower")
+                self.draw_timeout()
+            # End. Starter: pass
 
-    def append_entries(self, request, context):
-        self.check_awake(context)
-        with self.lock:
-            # Milestone 1: accept or refuse the heartbeat, and return a pb.Answer (R5).
-            if request.leader_term < self.term:
-                return pb.Answer(my_term=self.term, yes=False)
-            if request.leader_term > self.term or self.state == "candidate":
-                self.follow(request.leader_term)
-            self.leader = request.leader
-            self.reset_timer()
-            return pb.Answer(my_term=self.term, yes=True)
-            # End.
-
-    def get_leader(self, request, context):
-        self.check_awake(context)
-        # Milestone 4: return a pb.Leader (R11), and print the lines of R13.
-        print("Command from client: getleader")
-        known = self.voted_for if self.leader is None else self.leader
-        if known is None:
-            return pb.Leader()
-        print(known, self.addresses[known])
-        return pb.Leader(id=known, address=self.addresses[known])
-        # End.
-
-    def suspend(self, request, context):
-        self.check_awake(context)
-        # Milestone 4: set self.sleep_until by time.monotonic() (R12), and print the lines of R13.
-        print("Command from client: suspend", request.seconds)
-        print("Sleeping for", request.seconds, "seconds")
-        self.sleep_until = time.monotonic() + request.seconds
-        return pb.Void()
-        # End.
-
-    def elect(self):
-        # Milestone 2: become a candidate; self.ask each peer, with self.count as `then` (R6).
-        self.state = "candidate"
-        self.term += 1
-        self.voted_for, self.leader, self.votes = self.my_id, None, 1
-        print("The leader is dead")
-        self.say_state()
-        print("Voted for node", self.my_id)
-        self.reset_timer()
-        self.lead_if_elected()
-        for i in self.others:
-            ballot = pb.Ballot(candidate_term=self.term, candidate=self.my_id)
-            self.ask(self.others[i].request_vote, ballot, self.count, self.term)
-        # End.
-
-    def ask(self, method, message, then, term):
-        def done(future):
-            try:
-                answer = future.result()
-            except (grpc.RpcError, grpc.FutureCancelledError):
-                return
-            with self.lock:
-                # Milestone 3: follow a higher term (R3); else call then(answer, term).
-                if time.monotonic() < self.sleep_until:
-                    return
-                if answer.my_term > self.term:
-                    self.follow(answer.my_term)
-                    self.reset_timer()
-                elif then:
-                    then(answer, term)
-                # End. Starter: pass
-
-        def show_errors(future):  # gRPC would not print their traceback
-            try:
-                done(future)
-            except Exception:
-                logging.exception("cannot handle an answer")
-
-        method.future(message, timeout=0.2).add_done_callback(show_errors)
-
-    def count(self, answer, term):
-        # Milestone 3: count a vote, if the election of this term is still on (R8).
-        if answer.yes and term == self.term and self.state == "candidate":
-            self.votes += 1
-            self.lead_if_elected()
-        # End.
-
-    def lead_if_elected(self):
-        # Milestone 3: with a majority, become the leader (R8).
-        if self.votes >= self.majority:
-            self.state, self.leader = "leader", self.my_id
-            print("Votes received")
-            self.say_state()
-            self.next_beat = time.monotonic()
-        # End. Starter: pass
-
-    def run(self):
+    def run(self) -> None:
         while True:
             time.sleep(0.005)
-            now = time.monotonic()
-            # Milestone 4: while suspended, do nothing; then reset the timer (R12).
-            if now < self.sleep_until:
-                time.sleep(self.sleep_until - now)
-                with self.lock:
-                    self.reset_timer()
-            # End. Starter: pass
             with self.lock:
-                now = time.monotonic()
-                # Milestone 2: act on self.deadline (R6, R7); later, send heartbeats (R9).
-                if self.state == "leader" and now >= self.next_beat:
-                    # Milestone 3: send every peer a heartbeat (R9).
-                    self.next_beat = now + HEARTBEAT
-                    for stub in self.others.values():
-                        beat = pb.Beat(leader_term=self.term, leader=self.my_id)
-                        self.ask(stub.append_entries, beat, None, self.term)
-                    # End.
-                elif self.state == "candidate" and now >= self.deadline:
-                    self.state = "follower"
-                    self.say_state()
-                    self.new_timer()
-                elif self.state == "follower" and now >= self.deadline:
-                    self.elect()
-                # End. Starter: pass
+                if not self.is_suspended():
+                    self.tick(time.monotonic())
 
 
-def main():
-    my_id = int(sys.argv[1])
-    with open("config.conf") as f:
-        rows = [line.split() for line in f if line.strip()]
+def main(kind: type[Server] = Server) -> None:
+    logging.basicConfig()  # Without this, gRPC hides the exceptions of handlers.
+    rows = [line.split() for line in Path("config.conf").read_text().splitlines() if line.strip()]
     addresses = {int(i): f"{host}:{port}" for i, host, port in rows}
-    handler = Server(my_id, addresses)
-    server = grpc.server(futures.ThreadPoolExecutor(max_workers=20))
-    rpc.add_ElectionsServicer_to_server(handler, server)
-    server.add_insecure_port(addresses[my_id])
-    # Milestone 1: print the address and the first state (R2).
-    print(f"The server starts at {addresses[my_id]}")
-    handler.say_state()
+    raft = kind(int(sys.argv[1]), addresses)
+    server = grpc.server(ThreadPoolExecutor(100))
+    rpc.add_RaftServicer_to_server(raft, server)
+    server.add_insecure_port(addresses[raft.id])
+    # Milestone 1: print the address, and raft.become a follower (R2).
+    print(f"The server starts at {addresses[raft.id]}")
+    raft.become("follower")
     # End. Starter: pass
+    raft.draw_timeout()
     server.start()
-    handler.reset_timer()
     try:
-        handler.run()
+        raft.run()
     except KeyboardInterrupt:
         server.stop(0)
 
 
-logging.basicConfig()  # without it, gRPC hides the exceptions of handlers
-main()
+if __name__ == "__main__":
+    main()

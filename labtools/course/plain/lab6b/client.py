@@ -1,42 +1,59 @@
+"""Ask one server of a Raft cluster at a time: python3 client.py"""
+
+from contextlib import suppress
+
 import grpc
 import raft_pb2 as pb
 import raft_pb2_grpc as rpc
 
-address = ""
-stub: rpc.ElectionsStub | None = None
+TIMEOUT = 2  # s for a call
+SETVAL_TIMEOUT = 4  # s; the server itself waits for a majority
+USAGE = "connect HOST PORT, then getleader, suspend SECONDS, setval KEY VALUE, getval KEY or quit"
 
 
-def run(words: list[str]) -> None:
-    global address, stub
-    # Milestone 4: the commands of your lab 6, then setval and getval (R12).
-    if words[0] == "connect":
-        address = ":".join(words[1:])
-        stub = rpc.ElectionsStub(grpc.insecure_channel(address))
-    elif stub is None:
-        print("connect first")
-    elif words[0] == "getleader":
-        leader = stub.get_leader(pb.Void(), timeout=2)
-        print(f"{leader.id} {leader.address}" if leader.address else "no leader is known")
-    elif words[0] == "suspend":
-        stub.suspend(pb.Period(seconds=int(words[1])), timeout=2)
-    elif words[0] == "setval" and len(words) == 3:
-        print(stub.set_val(pb.Pair(key=words[1], value=words[2]), timeout=4).ok)
-    elif words[0] == "getval" and len(words) == 2:
-        found = stub.get_val(pb.Key(key=words[1]), timeout=2)
-        print(found.value if found.ok else None)
-    # End.
-
-
-print("The client starts")
-try:
-    while (line := input("> ").strip()) != "quit":
-        try:
-            if line:
-                run(line.split())
-        except grpc.RpcError:
-            # Milestone 4: from your lab 6.
-            print(f"The server {address} is unavailable")
+def run(server: rpc.RaftStub, words: list[str]) -> None:
+    match words:
+        case ["getleader"]:
+            # Milestone 4: as in your lab 6.
+            reply = server.GetLeader(pb.GetLeaderRequest(), TIMEOUT)
+            print(f"{reply.leader_id} {reply.address}" if reply.address else "No leader is known")
             # End.
-except (KeyboardInterrupt, EOFError):
-    pass
-print("The client ends")
+        case ["suspend", period] if period.isdecimal() and len(period) < 10:
+            # Milestone 4: as in your lab 6.
+            server.Suspend(pb.SuspendRequest(period=int(period)), TIMEOUT)
+            # End.
+        case ["setval", key, value]:
+            # Milestone 4: call SetVal, and print its result (R12).
+            print(server.SetVal(pb.SetValRequest(key=key, value=value), SETVAL_TIMEOUT).success)
+            # End.
+        case ["getval", key]:
+            # Milestone 4: call GetVal, and print the value or None (R12).
+            reply = server.GetVal(pb.GetValRequest(key=key), TIMEOUT)
+            print(reply.value if reply.success else None)
+            # End.
+        case _:
+            print("Commands:", USAGE)
+
+
+def main() -> None:
+    print("The client starts")
+    address = ""
+    with suppress(KeyboardInterrupt, EOFError):
+        while (words := input("> ").split()) != ["quit"]:
+            if words[:1] == ["connect"]:
+                address = ":".join(words[1:])
+            elif words and not address:
+                print("Commands:", USAGE)
+            elif words:
+                try:
+                    with grpc.insecure_channel(address) as channel:
+                        run(rpc.RaftStub(channel), words)
+                except grpc.RpcError as error:
+                    # Milestone 4: as in your lab 6.
+                    print(f"The server {address} is unavailable ({error.code().name})")
+                    # End. Starter: print(error.code().name)
+    print("The client ends")
+
+
+if __name__ == "__main__":
+    main()
