@@ -48,7 +48,7 @@ def test_a_lab_is_found_by_its_source_alone(tmp_path):
 
 def test_a_cyrillic_letter_that_looks_like_c_is_read_as_one(tmp_path):
     shutil.copytree(PLAIN / "lab5", tmp_path / "lab5")
-    (tmp_path / "lab5/client.py").rename(tmp_path / "lab5/\u0421lient.py")
+    (tmp_path / "lab5/Client.py").rename(tmp_path / "lab5/\u0421lient.py")
     assert find(tmp_path)[5].scripts["client"] == "\u0421lient.py"
 
 
