@@ -17,9 +17,16 @@ def start(spawn, tmp_path):
 
 
 @pytest.fixture(scope="module")
-def three(shared_spawn, tmp_path_factory):
-    """A cluster for the tests of a file that leave it running and have keys of their own."""
+def running_three(shared_spawn, tmp_path_factory):
     return Cluster(shared_spawn, tmp_path_factory.mktemp("three"), 3)
+
+
+@pytest.fixture
+def three(running_three):
+    """A cluster for the tests of a file that kill no server and have keys of their own."""
+    yield running_three
+    for server in running_three.servers:
+        server.resume()
 
 
 @pytest.fixture(scope="module")

@@ -46,11 +46,12 @@ def test_the_client_answers_every_line_with_one(spawn):
     assert client.err == ""
 
 
-@pytest.mark.parametrize("server", ["::1 1", "[::1] 1", "[::1]:1"])
-def test_the_client_takes_an_ipv6_address_in_every_form(spawn, server):
-    client = spawn(CLIENT, "-c", f"connect {server}", "-c", "getleader")
+def test_the_client_takes_an_ipv6_address_in_every_form(spawn):
+    lines = ["connect ::1 1", "getleader", "connect [::1] 2", "getleader"]
+    lines += ["connect [::1]:3", "getleader"]
+    client = spawn(CLIENT, *(f"-c{line}" for line in lines))
     assert client.wait() == 1
-    assert "The server [::1]:1 is unavailable" in client.lines
+    assert client.lines[1:-1] == [f"The server [::1]:{port} is unavailable" for port in (1, 2, 3)]
 
 
 @pytest.mark.parametrize("key", ["\x03", "\x04"])

@@ -153,27 +153,23 @@ def test_an_index_is_accepted_up_to_2_to_the_62(play):
     play(scene)
 
 
-def test_a_command_of_1_mb_is_replicated_and_a_larger_one_refused(start):
-    cluster = start(3)
-    cluster.write("k", "x" * 999_999)
-    wait_until(lambda: all(cluster.value(n, "k") == "x" * 999_999 for n in range(3)))
+def test_a_command_of_1_mb_is_replicated_and_a_larger_one_refused(three):
+    three.write("k", "x" * 999_999)
+    wait_until(lambda: all(three.value(n, "k") == "x" * 999_999 for n in range(3)))
     for n in range(3):
-        assert cluster.setval(n, "k", "x" * 1_000_000) is None
-        assert cluster.setval(n, "", "x") is None
-    cluster.write("k", "y")
+        assert three.setval(n, "k", "x" * 1_000_000) is None
+        assert three.setval(n, "", "x") is None
+    three.write("k", "y")
 
 
 @pytest.mark.parametrize("size", [1_000_000, 5_000_000])  # gRPC itself refuses the second one
-def test_the_client_says_that_a_value_is_too_large(size, start):
-    cluster = start(1)
-    cluster.leader()
-    (answer,) = cluster.ask(0, f"setval k {'x' * size}")
+def test_the_client_says_that_a_value_is_too_large(size, one):
+    (answer,) = one.ask(0, f"setval k {'x' * size}")
     assert re.search(r"1 to 1000000 bytes|larger than max", answer)
 
 
-def test_no_request_stops_a_server(start):
-    cluster = start(3)
-    follower = cluster.followers()[0]
+def test_no_request_stops_a_server(three):
+    follower = three.followers()[0]
     hostile = [
         ("RequestVote", messages.RequestVoteRequest(term=2**64 - 1, candidate_id=1)),
         ("RequestVote", messages.RequestVoteRequest(term=5, candidate_id=-7, last_log_index=2**63)),
@@ -189,7 +185,7 @@ def test_no_request_stops_a_server(start):
         ("Suspend", messages.SuspendRequest(period=-1)),
     ]
     for method, request in hostile:
-        cluster.call(follower, method, request)
-    cluster.followers()
-    cluster.write("a", "1", through=[follower])
-    assert [server.err for server in cluster.servers] == ["", "", ""]
+        three.call(follower, method, request)
+    three.followers()
+    three.write("a", "1", through=[follower])
+    assert [server.err for server in three.servers] == ["", "", ""]

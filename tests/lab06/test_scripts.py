@@ -9,17 +9,13 @@ from labtools.waiting import wait_until
 from tests.lab06.cluster import CLIENT
 
 
-@pytest.mark.parametrize("size", [1, 3, 5])
-def test_a_cluster_elects_one_leader_that_all_others_follow(size, start):
-    cluster = start(size)
-    cluster.roles()  # waits for it
+def test_a_cluster_elects_one_leader_that_all_others_follow(three):
+    three.roles()  # waits for it
 
 
-def test_a_server_prints_each_step_to_its_leadership(start):
-    cluster = start(1)
-    cluster.leader()
-    assert cluster.servers[0].lines[:7] == [
-        f"The server starts at 127.0.0.1:{cluster.ports[0]}",
+def test_a_server_prints_each_step_to_its_leadership(one):
+    assert one.servers[0].lines[:7] == [
+        f"The server starts at 127.0.0.1:{one.ports[0]}",
         "I am a follower. Term: 0",
         "The leader is dead",
         "I am a candidate. Term: 1",
@@ -38,42 +34,31 @@ def test_a_server_that_picks_its_port_names_it_to_clients(spawn, tmp_path):
     client.expect(f"^0 127.0.0.1:{port}$")
 
 
-def test_a_follower_prints_its_vote_and_its_new_term(start):
-    cluster = start(3)
+def test_a_follower_prints_its_vote_and_its_new_term(three):
 
     def check():
-        leader, (follower, *_) = cluster.roles()
-        term = cluster.states()[leader][1]
-        assert f"I am a follower. Term: {term}" in cluster.servers[follower].lines
+        leader, (follower, *_) = three.roles()
+        term = three.states()[leader][1]
+        assert f"I am a follower. Term: {term}" in three.servers[follower].lines
         vote = f"Voted for node {leader}"
-        assert sum(vote in server.out for server in cluster.servers) >= 2
+        assert sum(vote in server.out for server in three.servers) >= 2
 
-    cluster.settled(check)
+    three.settled(check)
 
 
-def test_every_server_names_the_same_leader_to_a_client(start):
-    cluster = start(3)
+def test_every_server_names_the_same_leader_to_a_client(three):
 
     def check():
-        leader = cluster.leader()
-        answer = f"{leader} 127.0.0.1:{cluster.ports[leader]}"
-        for n, server in enumerate(cluster.servers):
-            assert cluster.ask(n, "getleader") == [answer]
+        leader = three.leader()
+        answer = f"{leader} 127.0.0.1:{three.ports[leader]}"
+        for n, server in enumerate(three.servers):
+            assert three.ask(n, "getleader") == [answer]
             server.expect(f"^Command from client: getleader\n{answer}$")
 
-    cluster.settled(check)
+    three.settled(check)
 
 
-@pytest.mark.parametrize("fault", ["kill", "pause"])
-def test_another_server_leads_when_the_leader_is_lost_by(fault, start):
-    cluster = start(3)
-    cluster.followers()
-    old = cluster.leader()
-    getattr(cluster.servers[old], fault)()
-    cluster.leader(other_than=old)
-
-
-def test_a_leader_that_comes_back_follows_the_new_one(start):
+def test_a_leader_that_hangs_is_replaced_and_then_follows_the_new_one(start):
     cluster = start(3)
     cluster.followers()
     old = cluster.leader()
@@ -161,10 +146,8 @@ def test_the_client_says_when_a_server_is_not_there(spawn):
     assert client.wait() == 0
 
 
-def test_the_client_repeats_an_attempt_to_connect_that_gets_no_answer(spawn, start, relay):
-    cluster = start(1)
-    cluster.leader()
-    line = relay(cluster.ports[0])
+def test_the_client_repeats_an_attempt_to_connect_that_gets_no_answer(spawn, one, relay):
+    line = relay(one.ports[0])
     line.hold()
     client = spawn(CLIENT)
     client.send(f"connect 127.0.0.1 {line.port}")

@@ -11,14 +11,13 @@ from tests.lab06.cluster import CLIENT, SERVER, TROUBLED, Cluster, messages
 from tests.support.patches import FEW_DESCRIPTORS
 
 
-def test_a_client_reads_what_it_wrote_at_any_server(spawn, start):
-    cluster = start(3)
+def test_a_client_reads_what_it_wrote_at_any_server(spawn, three):
 
     def scene():
-        leader, (follower, *_) = cluster.roles()
+        leader, (follower, *_) = three.roles()
         client = spawn(CLIENT)
         for n in (leader, follower):
-            port = cluster.ports[n]
+            port = three.ports[n]
             for line in (f"connect 127.0.0.1:{port}", f"setval k{n} ü-{n}", f"getval k{n}"):
                 client.send(line)
         client.send("getval nothing")
@@ -27,7 +26,7 @@ def test_a_client_reads_what_it_wrote_at_any_server(spawn, start):
         answers = ["True", f"ü-{leader}", "True", f"ü-{follower}", "None"]
         assert client.lines == ["The client starts", *answers, "The client ends"]
 
-    cluster.settled(scene)
+    three.settled(scene)
 
 
 def test_a_read_that_a_leader_cannot_confirm_is_printed_with_a_warning_and_exit_1(spawn, start):
@@ -62,28 +61,26 @@ def test_a_value_survives_the_loss_of_the_leader_that_committed_it(start):
     wait_until(lambda: cluster.value(old, "a") == "1", "the value at the restarted server")
 
 
-def test_a_write_passed_on_to_a_hung_leader_is_answered_before_the_client_gives_up(start):
-    cluster = start(3)
-    leader, (follower, *_) = cluster.roles()
-    cluster.servers[leader].pause()
+def test_a_write_passed_on_to_a_hung_leader_is_answered_before_the_client_gives_up(three):
+    leader, (follower, *_) = three.roles()
+    three.servers[leader].pause()
     # Almost always False; True if a busy machine let the others elect a leader before it was asked.
-    assert cluster.setval(follower, "a", "1", timeout=4.0) is not None
+    assert three.setval(follower, "a", "1", timeout=4.0) is not None
 
 
-def test_a_write_with_a_session_is_passed_on_to_the_next_leader(start):
-    cluster = start(3)
+def test_a_write_with_a_session_is_passed_on_to_the_next_leader(three):
 
     def is_passed_on(number):
-        leader, (follower, *_) = cluster.roles()
-        cluster.servers[leader].pause()
-        done = cluster.setval(follower, "a", str(number), client_id=7, sequence=number)
-        cluster.servers[leader].resume()
+        leader, (follower, *_) = three.roles()
+        three.servers[leader].pause()
+        done = three.setval(follower, "session", str(number), client_id=7, sequence=number)
+        three.servers[leader].resume()
         return done
 
     # On a busy machine an election may take too long.
     number = next(filter(is_passed_on, (1, 2, 3)), None)
-    cluster.followers()
-    assert cluster.value(cluster.leader(), "a") == str(number)
+    three.followers()
+    assert three.value(three.leader(), "session") == str(number)
 
 
 def test_a_command_of_a_session_is_done_once_and_never_after_a_later_one(start):
@@ -107,24 +104,22 @@ def test_a_command_of_a_session_is_done_once_and_never_after_a_later_one(start):
     assert cluster.value(cluster.leader(), "k") == "2"
 
 
-def test_a_command_that_was_passed_on_is_not_passed_on_again(start):
-    cluster = start(3)
+def test_a_command_that_was_passed_on_is_not_passed_on_again(three):
     request = messages.SetValRequest(key="k", value="1", forwarded=True)
 
     def scene():
-        follower = cluster.followers()[0]
-        reply = wait_until(lambda: cluster.call(follower, "SetVal", request), "an answer")
+        follower = three.followers()[0]
+        reply = wait_until(lambda: three.call(follower, "SetVal", request), "an answer")
         assert not reply.success
 
-    cluster.settled(scene)
+    three.settled(scene)
 
 
-def test_a_command_that_is_sent_again_takes_no_second_place_in_the_log(start):
-    cluster = start(1)
+def test_a_command_that_is_sent_again_takes_no_second_place_in_the_log(one):
     request = messages.SetValRequest(key="k", value="1", client_id=7, sequence=1)
 
     def place() -> int | None:
-        reply = cluster.call(0, "SetVal", request)
+        reply = one.call(0, "SetVal", request)
         return reply and reply.success and reply.index
 
     assert wait_until(place, "a commit") == wait_until(place, "the same answer")
@@ -164,12 +159,10 @@ def test_a_follower_that_is_behind_the_leaders_log_catches_up_by_snapshot(start)
         wait_until(lambda n=n: cluster.value(follower, f"k{n}") == large, f"k{n}")
 
 
-def test_a_taken_port_is_one_line_and_exit_1(spawn, start):
-    cluster = start(1)
-    cluster.leader()
-    second = spawn(SERVER, 0, cwd=cluster.folders[0])
+def test_a_taken_port_is_one_line_and_exit_1(spawn, one):
+    second = spawn(SERVER, 0, cwd=one.folders[0])
     assert second.wait() == 1
-    address = f"127.0.0.1:{cluster.ports[0]}"
+    address = f"127.0.0.1:{one.ports[0]}"
     assert second.err.startswith(f"server.py: cannot listen on {address}: Address already in use")
 
 

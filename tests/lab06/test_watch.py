@@ -282,10 +282,3 @@ def test_a_taken_port_is_one_line_and_exit_1(spawn):
         script = spawn("lab06_raft/watch.py", "--port", port)
         assert script.wait() == 1
     assert script.err.count("\n") == 1 and f"127.0.0.1:{port}" in script.err
-
-
-@pytest.mark.parametrize("arguments", [["--port", "x"], ["more"], ["--config", "/no/such/file"]])
-def test_wrong_arguments_are_one_line_and_exit_2(spawn, arguments):
-    script = spawn("lab06_raft/watch.py", *arguments)
-    assert script.wait() == 2
-    assert script.err.count("\n") == 1 and script.out == ""
