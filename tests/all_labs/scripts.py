@@ -30,5 +30,7 @@ INTERACTIVE_CLIENTS = [
 # One with ZeroMQ and one with gRPC; the others use shell.py and gRPC in the same way.
 PROMPTS = INTERACTIVE_CLIENTS[:2]
 SCRIPTS = SERVERS + RING_AND_CLUSTER + WORKERS + ONE_SHOT_CLIENTS + INTERACTIVE_CLIENTS
+# Enough to show that a lab uses a shared file; what the file does is tested in one lab only.
+ONE_OF_EACH_LAB = [*SERVERS, *INTERACTIVE_CLIENTS[2:]]
 # Labs with a one-shot client, and its arguments after the address; `source` is a file to send.
 ONE_SHOT_LABS = [("lab01_udp", ["source", "copy"]), ("lab02_tcp_threads", [])]

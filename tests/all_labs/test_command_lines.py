@@ -21,6 +21,8 @@ NO_ADDRESSES = [
     *((f"localhost:{port}", "port number") for port in NO_PORTS),
 ]
 NO_HOSTS = ["a b", "*", "x/y", "é", "", "_x", "%", ".x"]
+# Lab 1 gets all of these. One of each shows that another script reads an argument in the same way.
+NO_PORT, NO_HOST, NO_ADDRESS = "65536", "a b", "::1:5555"
 REGISTRY, NODE = "127.0.0.1:5000", "127.0.0.1:5001"
 UNREACHABLE = [
     ["0.0.0.0:5001"],
@@ -32,18 +34,22 @@ UNREACHABLE = [
     ["0.0.0.0:5001", "--announce", "[::]:5001"],
 ]
 NO_ZEROMQ_SERVERS = [
-    *((["1", "2", "--host", host], "expected a host") for host in NO_HOSTS),
-    *((["--", port, "2"], "port number") for port in NO_PORTS),
-    *((["--", "1", port], "port number") for port in NO_PORTS),
+    (["1", "2", "--host", NO_HOST], "expected a host"),
+    ([NO_PORT, "2"], "port number"),
+    (["1", NO_PORT], "port number"),
 ]
 # Wrong arguments of one script alone, and a part of the error message.
 WRONG = {
     "lab01_udp/client.py": [([address, "server.py", "a"], part) for address, part in NO_ADDRESSES],
-    "lab02_tcp_threads/client.py": [([address], part) for address, part in NO_ADDRESSES],
+    "lab01_udp/server.py": [
+        *((["--", port], "port number") for port in NO_PORTS),
+        *((["0", "--host", host], "expected a host") for host in NO_HOSTS),
+    ],
+    "lab02_tcp_threads/client.py": [([NO_ADDRESS], "expected host:port")],
     "lab03_zmq/client.py": NO_ZEROMQ_SERVERS,
     "lab03_zmq/prime.py": NO_ZEROMQ_SERVERS,
     "lab03_zmq/gcd.py": NO_ZEROMQ_SERVERS,
-    "lab04_grpc/client.py": [([address], part) for address, part in NO_ADDRESSES],
+    "lab04_grpc/client.py": [([NO_ADDRESS], "expected host:port")],
     "lab05_chord/Registry.py": [
         ([REGISTRY, "0"], "from 1 to 32"),
         ([REGISTRY, "33"], "from 1 to 32"),
@@ -52,16 +58,16 @@ WRONG = {
         (["65536", "5"], "port number"),
     ],
     "lab05_chord/Node.py": [
-        *(([address, NODE], part) for address, part in NO_ADDRESSES),
-        *(([REGISTRY, address], part) for address, part in NO_ADDRESSES),
+        ([NO_ADDRESS, NODE], "expected host:port"),
+        ([REGISTRY, NO_ADDRESS], "expected host:port"),
         ([REGISTRY, "127.0.0.1:0", "--announce", "5001"], "expected"),
         ([REGISTRY, "127.0.0.1:0", "--announce", "a\x1b[31m:5001"], "expected"),
         *(([REGISTRY, *arguments], "--announce ip:port") for arguments in UNREACHABLE),
     ],
     "lab05_chord/Client.py": [([REGISTRY], "unrecognized")],
     "lab05_chord/watch.py": [
-        *(([address], part) for address, part in NO_ADDRESSES),
-        *(([REGISTRY, "--port", port], "port number") for port in NO_PORTS),
+        ([NO_ADDRESS], "expected host:port"),
+        ([REGISTRY, "--port", NO_PORT], "port number"),
     ],
     "lab06_raft/server.py": [
         (["x"], "expected"),
@@ -71,7 +77,7 @@ WRONG = {
     ],
     "lab06_raft/watch.py": [
         (["0"], "unrecognized"),
-        *((["--port", port], "port number") for port in NO_PORTS),
+        (["--port", NO_PORT], "port number"),
         (["--config", "missing"], "No such file"),
     ],
 }
@@ -109,8 +115,8 @@ def test_a_wrong_command_line_is_one_line_on_stderr_and_exit_2(run, script, argu
     if arguments and not arguments[0].startswith("-"):
         wrong.append((arguments[:-1], "required"))
     if (script, arguments) in SERVERS:
-        wrong += [(["--", port, *arguments[1:]], "port number") for port in NO_PORTS]
-        wrong += [([*arguments, "--host", host], "expected a host") for host in NO_HOSTS]
+        wrong.append(([NO_PORT, *arguments[1:]], "port number"))
+        wrong.append(([*arguments, "--host", NO_HOST], "expected a host"))
     wrong += WRONG.get(script, [])
     ends = run(script, [line for line, _ in wrong])
     for (line, part), (status, out, err) in zip(wrong, ends, strict=True):

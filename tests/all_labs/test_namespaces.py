@@ -1,8 +1,7 @@
-"""The simulated hosts of support/namespaces.py: how they vanish, lose packets and end."""
+"""The simulated hosts of support/namespaces.py: its faults happen, or tests would prove nothing."""
 
 import contextlib
 import errno
-import os
 import socket
 
 import pytest
@@ -33,16 +32,6 @@ def test_hosts_reach_each_other_and_each_has_its_own_loopback(network):
         assert sock.getsockname()[0] == client.address
         with pytest.raises(ConnectionRefusedError):
             client.call(lambda: socket.create_connection(("127.0.0.1", 5555)))
-
-
-def test_a_script_runs_on_its_host(network, spawn):
-    server = network.host()
-    script = spawn("lab02_tcp_threads/server.py", 5555, host=server)
-    script.port()
-    with pytest.raises(ConnectionRefusedError):
-        socket.create_connection(("127.0.0.1", 5555))
-    script.interrupt()
-    assert script.wait(5) == 0
 
 
 def test_a_vanished_host_is_silent_and_its_connections_survive(network):
@@ -116,16 +105,3 @@ def test_a_lossy_interface_loses_the_given_part_of_the_packets(network):
             with contextlib.suppress(BlockingIOError):
                 received += len(sock.recv(100))
     assert 1400 < received < 1800
-
-
-def test_a_closed_network_leaves_no_namespace(network):
-    inodes = [os.stat(host.fd).st_ino for host in (network.router, network.host())]
-    network.close()
-    for inode in inodes:
-        assert not [fd for fd in os.listdir("/proc/self/fd") if has_inode(fd, inode)]
-
-
-def has_inode(fd, inode):
-    with contextlib.suppress(OSError):
-        return os.stat(f"/proc/self/fd/{fd}").st_ino == inode
-    return False

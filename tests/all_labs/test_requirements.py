@@ -6,10 +6,10 @@ import sys
 import pytest
 
 from labtools.catalog import ROOT
-from tests.all_labs.scripts import SCRIPTS
+from tests.all_labs.scripts import ONE_OF_EACH_LAB, SCRIPTS
 
 
-@pytest.mark.parametrize("script, arguments", SCRIPTS)
+@pytest.mark.parametrize("script, arguments", ONE_OF_EACH_LAB)
 def test_a_python_that_is_too_old_is_one_line_with_what_is_needed(
     spawn, patched, script, arguments
 ):

@@ -21,23 +21,19 @@ HARMLESS = r"a\x1b[2Jb\x9b2J\r\n\u202ec"
 
 
 @pytest.mark.parametrize("script, arguments", INTERACTIVE_CLIENTS)
-def test_commands_may_stand_on_the_command_line_and_a_failed_one_is_exit_1(
-    spawn, script, arguments
-):
-    good = spawn(script, *arguments, "-c", "help", "-c", "?")
-    assert good.wait() == 0
-    assert good.out.count("commands: ") == 2
-    bad = spawn(script, *arguments, "-c", "help isprime", "-c", "getval a", "-c", "reverse a")
-    assert bad.wait() == 1
+def test_help_lists_the_commands_and_shows_the_form_and_an_example_of_one(spawn, script, arguments):
+    name = {"lab05": "find", "lab06": "getval"}.get(script[:5], "isprime")
+    client = spawn(script, *arguments, "-c", "help", "-c", "?", "-c", f"help {name}")
+    assert client.wait() == 0
+    *lists, form, example = [line for line in client.lines if name in line]
+    assert len(lists) == client.out.count("commands: ") == 2
+    assert form.startswith(f"{name} ") and example.startswith(f"example: {name} ")
 
 
 @pytest.mark.parametrize("script, arguments", INTERACTIVE_CLIENTS)
-def test_help_of_a_command_is_its_form_and_an_example(spawn, script, arguments):
-    name = {"lab05": "find", "lab06": "getval"}.get(script[:5], "isprime")
-    client = spawn(script, *arguments, "-c", f"help {name}")
-    assert client.wait() == 0
-    form, example = [line for line in client.lines if name in line]
-    assert form.startswith(f"{name} ") and example.startswith(f"example: {name} ")
+def test_a_failed_command_on_the_command_line_is_exit_1(spawn, script, arguments):
+    client = spawn(script, *arguments, "-c", "help isprime", "-c", "getval a", "-c", "reverse a")
+    assert client.wait() == 1
 
 
 def test_the_history_is_kept_for_the_next_session_and_for_its_owner_alone(spawn, tmp_path):
