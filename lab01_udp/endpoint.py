@@ -41,6 +41,9 @@ FAMILIES = {
         socket.IPPROTO_IPV6, 24, 48, system.IPV6_RECVPKTINFO, system.IPV6_PKTINFO, slice(0, 16)
     ),
 }
+# struct in_pktinfo has two addresses. An answer needs the first, ipi_spec_dst, which is an address
+# of this host even if the datagram was a broadcast. ipi_addr is the destination in the IP header.
+IPI_ADDR = slice(8, 12)
 PKTINFO_SIZE = 20  # bytes of the larger struct
 WILDCARDS = "0.0.0.0", "::"
 
@@ -84,8 +87,11 @@ class Endpoint:
         space = socket.CMSG_SPACE(PKTINFO_SIZE)
         datagram, control, _, client = self._sock.recvmsg(size, space)
         received = control[0][2] if control else b""
+        address = received[self._family.address]
+        if address == bytes(4):  # macOS leaves ipi_spec_dst zero
+            address = received[IPI_ADDR]
         pktinfo = bytearray(len(received))  # zeros: the system chooses the interface
-        pktinfo[self._family.address] = received[self._family.address]
+        pktinfo[self._family.address] = address
         return datagram, client, pktinfo
 
     def send(self, datagram: bytes, client: tuple, pktinfo: bytes) -> None:

@@ -70,7 +70,8 @@ class FileUpload:
         self._unwritten = bytearray()
         self._next_write_back = MIN_LIMIT  # the size at which it is due
         self._temporary = f".upload-{secrets.token_hex(32)}"
-        fd = system.create_locked(folder, self._temporary)
+        mode = 0o600 if system.file_at(folder, filename) else 0o666  # that file may be private
+        fd = system.create_locked(folder, self._temporary, mode)
         self._file = open(fd, "wb", buffering=0)  # noqa: SIM115
         pace.uploads += 1
 
@@ -107,6 +108,8 @@ class FileUpload:
 
     def save(self) -> None:
         self._write_block()  # the rest
+        if old := system.file_at(self._folder, self._name):
+            system.copy_access(old, self._file.fileno())
         self._sync()
         system.rename(self._folder, self._file, self._temporary, self._name)
         self._pace.uploads -= 1

@@ -48,10 +48,32 @@ def check_name(folder: FolderHandle, name: str) -> None:
         raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR))
 
 
-def create_locked(folder: FolderHandle, name: str) -> int:
+def file_at(folder: FolderHandle, name: str) -> os.stat_result | None:
+    """Return the status of the regular file of this name, if there is one."""
+    try:
+        status = os.stat(name, dir_fd=folder)
+    except OSError:
+        return None
+    return status if stat.S_ISREG(status.st_mode) else None
+
+
+def copy_access(old: os.stat_result, fd: int) -> None:
+    """Give a file the permissions, group and owner of the one that it replaces, where allowed."""
+    mode = old.st_mode & 0o777  # without set-user-id: the content is another one
+    try:
+        os.fchown(fd, -1, old.st_gid)
+    except OSError:
+        mode &= ~stat.S_IRWXG  # these rights were meant for another group
+    with contextlib.suppress(OSError):  # this file system has no permissions
+        os.fchmod(fd, mode)
+    with contextlib.suppress(OSError):  # only root may give a file away
+        os.fchown(fd, old.st_uid, -1)
+
+
+def create_locked(folder: FolderHandle, name: str, mode: int = 0o666) -> int:
     """Create a file that remove_unlocked() spares while it is open; return its descriptor."""
     while True:
-        fd = os.open(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o666, dir_fd=folder)
+        fd = os.open(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode, dir_fd=folder)
         with contextlib.suppress(OSError):  # this file system has no locks
             fcntl.flock(fd, fcntl.LOCK_EX)
         if os.fstat(fd).st_nlink:

@@ -42,7 +42,7 @@ NO_FILE_NAME = re.compile(
     r"""
       [<>:"/\\|?*]  # C:x is on another drive, and x:y is a hidden stream of x
     | [. ]$         # would be dropped
-    | ^(CON|CONIN\$|CONOUT\$|PRN|AUX|NUL|COM\d|LPT\d)[ ]*(\.|$)  # devices, in every folder
+    | ^(CON|CONIN\$|CONOUT\$|PRN|AUX|NUL|(COM|LPT)[\d¹²³])[ ]*(\.|$)  # devices, in every folder
     """,
     re.VERBOSE | re.IGNORECASE,
 )
@@ -62,8 +62,17 @@ def check_name(folder: FolderHandle, name: str) -> None:
         raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR))
 
 
-def create_locked(folder: FolderHandle, name: str) -> int:
-    return os.open(os.path.join(folder, name), os.O_WRONLY | os.O_CREAT | os.O_EXCL | BINARY)
+def file_at(folder: FolderHandle, name: str) -> os.stat_result | None:
+    path = os.path.join(folder, name)
+    return os.stat(path) if os.path.isfile(path) else None
+
+
+def copy_access(old: os.stat_result, fd: int) -> None:
+    pass  # a new file inherits the access list of its folder, and Python cannot set another
+
+
+def create_locked(folder: FolderHandle, name: str, mode: int = 0o666) -> int:
+    return os.open(os.path.join(folder, name), os.O_WRONLY | os.O_CREAT | os.O_EXCL | BINARY, mode)
 
 
 def remove(folder: FolderHandle, name: str) -> None:

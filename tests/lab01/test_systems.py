@@ -5,6 +5,7 @@ import fcntl
 import os
 import runpy
 import socket
+import struct
 import types
 from unittest import mock
 
@@ -24,6 +25,7 @@ def windows():
     [
         *[r"..\x", "C:x", "x:stream", "x::$DATA", "x.", "x ", "...", ".. ", "a | b", "x?", "*"],
         *["NUL", "nul", "Nul.tar.gz", "NUL .txt", "CON", "CONOUT$", "aux.c", "COM1", "lpt9"],
+        *["COM¹", "com².txt", "LPT³"],
     ],
 )
 def test_windows_refuses_a_name_that_is_no_plain_file_there(windows, tmp_path, name):
@@ -79,3 +81,18 @@ def test_the_server_starts_where_the_system_refuses_its_buffers(monkeypatch):
     endpoint = load(ROOT / "lab01_udp/endpoint.py").Endpoint("127.0.0.1", 0, 1.0)
     endpoint.close()
     assert endpoint.port
+
+
+@pytest.mark.parametrize(
+    "spec_dst, addr", [("0.0.0.0", "10.0.0.7"), ("10.0.0.7", "10.0.0.255")], ids=["macOS", "Linux"]
+)
+def test_an_answer_comes_from_the_address_of_this_host_that_was_asked(monkeypatch, spec_dst, addr):
+    def in_pktinfo(interface, *addresses):
+        return struct.pack("i4s4s", interface, *map(socket.inet_aton, addresses))
+
+    control = [(0, 0, in_pktinfo(2, spec_dst, addr))]
+    monkeypatch.setattr(socket.socket, "recvmsg", lambda *_: (b"", control, 0, ("10.0.0.9", 9)))
+    endpoint = load(ROOT / "lab01_udp/endpoint.py").Endpoint("0.0.0.0", 0, 1.0)
+    *_, pktinfo = endpoint.receive(100)
+    endpoint.close()
+    assert pktinfo == in_pktinfo(0, "10.0.0.7", "0.0.0.0")
