@@ -59,12 +59,19 @@ def counter_of(path: Path) -> Path:
     return path.with_suffix(".lock" if path.name == UNNUMBERED else ".saves")
 
 
+def noted_saves(path: Path) -> int:
+    """Return the number of a database's latest save, as noted beside it; 0 if it is not known."""
+    try:
+        noted = counter_of(path).read_bytes()  # a power cut may leave anything there
+    except FileNotFoundError:
+        return 0
+    return int(noted) if noted.isdigit() else 0
+
+
 def check_saves(path: Path, saves: int) -> None:
     """Raise StorageError if a database that holds so many saves once had more."""
-    with contextlib.suppress(FileNotFoundError):
-        noted = counter_of(path).read_bytes()  # a power cut may leave anything there
-        if noted.isdigit() and int(noted) > saves:
-            raise StorageError("it is damaged: the latest saves are missing")
+    if noted_saves(path) > saves:
+        raise StorageError("it is damaged: the latest saves are missing")
 
 
 def _owner_of(path: Path) -> Owner:
@@ -103,9 +110,11 @@ def _content(path: Path) -> Content:
     with in_words(path), contextlib.closing(connect(path)) as db:
         version = format_of(db)
         # A file that has lost its values must not pass for one that never had any.
-        check_saves(path, db.execute("SELECT saves FROM state").fetchone()[0] if version > 1 else 0)
         if version == EMPTY:
+            check_saves(path, 0)
             return Content(False, version, 0)
+        if version > 1:
+            check_saves(path, db.execute("SELECT saves FROM state").fetchone()[0])
         ((term,),) = db.execute("SELECT current_term FROM state")
         has_values = any(
             db.execute(f"SELECT 1 FROM {table} WHERE key != '' LIMIT 1").fetchall()

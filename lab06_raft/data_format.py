@@ -65,6 +65,12 @@ def in_words(path: Path) -> Iterator[None]:
         raise StorageError(damaged) from None
 
 
+def check_pages(db: sqlite3.Connection) -> None:
+    """Raise StorageError if the pages of a file do not fit together."""
+    if db.execute("PRAGMA integrity_check(1)").fetchall() != [("ok",)]:
+        raise StorageError("it is damaged: SQLite finds its pages inconsistent")
+
+
 # Rows
 
 
@@ -124,33 +130,45 @@ def format_of(db: sqlite3.Connection) -> int:
     return 1 if has_rows else EMPTY
 
 
-def migrate(db: sqlite3.Connection, version: int, owner: Owner) -> None:
-    """Bring a file from a format, or from EMPTY, to FORMAT, within the caller's transaction."""
+def migrate(db: sqlite3.Connection, version: int, owner: Owner, saves: int = 0) -> None:
+    """Bring a file from a format, or from EMPTY, to FORMAT, within the caller's transaction.
+
+    Format 1 did not number its saves; the numbers go on from `saves`.
+    """
     if version == EMPTY:
-        _create_tables(db, owner, term=0, voted_for=None, last_index=0)
+        _create_tables(db, owner, term=0, voted_for=None, last_index=0, saves=0)
     elif version == 1:
-        _migrate_format_1(db, owner)
+        _migrate_format_1(db, owner, saves)
     else:
         _migrate_format_2(db)
     db.execute(f"PRAGMA user_version = {FORMAT}")
 
 
 def _create_tables(
-    db: sqlite3.Connection, owner: Owner, term: int, voted_for: int | None, last_index: int
+    db: sqlite3.Connection,
+    owner: Owner,
+    term: int,
+    voted_for: int | None,
+    last_index: int,
+    saves: int,
 ) -> None:
     """Create all tables, in place of those of format 1."""
     db.execute("DROP TABLE IF EXISTS log")
     db.execute("DROP TABLE IF EXISTS state")
     for table in SCHEMA:
         db.execute(table)
-    write_state(db, (*owner, term, voted_for, 0, 0, last_index, EMPTY_SUM, 0))
+    write_state(db, (*owner, term, voted_for, 0, 0, last_index, EMPTY_SUM, saves))
 
 
-def _migrate_format_1(db: sqlite3.Connection, owner: Owner) -> None:
+def _migrate_format_1(db: sqlite3.Connection, owner: Owner, saves: int) -> None:
     """All entries stay in the log: only the next leader can tell which are committed."""
     ((term, voted_for),) = db.execute("SELECT current_term, voted_for FROM state")
     rows = db.execute("SELECT position, term, key, value, 0, 0 FROM log").fetchall()
-    _create_tables(db, owner, term, voted_for, last_index=len(rows))
+    # There are no checksums, and the write-ahead log of a later format may lie over this file.
+    check_pages(db)
+    if not isinstance(voted_for, int | None) or not all(isinstance(row[3], str) for row in rows):
+        raise StorageError("it is damaged: it has rows of another format")
+    _create_tables(db, owner, term, voted_for, len(rows), saves)
     write_entries(db, rows)
 
 

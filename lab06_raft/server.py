@@ -8,9 +8,10 @@ The algorithm is in raft.py; node.py drives it; service.py has its RPCs, lines.p
 # ruff: noqa: F401  (other programs import some of these names from here)
 import argparse
 import asyncio
+import os
 import random
 import sys
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from functools import partial
 from pathlib import Path
 
@@ -24,6 +25,9 @@ from raft import ELECTION_TIMEOUT_RANGE, Raft, Role
 from rpc import grpc
 from service import MAX_COMMAND, MAX_INDEX, RETRY_INTERVAL, RaftServicer
 from storage import Disk, Memory, StorageError
+
+FILES_INTERVAL = 0.5  # s between two checks that the files of --data-dir are still there
+CHECKPOINT_TIMEOUT = 0.3  # s that a stop waits for the disk
 
 
 async def serve(args: argparse.Namespace, printer: Printer) -> None:
@@ -46,7 +50,28 @@ async def serve(args: argparse.Namespace, printer: Printer) -> None:
     await server.start()
     cli.report_ready(f"The server starts at {addresses[args.id]}")
     node.start()
+    if isinstance(store, Disk):
+        await look_after(store, saver, printer)
     await server.wait_for_termination()
+
+
+async def look_after(disk: Disk, saver: ThreadPoolExecutor, printer: Printer) -> None:
+    """End the process when its files are gone, even if it has nothing to save.
+
+    At a stop, empty the write-ahead log: it would spoil a backup that is copied over the database.
+    """
+
+    def tidy() -> None:
+        wait([saver.submit(disk.checkpoint)], CHECKPOINT_TIMEOUT)
+        printer.close()
+
+    cli.end_on_signal(tidy=tidy)
+    try:
+        while True:
+            await asyncio.sleep(FILES_INTERVAL)
+            await asyncio.wrap_future(saver.submit(disk.check_files))
+    except (OSError, StorageError) as error:
+        os._exit(cli.complain(f"cannot save: {error}"))
 
 
 async def serve_until_stopped(args: argparse.Namespace, printer: Printer) -> None:

@@ -11,6 +11,7 @@ data_dir.py finds the file, and data_format.py has its tables.
 
 import contextlib
 import logging
+import os
 import sqlite3
 from collections.abc import Iterable
 from pathlib import Path
@@ -30,6 +31,7 @@ PRAGMAS = """
     PRAGMA fullfsync = ON;               -- on macOS too
     PRAGMA wal_autocheckpoint = 200;     -- pages of 4 KB: what the second file holds at most
     PRAGMA journal_size_limit = 1000000;
+    PRAGMA temp_store = MEMORY;          -- not in TMPDIR, which may be small
 """
 NUMBER_SIZE = 20  # digits of the number of a save
 MAX_PARAMETERS = 999  # of a statement, before SQLite 3.32
@@ -71,18 +73,35 @@ class Disk:
             counter = data_dir.counter_of(self.path)
             counter.touch()
             self._counter = files.enter_context(counter.open("r+b", buffering=0))
+            needed = filter(Path.exists, (self.path, Path(f"{self.path}-wal")))
+            self._opened = {path: path.stat() for path in needed}
             self._files = files.pop_all()
 
     def close(self) -> None:
         self._files.close()
 
+    def checkpoint(self) -> None:
+        """Move the write-ahead log into the database; if that fails, it stays valid as it is."""
+        with contextlib.suppress(sqlite3.Error):
+            self.db.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+
+    def check_files(self) -> None:
+        """Raise StorageError if a restart would not find the files: writes to them still work."""
+        for path, opened in self._opened.items():
+            if not (path.exists() and os.path.samestat(path.stat(), opened)):
+                raise StorageError(f"{path} was deleted, moved or replaced while the server ran")
+
     # At the start
 
     def _migrate(self, version: int, owner: tuple[int, str]) -> None:
         """Migrate in one transaction: a crash, a full disk or damage leaves the file as it was."""
+        saves = data_dir.noted_saves(self.path)
+        if version == 1 and saves:
+            name, counter = self.path.name, data_dir.counter_of(self.path).name
+            self.warning = f"{name} is older than {counter}: using it as a restored backup"
         try:
             self.db.execute("BEGIN IMMEDIATE")
-            data_format.migrate(self.db, version, owner)
+            data_format.migrate(self.db, version, owner, saves)
             self._state = self._read_state(owner)
             self.load()  # checks every row
             self.db.execute("COMMIT")
@@ -94,13 +113,13 @@ class Disk:
                 " it needs free space of twice its size"
             ) from None
         if version != EMPTY:
+            self.checkpoint()  # or a file that loses its write-ahead log would pass for a backup
             logger.info("%s: migrated from format %d to %d", self.path, version, FORMAT)
 
     def load(self) -> Saved:
         """Return what has been saved; raise StorageError if any of it is damaged."""
         with in_words(self.path):
-            if self.db.execute("PRAGMA integrity_check(1)").fetchall() != [("ok",)]:
-                raise StorageError("it is damaged: SQLite finds its pages inconsistent")
+            data_format.check_pages(self.db)
             _, _, term, voted_for, snapshot_index, snapshot_term, last_index, total, _ = self._state
             if total != self._snapshot_sum(*self._sum("snapshot")):
                 raise StorageError("it is damaged: rows of the snapshot are missing")
@@ -153,7 +172,8 @@ class Disk:
     def save(self, unsaved: Unsaved) -> None:
         """Write a change to the disk; a crash meanwhile leaves all of it there or nothing.
 
-        Raises sqlite3.Error if it cannot be written, StorageError if committed entries would go.
+        Raises sqlite3.Error if it cannot be written, StorageError if committed entries would go or
+        if the files are gone.
         """
         if unsaved.installed and not unsaved.installed.index:
             raise StorageError(
@@ -176,6 +196,7 @@ class Disk:
         changed = unsaved.current_term, unsaved.voted_for, index, term, last_index, total, saves + 1
         data_format.write_state(self.db, (*owner, *changed))
         self.db.execute("COMMIT")
+        self.check_files()
         self._state = *owner, *changed
         with contextlib.suppress(OSError):
             self._counter.seek(0)

@@ -73,11 +73,12 @@ def test_a_cluster_goes_on_in_the_shared_directory_of_format_1(start, tmp_path):
 
 @pytest.mark.slow
 @each_format
-def test_a_kill_at_any_point_of_the_migration_loses_nothing(name, tmp_path):
+def test_a_kill_at_any_point_of_the_migration_loses_nothing(name, tmp_path, monkeypatch):
     """A migration appends to the write-ahead log, and a checkpoint then copies its pages."""
     path = unpack(name, tmp_path / "data") / FILES[name]
     execute(path, "PRAGMA wal_checkpoint")
     old = path.read_bytes()
+    monkeypatch.setattr(Disk, "checkpoint", lambda self: None)  # closing the file makes one
     with closing(Disk(path.parent, 0, MEMBERS)):
         wal = Path(f"{path}-wal").read_bytes()
     new = path.read_bytes()

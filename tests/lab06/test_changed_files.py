@@ -1,0 +1,94 @@
+"""Lab 6, the disk: files that are restored, deleted or replaced, and a TMPDIR without room."""
+
+import shutil
+import subprocess
+import sys
+from contextlib import closing
+
+import pytest
+
+from labtools.catalog import ROOT
+from tests.lab06.disks import MEMBERS, Disk, Entry, StorageError, unsaved
+from tests.lab06.released import unpack
+from tests.lab06.test_migration import execute, opened, whole
+
+RESTORED = "raft-0.sqlite3 is older than raft-0.saves: using it as a restored backup"
+
+
+def save_one(disk):
+    saved = disk.load()
+    first = saved.snapshot.index + len(saved.log) + 1
+    disk.save(unsaved(100, 1, first, [Entry(100, "later", "x")]))
+
+
+@pytest.fixture
+def killed(tmp_path):
+    """A directory of format 1 as kill -9 leaves it after the migration and one save."""
+    with closing(Disk(unpack("format1", tmp_path / "data"), 0, MEMBERS)) as disk:
+        save_one(disk)
+        return shutil.copytree(tmp_path / "data", tmp_path / "killed")
+
+
+@pytest.mark.parametrize("beside", [[], ["idle2/0"]])
+def test_a_backup_of_format_1_that_is_copied_over_the_directory_is_migrated_again(killed, beside):
+    for name in ("format1", *beside):
+        unpack(name, killed)
+    assert opened(killed) == (*whole("format1")[:2], RESTORED)
+    assert opened(killed) == whole("format1")
+
+
+def test_a_migrated_file_without_its_write_ahead_log_does_not_pass_for_a_backup(killed):
+    (killed / "raft-0.sqlite3-wal").unlink()
+    with pytest.raises(StorageError, match="the latest saves are missing"):
+        opened(killed)
+
+
+def test_a_backup_under_the_write_ahead_log_of_a_later_format_is_refused(killed, tmp_path):
+    backup = unpack("format1", tmp_path / "backup") / "raft-0.sqlite3"
+    execute(backup, "PRAGMA wal_checkpoint")
+    shutil.copy(backup, killed)
+    with pytest.raises(StorageError, match="^it is damaged"):
+        opened(killed)
+
+
+def test_a_stopped_server_has_all_in_its_database_and_an_empty_write_ahead_log(start, tmp_path):
+    cluster = start(1, "--data-dir", tmp_path / "data")
+    cluster.write("a", "1")
+    cluster.servers[0].interrupt()
+    assert (cluster.servers[0].wait(), cluster.servers[0].err) == (0, "")
+    assert (tmp_path / "data/raft-0.sqlite3-wal").read_bytes() == b""
+    assert ("1",) in execute(tmp_path / "data/raft-0.sqlite3", "SELECT value FROM log")
+
+
+@pytest.mark.parametrize("name", ["raft-0.sqlite3", "raft-0.sqlite3-wal"])
+@pytest.mark.parametrize("replaced", [False, True])
+def test_no_save_succeeds_in_a_file_that_a_restart_would_not_find(name, replaced, tmp_path):
+    with closing(Disk(tmp_path, 0, MEMBERS)) as disk:
+        save_one(disk)
+        moved = (tmp_path / name).rename(tmp_path / "moved")
+        if replaced:
+            shutil.copy(moved, tmp_path / name)
+        with pytest.raises(StorageError, match=f"{name} was deleted, moved or replaced"):
+            save_one(disk)
+
+
+def test_an_idle_server_ends_with_one_line_when_its_directory_is_deleted(start, tmp_path):
+    cluster = start(1, "--data-dir", tmp_path / "data")
+    cluster.write("a", "1")
+    shutil.rmtree(tmp_path / "data")
+    assert cluster.servers[0].wait() == 1
+    (line,) = cluster.servers[0].err.splitlines()
+    assert line.startswith("server.py: cannot save: ") and "was deleted" in line
+
+
+@pytest.mark.linux
+def test_a_migration_makes_no_temporary_file(tmp_path):
+    """SQLite removes such a file at once, so only the time of its folder tells."""
+    path = unpack("format1", tmp_path / "data") / "raft-0.sqlite3"
+    execute(path, "UPDATE log SET value = hex(zeroblob(20000))")
+    (folder := tmp_path / "tmp").mkdir()
+    before = folder.stat().st_mtime_ns
+    code = "import pathlib, storage, sys; storage.Disk(pathlib.Path(sys.argv[1]), 0, range(3))"
+    command = [sys.executable, "-c", code, path.parent]
+    subprocess.run(command, cwd=ROOT / "lab06_raft", env={"TMPDIR": str(folder)}, check=True)
+    assert folder.stat().st_mtime_ns == before
