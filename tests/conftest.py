@@ -96,8 +96,15 @@ def pytest_collection_modifyitems(config, items):
         items[:] = [item for piece in pieces for group in piece for item in group]
 
 
-def pytest_collection_finish():
-    gc.freeze()  # the collected tests stay to the end: no collection of garbage looks at them again
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
+    """Keep the garbage collector away from the collected tests, which stay to the end."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 @pytest.fixture(scope="session")

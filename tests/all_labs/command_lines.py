@@ -13,6 +13,18 @@ import sys
 import tempfile
 from pathlib import Path
 
+
+def run_main() -> int:
+    """Run the script, and write out what it has printed; return its exit status."""
+    try:
+        return script.main()
+    except SystemExit as end:
+        return end.code
+    finally:
+        sys.modules["cli"].printing.flush()
+        sys.stdout.flush()
+
+
 path = Path(sys.argv[1])
 sys.path[0] = str(path.parent)
 script = importlib.import_module(path.stem)
@@ -24,7 +36,7 @@ for arguments in json.load(sys.stdin):
             os.dup2(out.fileno(), 1)
             os.dup2(err.fileno(), 2)
             sys.argv = [str(path), *arguments]
-            sys.exit(script.main())
+            os._exit(run_main())  # to unload all modules would take longer than the test
         status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
         texts = [os.pread(file.fileno(), 1_000_000, 0).decode() for file in (out, err)]
         results.append([status, *texts])

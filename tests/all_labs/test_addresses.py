@@ -21,15 +21,13 @@ def test_a_taken_port_is_one_line_naming_it_and_exit_1(spawn, tmp_path, script, 
     assert second.out == ""
     assert second.err.count("\n") == 1 and f"127.0.0.1:{port}" in second.err
     assert first.running
+    assert re.match(rf"Listening on .*127\.0\.0\.1:{port}\b", first.out)  # loopback by default
 
 
 @pytest.mark.parametrize("script, arguments", SERVERS)
-def test_a_server_listens_on_loopback_unless_host_says_otherwise(
-    spawn, tmp_path, script, arguments
-):
-    for options, address in ([], "127.0.0.1:"), (["--host", "::1"], "[::1]:"):
-        server = spawn(script, *arguments, *options, cwd=tmp_path)
-        assert address in server.expect("^Listening on .*$")[0]
+def test_a_server_listens_where_host_says(spawn, tmp_path, script, arguments):
+    server = spawn(script, *arguments, "--host", "::1", cwd=tmp_path)
+    assert "[::1]:" in server.expect("^Listening on .*$")[0]
 
 
 UNKNOWN_HOSTS = ["no-such-host.invalid", "no..name"]

@@ -98,16 +98,17 @@ def test_a_file_survives_a_network_that_loses_doubles_and_reorders(port, spawn, 
     assert wait_until(lambda: saved(tmp_path / "copy")) == CONTENT
 
 
-@pytest.mark.parametrize("size", [0, 1, 991, 992, 993, 2 * 992, 100_000])
-def test_files_of_any_size_arrive(server, spawn, tmp_path, size):
-    (tmp_path / "source").write_bytes(CONTENT[:size])
-    client = spawn(CLIENT, f"localhost:{server.port()}", "source", "copy", cwd=tmp_path)
-    assert client.wait() == 0
-    assert (tmp_path / "copy").read_bytes() == CONTENT[:size]
-    retransmissions = r"\d+" if LOSSY else "0"
-    summary = rf"Sent copy: {size} bytes in [\d.]+ s, [\d.]+ MB/s, {retransmissions} retrans.*"
-    assert re.fullmatch(summary, client.out.rstrip("\n"))
-    server.expect(rf"^Saved copy: {size} bytes$")
+def test_files_of_any_size_arrive(server, spawn, tmp_path):
+    target = f"localhost:{server.port()}"
+    for size in (0, 1, 991, 992, 993, 2 * 992, 100_000):
+        (tmp_path / "source").write_bytes(CONTENT[:size])
+        client = spawn(CLIENT, target, "source", "copy", cwd=tmp_path)
+        assert client.wait() == 0
+        assert (tmp_path / "copy").read_bytes() == CONTENT[:size]
+        retransmissions = r"\d+" if LOSSY else "0"
+        summary = rf"Sent copy: {size} bytes in [\d.]+ s, [\d.]+ MB/s, {retransmissions} retrans.*"
+        assert re.fullmatch(summary, client.out.rstrip("\n"))
+        server.expect(rf"^Saved copy: {size} bytes$")
 
 
 @pytest.mark.linux

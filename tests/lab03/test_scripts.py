@@ -14,19 +14,16 @@ from tests.lab03.parts import CLIENT, GCD, PRIME, RECOVERY, SERVER, Peer
 # --- The assignment ---
 
 
-@pytest.mark.parametrize(
-    "command, answer",
-    [
+def test_a_command_from_the_terminal_is_answered(shared_pipeline):
+    client = shared_pipeline.client()
+    for command, answer in (
         ("isprime 7", "7 is prime"),
         ("isprime 15492810", "15492810 is not prime"),
         ("gcd 12 18", "gcd for 12 18 is 6"),
         ("gcd 17 5", "gcd for 17 5 is 1"),
-    ],
-)
-def test_a_command_from_the_terminal_is_answered(shared_pipeline, command, answer):
-    client = shared_pipeline.client()
-    client.send(command)
-    client.expect(f"^{answer}$")
+    ):
+        client.send(command)
+        client.expect(f"^{answer}$")
 
 
 def test_two_clients_work_at_the_same_time(shared_pipeline):
@@ -195,12 +192,10 @@ def test_the_client_stops_while_it_waits_for_a_server(parts):
 
 
 @pytest.mark.parametrize("script", ["prime.py", "gcd.py", "client.py"])
-def test_swapped_ports_are_reported(spawn, script):
-    server = spawn("lab03_zmq/server.py", 0, 0, 0, 0)
-    ports = re.findall(r":(\d+)", server.expect("^Listening .*$")[0])
-    name, (first, second) = "worker", ports[2:]
+def test_swapped_ports_are_reported(spawn, shared_ports, script):
+    name, (first, second) = "worker", shared_ports[2:]
     if script == "client.py":
-        name, (first, second) = "client", ports[:2]
+        name, (first, second) = "client", shared_ports[:2]
     part = spawn(f"lab03_zmq/{script}", second, first)
     expect = part.expect if script == "client.py" else part.expect_err
     expect(f"127.0.0.1:{first} is not the server's {name}_outputs: are the ports in")
@@ -269,9 +264,8 @@ def test_an_answer_of_an_unknown_worker_need_not_repeat_the_line(parts):
     assert client.out == "ABC\n"
 
 
-def test_a_worker_names_the_first_port_if_it_is_not_the_servers(spawn):
-    server = spawn("lab03_zmq/server.py", 0, 0, 0, 0)
-    lines, _, _, outputs = re.findall(r":(\d+)", server.expect("^Listening .*$")[0])
+def test_a_worker_names_the_first_port_if_it_is_not_the_servers(spawn, shared_ports):
+    lines, _, _, outputs = shared_ports
     worker = spawn("lab03_zmq/prime.py", lines, outputs)
     worker.expect_err(f"127.0.0.1:{lines} is not the server's worker_inputs: are the ports in")
     nothing = free_port()
@@ -287,8 +281,7 @@ def test_a_server_whose_host_does_not_exist_names_it_with_the_first_port(spawn):
     assert server.err.startswith("server.py: cannot listen on no-such-host.invalid:1001: ")
 
 
-def test_a_client_names_the_port_where_no_server_is(parts):
-    parts.server()
+def test_a_client_names_the_port_where_no_server_is(spawn, shared_ports):
     nothing = free_port()
-    client = parts.spawn(CLIENT, parts.ports[0], nothing)
+    client = spawn(CLIENT, shared_ports[0], nothing)
     client.expect(f"The server 127.0.0.1:{nothing} is not reachable")

@@ -48,10 +48,10 @@ def test_with_data_dir_a_vote_is_not_given_again_after_kill_9(start):
 
 
 def test_without_data_dir_a_start_begins_at_term_0(start):
-    cluster = start(3)
-    follower = cluster.followers()[0]
-    cluster.servers[follower].kill()
-    cluster.start(follower).expect("^I am a follower. Term: 0$")
+    cluster = start(1)
+    cluster.leader()  # of term 1
+    cluster.servers[0].kill()
+    cluster.start(0).expect("^I am a follower. Term: 0$")
 
 
 def test_two_servers_never_share_one_data_file(spawn, start, tmp_path):

@@ -12,6 +12,7 @@ import pytest
 from labtools.ports import free_port
 from labtools.waiting import wait_until
 from tests.lab06.cluster import Cluster, messages, rpc, services
+from tests.lab06.page import watch
 from tests.support.harness import LOSSY
 from tests.support.live_page import HOSTILE, Events, do
 
@@ -21,6 +22,12 @@ def listening():
     """Open streams of events: `listening(port)`. All of them end with the test."""
     with contextlib.ExitStack() as streams:
         yield lambda port: streams.enter_context(contextlib.closing(Events(port)))
+
+
+@pytest.fixture(scope="module")
+def page_of_three(shared_spawn, running_three):
+    """Return the port of a watch.py of the shared cluster."""
+    return watch(shared_spawn, running_three)[1]
 
 
 def has_status(server: int, status: str):
@@ -36,11 +43,12 @@ def hears_all(event) -> bool:
 # --- What the servers tell ---
 
 
-def test_the_events_show_which_server_leads_and_when_its_heartbeats_arrive(with_page, listening):
-    cluster, _, port = with_page()
+def test_the_events_show_which_server_leads_and_when_its_heartbeats_arrive(
+    three, page_of_three, listening
+):
 
     def leads(event):
-        leader = cluster.leader()
+        leader = three.leader()
         found = event["servers"][leader]
         beats = [m for m in event["messages"] if m["kind"] == "AppendEntriesRequest"]
         return found.get("role") == "leader" and any(
@@ -48,10 +56,10 @@ def test_the_events_show_which_server_leads_and_when_its_heartbeats_arrive(with_
             for m in beats
         )
 
-    event = listening(port).until(leads)
+    event = listening(page_of_three).until(leads)
     assert [server["id"] for server in event["servers"]] == [0, 1, 2]
     assert [server["address"] for server in event["servers"]] == [
-        f"127.0.0.1:{port}" for port in cluster.ports
+        f"127.0.0.1:{port}" for port in three.ports
     ]
 
 
@@ -195,21 +203,22 @@ def test_suspend_and_the_commands_reach_the_server_that_is_named(with_page, list
     listening(port).until(has_status(leader, "suspended"))
 
 
-def test_a_command_that_waits_for_its_server_delays_no_other_page(with_page):
-    cluster, _, port = with_page()
+def test_a_command_that_waits_for_its_server_delays_no_other_page(three, page_of_three):
 
     def scene():
-        leader = cluster.leader()
+        leader = three.leader()
         hung = (leader + 1) % 3
         with futures.ThreadPoolExecutor() as pages, contextlib.ExitStack() as fault:
-            fault.callback(cluster.break_down(hung, "stop"))
-            waiting = pages.submit(do, port, "setval", {"server": hung, "key": "a", "value": "1"})
+            fault.callback(three.break_down(hung, "stop"))
+            waiting = pages.submit(
+                do, page_of_three, "setval", {"server": hung, "key": "a", "value": "1"}
+            )
             for _ in range(3):
-                answer = do(port, "setval", {"server": leader, "key": "b", "value": "2"})
+                answer = do(page_of_three, "setval", {"server": leader, "key": "b", "value": "2"})
                 assert answer == (200, {"success": True})
             assert not waiting.done()
 
-    cluster.settled(scene)
+    three.settled(scene)
 
 
 @pytest.mark.parametrize(
@@ -242,13 +251,12 @@ def lone(shared_spawn, tmp_path_factory):
     return int(shared_spawn("lab06_raft/watch.py", "--port", 0, cwd=folder).expect(r":(\d+)$")[1])
 
 
-def test_a_foreign_page_suspends_no_server(with_page):
-    cluster, _, port = with_page(1)
-    cluster.leader()
+def test_a_foreign_page_suspends_no_server(three, page_of_three):
+    three.leader()
     foreign = {"Origin": "http://evil.example"}
-    assert do(port, "suspend", {"server": 0, "period": 5}, **foreign)[0] == 403
-    assert do(port, "suspend", {"server": 0, "period": 5}, Host="evil.example")[0] == 403
-    assert cluster.answers(0)
+    assert do(page_of_three, "suspend", {"server": 0, "period": 5}, **foreign)[0] == 403
+    assert do(page_of_three, "suspend", {"server": 0, "period": 5}, Host="evil.example")[0] == 403
+    assert three.answers(0)
 
 
 def test_a_server_that_does_not_run_is_named(lone):
