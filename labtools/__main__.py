@@ -11,8 +11,8 @@ LAUNCHER = "labtools.launcher"
 COMMANDS = {
     "demo": ("labtools.demo", "run every lab and show what it does"),
     "run": ("labtools.run", "run one script of a lab: labs run 4 server 5555"),
-    "ring": (LAUNCHER, "start a Chord ring"),
-    "cluster": (LAUNCHER, "start a Raft cluster"),
+    "ring": (LAUNCHER, "start a Chord ring; of your own programs: labs ring lab5"),
+    "cluster": (LAUNCHER, "start a Raft cluster; of your own programs: labs cluster lab6"),
     "watch": (LAUNCHER, "start both, each with a live page"),
     "new": ("labtools.course.starter", "write a lab's task and starter: labs new 1 lab1"),
     "check": ("labtools.grading.check", "check your own solution: labs check 1 lab1"),
@@ -27,6 +27,8 @@ def main(argv: list[str] | None = None) -> int:
     name, *arguments = (sys.argv[1:] if argv is None else argv) or ["--help"]
     # The copy of this package in a kit lacks the commands that need the solutions.
     commands = {key: entry for key, entry in COMMANDS.items() if importlib.util.find_spec(entry[0])}
+    if "demo" not in commands:
+        del commands["watch"]
     if name in ("-h", "--help", "help"):
         rows = (f"  {key:9}{purpose}" for key, (_, purpose) in commands.items())
         more = "`labs COMMAND --help` tells more, and `labs --version` names the version."

@@ -3,95 +3,53 @@
 Prints each line of a script after the script's name. Ctrl-C ends all scripts, the registry last;
 each further Ctrl-C goes to those that still run. When a script ends by itself, the others go on,
 unless it was still starting. Exit status 0: Ctrl-C has ended all scripts, each with exit status 0.
+
+With a lab's folder, ring and cluster run a student's scripts instead of the full solutions.
 """
 
 import argparse
 import contextlib
-import os
+import functools
 import queue
-import re
-import signal
-import subprocess
 import sys
 import tempfile
-import threading
+from collections.abc import Callable
 from pathlib import Path
 
-from labtools import system
+from labtools import lab_folder, system
 from labtools.arguments import Parser
 from labtools.catalog import ROOT
+from labtools.children import Child, Command, StudentChild, Work, show
+from labtools.ports import listens
 
 SIGNAL_INTERVAL = 0.1  # s between two chances for a signal handler to run
-READY = re.compile(rb"Registry listens|assigned node_id|The server starts|Open http")
 LARGEST_M = 32  # bits of an id in the ring
 DEFAULT_PORTS = {"ring": 5000, "cluster": 50000, "watch": 5000}
 PAGES = 8005  # the port of the ring's page; the cluster's has the next one
 WATCHED_SERVERS = 3
-Command = tuple[str, str, list]  # a name, a script and its arguments
+_HAS_SOLUTIONS = (ROOT / "lab06_raft").is_dir()  # a kit has none
 
 
-class Child:
-    """A running script; it puts itself into `events` when it is ready and when it has ended."""
-
-    def __init__(self, command: Command, events: queue.SimpleQueue):
-        self.name, script, arguments = command
-        self.events = events
-        self.is_ready = False
-        self.status: int | None = None  # after its end
-        self.is_interrupted = False
-        self.process = subprocess.Popen(
-            [sys.executable, ROOT / script, *map(str, arguments)],
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            **system.OWN_GROUP,  # so that the terminal's Ctrl-C does not reach it directly
-        )
-        words = (f"process {self.process.pid}: python3", script, *map(str, arguments))
-        show(self.name, " ".join(words))  # so that a user can kill it and start it again
-        threading.Thread(target=self._read).start()
-
-    def _read(self) -> None:
-        for line in self.process.stdout:
-            show(self.name, line.decode(errors="replace").rstrip("\r\n"))
-            if not self.is_ready and READY.match(line):
-                self.is_ready = True
-                self.events.put(self)
-        status = self.process.wait()
-        # A script that is still importing has no handler yet, and nothing to lose.
-        self.status = 0 if self.is_interrupted and not self.is_ready else status
-        if self.status or not self.is_interrupted:
-            show(self.name, f"ended with exit status {self.status}")
-        self.events.put(self)
-
-    def interrupt(self) -> None:
-        if self.process.poll() is None:
-            self.is_interrupted = True
-            self.process.send_signal(system.INTERRUPT if self.is_ready else signal.SIGTERM)
-
-
-def show(name: str, line: str) -> None:
-    """Print a line of a script; if the terminal has gone, end everything."""
-    try:
-        print(f"{name:>10} | {line}\n", end="", flush=True)
-    except OSError:
-        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
-        signal.raise_signal(signal.SIGTERM)
-
-
-def run(commands: list[Command]) -> int:
+def run(commands: list[Command], work: Work | None = None) -> int:
     """Start the scripts one after another and wait for a stop signal; return the exit status."""
     events: queue.SimpleQueue[Child | None] = queue.SimpleQueue()
     system.on_stop(lambda signum, frame: events.put(None))
-    children = [Child(commands[0], events)]
+    start: Callable[..., Child] = functools.partial(StudentChild, work=work) if work else Child
+    children, waiting = [start(commands[0], events)], commands[1:]
     try:
         while child := next_event(events):  # None is a stop signal
-            all_ended = all(each.status is not None for each in children)
-            ended_at_start = child.status is not None and not child.is_ready
-            if all_ended or ended_at_start:
+            if child.status is not None and not child.is_ready:
+                show("all", f"{child.name} has ended while it was starting, so all end")
                 break
-            if child.status is None and len(children) < len(commands):
-                children.append(Child(commands[len(children)], events))
+            if all(each.status is not None for each in children):
+                break
+            if waiting and children[-1].is_ready:
+                children.append(start(waiting.pop(0), events))
     finally:  # also if the system starts no more processes
+        for each in children:
+            system.resume(each.process)  # a node that leaves needs the others
+        if work:
+            _end_in_turn(children, events)
         # The registry last: nodes cannot leave the ring without it.
         end([each for each in children if each.name != "registry"], events)
         end([each for each in children if each.name == "registry"], events)
@@ -114,6 +72,19 @@ def end(children: list[Child], events: queue.SimpleQueue) -> None:
             for child in running:
                 child.interrupt()
         signalled = next_event(events) is None
+
+
+def _end_in_turn(children: list[StudentChild], events: queue.SimpleQueue) -> None:
+    """End a student's scripts, the last one first: the task lets only one node leave at a time.
+
+    A further stop signal kills them all.
+    """
+    for child in reversed(children):
+        child.interrupt()
+        while child.status is None:
+            if next_event(events) is None:
+                for each in children:
+                    each.kill()
 
 
 def ring(port: int, count: int, m: int) -> list[Command]:
@@ -154,6 +125,37 @@ def commands(args: argparse.Namespace, folder: Path) -> list[Command]:
     ]
 
 
+def _student_commands(args: argparse.Namespace, spare: Path) -> tuple[list[Command], Work]:
+    """Return the commands for a student's folder, and compile its stubs.
+
+    A cluster has the folder's config.conf, unless -n or --port ask for one of its own in `spare`.
+    """
+    folder, first = args.folder, args.port or DEFAULT_PORTS[args.what]
+    cwd = folder
+    if args.what == "ring":
+        found = [
+            (name, str(lab_folder.script(folder, Path(script).name)), arguments)
+            for name, script, arguments in ring(first, args.n, args.m)
+        ]
+        ports = {name: first + place for place, (name, *_) in enumerate(found)}
+    else:
+        script = str(lab_folder.script(folder, "server.py"))
+        if args.is_sized or not (folder / "config.conf").exists():
+            cwd = spare
+            cluster(first, args.n, spare / "config.conf")
+            show("all", f"the servers run in {spare}, with a config.conf of their own")
+        by_id = lab_folder.server_ports(cwd / "config.conf")
+        found = [(f"server {n}", script, [n]) for n in by_id]
+        ports = {f"server {n}": port for n, port in by_id.items()}
+    # By default gRPC would share a taken port, and each client would reach either program.
+    if taken := [port for port in ports.values() if listens(port)]:
+        raise lab_folder.NotRunnable(f"port {taken[0]} is taken: end that program, or give --port")
+    for proto in lab_folder.compile_protos(folder):
+        show("all", f"compiled {folder / proto}")
+    show("all", f"ports: {', '.join(map(str, ports.values()))}")
+    return found, Work(cwd, ports)
+
+
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
     parser = Parser(
         "",
@@ -162,6 +164,9 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
         "ring -n 6 -m 5",
     )
     parser.add_argument("what", choices=DEFAULT_PORTS, help="lab 5, lab 6, or both and their pages")
+    parser.add_argument(
+        "folder", nargs="?", type=Path, help="your own lab 5 or 6 (default: the full solution)"
+    )
     parser.add_argument("-n", type=int, help="nodes or servers (default: 6 nodes, 3 servers)")
     parser.add_argument(
         "-m", type=int, default=5, help="bits of a node's id (default: %(default)s)"
@@ -172,7 +177,13 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
         help="port of the registry or of server 0; the others have the ports after it (default: "
         f"5000 or 50000; the pages: {PAGES} and {PAGES + 1})",
     )
-    args = parser.parse_args(argv)
+    args = parser.parse_intermixed_args(argv)
+    if args.what == "watch" and (args.folder or not _HAS_SOLUTIONS):
+        parser.error("the live pages need the full solutions; ring and cluster take your folder")
+    if not args.folder and not _HAS_SOLUTIONS:
+        example = "lab5" if args.what == "ring" else "lab6"
+        parser.error(f"name the folder with your programs, such as {example}")
+    args.is_sized = args.n is not None or args.port is not None
     is_ring = args.what != "cluster"
     args.n = (6 if is_ring else 3) if args.n is None else args.n
     if not 1 <= args.m <= LARGEST_M:
@@ -188,4 +199,13 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
 def main(argv: list[str] | None = None) -> int:
     args = parse_args(argv)
     with tempfile.TemporaryDirectory() as folder:
-        return run(commands(args, Path(folder)))
+        if not args.folder:
+            return run(commands(args, Path(folder)))
+        try:
+            found, work = _student_commands(args, Path(folder))
+        except (lab_folder.NotRunnable, OSError) as error:
+            print(f"labs {args.what}: {error}", file=sys.stderr)
+            return 2
+        except KeyboardInterrupt:
+            return 0
+        return run(found, work)

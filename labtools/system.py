@@ -1,5 +1,6 @@
 """What the tools do differently on Windows: signals, process groups, output and file locks."""
 
+import contextlib
 import io
 import os
 import signal
@@ -48,6 +49,21 @@ def on_stop(handler: Callable[[int, FrameType | None], object]) -> None:
     for signum in STOP_SIGNALS:
         if signum.name != "SIGHUP" or signal.getsignal(signum) != signal.SIG_IGN:
             signal.signal(signum, handler)
+
+
+def resume(process: subprocess.Popen[bytes]) -> None:
+    """Let a process go on that `kill -STOP` has stopped: until then it handles no signal."""
+    if sys.platform != "win32":
+        process.send_signal(signal.SIGCONT)
+
+
+def kill_group(process: subprocess.Popen[bytes]) -> None:
+    """Kill a process that was started with OWN_GROUP; on Unix also its children."""
+    if sys.platform == "win32":
+        process.kill()
+    else:
+        with contextlib.suppress(ProcessLookupError, PermissionError):
+            os.killpg(process.pid, signal.SIGKILL)
 
 
 def use_utf8() -> None:

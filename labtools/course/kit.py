@@ -19,7 +19,7 @@ from labtools.grading.submissions import Unusable
 from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
 
 GRADER = "*.py", "course/__init__.py", "grading/**/*.py", "grading/reports/templates/[a-z]*"
-NEED_THE_LABS = {"demo.py", "launcher.py", "run.py", "stage.py"}
+NEED_THE_LABS = {"demo.py", "run.py", "stage.py"}
 TEMPLATES = jinja2.Environment(
     loader=jinja2.PackageLoader("labtools.course"),
     undefined=jinja2.StrictUndefined,

@@ -1,5 +1,6 @@
 """`make ring`, `make cluster` and `make watch`: start, output and end."""
 
+import os
 import re
 import signal
 import socket
@@ -114,6 +115,20 @@ def test_a_child_that_ends_by_itself_is_named_and_the_others_go_on(start):
     assert cluster.wait() == 0
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "what, stopped, ready",
+    [("ring", "registry", "assigned node_id=26"), ("cluster", "server 0", "I am a leader")],
+)
+def test_ctrl_c_also_ends_a_child_that_was_stopped(start, what, stopped, ready):
+    process = start(what, 2)
+    pid = int(process.expect(rf"{stopped} \| process (\d+)")[1])
+    process.expect(ready)
+    os.kill(pid, signal.SIGSTOP)
+    process.interrupt()
+    assert process.wait() == 0, process.transcript()
+
+
 def kill(pattern: str, parent) -> None:
     """Send SIGKILL to the child of a process whose command line matches."""
     listing = subprocess.run(
@@ -150,6 +165,7 @@ def test_a_closed_terminal_ends_everything(start):
     "arguments, reason",
     [
         (["rings"], "invalid choice"),
+        (["watch", "lab5"], "need the full solutions"),
         (["ring", "-n", "0"], "-n"),
         (["ring", "-n", "9", "-m", "3"], "too many"),
         (["ring", "-m", "33"], "from 1 to 32"),

@@ -1,0 +1,126 @@
+"""The scripts that the launcher runs: each line of one is printed after its name."""
+
+import os
+import queue
+import re
+import signal
+import subprocess
+import sys
+import threading
+import time
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from labtools import system
+from labtools.catalog import ROOT
+from labtools.ports import listens
+
+_PROBE_INTERVAL = 0.1  # s between two attempts to connect to a student's script
+READY = re.compile(rb"Registry listens|assigned node_id|The server starts|Open http")
+Command = tuple[str, str, list]  # a name, a script and its arguments
+_START_TIMEOUT = 10.0  # s for a student's script to listen; then the next one starts anyway
+_END_TIMEOUT = 5.0  # s for it to end after Ctrl-C; then it is killed
+
+
+class Work(NamedTuple):
+    """Where a student's scripts run, and the port of each by its name."""
+
+    cwd: Path
+    ports: dict[str, int]
+
+
+class Child:
+    """A running script; it puts itself into `events` when it is ready and when it has ended."""
+
+    def __init__(self, command: Command, events: queue.SimpleQueue) -> None:
+        self.name, script, arguments = command
+        self.events = events
+        self.is_ready = False
+        self.status: int | None = None  # after its end
+        self.is_interrupted = False
+        self.process = self._start(
+            [sys.executable, ROOT / script, *map(str, arguments)],
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            **system.OWN_GROUP,  # so that the terminal's Ctrl-C does not reach it directly
+        )
+        words = (f"process {self.process.pid}: python3", script, *map(str, arguments))
+        show(self.name, " ".join(words))  # so that a user can kill it and start it again
+        threading.Thread(target=self._read).start()
+
+    def _start(self, command_line: list, **options: Any) -> subprocess.Popen:
+        return subprocess.Popen(command_line, **options)
+
+    def _read(self) -> None:
+        for line in self.process.stdout or ():
+            show(self.name, line.decode(errors="replace").rstrip("\r\n"))
+            self._has_printed(line)
+        status = self.process.wait()
+        # A script that is still importing has no handler yet, and nothing to lose.
+        self.status = 0 if self.is_interrupted and not self.is_ready else status
+        if self.status or not self.is_interrupted:
+            show(self.name, f"ended with exit status {self.status}")
+        self.events.put(self)
+
+    def _has_printed(self, line: bytes) -> None:
+        if not self.is_ready and READY.match(line):
+            self.is_ready = True
+            self.events.put(self)
+
+    def interrupt(self) -> None:
+        if self.process.poll() is None:
+            self.is_interrupted = True
+            self.process.send_signal(system.INTERRUPT if self.is_ready else signal.SIGTERM)
+            system.resume(self.process)
+
+
+class StudentChild(Child):
+    """A student's script: it may print anything or nothing, and may ignore Ctrl-C."""
+
+    def __init__(self, command: Command, events: queue.SimpleQueue, work: Work) -> None:
+        self._cwd = work.cwd
+        super().__init__(command, events)
+        threading.Thread(target=self._probe, args=[work.ports[self.name]], daemon=True).start()
+
+    def _start(self, command_line: list, **options: Any) -> subprocess.Popen:
+        # Into a pipe, print() would hold lines back, and on Windows refuse most characters.
+        environment = os.environ | {"PYTHONUNBUFFERED": "1", "PYTHONIOENCODING": "utf-8"}
+        return subprocess.Popen(command_line, cwd=self._cwd, env=environment, **options)
+
+    def _has_printed(self, line: bytes) -> None:
+        """No line tells that it is ready, only its port."""
+
+    def _probe(self, port: int) -> None:
+        deadline = time.monotonic() + _START_TIMEOUT
+        while not listens(port):
+            if self.status is not None or self.is_interrupted:
+                return
+            if time.monotonic() > deadline:
+                show(
+                    "all", f"{self.name} does not listen on port {port} after {_START_TIMEOUT:g} s"
+                )
+                break
+            time.sleep(_PROBE_INTERVAL)
+        self.is_ready = True
+        self.events.put(self)
+
+    def interrupt(self) -> None:
+        super().interrupt()
+        timer = threading.Timer(_END_TIMEOUT, self.kill)
+        timer.daemon = True
+        timer.start()
+
+    def kill(self) -> None:
+        if self.status is None:
+            show("all", f"{self.name} has not ended after Ctrl-C, and is killed")
+            system.kill_group(self.process)
+
+
+def show(name: str, line: str) -> None:
+    """Print a line of a script; if the terminal has gone, end everything."""
+    try:
+        print(f"{name:>10} | {line}\n", end="", flush=True)
+    except OSError:
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        signal.raise_signal(signal.SIGTERM)
