@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import atexit
 import contextlib
+import gc
 import io
 import os
 import sys
@@ -57,6 +58,9 @@ def start() -> None:
     configure(sys.stderr, "backslashreplace")
     atexit.register(flush)
     catch_signals()
+    # What has been imported stays to the end. To search it for garbage then, and to free it, would
+    # take a quarter of the time of a short gRPC script.
+    gc.freeze()
 
 
 def configure(file: object, errors: str) -> None:

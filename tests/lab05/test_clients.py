@@ -85,12 +85,13 @@ def test_a_collection_of_garbage_passes_over_what_earlier_ones_have_left(spawn, 
     environment = patched(
         """
 import gc, sys, threading
-before = gc.get_freeze_count()  # not 0 in every Python
 def collect():
     sys.stdin.readline()
-    while gc.get_freeze_count() <= before:  # else another thread has just begun one
+    before = gc.get_freeze_count()
+    records = [[] for _ in range(20_000)]
+    while gc.get_freeze_count() <= before + 10_000:  # else another thread has just begun one
         gc.collect()
-    print("passed over:", gc.get_freeze_count(), flush=True)
+    print("passed over:", gc.get_freeze_count() - before, flush=True)
 threading.Thread(target=collect, daemon=True).start()
 """
     )
