@@ -11,8 +11,10 @@ import argparse
 import contextlib
 import functools
 import queue
+import signal
 import sys
 import tempfile
+import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -27,13 +29,32 @@ LARGEST_M = 32  # bits of an id in the ring
 DEFAULT_PORTS = {"ring": 5000, "cluster": 50000, "watch": 5000}
 PAGES = 8005  # the port of the ring's page; the cluster's has the next one
 WATCHED_SERVERS = 3
+_SAME_REQUEST = 0.5  # s within which two signals are one request, as when a wrapper passes one on
 _HAS_SOLUTIONS = (ROOT / "lab06_raft").is_dir()  # a kit has none
+
+
+class _StopRequests:
+    """Puts None into `events` for the first stop signal, and for each deliberate Ctrl-C after it.
+
+    A further request cuts a node's handoff short, and a closed window sends several signals.
+    """
+
+    def __init__(self, events: queue.SimpleQueue) -> None:
+        self._events = events
+        self._last: float | None = None
+
+    def handle(self, signum: int, frame: object) -> None:
+        now = time.monotonic()
+        is_key = signal.Signals(signum).name in ("SIGINT", "SIGBREAK")
+        if self._last is None or (is_key and now - self._last > _SAME_REQUEST):
+            self._last = now
+            self._events.put(None)
 
 
 def run(commands: list[Command], work: Work | None = None) -> int:
     """Start the scripts one after another and wait for a stop signal; return the exit status."""
     events: queue.SimpleQueue[Child | None] = queue.SimpleQueue()
-    system.on_stop(lambda signum, frame: events.put(None))
+    system.on_stop(_StopRequests(events).handle)
     start: Callable[..., Child] = functools.partial(StudentChild, work=work) if work else Child
     children, waiting = [start(commands[0], events)], commands[1:]
     try:

@@ -1,5 +1,6 @@
 """Free ports of 127.0.0.1; no port is given out twice, not even to two runs of the suite."""
 
+import atexit
 import functools
 import random
 import socket
@@ -22,6 +23,7 @@ class Ports:
     def __init__(self):
         path = Path(tempfile.gettempdir()) / f"labs-test-ports-{system.USER}"
         self._locks = path.open("ab")  # noqa: SIM115
+        atexit.register(self._locks.close)
         self._given: set[int] = set()
 
     def take(self, kind: socket.SocketKind, count: int) -> int:

@@ -1,14 +1,17 @@
 """`make ring`, `make cluster` and `make watch`: start, output and end."""
 
 import os
+import queue
 import re
 import signal
 import socket
 import subprocess
 import urllib.request
+from types import SimpleNamespace
 
 import pytest
 
+from labtools import launcher
 from labtools.catalog import ROOT
 from labtools.ports import free_port, listens
 from labtools.processes import leftovers
@@ -127,6 +130,16 @@ def test_ctrl_c_also_ends_a_child_that_was_stopped(start, what, stopped, ready):
     os.kill(pid, signal.SIGSTOP)
     process.interrupt()
     assert process.wait() == 0, process.transcript()
+
+
+def test_only_a_later_ctrl_c_is_a_further_request(monkeypatch):
+    events, counts = queue.SimpleQueue(), []
+    requests = launcher._StopRequests(events)
+    for now, name in (0, "SIGHUP"), (0.1, "SIGINT"), (2, "SIGHUP"), (3, "SIGTERM"), (4, "SIGINT"):
+        monkeypatch.setattr(launcher, "time", SimpleNamespace(monotonic=lambda now=now: now))
+        requests.handle(signal.Signals[name], None)
+        counts.append(events.qsize())
+    assert counts == [1, 1, 1, 1, 2]
 
 
 def kill(pattern: str, parent) -> None:

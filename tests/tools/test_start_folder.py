@@ -86,7 +86,7 @@ def test_a_script_that_ignores_ctrl_c_is_killed_with_its_children(start, tmp_pat
     cluster.interrupt()
     cluster.expect(r"\| no$")
     if again:
-        cluster.interrupt()
+        wait_until(lambda: cluster.interrupt() or "is killed" in cluster.out, "a Ctrl-C to count")
     cluster.wait()  # `sleep` would keep the pipe, and so the launcher, open
     assert "server 0 has not ended after Ctrl-C, and is killed" in cluster.out
 
