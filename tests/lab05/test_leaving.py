@@ -11,19 +11,20 @@ from tests.lab05.ring import Ring, assert_all_found, load, save_some
 
 def test_keys_move_to_a_node_that_joins_and_back_when_it_leaves(spawn):
     ring = Ring(spawn, 1)
-    assert ring.ask("save Moscow x", at=ring.nodes[0]) == ["True, Moscow is saved in node 24"]
-    node = ring.join()  # 26
-    wait_until(
-        lambda: ring.ask("find Moscow", at=node) == ["True, Moscow is saved in node 26"],
-        "the key to have moved",
-    )
-    node.interrupt()
-    assert node.wait(5) == 0
-    wait_until(
-        lambda: ring.ask("find Moscow", at=ring.nodes[0]) == ["True, Moscow is saved in node 24"],
-        "the key to be back",
-    )
-    assert ring.ask("get_info") == [f"24: 127.0.0.1:{ring.nodes[0].port}"]
+    client = spawn("lab05_chord/Client.py")
+
+    def ask(node, line):
+        client.write(f"connect 127.0.0.1:{node.port}\n{line}\n")
+        return client.expect("^Connected to Node\n(.+)$")[1]
+
+    first = ring.nodes[0]
+    assert ask(first, "save Moscow x") == "True, Moscow is saved in node 24"
+    second = ring.join()
+    wait_until(lambda: ask(second, "find Moscow") == "True, Moscow is saved in node 26", "a move")
+    second.interrupt()
+    assert second.wait(5) == 0
+    wait_until(lambda: ask(first, "find Moscow") == "True, Moscow is saved in node 24", "a return")
+    assert ring.ask("get_info") == [f"24: 127.0.0.1:{first.port}"]
 
 
 @pytest.mark.slow

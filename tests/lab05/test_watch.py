@@ -155,7 +155,7 @@ def test_a_second_find_shows_that_the_node_has_asked_only_the_owner(example):
 
 
 @pytest.mark.slow
-def test_a_walk_goes_around_a_dead_finger(example):
+def test_a_walk_goes_around_a_dead_finger_and_names_a_dead_node_that_was_asked(example):
     ring, page = example
     ring.node(16).kill()
     _, answer = page.do("find", key="Kazan", at=2)  # id 22, on 24
@@ -164,17 +164,11 @@ def test_a_walk_goes_around_a_dead_finger(example):
         (2, 24, False),
         (24, None, False),
     ]
-    _, answer = page.do("find", key="Kazan", at=24)
-    assert [step["node"] for step in answer["steps"]] == [24]
-
-
-@pytest.mark.slow
-def test_the_answer_names_a_dead_node_that_was_asked(example):
-    ring, page = example
-    ring.node(16).kill()
     _, answer = page.do("find", key="Kazan", at=16)
     assert [step["text"] for step in answer["steps"]] == ["node 16 does not answer"]
     assert answer["message"] == "False, node 16 is unavailable" and not answer["taken"]
+    _, answer = page.do("find", key="Kazan", at=24)
+    assert [step["node"] for step in answer["steps"]] == [24]
 
 
 def test_keys_are_saved_found_and_removed_and_text_stays_as_it_is(watched):

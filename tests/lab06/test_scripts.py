@@ -51,8 +51,9 @@ def test_every_server_names_the_same_leader_to_a_client(three):
     def check():
         leader = three.leader()
         answer = f"{leader} 127.0.0.1:{three.ports[leader]}"
-        for n, server in enumerate(three.servers):
-            assert three.ask(n, "getleader") == [answer]
+        others = [(f"connect 127.0.0.1 {port}", "getleader") for port in three.ports[1:]]
+        assert three.ask(0, "getleader", *others[0], *others[1]) == [answer] * 3
+        for server in three.servers:
             server.expect(f"^Command from client: getleader\n{answer}$")
 
     three.settled(check)
