@@ -1,6 +1,7 @@
 """Which labs there are, what users call them, and where their files are."""
 
 import argparse
+import re
 from pathlib import Path
 
 PACKAGE = Path(__file__).resolve().parent
@@ -16,13 +17,20 @@ LABS = [
     "lab05_chord",
     "lab06_raft",
 ]
+LabId = int | str  # the number of one of our labs, or the name of a teacher's own
+LAB_NAME = re.compile(r"(?!lab[\d_-]|lab$)[a-z][a-z\d_-]*")  # of a teacher's lab
 REQUIRED = (1, 2, 3, 4, 5, 6)
 REPLICATION = 7  # Raft's optional second half, which users know as lab 6b
 
 
-def label(lab: int) -> str:
-    """Return the name of a lab as users read and type it: "1" to "6", or "6b"."""
+def label(lab: LabId) -> str:
+    """Return the name of a lab as users read and type it: "1" to "6", "6b", or a word."""
     return "6b" if lab == REPLICATION else str(lab)
+
+
+def order(lab: LabId) -> tuple[bool, str]:
+    """Return a key that sorts our labs by number, and a teacher's after them by name."""
+    return isinstance(lab, str), str(lab)
 
 
 def parse_lab(text: str) -> int:

@@ -6,8 +6,9 @@ from dataclasses import asdict
 from pathlib import Path
 
 from labtools.arguments import Parser
-from labtools.catalog import REQUIRED, label, parse_labs
+from labtools.catalog import REQUIRED, label
 from labtools.course.files import write_missing
+from labtools.grading.known import parse_labs
 from labtools.grading.results import Test
 from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
 
@@ -15,7 +16,11 @@ from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
 def as_text(tests: Iterable[Test]) -> str:
     """Return the rows of a rubric as `--rubric` reads them."""
     rows = [
-        {key: value for key, value in asdict(test).items() if value or key == "points"}
+        {
+            key: value
+            for key, value in asdict(test).items()
+            if value or value == 0 and key in ("points", "cap")
+        }
         | {"lab": test.lab if test.lab in REQUIRED else label(test.lab)}
         for test in tests
     ]

@@ -1,9 +1,11 @@
 """Grade a submission: find its labs, run the gate of each, then all their tests side by side."""
 
 import contextlib
+import functools
 import platform
 import sys
 import tempfile
+import threading
 import time
 import zlib
 from collections.abc import Callable
@@ -12,11 +14,12 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TypeVar
 
-from labtools.catalog import PLAIN, label
-from labtools.grading import submissions
-from labtools.grading.jobs import Job, Outcome
+from labtools.catalog import PLAIN, LabId, label
+from labtools.grading import known, submissions
+from labtools.grading.jobs import GATE, Job, Outcome
 from labtools.grading.machine import Machine
-from labtools.grading.results import BUSY, GAP, GATE, PASSED, LabResult, Result, Test, gaps_due
+from labtools.grading.results import BUSY, GAP, PASSED, LabResult, Result, Test, gaps_due
+from labtools.grading.scoring import Tally, without_unsafe_parts
 from labtools.grading.submissions import Found, Unusable
 
 TRIES = 3  # a test fails only if it fails each time
@@ -28,16 +31,17 @@ R = TypeVar("R")
 class Options:
     """How to grade one submission."""
 
-    labs: list[int]
+    labs: list[LabId]
     rubric: list[Test]
-    mapped: dict[int, str] = field(default_factory=dict)  # folders that the teacher has named
-    commands: dict[int, dict[str, list[str]]] = field(default_factory=dict)  # by lab and role
+    mapped: dict[LabId, str] = field(default_factory=dict)  # folders that the teacher has named
+    commands: dict[LabId, dict[str, list[str]]] = field(default_factory=dict)  # by lab and role
     hidden: list[str] = field(default_factory=list)  # paths that its programs do not see
     site: str = ""  # a folder with more packages
     seed: int | None = None  # default: a hash of the lab's programs
     hurried: bool = False  # a deadline is near: try every test once before any is repeated
+    first: list[str] = field(default_factory=list)  # tests that have failed in the run before
 
-    def tests(self, lab: int) -> list[Test]:
+    def tests(self, lab: LabId) -> list[Test]:
         return [test for test in self.rubric if test.lab == lab]
 
 
@@ -78,7 +82,7 @@ class Grader:
             lab.notes += unpacked.notes
         return labs
 
-    def _find(self, top: Path) -> dict[int, Found]:
+    def _find(self, top: Path) -> dict[LabId, Found]:
         mapped = self.options.mapped
         wanted = [where for lab, where in mapped.items() if lab in self.options.labs]
         if absent := [where for where in wanted if not (top / where).is_dir()]:
@@ -94,7 +98,7 @@ class Grader:
         return found
 
     def grade_lab(
-        self, lab: int, found: Found | None, top: Path, chosen: list[Test] | None = None
+        self, lab: LabId, found: Found | None, top: Path, chosen: list[Test] | None = None
     ) -> LabResult:
         """Grade one lab of the submission, with the chosen tests or else with all."""
         tests = self.options.tests(lab) if chosen is None else chosen
@@ -116,13 +120,18 @@ class Grader:
         seed = seed_of(found) if options.seed is None else options.seed
         folder, scripts = str(found.folder.resolve()), found.scripts
         rubric = [test.test for test in options.tests(found.lab)]
-        return Job(
-            found.lab, GATE, folder, scripts, arguments, seed, options.hidden, options.site, rubric
+        job = Job(
+            found.lab, GATE, folder, scripts, arguments, seed, site=options.site, rubric=rubric
         )
+        # Programs see no teacher's lab, since each has a solution.
+        job.hidden = [*options.hidden, *(str(lab.folder) for lab in known.every() if lab.folder)]
+        job.source = str(known.get(found.lab).folder or "")
+        return job
 
     def _run_tests(self, lab: LabResult, job: Job, tests: list[Test]) -> None:
         gate = self.attempt(job, "The programs start and answer", -1)
         lab.seed, lab.remarks, lab.python = job.seed, gate.remarks, platform.python_version()
+        lab.notes += gate.notes
         if gate.status not in PASSED:
             lab.fault, lab.trace = reason(gate), gate.trace
             status, why = ("unjudged", gate.seen) if gate.status == "unjudged" else ("blocked", "")
@@ -130,21 +139,43 @@ class Grader:
             return
         lab.results = [Result(test, 0, "unjudged", seen="it has not ended") for test in tests]
 
+        tally, lock = Tally(known.get(lab.lab).checks, tests), threading.Lock()
+        waiting = list(lab.results)
+
         def judge(place: int) -> None:
             test = tests[place]
+            own = replace(job, test=test.test, findings=gate.findings)
             if test.reference and not PLAIN.is_dir():
-                result = Result(test, 0, "teacher")
+                outcome = Outcome("teacher", tries=0)
             else:
-                own = replace(job, test=test.test, findings=gate.findings)
-                result = scored(test, self.attempt(own, test.name, place, test.milestone))
-            lab.results[place] = result
-            self.listener.judged(result)
-            self.listener.changed(replace(lab, results=without_unsafe_parts(list(lab.results))))
+                is_moot = functools.partial(self._is_moot, tally, test)
+                outcome = self.attempt(own, test.name, place, test.milestone, is_moot)
+            with lock:
+                lab.notes += [note for note in outcome.notes if note not in lab.notes]
+                for result in tally.add(test, outcome):
+                    self.listener.judged(result)
+                results = [tally.results.get(each.test.test, each) for each in waiting]
+                lab.results = without_unsafe_parts(results)
+                self.listener.changed(replace(lab))
 
-        self._each(judge, list(range(len(tests))))
-        lab.results = without_unsafe_parts(lab.results)
+        # What has failed before runs by itself, so that nothing else takes its processor.
+        for is_first in (True, False):
+            places = [k for k, t in enumerate(tests) if (t.test in self.options.first) == is_first]
+            self._each(judge, places)
 
-    def attempt(self, job: Job, name: str, place: int, milestone: int = 0) -> Outcome:
+    def _is_moot(self, tally: Tally, test: Test, failure: Outcome) -> bool:
+        """Tell whether another try would tell nothing new."""
+        is_still_there = test.test in self.options.first and failure.status == "failed"
+        return (is_still_there and not failure.delayed) or tally.is_excused(test, failure)
+
+    def attempt(
+        self,
+        job: Job,
+        name: str,
+        place: int,
+        milestone: int = 0,
+        is_moot: Callable[[Outcome], bool] = lambda failure: False,
+    ) -> Outcome:
         """Run a test until it passes, at most TRIES times; return the last outcome.
 
         If a busy machine may have caused all failures so far, the last try runs alone.
@@ -155,10 +186,12 @@ class Grader:
             doubts = [each.delayed or each.status == "unjudged" for each in earlier]
             alone = is_last and bool(doubts) and all(doubts)
             # The later labs have the longest tests, which should not be the last to start.
+            later = self.options.labs.index(job.lab) if job.lab in self.options.labs else 0
             postponed = len(earlier) if self.options.hurried else 0
-            rank = self._begun, job.test != GATE, postponed, -job.lab, place
+            rank = self._begun, job.test != GATE, postponed, -later, place
             outcome = self.machine.run(job, rank, alone, owner=str(id(self)))
-            if outcome.status == "passed" or is_last or is_final(outcome, milestone):
+            is_decided = outcome.status == "passed" or job.test in outcome.violations
+            if is_decided or is_last or is_final(outcome, milestone) or is_moot(outcome):
                 return concluded(outcome, earlier)
             if not earlier and outcome.status == "failed":
                 self.listener.repeating(name, outcome)
@@ -195,6 +228,8 @@ def concluded(last: Outcome, earlier: list[Outcome]) -> Outcome:
     """Return the outcome of a test from that of each try."""
     failures = [outcome for outcome in earlier if outcome.status == "failed"]
     last.tries = len(earlier) + 1
+    for outcome in reversed(earlier):  # a violation is proof, whatever a later try shows
+        last.violations = last.violations | outcome.violations
     if last.status == "passed" and not all(failure.delayed for failure in failures):
         last.status, last.expected = "unsteady", failures[0].expected
     if last.status == "failed" and failures and all(each.delayed for each in [*failures, last]):
@@ -204,29 +239,6 @@ def concluded(last: Outcome, earlier: list[Outcome]) -> Outcome:
     if last.error:
         print(last.error, file=sys.stderr)  # for the teacher, not for the student
     return last
-
-
-def scored(test: Test, outcome: Outcome) -> Result:
-    """Return the result of a test; one without points can only make a remark."""
-    if not test.points and outcome.status == "failed" and GAP.search(outcome.seen):
-        outcome = Outcome(
-            "passed", remarks=[f'"{test.name}" can be tried when the gaps are filled.']
-        )
-    elif not test.points and outcome.status == "failed":
-        remark = f"Expected: {outcome.expected}. Seen: {outcome.seen}"
-        outcome = Outcome("passed", tried=outcome.tried, remarks=[*outcome.remarks, remark])
-    return Result(
-        test,
-        test.points if outcome.status in PASSED else 0,
-        outcome.status,
-        outcome.expected,
-        outcome.seen,
-        outcome.tried,
-        outcome.seconds,
-        outcome.remarks,
-        outcome.trace,
-        outcome.tries,
-    )
 
 
 def unjudged(options: Options, why: str) -> list[LabResult]:
@@ -250,17 +262,3 @@ def reason(gate: Outcome) -> str:
             f"Seen: {gate.seen}",
         ]
     )
-
-
-def without_unsafe_parts(results: list[Result]) -> list[Result]:
-    """Take all points from each part in which a test saw safety violated."""
-    unsafe = {r.test.part: r for r in results if r.status == "unsafe" and r.test.part}
-
-    def charged(result: Result) -> Result:
-        cause = unsafe.get(result.test.part)
-        if not cause or result.status not in PASSED:
-            return result
-        seen = f"{cause.seen} (in the test: {cause.test.name})"
-        return replace(result, score=0, status="unsafe", expected=cause.expected, seen=seen)
-
-    return list(map(charged, results))

@@ -4,8 +4,10 @@ import json
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from labtools.grading.trace import Event
+from labtools.catalog import LabId
+from labtools.grading.harness.trace import Event
 
+GATE = "gate"
 PROBE = ""  # in place of a test: only see whether Python starts in the sandbox
 
 
@@ -13,17 +15,19 @@ PROBE = ""  # in place of a test: only see whether Python starts in the sandbox
 class Findings:
     """What a lab's gate has found out; each of its tests gets them."""
 
-    learned: dict[str, Any] = field(default_factory=dict)  # such as the form of a command line
+    learned: dict[str, Any] = field(default_factory=dict)  # Scene.learned
     fixed_port: bool = False  # a program listens on a port that it was not given
     protos: dict[str, Any] = field(default_factory=dict)  # the compiled .proto files
     stubs: dict[str, str] = field(default_factory=dict)  # the generated sources, by path
+    known: str = ""  # the records of Scene.known, pickled
+    broken: list[str] = field(default_factory=list)  # roles that work with no command line
 
 
 @dataclass
 class Job:
     """One try of one test."""
 
-    lab: int
+    lab: LabId
     test: str
     folder: str  # of the lab in the submission
     scripts: dict[str, str] = field(default_factory=dict)  # by role
@@ -37,6 +41,7 @@ class Job:
     isolation: str = ""
     home: str = ""  # an empty folder
     jail: str = ""
+    source: str = field(default="", kw_only=True)  # the folder of a teacher's own lab
 
 
 @dataclass
@@ -55,6 +60,12 @@ class Outcome:
     error: str = ""  # the traceback of a fault of the grader
     findings: Findings = field(default_factory=Findings)
     tries: int = 1
+    excusable: bool = True  # the failure of another check may be its cause
+    picture: dict[str, Any] = field(default_factory=dict)
+    witness: str = ""  # of a violation: the test in which it was seen
+    notes: list[str] = field(default_factory=list)  # for the teacher
+    # The invariants that its history breaks, by the name of the check that states each.
+    violations: dict[str, "Outcome"] = field(default_factory=dict)
 
 
 def encode(message: Job | Outcome) -> bytes:
@@ -67,6 +78,13 @@ def decode_job(line: bytes) -> Job:
 
 
 def decode_outcome(line: bytes) -> Outcome:
-    fields = json.loads(line)
-    trace = [Event(**event) for event in fields["trace"]]
-    return Outcome(**fields | {"findings": Findings(**fields["findings"]), "trace": trace})
+    return _outcome(json.loads(line))
+
+
+def _outcome(fields: dict[str, Any]) -> Outcome:
+    nested = {
+        "findings": Findings(**fields["findings"]),
+        "trace": [Event(**event) for event in fields["trace"]],
+        "violations": {name: _outcome(each) for name, each in fields["violations"].items()},
+    }
+    return Outcome(**fields | nested)

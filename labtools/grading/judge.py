@@ -1,6 +1,5 @@
 """The judge: runs one try of one test in a sandbox."""
 
-import importlib
 import itertools
 import os
 import re
@@ -8,20 +7,24 @@ import shutil
 import sys
 import time
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
-from types import ModuleType
 
-from labtools.grading import checks, sandbox, stray_imports
-from labtools.grading.checks.launching import sources
+from labtools.grading import known, sandbox, stray_imports
 from labtools.grading.delays import Delays
-from labtools.grading.jobs import PROBE, Findings, Job, Outcome
-from labtools.grading.results import GATE, LOST
+from labtools.grading.files import sources
+from labtools.grading.harness import pictures, protos
+from labtools.grading.harness.program import Program
+from labtools.grading.harness.scene import Scene
+from labtools.grading.harness.trace import GRADER
+from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe
+from labtools.grading.jobs import GATE, PROBE, Findings, Job, Outcome
+from labtools.grading.results import LOST
 from labtools.grading.sandbox.plain import Sandbox
-from labtools.grading.scene import GRADER, Scene
-from labtools.grading.verdicts import Failed, Unobservable, Unsafe
 
-FIRST_WITH_PROTO = 4  # lab
+# Exceptions that a late or missing answer causes.
+_OF_LOAD = re.compile(r"(?i)time ?out|timed out|RpcError|RPC that|Rendezvous|Again|Connection")
 SANDBOXES: dict[str, type[Sandbox]] = {sandbox.NONE: Sandbox}
 if sys.platform == "linux":
     from labtools.grading.sandbox.jail import OtherUser
@@ -30,21 +33,24 @@ if sys.platform == "linux":
     SANDBOXES |= {sandbox.NAMESPACES: Namespaces, sandbox.JAIL: OtherUser, sandbox.USER: OtherUser}
 
 
-def checks_of(job: Job) -> ModuleType:
-    """Import the module that has a job's test."""
-    return importlib.import_module(checks.module_name(job.lab))
+def lab_of(job: Job) -> known.KnownLab:
+    """Import the checks of a job's lab."""
+    return known.load(Path(job.source)) if job.source else known.get(job.lab)
 
 
 def judge(job: Job) -> Outcome:
     """Run a job; a fault of the grader or of its machine leaves it unjudged."""
     try:
-        box = SANDBOXES[job.isolation](job)
         if job.test == PROBE:
-            return probe(box)
-        with Scene(box, job) as scene:
+            return probe(SANDBOXES[job.isolation](job))
+        command_lines = lab_of(job).lab.programs
+        with Scene(SANDBOXES[job.isolation](job), job, command_lines) as scene:
             return observe(scene, job)
     except Exception as error:
         seen = f"a fault of the grader or of its machine: {error!r}"
+        if job.source and job.source in traceback.format_exc():
+            shown = known.explain(error, Path(job.source)).replace(job.source + os.sep, "")
+            seen = f"an error in the lab's checks, for the teacher to mend:\n{shown}"
         return Outcome("unjudged", seen=seen, error=traceback.format_exc())
 
 
@@ -59,55 +65,96 @@ def probe(box: Sandbox) -> Outcome:
 
 def observe(scene: Scene, job: Job) -> Outcome:
     """Run a test; return its verdict with all that a report needs."""
-    test = getattr(checks_of(job), job.test)
-    for remark in stray_imports.remove(sources(scene.folder)):
-        scene.remark(remark)
-    if job.lab >= FIRST_WITH_PROTO:
-        compile_protos(scene, job.findings)
+    lab = lab_of(job)
+    _lay_out(scene, job, lab)
     scene.sandbox.seal()
     begun, delays = time.monotonic(), Delays()
-    outcome = verdict(scene, test)
+    outcome = verdict(scene, lab.lab.gate if job.test == GATE else lab.checks[job.test].function)
     outcome.seconds = round(time.monotonic() - begun, 1)
     outcome.tried = [without_folders(scene, step) for step in scene.tried]
-    outcome.remarks = scene.remarks
+    outcome.remarks, outcome.notes = scene.remarks, scene.notes
     if scene.sandbox.overrun and outcome.status != "unsafe":
-        outcome.status, outcome.certain = "failed", True
+        outcome.status, outcome.certain, outcome.excusable = "failed", True, False
         outcome.expected = "programs that keep within the limits"
         outcome.seen = f"they took {scene.sandbox.overrun} and were ended\n{outcome.seen}"
+        outcome.trace = outcome.trace or scene.trace.events()
     if outcome.status in LOST:
-        outcome.delayed = delays.matter([p.pid for p in scene.programs if p.running])
-        outcome.trace = scene.trace.events()
+        is_late = delays.matter([p.pid for p in scene.programs if p.running])
+        outcome.delayed = is_late and not any(map(_has_own_error, scene.programs))
         seen = with_causes(scene, outcome.seen)
         if "_pb2" in seen and (complaint := job.findings.protos.get("complaint")):
             seen += f"\nprotoc says: {complaint.strip()}"
         outcome.seen = without_folders(scene, seen)
-        for event in outcome.trace:
-            event.text = without_folders(scene, event.text)
     if job.test == GATE:
-        outcome.findings = job.findings
-        outcome.findings.learned = scene.learned
+        outcome.findings = replace(job.findings, known=scene.pack_known())
+    else:
+        outcome.violations = dict(_violations(scene, lab, job.test, outcome))
     return outcome
 
 
-def verdict(scene: Scene, test: Callable[[Scene], None]) -> Outcome:
+def _lay_out(scene: Scene, job: Job, lab: known.KnownLab) -> None:
+    """Make the submission's copy ready to run: the given files, no stray imports, fresh stubs."""
+    beside = next((Path(script).parent for script in scene.scripts.values()), Path())
+    for name, path in lab.given.items():
+        (scene.folder / beside / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copyfile(path, scene.folder / beside / name)
+        scene.scripts |= {r: str(beside / name) for r, own in lab.scripts.items() if own == name}
+    for remark in stray_imports.remove(sources(scene.folder)):
+        scene.remark(remark)
+    compile_protos(scene, job.findings)
+
+
+def _violations(
+    scene: Scene, lab: known.KnownLab, test: str, own: Outcome
+) -> Iterator[tuple[str, Outcome]]:
+    """Judge the history by all invariants of the lab; yield the checks whose rule it breaks."""
+    for name, check in lab.checks.items():
+        found = (invariant(scene.history) for invariant in check.invariants)
+        if violation := next(filter(None, found), None):
+            outcome = replace(_outcome_of(scene, violation), status="unsafe", certain=True)
+            yield name, replace(outcome, tried=own.tried, seconds=own.seconds, witness=test)
+
+
+def _has_own_error(program: Program) -> bool:
+    """Tell whether it has raised an exception that a busy machine does not explain."""
+    lines = program.out_stream.traceback
+    return bool(lines) and not program.stopped and not _OF_LOAD.search("\n".join(lines[-6:]))
+
+
+def verdict(scene: Scene, test: Callable[[Scene], None] | None) -> Outcome:
     try:
-        test(scene)
+        if test:
+            test(scene)
     except Unobservable as why:
         return Outcome("unjudged", seen=f"cannot be observed: {why}", certain=True)
     except Failed as failure:
         if sys.platform == "win32" and any(p.interrupted and p.running for p in scene.programs):
             why = "on Windows, Ctrl-C does not interrupt a call that waits without a timeout"
             return Outcome("unjudged", seen=f"cannot be observed: {why}", certain=True)
-        for program in scene.programs:
-            program.out_stream.catch_up()
-        scene.trace.add("failure", failure.lane or GRADER, failure.expected)
-        if isinstance(failure, Unsafe):
-            return Outcome("unsafe", failure.expected, failure.seen, certain=True)
-        return Outcome("failed", failure.expected, failure.seen, certain=failure.certain)
+        return _outcome_of(scene, failure)
     except OSError:
         if not scene.sandbox.overrun:  # after that, no program can be started
             raise
     return Outcome("passed")
+
+
+def _outcome_of(scene: Scene, failure: Failed) -> Outcome:
+    for program in scene.programs:
+        program.out_stream.catch_up()
+    evidence = [event for record in failure.evidence for event in record.events]
+    trace = scene.trace.events(evidence, failure=(failure.lane or GRADER, failure.expected))
+    for event in trace:
+        event.text = without_folders(scene, event.text)
+    is_unsafe = isinstance(failure, Unsafe)
+    return Outcome(
+        "unsafe" if is_unsafe else "failed",
+        failure.expected,
+        failure.seen,
+        trace=trace,
+        certain=is_unsafe or failure.certain,
+        excusable=failure.excusable,
+        picture=pictures.as_json(failure.picture),
+    )
 
 
 def without_folders(scene: Scene, text: str) -> str:
@@ -128,8 +175,6 @@ def with_causes(scene: Scene, seen: str) -> str:
 
 def compile_protos(scene: Scene, findings: Findings) -> None:
     """Give the copy fresh stubs, and the scene its services. Only the gate runs the compiler."""
-    from labtools.grading.checks import protos  # labs 1 to 3 need no gRPC
-
     if not findings.protos:
         findings.protos = protos.compile_all(scene.folder)
         for path in filter(os.path.isfile, scene.folder.rglob("*_pb2*.py")):

@@ -12,8 +12,7 @@ from pathlib import Path
 from labtools import catalog, system
 from labtools.grading import jobs, sandbox
 from labtools.grading.budget import Budget, Turn, default_jobs
-from labtools.grading.jobs import PROBE, Job, Outcome
-from labtools.grading.results import GATE
+from labtools.grading.jobs import GATE, PROBE, Job, Outcome
 from labtools.grading.sandbox.plain import family, kill_all
 
 TEST_TIME = 240.0  # s

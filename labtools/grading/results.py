@@ -4,11 +4,11 @@ import re
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from labtools.grading.trace import Event
+from labtools.catalog import LabId
+from labtools.grading.harness.trace import Event
 
-VERSION = 2  # of the grader; the results of version 1 name none
-GATE = "gate"
-PASSED = "passed", "unsteady"  # statuses that bring all points
+VERSION = 3  # of the grader; the results of version 1 name none
+PASSED = "passed", "unsteady", "excused", "remarked"  # statuses that bring all points
 LOST = "failed", "unsafe"
 BUSY = "The machine was busy during each try: repeat this check on a calm one."
 GAP = re.compile(r"NotImplementedError: milestone (\d)")  # of a starter; see course/gaps.py
@@ -23,7 +23,7 @@ def gaps_due(seen: str, milestone: int) -> list[int]:
 class Test:
     """A row of the rubric: a sentence of the assignment and what it is worth."""
 
-    lab: int
+    lab: LabId
     test: str
     points: float
     name: str
@@ -33,6 +33,8 @@ class Test:
     requirement: str = ""  # its id in the task, such as "R3"
     milestone: int = 0  # of the task; 0 for none
     reference: bool = False  # it runs this project's solutions
+    outcome: str = ""  # the harm that a violation of safety in this test does
+    cap: float | None = None  # % of the lab's points that it then keeps at most
 
 
 @dataclass
@@ -41,8 +43,10 @@ class Result:
 
     passed
     unsteady  passed, but not at the first try
+    excused   failed, but the test `excused_by` has paid for the fault
+    remarked  failed, but is worth no points
     failed
-    unsafe    safety was violated, here or in another test of its part
+    unsafe    safety was violated: here, in the test `witness`, or in another test of its part
     blocked   not tried, because the gate failed
     missing   the lab was not found
     unjudged  the grader could not tell; `seen` says why
@@ -59,13 +63,16 @@ class Result:
     remarks: list[str] = field(default_factory=list)  # they cost no points
     trace: list[Event] = field(default_factory=list)  # of a test that did not pass
     tries: int = 0  # how often it ran
+    excused_by: str = ""
+    witness: str = ""
+    picture: dict[str, Any] = field(default_factory=dict)  # see harness/pictures.py
 
 
 @dataclass
 class LabResult:
     """The results of one lab of a submission."""
 
-    lab: int
+    lab: LabId
     found: str  # which folder was taken for this lab and why, or that there is none
     fault: str = ""  # why only the gate was tried
     results: list[Result] = field(default_factory=list)
@@ -78,16 +85,32 @@ class LabResult:
 
     @property
     def score(self) -> float:
-        return sum(result.score for result in self.results)
+        """The points of all tests, or the cap."""
+        points = sum(result.score for result in self.results)
+        if (cause := self.capped_by) and cause.test.cap is not None:
+            points = min(points, self.most * cause.test.cap / 100)
+        return _rounded(points)
+
+    @property
+    def capped_by(self) -> Result | None:
+        """The violation with the lowest cap; none for which the teacher has given points."""
+        unsafe = [r for r in self.results if r.status == "unsafe" and not r.score]
+        capping = [result for result in unsafe if result.test.cap is not None]
+        return min(capping, key=lambda result: result.test.cap or 0, default=None)
 
     @property
     def most(self) -> float:
         """The points that could be had in this run."""
-        return sum(result.test.points for result in self.results if result.status != "teacher")
+        return _rounded(sum(r.test.points for r in self.results if r.status != "teacher"))
 
     @property
     def judged(self) -> bool:
         return all(result.status != "unjudged" for result in self.results)
+
+
+def _rounded(points: float) -> float:
+    """Return a sum without the error of binary fractions, as that of 0.7 and 0.1."""
+    return int(points) if points == int(points) else round(points, 6)
 
 
 def as_json(results: list[LabResult]) -> dict[str, Any]:

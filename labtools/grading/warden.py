@@ -24,7 +24,7 @@ PR_SET_CHILD_SUBREAPER = 36  # <linux/prctl.h>: orphans become children of this 
 def judge_in_a_child(job: jobs.Job) -> bytes:
     """Return the encoded outcome of a job; nothing if the judge or the grader is gone."""
     with contextlib.suppress(Exception):  # the judge meets the same error, and reports it
-        judge.checks_of(job)
+        judge.lab_of(job)
     gc.freeze()  # or a collection in the child would copy all pages
     reading, writing = os.pipe()
     if (child := os.fork()) == 0:

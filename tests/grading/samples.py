@@ -7,9 +7,9 @@ from pathlib import Path
 
 from labtools.catalog import PLAIN, label
 from labtools.grading import reports, results, submissions
+from labtools.grading.harness.trace import Event
 from labtools.grading.results import PASSED, LabResult, Result
 from labtools.grading.submissions import Roster, Submission
-from labtools.grading.trace import Event
 
 
 def lab_files(lab, prefix=""):

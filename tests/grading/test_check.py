@@ -6,8 +6,8 @@ import pytest
 
 from labtools.grading import __main__ as grading
 from labtools.grading import check
+from labtools.grading.harness.trace import Event
 from labtools.grading.jobs import Outcome
-from labtools.grading.trace import Event
 from tests.grading.scripted import lab1, python, write_rubric
 from tests.grading.zoo.specimens import plant
 

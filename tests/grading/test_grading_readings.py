@@ -7,11 +7,11 @@ import pytest
 
 from labtools.grading import grade, reports
 from labtools.grading.checks import primes
-from labtools.grading.checks.lab01_peers import DATA, START, RawServer
-from labtools.grading.checks.lab02 import used_names
-from labtools.grading.checks.lab02_peers import Dialect, results
-from labtools.grading.checks.launching import FIXED_PORT
-from labtools.grading.checks.protos import Services, fill, unfold
+from labtools.grading.checks.habits import FIXED_PORT
+from labtools.grading.checks.lab01.peers import DATA, START, RawServer
+from labtools.grading.checks.lab02.checks import used_names
+from labtools.grading.checks.lab02.peers import Dialect, results
+from labtools.grading.harness.protos import Services, fill, unfold
 from labtools.grading.judge import without_folders
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from labtools.grading.trace import Event
+from labtools.grading.harness.trace import Event
 from tests.grading.samples import a_class, lab, result, write_reports
 from tests.support.chromium import browsing, look, needs_browser, texts
 

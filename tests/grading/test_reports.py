@@ -7,9 +7,9 @@ from xml.etree import ElementTree
 import pytest
 
 from labtools.grading import reports
+from labtools.grading.harness.trace import Event
 from labtools.grading.results import BUSY, from_json
 from labtools.grading.submissions import Student, Submission
-from labtools.grading.trace import Event
 from tests.grading.samples import a_class, lab, result, write_reports
 
 OVERRIDES = """\

@@ -5,11 +5,12 @@ from socket import AF_INET, AF_INET6, SOCK_STREAM
 
 import pytest
 
-from labtools.grading import judge, ports, program
-from labtools.grading import scene as scenes
+from labtools.grading import judge
+from labtools.grading.harness import ports, program
+from labtools.grading.harness import scene as scenes
+from labtools.grading.harness.scene import Failed, Scene, Unobservable
 from labtools.grading.jobs import Job
 from labtools.grading.sandbox.plain import Sandbox
-from labtools.grading.scene import Failed, Scene, Unobservable
 
 NEVER = 3600  # s; a wait that takes its whole timeout hangs the test
 LISTENS = "import socket, sys; s = socket.create_server(('127.0.0.1', int(sys.argv[1]))); input(1)"

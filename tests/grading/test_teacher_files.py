@@ -8,7 +8,8 @@ import pytest
 
 from labtools.catalog import REPLICATION
 from labtools.grading import submissions
-from labtools.grading.submissions import Roster, Student, Submission, Unusable, commands
+from labtools.grading.harness import commands
+from labtools.grading.submissions import Roster, Student, Submission, Unusable
 from tests.grading.samples import put, result
 
 ROSTER = Roster(

@@ -6,8 +6,9 @@ import threading
 import pytest
 
 from labtools.catalog import PLAIN
-from labtools.grading import budget, delays, grade, results, submissions, trace
+from labtools.grading import budget, delays, grade, results, submissions
 from labtools.grading.budget import Budget, Turn
+from labtools.grading.harness import trace
 from labtools.grading.jobs import Findings, Outcome
 from labtools.grading.machine import Machine
 from labtools.grading.reports.words import first_step

@@ -4,7 +4,7 @@ import re
 from textwrap import indent
 
 from labtools.grading.reports import words
-from labtools.grading.reports.words import STATUS, number, plain
+from labtools.grading.reports.words import number, plain
 from labtools.grading.results import LOST, LabResult, Result
 
 TAGS = {"good": "ok", "bad": "FAIL", "odd": "--"}
@@ -15,7 +15,7 @@ def line(result: Result) -> str:
     score = "-" if result.status in ("teacher", "unjudged") else number(result.score)
     points = f"{score}/{number(result.test.points)}"
     tag = "ok" if result.status == "unsteady" else TAGS[words.tone(result)]
-    note = "" if result.status in ("passed", "failed") else f" ({STATUS[result.status]})"
+    note = "" if result.status in ("passed", "failed") else f" ({words.status(result)})"
     lines = [f"{tag:<4} {points:>6}  {result.test.name}{note}"]
     if result.status in LOST:
         lines.append(f"Expected: {words.shorten(result.expected)}")
@@ -39,6 +39,7 @@ def terminal(lab: LabResult, most: int | None = None) -> str:
         tests = words.counted(len(later), "more test")
         lines.append(f"Run by the teacher: {tests}, for {number(sum(later))} points")
     python = lab.python and f", Python {lab.python}"
+    lines += filter(None, [words.capped(lab)])
     seed = "" if lab.seed is None else f" (seed {lab.seed}{python})"
     lines.append(words.headline(lab, lab.score) + seed)
     if step := words.first_step(lab):

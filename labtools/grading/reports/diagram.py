@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from itertools import groupby
 
-from labtools.grading.trace import Event
+from labtools.grading.harness.trace import Event
 
 LANDMARKS = "start", "typed", "fault", "exit", "failure", "gap"
 CONTEXT = 2  # events that are shown before and after a landmark

@@ -9,6 +9,8 @@ from labtools.grading.results import GAP, LOST, PASSED, LabResult, Result, gaps_
 STATUS = {
     "passed": "passed",
     "unsteady": "passed, but not at the first try",
+    "excused": "excused",
+    "remarked": "not met; costs no points",
     "failed": "failed",
     "unsafe": "failed: safety was violated",
     "blocked": "not tried: the programs do not start or answer",
@@ -20,6 +22,20 @@ STATUS = {
 UNPRINTABLE = re.compile(
     r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]"
 )
+
+
+def status(result: Result) -> str:
+    """Return how a test has ended, in words."""
+    return STATUS[result.status] + (f" by {result.excused_by}" if result.excused_by else "")
+
+
+def capped(lab: LabResult) -> str:
+    """Return why a lab cannot have more points, if it has a cap."""
+    if not (cause := lab.capped_by):
+        return ""
+    harm = cause.test.outcome or "a violation of safety"
+    most = number(lab.most * (cause.test.cap or 0) / 100)
+    return f"At most {most} points, because the checks have seen {harm} ({cause.test.test})."
 
 
 def number(value: float) -> str:
@@ -90,7 +106,7 @@ def explain(result: Result) -> str:
         lines += [f"It was tried {result.tries} times."] * (result.tries > 1)
     else:
         why = f": {result.seen}" if result.status == "unjudged" else ""
-        lines.append(f"Result: {STATUS[result.status]}{why}")
+        lines.append(f"Result: {status(result)}{why}")
     return plain("\n".join(lines))
 
 
@@ -152,6 +168,6 @@ def taken(lab: LabResult) -> str:
 
 def tone(result: Result) -> str:
     """Return the class that colours a result on a page."""
-    if result.status in ("unsteady", "unjudged", "teacher"):
+    if result.status in ("unsteady", "excused", "remarked", "unjudged", "teacher"):
         return "odd"
     return "good" if result.status in PASSED else "bad"

@@ -11,9 +11,9 @@ from pathlib import Path
 import psutil
 
 from labtools import system
+from labtools.grading.files import work_paths
 from labtools.grading.jobs import Job
 from labtools.grading.sandbox import python
-from labtools.grading.submissions.files import work_paths
 
 MAX_COPY = 64 << 20  # bytes of a submission's folder
 

@@ -3,10 +3,10 @@
 `collect` splits a class into submissions, `unpack` makes a folder of one, `find` locates its labs.
 """
 
-from labtools.grading.submissions import commands
+from labtools.grading.files import Unusable, digest
+from labtools.grading.harness import commands
 from labtools.grading.submissions.archives import Unpacked, pack, unpack
 from labtools.grading.submissions.exports import Student
-from labtools.grading.submissions.files import Unusable, digest
 from labtools.grading.submissions.finding import LABS, Found, describe, find, find_lab
 from labtools.grading.submissions.overrides import Overrides, read_map, read_overrides
 from labtools.grading.submissions.roster import Roster, Submission, collect

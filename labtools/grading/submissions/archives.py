@@ -18,7 +18,7 @@ from functools import partial
 from pathlib import Path
 from typing import IO, cast
 
-from labtools.grading.submissions.files import (
+from labtools.grading.files import (
     IGNORED,
     Unusable,
     decode_name,

@@ -12,8 +12,8 @@ from collections.abc import Container
 from dataclasses import dataclass
 from pathlib import Path
 
+from labtools.grading.files import Unusable, readable
 from labtools.grading.submissions.archives import is_archive
-from labtools.grading.submissions.files import Unusable, readable
 
 MOODLE, CANVAS, GRADESCOPE = "Moodle", "Canvas", "Gradescope"
 METADATA = "submission_metadata.yml"

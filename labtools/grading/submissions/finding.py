@@ -2,66 +2,45 @@
 
 import os
 import re
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from labtools.catalog import REPLICATION, label
-from labtools.grading.submissions.files import Unusable, encoding_of, work_paths
+from labtools.catalog import LabId, label
+from labtools.grading import known
+from labtools.grading.files import Unusable, encoding_of, work_paths
+from labtools.grading.harness.lab import Signs
 
 MAX_SOURCE = 400_000  # bytes read from a file
 UNTOUCHED = 'raise NotImplementedError("milestone 1")'  # in a starter; see course/gaps.py
 NO_PROGRAM = "no program for:"
 ALSO_FIT = "would fit as well:"
 REACHES_UP = re.compile(r"""["']\.\.[/\\]+\w|sys\.path\..*(\.\.|parent|dirname)""")
-RAFT = {6, REPLICATION}  # one folder may serve for both
 
 
-@dataclass(frozen=True)
-class Lab:
-    """What identifies a lab.
+class _Signs(Mapping[LabId, Signs]):
+    """What identifies each lab that is known by now."""
 
-    Args:
-        roles: its programs, each with possible file names, the assignment's first.
-        topic: a pattern for names of folders. signs: patterns that all match its source.
-    """
+    def __getitem__(self, lab: LabId) -> Signs:
+        try:
+            return known.get(lab).signs
+        except Unusable:
+            raise KeyError(lab) from None
 
-    roles: dict[str, tuple[str, ...]]
-    topic: str
-    signs: tuple[str, ...]
+    def __iter__(self) -> Iterator[LabId]:
+        return (lab.id for lab in known.every())
+
+    def __len__(self) -> int:
+        return len(known.every())
 
 
-SERVER = {"server": ("server", "srv", "main_server")}
-CLIENT = {"client": ("client", "cli", "main_client", "cl")}
-LABS = {
-    1: Lab({**SERVER, **CLIENT}, r"udp|reliable|file.?transfer|datagram", (r"SOCK_DGRAM", r"\|")),
-    2: Lab(
-        {**SERVER, **CLIENT},
-        r"tcp|thread",
-        (r"SOCK_STREAM|create_server|create_connection|socket\(\)", r"prime|1549278"),
-    ),
-    3: Lab(
-        {
-            **SERVER,
-            "prime": ("prime", "primer", "isprime", "is_prime", "primes", "worker_prime"),
-            "gcd": ("gcd", "gcder", "worker_gcd", "gcd_worker"),
-            **CLIENT,
-        },
-        r"zmq|zeromq|zero_mq|0mq",
-        (r"\bzmq\b", r"\bgcd\b"),
-    ),
-    4: Lab({**SERVER, **CLIENT}, r"grpc|rpc", (r"grpc", r"revers", r"split")),
-    5: Lab(
-        {"registry": ("registry", "register", "reg"), "node": ("node", "chord_node"), **CLIENT},
-        r"chord|dht",
-        (r"grpc|chord", r"finger|successor"),
-    ),
-    6: Lab(
-        {**SERVER, **CLIENT}, r"raft|election", (r"request_?vote", r"append_?entries|heartbeat")
-    ),
-}
-LABS[REPLICATION] = LABS[6]
-# A folder without these programs is the last choice for the lab; the other labs need a server.
-NEEDED = {5: ("registry", "node")}
+LABS = _Signs()
+
+
+def _share_a_folder(one: LabId | None, other: LabId | None) -> bool:
+    """Tell whether one of two labs extends the other."""
+    pairs = (one, other), (other, one)
+    return any(a and b and a in LABS and LABS[a].extends == label(b) for a, b in pairs)
 
 
 @dataclass
@@ -72,7 +51,7 @@ class Found:
         scripts: the programs by role, relative to the folder. why: the reasons for this folder.
     """
 
-    lab: int
+    lab: LabId
     folder: Path
     scripts: dict[str, str]
     why: str
@@ -81,7 +60,7 @@ class Found:
     notes: list[str] = field(default_factory=list)  # reasons for the teacher to have a look
 
 
-def find(top: Path, mapped: dict[int, str] | None = None) -> dict[int, Found]:
+def find(top: Path, mapped: dict[LabId, str] | None = None) -> dict[LabId, Found]:
     """Return the labs of a submission.
 
     Args:
@@ -90,8 +69,11 @@ def find(top: Path, mapped: dict[int, str] | None = None) -> dict[int, Found]:
     folders = _read_folders(top)
     found = {number: hit for number in LABS if (hit := _choose(number, folders))}
     mapped = dict(mapped or {})
-    if 6 in mapped and not any(folder.named == REPLICATION for folder in folders.values()):
-        mapped.setdefault(REPLICATION, mapped[6])
+    named = {folder.named for folder in folders.values()}
+    for base, where in list(mapped.items()):
+        for number in set(LABS) - named:
+            if LABS[number].extends == label(base):
+                mapped.setdefault(number, where)
     for number, where in mapped.items():
         found[number] = _take(number, (top / where).resolve(), "the map")
     for hit in found.values():
@@ -99,7 +81,7 @@ def find(top: Path, mapped: dict[int, str] | None = None) -> dict[int, Found]:
     return found
 
 
-def find_lab(folder: Path, lab: int) -> Found:
+def find_lab(folder: Path, lab: LabId) -> Found:
     """Return the lab in a folder that the user has named; raise Unusable if it is not there."""
     if not folder.is_dir():
         raise Unusable(f"there is no folder {folder}")
@@ -109,7 +91,7 @@ def find_lab(folder: Path, lab: int) -> Found:
     if not found or len(found.scripts) < len(LABS[lab].roles):
         found = _choose(lab, folders) or _take(lab, top, "the command line")
     if not found.scripts:
-        wanted = ", ".join(f"{role}.py" for role in LABS[lab].roles)
+        wanted = ", ".join(f"{names[0]}.py" for names in LABS[lab].roles.values())
         raise Unusable(f"{folder} has no program of lab {label(lab)} ({wanted})")
     found.notes += _wrong_encodings(found)
     return found
@@ -124,13 +106,14 @@ def describe(found: Found, top: Path) -> str:
     return text if where == "." else f"{where}: {text}"
 
 
-def lab_in_name(name: str) -> int | None:
+def lab_in_name(name: str) -> LabId | None:
     """Return the last number of a lab in a name or path, as in "lab3", "week 3" or "lab6b"."""
-    form = r"(?:lab|week|assignment|hw|task|ex)[^\d/]{0,3}0*(6[-_ ]?b(?![a-z])|\d)"
+    form = r"(?:lab|week|assignment|hw|task|ex)[^\d/]{0,3}0*(\d[-_ ]?b(?![a-z])|\d)"
     numbers = re.findall(form, name.lower())
     if not numbers:
         return None
-    return REPLICATION if numbers[-1].endswith("b") else int(numbers[-1])
+    text = re.sub(r"[-_ ]", "", numbers[-1])
+    return next((lab for lab in LABS if label(lab) == text), int(text[0]))
 
 
 def _read_folders(top: Path) -> dict[Path, "_Folder"]:
@@ -145,12 +128,12 @@ def _read_folders(top: Path) -> dict[Path, "_Folder"]:
     return folders
 
 
-def _take(number: int, path: Path, why: str) -> Found:
+def _take(number: LabId, path: Path, why: str) -> Found:
     folder = _read_folders(path).get(path)
     return Found(number, path, folder.programs(number) if folder else {}, why)
 
 
-def _choose(number: int, folders: dict[Path, "_Folder"]) -> Found | None:
+def _choose(number: LabId, folders: dict[Path, "_Folder"]) -> Found | None:
     """Return the folder that fits a lab best, with a note if the choice is close."""
     fitting = [hit for folder in folders.values() if (hit := folder.as_lab(number))]
     parts = {part.folder for hit in fitting for part in folders[hit.folder].parts(hit.scripts)}
@@ -212,12 +195,10 @@ def _head(path: Path) -> bytes:
         return file.read(MAX_SOURCE)
 
 
-def _labs_with_signs(text: str) -> set[int]:
+def _labs_with_signs(text: str) -> set[LabId]:
     """Return the labs of which a source matches every sign."""
-    labs = {n for n, lab in LABS.items() if all(re.search(sign, text, re.I) for sign in lab.signs)}
-    if labs & {5, 6} and "prime" not in text.lower():
-        labs.discard(4)  # Chord and Raft also use gRPC, split() and reversed()
-    return labs
+    signed = {number: lab.signs for number, lab in LABS.items() if lab.signs}
+    return {n for n, signs in signed.items() if all(re.search(s, text, re.I) for s in signs)}
 
 
 class _Folder:
@@ -246,10 +227,10 @@ class _Folder:
             self.is_starter |= bool(self.named) and "# TODO milestone" in text
         elif "**R1.**" in text and (lab := lab_in_name(text[: len("# Lab 6b ")])):
             # A student may begin lab 6b with a copy of all that is in lab 6.
-            self.named = self.named if {lab, self.named} == RAFT else lab
+            self.named = self.named if _share_a_folder(lab, self.named) else lab
             self.is_starter = True
 
-    def scripts(self, number: int) -> dict[str, str]:
+    def scripts(self, number: LabId) -> dict[str, str]:
         """Return the file that fits each role of a lab best, by role."""
         found = {}
         for role, aliases in LABS[number].roles.items():
@@ -263,7 +244,7 @@ class _Folder:
                 found[role] = ranked[0][1]
         return found
 
-    def _rank(self, name: str, role: str, aliases: tuple[str, ...], number: int) -> tuple | None:
+    def _rank(self, name: str, role: str, aliases: tuple[str, ...], number: LabId) -> tuple | None:
         """Return how well a file's name fits a role, or None if it does not; less is better."""
         # The Cyrillic letter es looks like C, and shares its key.
         stem = name[:-3].replace("\u0421", "C").replace("\u0441", "c")
@@ -278,7 +259,7 @@ class _Folder:
             return (20 + len(stem), foreign)
         return None
 
-    def programs(self, number: int) -> dict[str, str]:
+    def programs(self, number: LabId) -> dict[str, str]:
         """Return its scripts, and those in a subfolder for one role, such as server/server.py."""
         found = self.scripts(number)
         for child in self.children:
@@ -302,7 +283,7 @@ class _Folder:
             found.scripts[absent[0]] = spare[0]
             found.notes.append(f"{spare[0]} was taken for the {absent[0]}: no name fits that role")
 
-    def as_part(self, number: int, parent: "_Folder") -> dict[str, str]:
+    def as_part(self, number: LabId, parent: "_Folder") -> dict[str, str]:
         """Return its scripts if it is named after a role, and is no lab by itself."""
         name, roles = self.folder.name.lower(), LABS[number].roles
         called = [role for role in roles if role in name]
@@ -329,11 +310,11 @@ class _Folder:
         places = self, *self.parts(scripts)
         return "\n".join(source for place in places for source in place.sources.values())
 
-    def as_lab(self, number: int) -> Found | None:
+    def as_lab(self, number: LabId) -> Found | None:
         """Return this folder as a lab, if there are enough reasons."""
         lab, scripts = LABS[number], self.programs(number)
         named = self.named == number
-        related = named or {self.named, number} == RAFT
+        related = named or _share_a_folder(self.named, number) or not lab.signs
         only_wraps = not self.scripts(number) and len(self.parts(scripts)) < 2
         if only_wraps or (self.is_starter and not related):
             return None
@@ -343,18 +324,21 @@ class _Folder:
             Path(scripts.get(role, "")).stem.lower() in aliases[:2]
             for role, aliases in lab.roles.items()
         )
-        if not (number in labs or self.is_starter or (related and exact and not labs)):
+        # A lab without signs is told by the names of its programs alone.
+        by_names = related and exact and not (labs and lab.signs)
+        if not (number in labs or (self.is_starter and lab.signs) or by_names):
             return None
+        telling = re.search(lab.telling, text, re.I) if lab.telling else None
         reasons = [
             (5, number in labs or self.is_starter, "what the source says"),
             (3, named, "the number in the folder's name" if lab_in_name(self.name) else "TASK.md"),
             (2, re.search(lab.topic, self.name.lower()), "a word in the folder's name"),
             (2, exact, "the names of the programs"),
-            (8, number == REPLICATION and re.search(r"(?i)set_?val", text), "its setval"),
+            (8, telling, f"its {telling and telling[0].lower()}"),
         ]
         score = sum(points for points, holds, _ in reasons if holds)
         score += len(scripts) == len(lab.roles)
         score -= 7 * (UNTOUCHED in text)
-        score -= 20 * any(role not in scripts for role in NEEDED.get(number, ("server",)))
+        score -= 20 * any(role not in scripts for role in lab.needed or list(lab.roles)[:1])
         why = ", ".join(reason for _, holds, reason in reasons if holds)
         return Found(number, self.folder, scripts, why, score)

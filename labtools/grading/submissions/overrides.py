@@ -4,8 +4,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from labtools.catalog import label
+from labtools.grading.harness import commands
 from labtools.grading.results import Test
-from labtools.grading.submissions import commands, tables
+from labtools.grading.submissions import tables
 from labtools.grading.submissions.finding import LABS
 from labtools.grading.submissions.roster import Roster
 

@@ -8,9 +8,7 @@ from collections.abc import Container
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from labtools.grading.submissions import archives, exports
-from labtools.grading.submissions.exports import Receipt, Student, Upload
-from labtools.grading.submissions.files import (
+from labtools.grading.files import (
     IGNORED,
     Unusable,
     digest,
@@ -20,6 +18,8 @@ from labtools.grading.submissions.files import (
     readable,
     work_files,
 )
+from labtools.grading.submissions import archives, exports
+from labtools.grading.submissions.exports import Receipt, Student, Upload
 from labtools.grading.submissions.finding import lab_in_name
 
 MAX_EXPORT = 20 << 30  # bytes in the archive of a whole class

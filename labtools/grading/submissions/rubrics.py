@@ -1,21 +1,21 @@
 """Read a rubric: the tests and their points, as a JSON list or a CSV table."""
 
-import importlib
-import importlib.util
 import json
-import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from labtools.catalog import PACKAGE, REPLICATION, label
-from labtools.grading import checks
+from labtools.catalog import PACKAGE, LabId, label
+from labtools.grading import known
+from labtools.grading.files import Unusable
 from labtools.grading.results import Test
 from labtools.grading.submissions import tables
-from labtools.grading.submissions.files import Unusable
 
-DEFAULT_RUBRIC = PACKAGE / "grading" / "rubric"
+DEFAULT_RUBRIC = PACKAGE / "grading" / "rubric"  # only a kit has it; else the checks tell
 REQUIRED = "lab", "test", "points"
-OPTIONAL = "name", "sentence", "part", "visibility", "requirement", "milestone", "reference"
+OPTIONAL = (
+    *("name", "sentence", "part", "visibility", "requirement", "milestone", "reference"),
+    *("outcome", "cap"),
+)
 VISIBILITIES = "visible", "hidden", "after_due_date", "after_published"
 YES, NO = ("true", "yes", "1"), ("false", "no", "0")
 
@@ -23,17 +23,25 @@ YES, NO = ("true", "yes", "1"), ("false", "no", "0")
 def read_rubric(path: Path) -> list[Test]:
     """Return the tests in a file, or in a folder of JSON files; raise Unusable for a mistake.
 
-    A row that has no name, sentence or milestone gets that of the default rubric.
+    A row that has no name, sentence or milestone gets that of its check, but never its cap. Rows of
+    a teacher's lab that this run does not know are left out.
     """
-    default = [] if path == DEFAULT_RUBRIC else _all_rows(DEFAULT_RUBRIC)
-    known = {_key(row): row for _, row in default}
-    tests = []
+    default = {(test.lab, test.test): test for lab in known.every() for test in lab.rubric()}
+    if path == DEFAULT_RUBRIC and not path.exists():
+        return list(default.values())
+    tests: dict[tuple[LabId, str], Test] = {}
     for place, row in _all_rows(path):
         with tables.located(place):
-            tests.append(_parse(_described(row, known.get(_key(row), {}))))
+            lab, name = key = _key(row)
+            if key in tests:
+                raise ValueError(f"lab {label(lab)} has the test {name!r} twice")
+            if key in default:
+                tests[key] = _parse(row, default[key])
+            elif any(lab == other for other, _ in default):
+                raise ValueError(f"lab {label(lab)} has no test {name!r}")
     if not tests:
         raise Unusable(f"the rubric {path} has no tests")
-    return tests
+    return list(tests.values())
 
 
 def _all_rows(path: Path) -> Iterator[tuple[str, tables.Row]]:
@@ -58,36 +66,34 @@ def _rows(path: Path) -> Iterator[tuple[str, tables.Row]]:
             yield place, tables.filled(dict(zip(names, cells, strict=True)), REQUIRED)
 
 
-def _key(row: tables.Row) -> tuple[int, str]:
-    lab = REPLICATION if row["lab"] == str(REPLICATION) else tables.parse_lab(row["lab"])
-    return lab, row["test"]
+def _key(row: tables.Row) -> tuple[LabId, str]:
+    # Results and older rubrics have a lab's id where users write its label.
+    ids = {str(lab.id): lab.id for lab in known.every()}
+    return ids.get(row["lab"]) or tables.parse_lab(row["lab"]), row["test"]
 
 
-def _parse(row: tables.Row) -> Test:
-    lab, _ = _key(row)
-    if not has_test(lab, row["test"]):
-        raise ValueError(f"lab {label(lab)} has no test {row['test']!r}")
+def _parse(row: tables.Row, default: Test) -> Test:
     if (points := tables.parse_number(row["points"], "points")) < 0:
         raise ValueError("'points' cannot be negative")
-    name = row.get("name", row["test"])
+    cap = tables.parse_number(row["cap"].rstrip(" %"), "cap") if "cap" in row else None
+    if cap is not None and not 0 <= cap <= 100:
+        raise ValueError(f"'cap' is a share of the lab's points, from 0 to 100, not {cap:g}")
+    milestone = tables.parse_number(row.get("milestone", str(default.milestone)), "milestone")
     return Test(
-        lab=lab,
-        test=row["test"],
+        lab=default.lab,
+        test=default.test,
         points=points,
-        name=name,
-        sentence=row.get("sentence", name),
+        name=row.get("name", default.name),
+        sentence=row.get("sentence", default.sentence),
         part=row.get("part", ""),
         visibility=_choice(row, "visibility", VISIBILITIES),
-        requirement=row.get("requirement", ""),
-        milestone=int(tables.parse_number(row.get("milestone", "0"), "milestone")),
+        # A teacher's own sentence has none of our ids.
+        requirement=row.get("requirement", "" if "sentence" in row else default.requirement),
+        milestone=int(milestone),
         reference=_choice(row, "reference", NO + YES) in YES,
+        outcome=row.get("outcome", default.outcome),
+        cap=cap,
     )
-
-
-def _described(row: tables.Row, default: tables.Row) -> tables.Row:
-    """Return a row with the words that it lacks. A teacher's own sentence has none of our ids."""
-    columns = ["name", "milestone"] + ["sentence", "requirement"] * ("sentence" not in row)
-    return {column: default[column] for column in columns if column in default} | row
 
 
 def _choice(row: tables.Row, column: str, allowed: tuple[str, ...]) -> str:
@@ -98,11 +104,6 @@ def _choice(row: tables.Row, column: str, allowed: tuple[str, ...]) -> str:
     return word
 
 
-def has_test(lab: int, name: str) -> bool:
-    """Tell whether a lab has such a test. Its source is asked first, to save importing gRPC."""
-    spec = importlib.util.find_spec(checks.module_name(lab))
-    if not spec or not spec.origin:
-        return False
-    if name in re.findall(r"\ndef (\w+)\(", Path(spec.origin).read_text("utf-8")):
-        return True
-    return callable(getattr(importlib.import_module(spec.name), name, None))
+def has_test(lab: LabId, name: str) -> bool:
+    """Tell whether a lab has such a test."""
+    return any(each.id == lab and name in each.checks for each in known.every())

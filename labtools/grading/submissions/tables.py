@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from labtools import catalog
-from labtools.grading.submissions.files import Unusable, encoding_of
+from labtools.grading.files import Unusable, encoding_of
 
 DELIMITERS = "\t;,|"
 WORKBOOKS = b"PK\x03\x04", b"\xd0\xcf\x11\xe0"  # how .xlsx and .xls files begin
@@ -125,6 +125,8 @@ def parse_number(text: str, column: str) -> float:
     return int(value) if value.is_integer() else value
 
 
-def parse_lab(text: str) -> int:
-    """Return the lab of a cell such as 3, 3.0, Lab 3 or 6b."""
+def parse_lab(text: str) -> catalog.LabId:
+    """Return the lab of a cell such as 3, 3.0, Lab 3 or 6b, or the name of a teacher's lab."""
+    if catalog.LAB_NAME.fullmatch(text.lower()):
+        return text.lower()
     return catalog.parse_lab(re.sub(r"(?i)^lab|[.,]0+$", "", text))

@@ -1,0 +1,55 @@
+"""All that the checks of a lab need. docs/authoring.md teaches it."""
+
+from labtools.grading.harness.calls import Call, Caller
+from labtools.grading.harness.grpc_relay import Relay as GrpcRelay
+from labtools.grading.harness.grpc_server import GrpcServer
+from labtools.grading.harness.history import History, Record
+from labtools.grading.harness.lab import Lab, Signs, check
+from labtools.grading.harness.network import Fault
+from labtools.grading.harness.patience import failure, wait, wait_for
+from labtools.grading.harness.pictures import Box, RingPicture, RowsPicture
+from labtools.grading.harness.program import HOST, Program
+from labtools.grading.harness.scene import Scene
+from labtools.grading.harness.trace import GRADER
+from labtools.grading.harness.udp import Datagram, UdpPeer, UdpRelay
+from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe, expect, require
+from labtools.grading.harness.wire import Recorder as TcpRelay
+from labtools.waiting import pass_time
+
+__all__ = [
+    # Declaring
+    "Lab",
+    "Signs",
+    "check",
+    # Steps
+    "GRADER",
+    "HOST",
+    "Program",
+    "Scene",
+    "pass_time",
+    "wait",
+    "wait_for",
+    # Verdicts
+    "Failed",
+    "Unobservable",
+    "Unsafe",
+    "expect",
+    "failure",
+    "require",
+    # Peers and relays
+    "Caller",
+    "GrpcRelay",
+    "GrpcServer",
+    "TcpRelay",
+    "UdpPeer",
+    "UdpRelay",
+    # Faults, the history, and pictures of a violation
+    "Box",
+    "Call",
+    "Datagram",
+    "Fault",
+    "History",
+    "Record",
+    "RingPicture",
+    "RowsPicture",
+]

@@ -1,0 +1,203 @@
+"""Guess how a student's programs are started, if they take other arguments than the task's.
+
+The gate tries the common forms of each command line and notes the first that works. All tests use
+that one, so a wrong command line costs only the test that is about it. A port that is fixed in the
+source is replaced in a copy.
+"""
+
+import re
+import socket
+import sys
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from labtools.author import HOST, Failed, Program, Scene, failure, require, wait
+from labtools.grading.files import sources
+from labtools.grading.harness.ports import TCP_LISTEN, UDP_BOUND, counts
+
+# A client that ignores the host in its argument misses this one. Only Linux always has it.
+OTHER_HOST = "127.0.0.2" if sys.platform == "linux" else HOST
+SEARCH_TIME = 30.0  # s for the forms of one program, so that the gate has time for the others
+SERVER_NAMES = "server", "srv", "main_server"  # of files
+CLIENT_NAMES = "client", "cli", "main_client", "cl"
+SERVER_FORMS = "{0}", "{host}:{0}", "{host} {0}", ""
+CLIENT_FORMS = "{host}:{0}", "{host} {0}", "{0}", "{0} {host}", ""
+# PORT = 5555, (HOST, 5555), "localhost:5555"
+FIXED_PORT = re.compile(
+    rb"""(?:(?:port|puts?)\w*\s*=\s*["']?|(?:["']|host|ip|addr)\w*,\s*|[\w*\]}]:)(\d{4,5})\b""",
+    re.I,
+)
+
+
+@dataclass
+class CommandLines:
+    """What the gate has found out about starting the programs, by role."""
+
+    forms: dict[str, str] = field(default_factory=dict)
+    fixed: dict[str, list[int]] = field(default_factory=dict)  # ports that stand in the source
+    working: set[str] = field(default_factory=set)  # those that have passed their trial
+
+
+@dataclass(frozen=True)
+class Role:
+    """A program of a lab.
+
+    Args:
+        forms: its arguments, the task's first. {0}, {1} ... stand for ports.
+        ports: those of the task's example.
+        options: for a script with named options, the values for those whose names match a pattern.
+    """
+
+    name: str
+    forms: Sequence[str]
+    ports: Sequence[int]
+    options: dict[str, list[str]] | None = field(default=None, compare=False)
+
+    def start(
+        self,
+        scene: Scene,
+        *ports: int,
+        host: str = HOST,
+        numbers: dict[int, int] | None = None,
+        lane: str = "",
+        folder: Path | None = None,
+        **values: object,
+    ) -> Program:
+        """Start it as the gate has learned; `numbers` are replaced in a copy of its source."""
+        known = scene.known(CommandLines)
+        form, fixed = known.forms.get(self.name, self.forms[0]), known.fixed.get(self.name, [])
+        changes = dict(zip(fixed, ports, strict=False)) | (numbers or {})
+        words = [word.format(*ports, host=host, **values) for word in form.split()]
+        return scene.start(
+            self.name, *words, lane=lane, folder=folder or changed_copy(scene, changes)
+        )
+
+    def listen(
+        self, scene: Scene, *ports: int, kind: socket.SocketKind = socket.SOCK_STREAM
+    ) -> Program:
+        """Start it, and wait until it listens. Of several ports, it may bind some only later."""
+        server = self.start(scene, *ports)
+        protocol, state = ("TCP", TCP_LISTEN) if kind == socket.SOCK_STREAM else ("UDP", UDP_BOUND)
+
+        def bound() -> Iterator[int | None]:
+            return map(counts(kind, state).get, ports)
+
+        if not wait(lambda: any(bound()), server, idle=3, busy=15):
+            expected = f"{server.title} listens on {protocol} port {', '.join(map(str, ports))}"
+            seen = f"it listens on {sorted(server.ports(kind)) or 'no port'}"
+            raise failure(expected, seen, server)
+        if len(ports) > 1:
+            wait(lambda: all(bound()), server, idle=1, busy=2)
+        return server
+
+    def learn(self, scene: Scene, trial: Callable[[Scene], object]) -> Failed | None:
+        """Note the first form with which `trial` passes; else return its failure in the task's."""
+        fixed = self._fixed_ports(scene)
+        others = [*self.forms[: bool(fixed)], *self._named_options(scene), *self.forms[1:]]
+        failures, deadline = [], time.monotonic() + SEARCH_TIME
+        known = scene.known(CommandLines)
+        for form, replaced in [(self.forms[0], []), *((other, fixed) for other in others)]:
+            known.forms[self.name], known.fixed[self.name] = form, replaced
+            if not (failed := attempt(scene, trial)):
+                known.working.add(self.name)
+                return None
+            failures.append(failed)
+            if failed.certain or time.monotonic() > deadline:
+                break
+        known.forms[self.name], known.fixed[self.name] = self.forms[0], fixed
+        return failures[0]
+
+    def works(self, scene: Scene) -> bool:
+        """Tell whether it has passed its trial in the gate."""
+        return self.name in scene.known(CommandLines).working
+
+    def _named_options(self, scene: Scene) -> list[str]:
+        """Return the forms with the options that its script declares for argparse, if any."""
+        options = declared_options(scene, self.name)
+        has_port = any("port" in option for option in options)
+        values = self.options or {
+            "file|path|name": [word for word in ("{path}", "{name}") if word in self.forms[0]],
+            "port|put": [f"{{{k}}}" for k in range(len(self.ports))],
+            "host|ip|addr|server": ["{host}" if has_port else "{host}:{0}"],
+        }
+        form = named_form(options, values)
+        swapped = re.sub(r"\{0\}(.*)\{1\}", r"{1}\1{0}", form)  # "input" is read from either side
+        return list(dict.fromkeys([form, swapped])) if form else []
+
+    def _fixed_ports(self, scene: Scene) -> list[int]:
+        """Return the numbers that look like its ports, in its script or else in the others."""
+        if not self.ports:
+            return []
+        own = scene.folder / scene.scripts.get(self.name, "")
+        for path in sorted(sources(scene.folder), key=lambda path: path != own):
+            code = re.sub(rb"#.*", b"", path.read_bytes())
+            found = list(dict.fromkeys(map(int, FIXED_PORT.findall(code))))
+            if all(b"%d" % port in code for port in self.ports):
+                return list(self.ports)
+            if len(found) >= len(self.ports):
+                return found[: len(self.ports)]
+        return []
+
+
+def declared_options(scene: Scene, role: str) -> list[str]:
+    """Return the long options that a program's script declares for argparse."""
+    own = scene.folder / scene.scripts.get(role, "")
+    code = own.read_text("latin-1") if own in sources(scene.folder) else ""
+    return re.findall(r"""add_argument\([^)]*?["'](--[\w-]+)""", code)
+
+
+def named_form(options: list[str], values: dict[str, list[str]]) -> str:
+    """Return a command line: each option takes the next value whose pattern is in its name."""
+    unused, words = {sign: list(left) for sign, left in values.items()}, []
+    for option in options:
+        fitting = [left for sign, left in unused.items() if left and re.search(sign, option)]
+        words += [option, fitting[0].pop(0)] if fitting else []
+    return " ".join(words)
+
+
+def attempt(scene: Scene, trial: Callable[[Scene], object]) -> Failed | None:
+    """Run a trial, and stop the programs that it has started; return its failure, if any."""
+    before = len(scene.programs)
+    try:
+        trial(scene)
+    except Failed as failed:
+        return failed
+    finally:
+        for program in scene.programs[before:]:
+            program.stop()
+    return None
+
+
+def note_broken(scene: Scene, roles: Iterable[Role]) -> None:
+    """End the gate: a test need not be repeated if a program ends that has never worked."""
+    scene.broken[:] = [role.name for role in roles if not role.works(scene)]
+
+
+def check_command_lines(scene: Scene, trials: dict[Role, Callable[[Scene], object]]) -> None:
+    """Run each program with the task's command line, unless it works with none at all."""
+    working = [role for role in trials if role.works(scene)]
+    require(working, "programs that work with the task's command lines", "none works", certain=True)
+    for role in working:
+        known = scene.known(CommandLines)
+        form, fixed = known.forms.pop(role.name), known.fixed.pop(role.name)
+        if failed := attempt(scene, trials[role]):
+            if form != role.forms[0]:
+                words = form.format(*role.ports, host=HOST, path="FILE", name="NAME")
+                failed.seen += f"\nThe other tests start it as: {scene.scripts[role.name]} {words}"
+            elif fixed:
+                failed.seen += f"\nThe other tests replace {fixed} in its source by their ports."
+            raise failed
+
+
+def changed_copy(scene: Scene, numbers: dict[int, int]) -> Path:
+    """Return a folder with the submission, in whose source these numbers are replaced."""
+    if not numbers:
+        return scene.folder
+    scene.note_step(f"in a copy of the source, replace {[*numbers]} by {[*numbers.values()]}")
+    folder = scene.copy_folder(f"copy{len(scene.tried)}")
+    pattern = re.compile(rb"\b(?:%b)\b" % b"|".join(b"%d" % number for number in numbers))
+    for path in sources(folder):
+        path.write_bytes(pattern.sub(lambda old: b"%d" % numbers[int(old[0])], path.read_bytes()))
+    return folder

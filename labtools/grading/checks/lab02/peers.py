@@ -1,0 +1,270 @@
+"""Lab 2: start server and client, read the client's results, and learn their messages."""
+
+import contextlib
+import re
+import select
+import socket
+import struct
+import time
+from dataclasses import asdict, dataclass, field, replace
+
+from labtools.author import (
+    GRADER,
+    HOST,
+    Failed,
+    Program,
+    Scene,
+    TcpRelay,
+    Unobservable,
+    failure,
+    require,
+    wait,
+    wait_for,
+)
+from labtools.grading.checks import primes
+from labtools.grading.checks.habits import CLIENT_FORMS, SERVER_FORMS, Role, attempt, sources
+from labtools.grading.harness import patience
+from labtools.grading.harness.trace import show_bytes as show
+
+PORT = 5555
+SERVER = Role("server", SERVER_FORMS, (PORT,))
+CLIENT = Role("client", CLIENT_FORMS, (PORT,))
+NUMBER_TIME = 40.0  # s for one answer; some programs divide by every smaller number
+# s that a program may sleep, such as a worker between two looks at the queue. Programs choose 3 or
+# 5 s, and a limit equal to theirs would leave the verdict to chance.
+PAUSE_TIME = 4.0
+STOP_TIME = 5.0  # s
+ADDRESS = re.compile(r"\('[^']*', \d+\)|(?:\d+\.){3}\d+(?::\d+)?|localhost(?::\d+)?")
+PACKINGS = ">q", "<q", ">i", "<i"
+
+
+def results(output: str, numbers: list[int] = primes.TWELVE) -> list[bool | None]:
+    """Return the client's verdicts on its twelve numbers, from any form of output."""
+    text = ADDRESS.sub("", output)
+    found = primes.verdicts(text, numbers)
+    if len(set(found)) > 1:
+        return found
+    lines = [v for line in text.splitlines() if (v := primes.verdict(line)) is not None]
+    tokens = [t.lower() in ("true", "1") for t in re.findall(r"\b(true|false|0|1)\b", text, re.I)]
+    listed = tokens if len(tokens) == 12 else max(lines, tokens, key=len)
+    return listed[-12:] if len(listed) >= 12 else found
+
+
+@dataclass
+class Dialect:
+    """The messages that a student has chosen. Bytes are kept as Latin-1 text, for JSON."""
+
+    packing: str = ""  # a format of `struct`, or "" for decimal digits
+    before: str = ""
+    after: str = ""
+    farewell: str = ""  # what the client sends after its last number
+    connects_anew: bool = False  # for each number
+    replies: dict[str, bool] = field(default_factory=dict)  # the verdict, by `shape`
+
+    def number(self, number: int) -> bytes:
+        return struct.pack(self.packing, number) if self.packing else b"%d" % number
+
+    def request(self, number: int) -> bytes:
+        return self.before.encode("latin-1") + self.number(number) + self.after.encode("latin-1")
+
+    def shape(self, number: int, reply: bytes) -> str:
+        """Return a reply without its number, to compare it with others."""
+        if reply.decode("latin-1") not in self.replies:  # "1" may be a verdict
+            reply = reply.replace(self.number(number), b"#", 1).replace(b"%d" % number, b"#", 1)
+        return reply.decode("latin-1")
+
+
+class Server:
+    """The submission's server, running."""
+
+    def __init__(self, scene: Scene):
+        self.scene, self.port = scene, scene.new_port()
+        self.program = SERVER.listen(scene, self.port)
+        learned = scene.learned.get("dialect")
+        self.dialect = Dialect(**learned) if learned else None
+
+    def connect(self, lane: str = f"{GRADER} as idle client") -> socket.socket:
+        """Open a connection and send nothing."""
+        self.scene.trace.message(lane, self.program.lane, "connect")
+        try:
+            return self.scene.enter_context(socket.create_connection((HOST, self.port), 5))
+        except OSError as error:
+            raise failure("a connection", str(error), self.program) from None
+
+    def ask(self, numbers: list[int]) -> list[bool | None]:
+        """Return its verdicts on twelve numbers; where its messages are unknown, by its client."""
+        if self.dialect:
+            return LearnedClient(self, self.dialect).ask(numbers)
+        run = Run(self, numbers).finish()
+        if run.numbers != numbers:
+            raise Unobservable("the messages are of an unknown kind, and no source has the numbers")
+        return run.results()
+
+    def check_serves(self) -> None:
+        """Raise Failed unless it answers a client, rightly or wrongly."""
+        numbers = primes.easy(self.scene.random, 12)
+        if self.dialect:
+            self.ask(numbers)
+        else:
+            Run(self, numbers).finish()
+
+
+class Run:
+    """The submission's client at work, behind a relay that records its messages.
+
+    Args:
+        numbers: replace the task's twelve in its source, if they stand there.
+    """
+
+    def __init__(self, server: Server, numbers: list[int], relay: TcpRelay | None = None):
+        scene = server.scene
+        code = b"".join(path.read_bytes() for path in sources(scene.folder))
+        can_change = sum(b"%d" % number in code for number in primes.TWELVE) > 6
+        self.numbers = numbers if can_change else primes.TWELVE
+        changes = {a: b for a, b in zip(primes.TWELVE, self.numbers, strict=True) if a != b}
+        self.server, self.relay = server, relay or TcpRelay(scene, server.port)
+        scene.note_step(f"relay port {self.relay.port} to {server.port}, to see the messages")
+        self.client = CLIENT.start(scene, self.relay.port, numbers=changes)
+        self.client.close_stdin()  # some wait for Enter before they end
+        self.relay.lanes = self.client.lane, server.program.lane
+
+    def results(self) -> list[bool | None]:
+        return results(self.client.out, self.numbers)
+
+    def wait(self) -> None:
+        """Wait until the client ends, or no more messages pass."""
+        programs, count = (self.client, self.server.program), 0
+        busy = NUMBER_TIME if self.numbers == primes.TWELVE else patience.BUSY_TIME
+
+        def goes_on() -> bool:
+            return len(self.relay.pieces) > count or not self.client.running
+
+        while count < 200 and wait(goes_on, *programs, idle=PAUSE_TIME, busy=busy):
+            count = len(self.relay.pieces)
+            if self.client.ends(0):
+                break
+
+    def finish(self) -> "Run":
+        """Wait for the client; raise Failed unless the server has answered most of its numbers."""
+        self.wait()
+        exchanges = self.relay.exchanges()
+        sent, got = (sum(len(turn[side]) for turn in exchanges) for side in (0, 1))
+        is_served = len(exchanges) > 6 or self.results().count(None) < 6
+        if min(sent, got) < 6 or not is_served or all(up == down for up, down in exchanges):
+            seen = f"the client has sent {sent} bytes, and the server {got}"
+            raise self.failure("the client sends its numbers, and the server its verdicts", seen)
+        return self
+
+    def failure(self, expected: str, seen: str = "") -> Failed:
+        return failure(expected, seen, self.client, self.server.program)
+
+
+class LearnedClient:
+    """Asks the server for any number, with messages like those that its client has sent."""
+
+    def __init__(self, server: Server, dialect: Dialect, lane: str = f"{GRADER} as client"):
+        self.server, self.dialect, self.lane = server, dialect, lane
+        self.scene, self.program = server.scene, server.program
+        self.answers = 0
+
+    def ask(self, numbers: list[int], pause: float = 0.0) -> list[bool | None]:
+        """Return the server's verdicts; raise Failed if an answer is missing."""
+        known = self.dialect.replies
+        return [known.get(shape, primes.verdict(shape)) for shape in self.shapes(numbers, pause)]
+
+    def shapes(self, numbers: list[int], pause: float = 0.0) -> list[str]:
+        self.scene.note_step(f"connect, ask for {numbers}, and disconnect")
+        found = []
+        for group in [[n] for n in numbers] if self.dialect.connects_anew else [numbers]:
+            with self.server.connect(self.lane) as sock:
+                for number in group:
+                    self._send(sock, self.dialect.request(number))
+                    found.append(self._receive(sock, number))
+                    time.sleep(pause)
+                if self.dialect.farewell:
+                    self._send(sock, self.dialect.farewell.encode("latin-1"))
+                    self._read(sock, 0.05)
+        return found
+
+    def _send(self, sock: socket.socket, data: bytes) -> None:
+        self.scene.trace.message(self.lane, self.program.lane, show(data))
+        with contextlib.suppress(OSError):  # the missing answer shows it
+            sock.sendall(data)
+
+    @staticmethod
+    def _read(sock: socket.socket, seconds: float) -> bytes:
+        with contextlib.suppress(OSError):
+            if select.select([sock], [], [], seconds)[0]:
+                return sock.recv(4096)
+        return b""
+
+    def _receive(self, sock: socket.socket, number: int) -> str:
+        """Return a reply's shape: everything until it equals a known one, or until a pause."""
+        wait(lambda: select.select([sock], [], [], 0.02)[0], self.program, idle=PAUSE_TIME)
+        reply = shape = b""
+        while shape not in self.dialect.replies and len(reply) < 4096:
+            if not (data := self._read(sock, 0.1)):
+                break
+            reply += data
+            shape = self.dialect.shape(number, reply)
+        if not reply:
+            raise failure(f"an answer to {number}", "none", self.program)
+        self.scene.trace.message(self.program.lane, self.lane, show(reply))
+        self.answers += 1
+        return shape
+
+
+def client_connects(scene: Scene, host: str = HOST) -> tuple[Program, socket.socket]:
+    """Start the client with the judge as its server; return it with its connection."""
+    port = scene.new_port()
+    with socket.create_server((host, port)) as listener:
+        client = CLIENT.start(scene, port, host=host)
+        expected = f"the client connects to {host}:{port}"
+        wait_for(lambda: select.select([listener], [], [], 0)[0], expected, client, idle=3)
+        scene.trace.message(client.lane, f"{GRADER} as server", "connect")
+        return client, scene.enter_context(listener.accept()[0])
+
+
+def dialects_of(run: Run) -> list[Dialect]:
+    """Return the dialects that fit what the client has sent."""
+    requests = [up for up, _ in run.relay.exchanges()]
+    farewell = b"".join(requests[12:]).decode("latin-1")
+    found = []
+    for packing in ("", *PACKINGS):
+        first = Dialect(packing).number(run.numbers[0])
+        around = [part.decode("latin-1") for part in requests[0].split(first)]
+        if len(around) == 2 and len(requests) > 6:
+            dialect = Dialect(packing, *around, farewell, run.relay.connections > 6)
+            if all(dialect.request(n) == up for n, up in zip(run.numbers, requests, strict=False)):
+                found.append(dialect)
+    return found
+
+
+def learn_dialect(scene: Scene) -> None:
+    """Note how the judge can ask the server: as its client does, or else in a common way."""
+    candidates = [Dialect(after="\n"), Dialect(">q"), Dialect(">i")]
+
+    def watch(scene: Scene) -> None:
+        run = Run(Server(scene), primes.easy(scene.random, 12)).finish()
+        scene.learned["pair works"] = True
+        scene.learned["one message"] = len(run.relay.exchanges()) <= 6
+        candidates[:] = dialects_of(run)[:1]
+
+    def probe(scene: Scene) -> None:
+        dialect = candidates.pop(0)
+        client = LearnedClient(Server(scene), dialect)
+        try:
+            shapes = client.shapes([7, 8, 100_003, 100_000])
+        except Failed:
+            if client.answers == 1 and not dialect.connects_anew:  # one answer for a connection
+                candidates.insert(0, replace(dialect, connects_anew=True))
+            raise
+        fits = shapes[:2] == shapes[2:] and shapes[0] != shapes[1]
+        require(fits, "one reply for primes, and one for other numbers", shapes)
+        dialect.replies = {shapes[0]: True, shapes[1]: False}
+        scene.learned["dialect"] = asdict(dialect)
+
+    if CLIENT.works(scene):
+        attempt(scene, watch)
+    while candidates and (failed := attempt(scene, probe)) and not failed.certain:
+        pass

@@ -1,0 +1,223 @@
+"""Lab 3: each program alone, with the judge at the other end of all its sockets.
+
+A PUB socket drops what it sends before a subscription has arrived. The judge publishes on XPUB
+sockets, which show the subscriptions, so no verdict depends on that race.
+"""
+
+import re
+import socket
+import time
+
+import zmq
+
+from labtools.author import GRADER, HOST, Program, Scene, wait, wait_for
+from labtools.grading.checks.habits import Role
+from labtools.grading.harness import patience
+from labtools.grading.harness.ports import TCP_LISTEN, counts
+
+FORMS = "{0} {1}", "{1} {0}", "{host}:{0} {host}:{1}", "{host} {0} {1}", ""
+SERVER_FORMS = (
+    *("{0} {1} {2} {3}", "{1} {0} {2} {3}", "{1} {0} {3} {2}", "{0} {1} {3} {2}"),
+    *("{2} {3} {0} {1}", "{0} {2} {1} {3}", "{host} {0} {1} {2} {3}"),
+    *("{host}:{0} {host}:{1} {host}:{2} {host}:{3}", ""),
+)
+SERVER = Role("server", SERVER_FORMS, (5555, 5556, 5557, 5558))
+CLIENT = Role("client", FORMS, (5555, 5556))
+PRIME = Role("prime", FORMS, (5557, 5558))
+GCD = Role("gcd", FORMS, (5557, 5558))
+SOCKETS = "client_inputs", "client_outputs", "worker_inputs", "worker_outputs"
+# What makes a client look for answers. Some skip an empty line, or end at it.
+NUDGE, NUDGE_ANSWER = "isprime 2", "2 is prime"
+JOIN_TIME = 0.1  # s from a handshake until the judge's own subscription has arrived
+POLL_TIME = 4.0  # s for which a program may wait on one socket before it looks at the other
+
+
+class End:
+    """One socket of the judge; it records what it sends and gets."""
+
+    program: Program
+
+    def __init__(self, scene: Scene, kind: int, name: str) -> None:
+        self.scene, self.name = scene, name
+        self.sock: zmq.Socket[bytes] = zmq.Context.instance().socket(kind)
+        self._monitor: zmq.Socket[bytes]
+        self._monitor = self.sock.get_monitor_socket(zmq.EVENT_HANDSHAKE_SUCCEEDED)
+        self.is_reversed = self._is_subscribed = False
+        scene.callback(self._close)
+
+    def _close(self) -> None:
+        self.sock.disable_monitor()
+        self._monitor.close(0)
+        self.sock.close(0)
+
+    def attach(self, role: Role, port: int = 0) -> int:
+        """Bind or connect, whichever the program at the other end does not; return the port."""
+        port = port or self.scene.new_port()
+        self.is_reversed = self.name == self.scene.learned.get(f"{role.name} reverses")
+        attach = self.sock.connect if (role is SERVER) != self.is_reversed else self.sock.bind
+        attach(f"tcp://{HOST}:{port}")
+        return port
+
+    def is_connected(self) -> bool:
+        """Tell whether the program has a socket of the fitting type at the other end."""
+        self.sock.poll(0)  # a bound socket subscribes at a new peer only when it is used
+        return bool(self._monitor.poll(0))
+
+    def send(self, text: str) -> None:
+        """Send a message; publish it only once the program has subscribed."""
+        if self.sock.type == zmq.XPUB:
+            self.await_subscription(POLL_TIME)
+        self.scene.trace.message(GRADER, self.program.lane, f"{self.name}: {text}")
+        self.sock.send(text.encode("latin-1"))
+
+    def await_subscription(self, idle: float = patience.IDLE_TIME) -> None:
+        """Raise Failed unless the program subscribes to anything."""
+        if not self._is_subscribed:
+            expected = f"{self.program.title} subscribes to {self.name} with a SUB socket"
+            wait_for(lambda: self.sock.poll(10), expected, self.program, idle=idle)
+            self._is_subscribed = True
+
+    def take(self, seconds: float = 0.01) -> list[str]:
+        """Return the next message in a list, which is empty if none comes in this time."""
+        if not self.sock.poll(round(seconds * 1000)):
+            return []
+        text = b" ".join(self.sock.recv_multipart()).decode("latin-1")
+        self.scene.trace.message(self.program.lane, GRADER, f"{self.name}: {text}")
+        return [text]
+
+    def expect(self, text: str) -> None:
+        """Wait for a message with this text; an echo of the command may come before or with it."""
+        expected = f"{self.program.title} sends `{text}` to {self.name}"
+        wait_for(
+            lambda: any(text.strip() in message for message in self.take()),
+            expected,
+            self.program,
+            idle=POLL_TIME,
+        )
+
+
+class Worker:
+    """A worker of the submission, with the judge as its server."""
+
+    def __init__(self, scene: Scene, role: Role) -> None:
+        self.inputs = End(scene, zmq.XPUB, "worker_inputs")
+        self.outputs = End(scene, zmq.SUB, "worker_outputs")
+        self.outputs.sock.subscribe("")
+        self.program = role.start(scene, self.inputs.attach(role), self.outputs.attach(role))
+        self.inputs.program = self.outputs.program = self.program
+        self.inputs.await_subscription()
+        # Some workers connect only when they have an answer.
+        wait(self.outputs.is_connected, self.program, idle=0.5, busy=2)
+        self.outputs.take(JOIN_TIME)
+
+    def ask(self, command: str) -> str:
+        """Return its answer to a command."""
+        self.tell(command, 0)
+        expected = f"{self.program.title} answers `{command}` on worker_outputs"
+        return wait_for(self.outputs.take, expected, self.program)[0]
+
+    def tell(self, line: str, seconds: float) -> list[str]:
+        """Send a line; return the answer that comes within this time, if any."""
+        for _ in range(10):
+            self.outputs.take(0)  # what is left of earlier lines
+        self.inputs.scene.note_step(f"send to {self.program.role}: {line}")
+        self.inputs.send(line)
+        return self.outputs.take(seconds) if seconds else []
+
+
+class Server:
+    """The submission's server, with the judge as a client and as the workers."""
+
+    def __init__(self, scene: Scene) -> None:
+        self.scene = scene
+        self.ports = [scene.new_port() for _ in range(4)]
+        self.program = SERVER.listen(scene, *self.ports)
+        bound = counts(socket.SOCK_STREAM, TCP_LISTEN)
+        self.unbound = [name for name, p in zip(SOCKETS, self.ports, strict=True) if not bound[p]]
+        scene.learned.setdefault("unbound", self.unbound)
+        scene.learned["server listens"] = True
+        self.client_inputs = self._connect(0, zmq.REQ, "client_inputs", "REP")
+        self.client_outputs = self._connect(1, zmq.SUB, "client_outputs", "PUB")
+
+    def _connect(self, place: int, kind: int, name: str, its_kind: str) -> End:
+        end = End(self.scene, kind, name)
+        end.program = self.program
+        for topic in {1: [""], 2: ["isprime", "gcd"]}.get(place, []):
+            end.sock.subscribe(topic)
+        end.attach(SERVER, self.ports[place])
+        expected = f"the server binds {name}, a {its_kind} socket, to port {self.ports[place]}"
+        # Some servers bind a PUB socket only when they have something to publish.
+        if kind != zmq.SUB or name not in self.unbound or end.is_reversed:
+            wait_for(end.is_connected, expected, self.program, idle=1)
+        return end
+
+    def connect_workers(self) -> None:
+        """Connect to the workers' two sockets."""
+        self.worker_inputs = self._connect(2, zmq.SUB, "worker_inputs", "PUB")
+        self.worker_outputs = self._connect(3, zmq.XPUB, "worker_outputs", "SUB")
+        self.worker_inputs.take(JOIN_TIME)
+
+    def submit(self, line: str) -> None:
+        """Send a line as a client."""
+        self.scene.note_step(f"send to client_inputs: {line}")
+        self.client_inputs.send(line)
+
+    def confirmation(self) -> str:
+        """Return its reply to the last line, which may be any text."""
+        expected = "the server replies to each line on client_inputs"
+        return wait_for(self.client_inputs.take, expected, self.program, idle=POLL_TIME)[0]
+
+
+class Client:
+    """The submission's client, with the judge as its server."""
+
+    def __init__(self, scene: Scene) -> None:
+        self.scene = scene
+        self.inputs = End(scene, zmq.REP, "client_inputs")
+        self.outputs = End(scene, zmq.XPUB, "client_outputs")
+        self.program = CLIENT.start(scene, self.inputs.attach(CLIENT), self.outputs.attach(CLIENT))
+        self.inputs.program = self.outputs.program = self.program
+
+    def _confirm(self) -> list[str]:
+        """Return the client's next line, if any, and reply as its own server would."""
+        if lines := self.inputs.take():
+            self.inputs.send(self.scene.learned.get("confirmation", "ok").replace("{}", lines[0]))
+            if lines[0].strip() == NUDGE:
+                self.outputs.send(NUDGE_ANSWER)
+        return [line.strip() for line in lines]
+
+    def submit(self, line: str) -> None:
+        """Type a line, and wait until the client has sent it."""
+        self.scene.note_step(f"type in the {self.program.lane}: {line}")
+        self.program.type(line)
+        expected = f"the client sends `{line}` to client_inputs with a REQ socket"
+        wait_for(self.inputs.is_connected, expected, self.program)
+        wait_for(lambda: line in self._confirm(), expected, self.program, idle=POLL_TIME)
+
+    def show(self, answer: str) -> None:
+        """Publish an answer, and wait until the client prints it."""
+        screen = Screen(self.program, NUDGE)
+        self.scene.note_step(f"send to client_outputs: {answer}")
+        self.outputs.send(answer)
+
+        def is_printed() -> bool:
+            self._confirm()
+            return bool(screen.find(re.escape(answer.strip())))
+
+        wait_for(is_printed, f"the client prints `{answer}`", self.program, idle=POLL_TIME)
+
+
+class Screen:
+    """What a client prints from now on. Many print answers only after a line is typed."""
+
+    def __init__(self, client: Program, line: str = "", pause: float = 0.4) -> None:
+        self.client, self.line, self.pause = client, line, pause
+        self.begin, self.pressed = len(client.out), time.monotonic()
+
+    def find(self, pattern: str) -> re.Match[str] | None:
+        """Return the first match so far; without one, type the line now and then."""
+        match = re.search(pattern, self.client.out[self.begin :])
+        if not match and time.monotonic() > self.pressed + self.pause:
+            self.client.type(self.line)
+            self.pressed, self.pause = time.monotonic(), self.pause * 1.3
+        return match

@@ -1,0 +1,143 @@
+"""Lab 3: two ways to ask a submission, which give the tests the same verbs."""
+
+import math
+import re
+import time
+from collections.abc import Sequence
+
+from labtools.author import Program, Scene, TcpRelay, wait_for
+from labtools.grading.checks import primes
+from labtools.grading.checks.habits import Role
+from labtools.grading.checks.lab03.peers import (
+    CLIENT,
+    GCD,
+    POLL_TIME,
+    PRIME,
+    SERVER,
+    Client,
+    Screen,
+    Server,
+    Worker,
+)
+
+WORKERS = {"isprime": PRIME, "gcd": GCD}
+JOIN_TIME = 0.5  # s from a connection until a subscription has arrived, which the judge cannot see
+
+
+def right_answer(command: str) -> str:
+    """Return the answer to a command, in the task's words."""
+    word, *numbers = command.split()
+    if word == "isprime":
+        return primes.sentence(int(numbers[0]))
+    return f"gcd for {' '.join(numbers)} is {math.gcd(*map(int, numbers))}"
+
+
+def any_answer(command: str) -> str:
+    """Return a pattern for the line with an answer to a command, right or wrong."""
+    numbers = r"[^\n\d]+".join(re.findall(r"\d+", command))
+    result = r"[^\n\d]+\d" if command.startswith("gcd") else r".*(?i:prime|composite|true|false)"
+    return rf"(?m)^.*(?<!\d){numbers}(?!\d){result}.*\n"
+
+
+class Bench:
+    """Some programs of the submission. The judge carries their messages and plays the others."""
+
+    def __init__(self, scene: Scene, roles: Sequence[Role], workers_last: bool = False) -> None:
+        self.scene = scene
+        self.clients = [Client(scene) for role in roles if role is CLIENT]
+        self.server = Server(scene) if SERVER in roles else None
+        if self.server:
+            if workers_last:
+                scene.note_step("connect the workers 1 s after the client")
+                time.sleep(1)
+            self.server.connect_workers()
+        self.workers = {word: Worker(scene, r) for word, r in WORKERS.items() if r in roles}
+
+    def ask(self, command: str, client: int = 0, everywhere: bool = False) -> str:
+        """Carry a command from a client to its worker; return the answer once it is back."""
+        if self.clients:
+            self.clients[client].submit(command)
+        # The answer is fetched first, since some servers wait for it only briefly.
+        worker = self.workers.get(command.split()[0])
+        answer = worker.ask(command) if worker else right_answer(command)
+        if self.server:
+            self.server.submit(command)
+            self.server.worker_inputs.expect(command)
+            self.server.worker_outputs.send(answer)
+            self.server.client_outputs.expect(answer)
+            self.scene.learned["confirmation"] = self.server.confirmation().replace(command, "{}")
+        for each in self.clients if everywhere else self.clients[client : client + 1]:
+            each.show(answer)
+        return answer
+
+    def tell(self, line: str) -> str:
+        """Send a line that needs no answer; return what the workers say to it."""
+        if self.server:
+            self.server.submit(line)
+            self.scene.trace.fault(self.server.program.lane, "no worker answers")
+            self.server.confirmation()
+        return "\n".join(text for each in self.workers.values() for text in each.tell(line, 0.2))
+
+
+class Together:
+    """The programs connected to each other, for those that agree on other sockets or messages."""
+
+    def __init__(self, scene: Scene, roles: Sequence[Role], workers_last: bool = False) -> None:
+        self.scene = scene
+        ports = [scene.new_port() for _ in range(4)]
+        self.server = SERVER.listen(scene, *ports)
+        # A server that reads its sockets in turn subscribes at the workers only after the first
+        # command. The delay lets that subscription win against the command every time.
+        delays = 0, 0, 0.04, 0
+        self.relays = [TcpRelay(scene, p, delay=d) for p, d in zip(ports, delays, strict=True)]
+        for relay in self.relays:
+            relay.lanes = ()
+        workers = [role for role in WORKERS.values() if role in roles]
+        clients = [CLIENT] * max(1, roles.count(CLIENT))
+        programs = list(map(self._join, clients + workers if workers_last else workers + clients))
+        self.clients = [program for program in programs if program.role == "client"]
+        self.workers = [program for program in programs if program.role != "client"]
+        time.sleep(JOIN_TIME)
+
+    def _join(self, role: Role) -> Program:
+        relays = self.relays[:2] if role is CLIENT else self.relays[2:]
+        before = sum(relay.connections for relay in relays)
+        program = role.start(self.scene, *(relay.port for relay in relays))
+        expected = f"{program.title} connects to the server"
+        wait_for(lambda: sum(r.connections for r in relays) > before, expected, program)
+        return program
+
+    def ask(self, command: str, client: int = 0, everywhere: bool = False) -> str:
+        """Type a command; return the line with its answer."""
+        asking = self.clients[client]
+        screens = [Screen(each, pause=0.8) for each in (self.clients if everywhere else [asking])]
+        self.scene.note_step(f"type in the {asking.lane}: {command}")
+        asking.type(command)
+        return [self._answer(screen, command) for screen in screens][0]
+
+    def _answer(self, screen: Screen, command: str) -> str:
+        expected = f"the {screen.client.lane} prints an answer to `{command}`"
+        programs = screen.client, self.server, *self.workers
+        pattern = any_answer(command)
+        line = wait_for(lambda: screen.find(pattern), expected, *programs, idle=POLL_TIME)
+        return line[0].strip("> \n")
+
+    def tell(self, line: str) -> str:
+        """Type a line that needs no answer; return what the client prints."""
+        return self.clients[0].answer(line, timeout=0.6).replace(line, "")
+
+
+def working(scene: Scene, *roles: Role) -> list[Role]:
+    """Return those of the roles that the gate has seen at work; all, if it has seen none."""
+    together = scene.learned.get("together", [])
+    return [role for role in roles if role.works(scene) or role.name in together] or list(roles)
+
+
+def system(scene: Scene, *roles: Role, workers_last: bool = False) -> Bench | Together:
+    """Start the programs that a test is about: alone, unless they need their own partners."""
+    together = scene.learned.get("together", [])
+    if all(r.works(scene) for r in roles) or not all(r.name in together for r in roles):
+        return Bench(scene, roles, workers_last)
+    if PRIME not in roles and GCD not in roles:
+        roles += tuple(working(scene, PRIME, GCD))
+    return Together(scene, roles, workers_last)

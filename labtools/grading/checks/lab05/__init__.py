@@ -1,0 +1,25 @@
+"""Lab 5, a simplified Chord."""
+
+from labtools.author import Lab, Signs
+from labtools.grading.checks.habits import CLIENT_NAMES
+from labtools.grading.checks.lab05.checks import gate
+
+lab = Lab(
+    "5",
+    programs={
+        "registry": "Registry.py HOST:PORT M",
+        "node": "Node.py HOST:REGISTRY HOST:PORT",
+        "client": "Client.py",
+    },
+    gate=gate,
+    signs=Signs(
+        {
+            "registry": ("registry", "register", "reg"),
+            "node": ("node", "chord_node"),
+            "client": CLIENT_NAMES,
+        },
+        r"chord|dht",
+        (r"grpc|chord", r"finger|successor"),
+        needed=("registry", "node"),
+    ),
+)

@@ -1,0 +1,69 @@
+"""Labs 6 and 6b: read and write the messages between servers, however a .proto lays them out."""
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import cast
+
+from google.protobuf import message_factory
+from google.protobuf.descriptor import Descriptor, FieldDescriptor
+from google.protobuf.message import Message
+
+from labtools.grading.harness.protos import UNSIGNED
+
+Slot = tuple[Message, FieldDescriptor]  # a field, and the message that holds it
+
+
+def _slots(message: Message) -> Iterator[Slot]:
+    """Yield the single values in order. Some wrap the first ones in a message of their own."""
+    fields = cast(Descriptor, message.DESCRIPTOR).fields
+    for place, field in enumerate(sorted(fields, key=lambda it: it.number)):
+        value = getattr(message, field.name)
+        if isinstance(value, int | float | str):
+            yield message, field
+        elif isinstance(value, Message) and place == 0:
+            yield from _slots(value)
+
+
+def _places(message: Message) -> list[Slot]:
+    """Return the slots that may hold a number, the term first."""
+    slots = [slot for slot in _slots(message) if slot[1].type != FieldDescriptor.TYPE_BOOL]
+    if ["term" in field.name.lower() for _, field in slots[:2]] == [False, True]:
+        slots[:2] = slots[1], slots[0]
+    return slots
+
+
+def numbers(message: Message) -> list[int]:
+    """Return the numbers of a message, the term first."""
+    texts = (str(getattr(holder, field.name)) for holder, field in _places(message))
+    return [int(text) for text in texts if re.fullmatch(r"-?\d+", text)]
+
+
+def renumber(message: Message, changes: Mapping[int, int]) -> None:
+    """Set the numbers at these places, as far as the message has them."""
+    for place, (holder, field) in enumerate(_places(message)):
+        if (value := changes.get(place)) is None:
+            continue
+        if field.type == field.TYPE_STRING:
+            setattr(holder, field.name, str(value))
+        else:
+            setattr(holder, field.name, int(max(value, 0) if field.cpp_type in UNSIGNED else value))
+
+
+def build(descriptor: Descriptor, *values: int) -> Message:
+    """Return a message from its values in the task's order; a result comes last."""
+    message: Message = message_factory.GetMessageClass(descriptor)()
+    flags = [slot for slot in _slots(message) if slot[1].type == FieldDescriptor.TYPE_BOOL]
+    if flags and isinstance(values[-1], bool):
+        setattr(flags[0][0], flags[0][1].name, values[-1])
+        values = values[:-1]
+    renumber(message, dict(enumerate(values)))
+    return message
+
+
+def agrees(reply: Message | None) -> bool:
+    """Tell whether the result in a reply is True."""
+    if reply is None:
+        return False
+    texts = (str(getattr(holder, field.name)) for holder, field in _slots(reply))
+    flags = [text == "True" for text in texts if text in ("True", "False")]
+    return flags[0] if flags else numbers(reply)[1:2] == [1]

@@ -1,0 +1,149 @@
+"""Labs 6 and 6b: one server under test, its config.conf, and calls to it."""
+
+import contextlib
+import re
+import threading
+from collections.abc import Sequence
+from pathlib import Path
+
+import grpc
+from google.protobuf.descriptor import MethodDescriptor
+from google.protobuf.message import Message
+
+from labtools.author import Caller, Failed, Scene, require
+from labtools.grading.checks.lab06.messages import build, numbers
+from labtools.grading.harness.grpc_relay import await_server
+from labtools.grading.harness.protos import fill, flat, show, status_of, unfold
+
+HOST = "127.0.0.1"
+HEARTBEAT = 0.050  # s
+SHORTEST, LONGEST = 0.150, 0.300  # s, of an election timeout
+ELECTION_TIME = 8.0  # s; the mean is 0.3 s, but some servers first wait for all to be started
+CALL_TIME = 3.0  # s
+RPCS = {  # by the task's name: what a submission's name for it contains
+    "RequestVote": "vote",
+    "AppendEntries": "append|heartbeat",
+    "GetLeader": "leader",
+    "Suspend": "suspend|sleep",
+    "SetVal": "setval|^set",
+    "GetVal": "getval|^get$",
+}
+VOTE, APPEND = "RequestVote", "AppendEntries"
+STATE = re.compile(r"I am (?:a |the )?(follower|candidate|leader)\W{1,4}Term:? *(\d+)", re.I)
+
+
+def described(scene: Scene, name: str) -> MethodDescriptor:
+    """Return the submission's method for one of RPCS."""
+    method: MethodDescriptor = scene.services.find(RPCS[name], f"the RPC {name}")
+    return method
+
+
+def choose_ports(scene: Scene, count: int) -> list[int]:
+    """Return ports for a config.conf; for servers that ignore the file, their own."""
+    if first := scene.learned.get("fixed_port"):
+        return list(range(first, first + count))
+    return [scene.new_port() for _ in range(count)]
+
+
+def patience(scene: Scene) -> float:
+    """Return the seconds to wait for an election; the gate has seen how soon they begin."""
+    return float(scene.learned.get("patience", ELECTION_TIME))
+
+
+def configure(scene: Scene, folder: Path, ports: Sequence[int]) -> None:
+    """Write config.conf; its last line has a line end only if the submission's file has one."""
+    own = [path for path in folder.rglob("*") if path.name.lower() == "config.conf"]
+    text = "\n".join(f"{i} {HOST} {port}" for i, port in enumerate(ports))
+    newline = "\n" if own and own[0].read_bytes().endswith(b"\n") else ""
+    beside = [(folder / script).parent for script in scene.scripts.values()]
+    for path in {*own, *(at / name for at in beside for name in ("config.conf", "Config.conf"))}:
+        path.unlink(missing_ok=True)
+        path.write_text(text + newline)
+
+
+class Server:
+    """A server in a copy of the submission, whose config.conf has these ports."""
+
+    def __init__(self, scene: Scene, number: int, ports: Sequence[int]) -> None:
+        if why := scene.learned.get("no_server"):
+            raise Failed("a server that listens on its port of config.conf", why, certain=True)
+        self.scene, self.id, self.ports = scene, number, ports
+        self.port, self.lane = ports[number], f"server {number}"
+        folder = scene.copy_folder(f"copy{len(scene.programs)}")
+        configure(scene, folder, ports)
+        words = scene.learned.get("arguments", "{id}").format(id=number).split()
+        self.program = scene.start("server", *words, lane=self.lane, folder=folder)
+        self.program.title = self.lane
+        self.caller = Caller(f"{HOST}:{self.port}", scene, self.lane)
+        scene.callback(self.caller.close)
+
+    def wait(self) -> set[int]:
+        """Wait until it listens; return the ports."""
+        expected = f"{self.lane} listens on port {self.port}"
+        return await_server(self.program, self.port, expected)
+
+    def states(self) -> list[tuple[str, int]]:
+        """Return each (state, term) that it has printed."""
+        return [(state.lower(), int(term)) for state, term in STATE.findall(self.program.out)]
+
+    def call(self, name: str, *values: int | str, timeout: float = CALL_TIME) -> Message:
+        """Return the reply to a call; raise Failed if there is none."""
+        method = described(self.scene, name)
+        if name in (VOTE, APPEND):
+            request = build(method.input_type, *map(int, values))
+        else:
+            request = fill(method.input_type, values)
+        self.scene.note_step(f"call {name}({show(request)}) at {self.lane}")
+        try:
+            reply: Message = self.caller.send(method, request, timeout)
+        except grpc.RpcError as error:
+            seen = f"{status_of(error)}\n{self.program.tail()}"
+            certain = error.code() == grpc.StatusCode.UNIMPLEMENTED
+            raise Failed(f"an answer to {name}", seen, self.lane, certain) from None
+        return reply
+
+    def attempt(self, name: str, *values: int | str, timeout: float = CALL_TIME) -> Message | None:
+        """Return the reply to a call, or None if there is none."""
+        with contextlib.suppress(Failed):
+            return self.call(name, *values, timeout=timeout)
+        return None
+
+    def launch(self, name: str, *values: int | str) -> list[Message | None]:
+        """Make a call that may block; return a list that gets its reply later."""
+        described(self.scene, name)
+        replies: list[Message | None] = []
+        threading.Thread(
+            target=lambda: replies.append(self.attempt(name, *values, timeout=30)), daemon=True
+        ).start()
+        return replies
+
+    def term(self) -> int:
+        """Return its term, which it tells when it refuses a request of term 0, or else prints."""
+        printed: list[tuple[str, int]] = []
+        for name in (VOTE, APPEND):
+            reply = self.attempt(name, 0, (self.id + 1) % len(self.ports))
+            if reply is not None and any(numbers(reply)[:1]):
+                return numbers(reply)[0]
+            if reply is not None and not numbers(reply):  # another test wants a term there
+                printed = self.states()
+        return max((term for _, term in printed), default=0)
+
+    def suspend(self, seconds: int) -> None:
+        self.scene.trace.fault(self.lane, f"suspended for {seconds} s")
+        self.launch("Suspend", seconds)
+
+    def named(self, reply: Message | None) -> int | None:
+        """Return the server whose id and address are in a reply of GetLeader."""
+        return None if reply is None else self.named_in(" ".join(map(str, flat(unfold(reply)))))
+
+    def named_in(self, text: str) -> int | None:
+        """Return the server whose id and address are in a text."""
+        rest, hosts = re.subn(rf"{HOST}|localhost", " ", text)
+        found = set(map(int, re.findall(r"\d+", rest)))
+        return next((i for i, port in enumerate(self.ports) if hosts and {i, port} <= found), None)
+
+    def check_names(self, other: int, why: str) -> None:
+        """Raise Failed unless GetLeader names this other server."""
+        reply = self.call("GetLeader")
+        expected = f"GetLeader at {self.lane} returns {other} and {HOST}:{self.ports[other]}, {why}"
+        require(self.named(reply) == other, expected, show(reply) or "an empty reply")

@@ -1,0 +1,114 @@
+"""Which files of a submission are the student's work, and how their names and texts are read."""
+
+import codecs
+import hashlib
+import os
+import re
+import shutil
+import unicodedata
+import zlib
+from collections.abc import Iterator
+from pathlib import Path
+
+IGNORED = {  # folders that have no work of a student
+    *(".git", ".idea", ".venv", "venv", "site-packages"),
+    *("node_modules", "__pycache__", "__MACOSX"),
+}
+NOT_COPIED = shutil.ignore_patterns(*IGNORED)
+LITTER = {"Thumbs.db", "desktop.ini", "__MACOSX"}  # what file managers leave
+MAX_NAME = 240  # bytes; file systems allow 255, and the grader adds endings such as "-unpacked"
+
+
+class Unusable(Exception):
+    """A path that cannot be graded; the message says why."""
+
+
+def is_litter(name: str) -> bool:
+    """Tell whether a file or folder is hidden, or was made by a file manager."""
+    return name.startswith(".") or name in LITTER
+
+
+def entries(folder: Path) -> list[Path]:
+    """Return the files and folders that a teacher sees in a folder."""
+    return [path for path in sorted(folder.iterdir()) if not is_litter(path.name)]
+
+
+def work_paths(top: Path) -> Iterator[Path]:
+    """Yield each folder of a submission and then its files, without links that lead out of it."""
+    real_top = top.resolve()
+    for parent, folders, names in os.walk(top):
+        folders[:] = sorted(name for name in folders if _has_work(Path(parent, name)))
+        yield Path(parent)
+        for name in sorted(names):
+            path = Path(parent, name)
+            if os.path.isfile(path) and path.resolve().is_relative_to(real_top):
+                yield path
+
+
+def work_files(top: Path) -> list[Path]:
+    """Return the files of a submission in a fixed order."""
+    return [path for path in work_paths(top) if path.is_file()]
+
+
+def _has_work(folder: Path) -> bool:
+    is_the_grader = folder.name == "labtools" and (folder / "grading").is_dir()  # a kit's copy
+    return folder.name not in IGNORED and not is_the_grader
+
+
+def digest(path: Path) -> str:
+    """Return a hash of a submission's content, which is the same wherever it is stored."""
+    hashed = hashlib.sha256()
+    for file in work_files(path) if path.is_dir() else [path]:
+        try:
+            hashed.update(ascii((file.relative_to(path).parts, file.stat().st_size)).encode())
+            with file.open("rb") as stream:
+                while block := stream.read(1 << 20):
+                    hashed.update(block)
+        except OSError:  # grading reports it, for this submission alone
+            hashed.update(b"unreadable")
+    return hashed.hexdigest()
+
+
+def encoding_of(data: bytes) -> str:
+    """Return the codec for a text file: UTF-16 or UTF-32 if it begins like them, else UTF-8."""
+    if data.startswith((codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE)):
+        return "utf-32"
+    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        return "utf-16"
+    if data[:2].count(0) == 1:
+        return "utf-16-le" if data[0] else "utf-16-be"
+    return "utf-8-sig"
+
+
+def decode_name(name: bytes) -> str:
+    """Return a file name of unknown encoding: UTF-8, or the Russian or Western DOS code page."""
+    try:
+        return name.decode("utf-8")
+    except UnicodeDecodeError:
+        # Accented letters stand among ASCII letters; Cyrillic letters make whole words.
+        mixed = re.search(rb"[A-Za-z][\x80-\xff]|[\x80-\xff][A-Za-z]", name)
+        return name.decode(
+            "cp850" if mixed and not re.search(rb"[\x80-\xff]{3}", name) else "cp866"
+        )
+
+
+def readable(name: str) -> str:
+    """Return a name from the file system as a teacher would type it."""
+    return unicodedata.normalize("NFC", decode_name(name.encode("utf-8", "surrogateescape")))
+
+
+def portable(name: str) -> str:
+    """Return a file name that every system accepts, and that stays in its folder."""
+    name = re.sub(r'[\x00-\x1f<>:"/\\|?*]|[. ]$', "_", name)
+    if len(data := name.encode("utf-8", "replace")) > MAX_NAME:
+        # The beginning names the student and the end the program; the hash keeps two names apart.
+        cut = data[: MAX_NAME - 50] + b"~%08x~" % zlib.crc32(data) + data[-40:]
+        name = cut.decode("utf-8", "ignore")
+    return f"_{name}" if re.match(r"(?i)(con|prn|aux|nul|com\d|lpt\d)$", name) else name
+
+
+def sources(folder: Path) -> Iterator[Path]:
+    """Yield the Python files that a student has written; a link could lead anywhere."""
+    for path in sorted(folder.rglob("*.py")):
+        if path.is_file() and not path.is_symlink() and "_pb2" not in path.name:
+            yield path

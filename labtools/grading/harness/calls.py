@@ -1,0 +1,135 @@
+"""gRPC calls: their record, and a client that needs no generated code."""
+
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Any
+
+import grpc
+from google.protobuf import message_factory
+from google.protobuf.descriptor import MethodDescriptor
+from google.protobuf.message import Message
+
+from labtools.grading.harness.history import Record
+from labtools.grading.harness.program import Stage
+from labtools.grading.harness.protos import CHANNEL_OPTIONS, SILENCE, fill, path_of, show, unfold
+from labtools.grading.harness.trace import GRADER, Trace
+
+
+@dataclass(eq=False)
+class Call(Record):
+    """A call that the grader has made, answered or relayed.
+
+    Only a stream has several requests or replies. Times are of `time.perf_counter`, and are 0 until
+    that step is reached. A reply is recorded once the receiver has sent it, even if it is lost.
+    """
+
+    method: MethodDescriptor
+    began: float = field(default_factory=time.perf_counter)
+    requests: list[Message] = field(default_factory=list)
+    replies: list[Message] = field(default_factory=list)
+    error: str = ""  # the name of its status code
+    done: bool = False
+    delivered: float = 0.0  # just before the request was passed to the receiver
+    answered: float = 0.0  # just after the receiver's reply was there
+    returned: float = 0.0  # just before the reply was passed to the sender, which may have given up
+    is_copy: bool = False  # a duplicate that the network has made; the sender gets no reply to it
+
+    @property
+    def request(self) -> Message | None:
+        return self.requests[0] if self.requests else None
+
+    @property
+    def reply(self) -> Message | None:
+        return self.replies[0] if self.replies else None
+
+    def draw_request(self, trace: Trace, lost: bool = False) -> None:
+        """Show the latest request in the diagram."""
+        text = f"{self.method.name} {show(self.requests[-1])}{' (duplicate)' * self.is_copy}"
+        self.events.append(trace.message(self.sender, self.receiver, text, lost))
+
+    def draw_reply(self, trace: Trace, lost: bool = False) -> None:
+        """Show the error, or else the latest reply."""
+        result = f"failed: {self.error}" if self.error else f"reply {show(self.replies[-1])}"
+        text = f"{self.method.name} {result}"
+        self.events.append(trace.message(self.receiver, self.sender, text, lost))
+
+
+class Caller:
+    """A gRPC client that needs no generated code.
+
+    Args:
+        scene: records the calls, as messages from the lane `sender` to `lane`.
+    """
+
+    def __init__(
+        self, address: str, scene: Stage | None = None, lane: str = "server", sender: str = GRADER
+    ) -> None:
+        # A shared connection could still be backing off from the time before the server listened.
+        own = ("grpc.use_local_subchannel_pool", 1)
+        self.channel = grpc.insecure_channel(address, options=[*CHANNEL_OPTIONS, own])
+        self.scene, self.lane, self.sender = scene, lane, sender
+        self._trace = scene.trace if scene else Trace()
+
+    def call(self, method: MethodDescriptor, *values: object, timeout: float = 5.0) -> list[object]:
+        """Make a unary call; return the reply's values. Raise grpc.RpcError if there is none."""
+        return unfold(self.send(method, fill(method.input_type, values), timeout))
+
+    def send(self, method: MethodDescriptor, request: Message, timeout: float = 5.0) -> Any:
+        """Make a unary call with a message; return the reply's message."""
+        call = self._begin(Call(method, requests=[request]))
+        call.draw_request(self._trace)
+        try:
+            return self._got(call, self._stub("unary_unary", method)(request, timeout=timeout))
+        except grpc.RpcError as error:
+            self._failed(call, error)
+            raise
+        finally:
+            call.done = True
+
+    def stream(self, method: MethodDescriptor, requests: Iterator, timeout: float) -> Iterator[Any]:
+        """Open a stream of requests, each a message or one value; return its replies."""
+        call = self._begin(Call(method))
+
+        def sent(value: object) -> Message:
+            is_whole = isinstance(value, Message)
+            call.requests.append(value if is_whole else fill(method.input_type, [value]))  # type: ignore[arg-type]
+            call.draw_request(self._trace)
+            return call.requests[-1]
+
+        replies = self._stub("stream_stream", method)(map(sent, requests), timeout=timeout)
+        return self._replies(call, replies)
+
+    def close(self) -> None:
+        self.channel.close()
+
+    def _begin(self, call: Call) -> Call:
+        call.sender, call.receiver, call.delivered = self.sender, self.lane, call.began
+        return self.scene.history.add(call) if self.scene else call
+
+    def _replies(self, call: Call, replies: Iterator[Message]) -> Iterator[Message]:
+        try:
+            for reply in replies:
+                yield self._got(call, reply)
+        except grpc.RpcError as error:
+            self._failed(call, error)
+            raise
+        finally:
+            call.done = True
+
+    def _got(self, call: Call, reply: Message) -> Message:
+        call.replies.append(reply)
+        call.answered = call.returned = time.perf_counter()
+        call.draw_reply(self._trace)
+        return reply
+
+    def _failed(self, call: Call, error: grpc.RpcError) -> None:
+        call.error = error.code().name
+        call.draw_reply(self._trace, lost=error.code() in SILENCE)
+
+    def _stub(self, kind: str, method: MethodDescriptor) -> Any:
+        return getattr(self.channel, kind)(
+            path_of(method),
+            request_serializer=lambda message: message.SerializeToString(),
+            response_deserializer=message_factory.GetMessageClass(method.output_type).FromString,
+        )

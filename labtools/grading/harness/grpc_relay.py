@@ -1,0 +1,173 @@
+"""Stand between two programs: pass on their gRPC calls, record them, and apply faults."""
+
+import contextlib
+import functools
+import socket
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent import futures
+from typing import Any, NoReturn, cast
+
+import grpc
+from google.protobuf import empty_pb2, message_factory
+from google.protobuf.descriptor import Descriptor, MethodDescriptor
+from google.protobuf.message import DecodeError, Message
+
+from labtools.grading.harness.calls import Call
+from labtools.grading.harness.program import Program
+from labtools.grading.harness.protos import CHANNEL_OPTIONS, SILENCE, path_of
+from labtools.grading.harness.scene import START_TIME, Scene
+from labtools.grading.harness.verdicts import Failed
+
+WORKERS = 64  # calls in flight; a sleeping server holds many
+LONGEST_CALL = 120.0  # s, for calls without a deadline
+_LATE_CALL = 1.0  # s for a request that arrives after its sender has given up
+
+
+def decode(descriptor: Descriptor, data: bytes) -> Message:
+    """Return a message; an empty one if the program has sent another type."""
+    try:
+        message: Message = message_factory.GetMessageClass(descriptor).FromString(data)
+    except DecodeError:
+        return empty_pb2.Empty()
+    return message
+
+
+def serve(scene: Scene, port: int, handlers: dict[MethodDescriptor, grpc.RpcMethodHandler]) -> None:
+    """Answer these methods on a port until the test ends."""
+    generic = [
+        grpc.method_handlers_generic_handler(method.containing_service.full_name, {method.name: it})
+        for method, it in handlers.items()
+    ]
+    pool = futures.ThreadPoolExecutor(WORKERS)
+    server = grpc.server(pool, generic, options=[("grpc.so_reuseport", 0)])
+    server.add_insecure_port(f"127.0.0.1:{port}")
+    server.start()
+    scene.callback(server.stop, 0)
+
+
+def await_server(program: Program, port: int, expected: str) -> set[int]:
+    """Wait until a gRPC server listens on this port, or else on others; return the ports."""
+
+    def accepts() -> bool:
+        with socket.socket() as probe:
+            probe.settimeout(0.1)
+            return probe.connect_ex(("127.0.0.1", port)) == 0
+
+    scene = cast(Scene, program.scene)
+    if sys.platform == "win32":  # under Wine, polling the table of sockets stalls all programs
+        with contextlib.suppress(Failed):
+            scene.until(accepts, expected, START_TIME, program)
+            return {port}
+    return scene.wait_for_port(program, port, expected)
+
+
+class Relay:
+    """Listens on `port`, and passes every call of the submission's .proto on to `target`.
+
+    Args:
+        sender, receiver: the lanes of the two programs in the diagram.
+
+    Unary calls meet the faults of `scene.network`; one that is lost fails as UNAVAILABLE. So do
+    those for which `loses_request` or `loses_reply` holds.
+    """
+
+    def __init__(self, scene: Scene, port: int, target: int, sender: str, receiver: str) -> None:
+        self.scene, self.port, self.target = scene, port, target
+        self.sender, self.receiver = sender, receiver
+        self.calls: list[Call] = []
+        self.loses_request: Callable[[Call], bool] = lambda call: False
+        self.loses_reply: Callable[[Call], bool] = lambda call: False
+        self._channel = grpc.insecure_channel(f"127.0.0.1:{target}", options=CHANNEL_OPTIONS)
+        scene.callback(self._channel.close)
+        serve(scene, port, {method: self._handler(method) for method in scene.services.methods})
+
+    def _handler(self, method: MethodDescriptor) -> grpc.RpcMethodHandler:
+        if method.client_streaming or method.server_streaming:
+            return grpc.stream_stream_rpc_method_handler(functools.partial(self._stream, method))
+        return grpc.unary_unary_rpc_method_handler(functools.partial(self._unary, method))
+
+    def _begin(self, call: Call) -> Call:
+        call.sender, call.receiver = self.sender, self.receiver
+        if not call.is_copy:
+            self.calls.append(call)
+        return self.scene.history.add(call)
+
+    def _unary(self, method: MethodDescriptor, data: bytes, context: grpc.ServicerContext) -> bytes:
+        call = self._begin(Call(method, requests=[decode(method.input_type, data)]))
+        try:
+            fate = self.scene.network.fate(call)
+            if self.loses_request(call) or fate.lost:
+                call.draw_request(self.scene.trace, lost=True)
+                _cut(context)
+            fate.wait()
+            for delay in fate.copies:
+                threading.Timer(delay, self._repeat, [call, data]).start()
+            timeout = min(context.time_remaining(), LONGEST_CALL)
+            data = self._deliver(call, data, max(timeout, _LATE_CALL) if fate.is_late else timeout)
+            fate = self.scene.network.fate(call, is_reply=True)
+            if self.loses_reply(call) or fate.lost:
+                call.draw_reply(self.scene.trace, lost=True)
+                _cut(context)
+            fate.wait()
+            call.returned = time.perf_counter()
+            call.draw_reply(self.scene.trace, lost=not context.is_active())
+            return data
+        except grpc.RpcError as error:
+            self._fail(call, error, context)
+        finally:
+            call.done = True
+
+    def _deliver(self, call: Call, data: bytes, timeout: float) -> bytes:
+        call.draw_request(self.scene.trace)
+        call.delivered = time.perf_counter()
+        stub: Any = self._channel.unary_unary(path_of(call.method))
+        reply: bytes = stub(data, timeout=timeout)
+        call.replies.append(decode(call.method.output_type, reply))
+        call.answered = time.perf_counter()
+        return reply
+
+    def _repeat(self, first: Call, data: bytes) -> None:
+        copy = self._begin(Call(first.method, requests=first.requests, is_copy=True))
+        with contextlib.suppress(grpc.RpcError, ValueError):  # ValueError: the check has ended
+            self._deliver(copy, data, _LATE_CALL)
+            copy.draw_reply(self.scene.trace, lost=True)
+        copy.done = True
+
+    def _stream(
+        self, method: MethodDescriptor, requests: Iterator[bytes], context: grpc.ServicerContext
+    ) -> Iterator[bytes]:
+        call = self._begin(Call(method))
+        call.delivered = call.began
+
+        def recorded() -> Iterator[bytes]:
+            for data in requests:
+                call.requests.append(decode(method.input_type, data))
+                call.draw_request(self.scene.trace)
+                yield data
+
+        stub: Any = self._channel.stream_stream(path_of(method))
+        replies = stub(recorded())
+        context.add_callback(replies.cancel)
+        try:
+            for data in replies:
+                call.replies.append(decode(method.output_type, data))
+                call.answered = call.returned = time.perf_counter()
+                call.draw_reply(self.scene.trace)
+                yield data
+        except grpc.RpcError as error:
+            self._fail(call, error, context)
+        finally:
+            call.done = True
+
+    def _fail(self, call: Call, error: grpc.RpcError, context: grpc.ServicerContext) -> NoReturn:
+        call.error = error.code().name
+        call.draw_reply(self.scene.trace, lost=error.code() in SILENCE)
+        context.abort(error.code(), error.details() or "")
+        raise error  # not reached: abort raises
+
+
+def _cut(context: grpc.ServicerContext) -> None:
+    context.abort(grpc.StatusCode.UNAVAILABLE, "the grader has cut this link")

@@ -1,0 +1,92 @@
+"""A running gRPC server, called through the submission's .proto by the names of its methods."""
+
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+import grpc
+from google.protobuf import json_format
+from google.protobuf.descriptor import MethodDescriptor
+from google.protobuf.message import Message
+
+from labtools.grading.harness.calls import Caller
+from labtools.grading.harness.patience import failure
+from labtools.grading.harness.program import ANSWER_TIME, HOST, Program, Stage
+from labtools.grading.harness.protos import Services, fill, show, status_of
+from labtools.grading.harness.trace import GRADER
+from labtools.grading.harness.verdicts import Failed
+
+
+class GrpcServer:
+    """One client's connection to a program.
+
+    A request is made of values, each for the first free field of its type, or of fields by name.
+    """
+
+    def __init__(
+        self, scene: Stage, services: Services, program: Program, lane: str = GRADER
+    ) -> None:
+        self.program, self.port = program, program.port
+        self._scene, self._services, self._lane = scene, services, lane
+        self._caller = Caller(f"{HOST}:{program.port}", scene, program.lane, lane)
+        scene.callback(self._caller.close)
+
+    def client(self, lane: str) -> "GrpcServer":
+        """Return another client's connection, with a lane of its own in the diagram."""
+        return GrpcServer(self._scene, self._services, self.program, lane)
+
+    def call(self, name: str, /, *values: object, **fields: object) -> Any:
+        """Make a unary call; return the reply. Raise Failed if it ends with an error."""
+        try:
+            return self._send(name, values, fields)
+        except grpc.RpcError as error:
+            raise failure(f"a reply to {name}", status_of(error), self.program) from None
+
+    def status(self, name: str, /, *values: object, **fields: object) -> str:
+        """Make a unary call; return the name of its status code, such as "OK" or "NOT_FOUND"."""
+        try:
+            self._send(name, values, fields)
+        except grpc.RpcError as error:
+            return error.code().name
+        return "OK"
+
+    def stream(self, name: str, requests: Iterable[object]) -> Iterator[Any]:
+        """Make a call with a stream on either side; return its replies as they come.
+
+        Each request is one value, or a dict of fields. Raise Failed if it ends with an error.
+        """
+        method = self._method(name)
+        self._scene.note_step(f"{self._lane} calls {name}")
+        messages = [
+            _request(method, (), each) if isinstance(each, dict) else _request(method, [each], {})
+            for each in requests
+        ]
+        return self._replies(name, self._caller.stream(method, iter(messages), 2 * ANSWER_TIME))
+
+    def _replies(self, name: str, replies: Iterator[Message]) -> Iterator[Message]:
+        try:
+            yield from replies
+        except grpc.RpcError as error:
+            raise failure(f"replies to {name}", status_of(error), self.program) from None
+
+    def _send(self, name: str, values: Iterable[object], fields: dict[str, object]) -> Any:
+        method = self._method(name)
+        request = _request(method, values, fields)
+        self._scene.note_step(f"{self._lane} calls {name}({show(request)})")
+        return self._caller.send(method, request, ANSWER_TIME)
+
+    def _method(self, name: str) -> MethodDescriptor:
+        return self._services.find(f"^{name.lower().replace('_', '')}$", f"the RPC {name}")
+
+
+def _request(method: MethodDescriptor, values: Iterable[object], fields: dict[str, Any]) -> Message:
+    request: Message = fill(method.input_type, values)
+    try:
+        for name, value in fields.items():
+            if isinstance(value, bytes):  # JSON would want them in base64
+                setattr(request, name, value)
+            else:
+                json_format.ParseDict({name: value}, request)
+    except (json_format.ParseError, AttributeError, TypeError) as error:
+        expected = f"the request of {method.name} takes {fields}"
+        raise Failed(expected, str(error), certain=True) from None
+    return request

@@ -1,0 +1,119 @@
+"""How a lab and its checks are declared."""
+
+import inspect
+import re
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
+from typing import TypeVar
+
+from labtools.grading.harness.history import History
+from labtools.grading.harness.scene import Scene
+from labtools.grading.harness.verdicts import Unsafe
+
+CAP = 70  # % of a lab's points that it keeps at most, once it has shown a harmful outcome
+Invariant = Callable[[History], Unsafe | None]
+_Steps = Callable[[Scene], None]
+_Function = TypeVar("_Function", bound=_Steps)
+
+
+@dataclass(frozen=True)
+class Signs:
+    """How to tell a lab from others in a submission that is laid out in any way.
+
+    Args:
+        roles: its programs, each with possible file names, the assignment's first.
+        topic: a pattern for names of folders. signs: patterns that all match its source.
+        needed: a folder without these programs is the last choice (default: the first role).
+        extends: the name of a lab whose folder may serve for both.
+        telling: a pattern for what only this one of the two has in its source.
+    """
+
+    roles: dict[str, tuple[str, ...]]
+    topic: str
+    signs: tuple[str, ...]
+    needed: tuple[str, ...] = ()
+    extends: str = ""
+    telling: str = ""
+
+
+@dataclass(frozen=True)
+class Lab:
+    """A lab. Its checks are the functions with `@check` in the same module or package.
+
+    Args:
+        programs: the command line of each role, such as "server.py PORT". A check fills in the
+            words in capitals.
+        gate: runs before the checks. If it fails, the lab gets no points, with that one reason.
+            What it stores through `scene.known`, every check gets.
+        signs: default: the lab's name, and the file names of its programs.
+    """
+
+    name: str
+    programs: Mapping[str, str]
+    gate: _Steps | None = None
+    signs: Signs | None = None
+
+
+@dataclass(frozen=True)
+class Check:
+    """All that `@check` has said of a function."""
+
+    function: _Steps
+    test: str  # the function's name, by which rubrics know it
+    name: str
+    sentence: str
+    points: float
+    requirement: str
+    milestone: int
+    excused_by: tuple[str, ...]
+    invariants: tuple[Invariant, ...]
+    outcome: str
+
+
+def check(
+    *,
+    points: float,
+    requirement: str = "",
+    milestone: int = 0,
+    name: str = "",
+    excused_by: _Steps | str | Iterable[_Steps | str] = (),
+    invariants: Iterable[Invariant] = (),
+    outcome: str = "",
+) -> Callable[[_Function], _Function]:
+    """Declare a check. The first paragraph of its docstring is the sentence that it checks.
+
+    Args:
+        points: with 0, a failure is only a remark.
+        requirement: its id in the task, such as "R3".
+        name: a short title (default: the sentence).
+        excused_by: checks, or their names, whose fault would fail this one too. If one of them is
+            in the rubric and has failed, a failure here costs nothing.
+        invariants: they judge the history of every check of the lab. A violation anywhere fails
+            this check, and no other.
+        outcome: the harm that a violation does, such as "a corrupt file". The lab then gets at
+            most CAP % of its points.
+    """
+    if not isinstance(points, int | float) or not points >= 0:
+        raise ValueError(f"points must be a number from 0 on, not {points!r}")
+    if not isinstance(milestone, int) or not 0 <= milestone <= 9:
+        raise ValueError(f"milestone must be a whole number from 1 to 9, not {milestone!r}")
+    causes = [excused_by] if isinstance(excused_by, str) or callable(excused_by) else excused_by
+
+    def declare(function: _Function) -> _Function:
+        paragraph = re.split(r"\n\s*\n", inspect.getdoc(function) or "")[0]
+        sentence = " ".join(paragraph.split()) or function.__name__.replace("_", " ")
+        vars(function)["declared"] = Check(
+            function,
+            test=function.__name__,
+            name=name or sentence.rstrip("."),
+            sentence=sentence,
+            points=points,
+            requirement=requirement,
+            milestone=milestone,
+            excused_by=tuple(each if isinstance(each, str) else each.__name__ for each in causes),
+            invariants=tuple(invariants),
+            outcome=outcome,
+        )
+        return function
+
+    return declare

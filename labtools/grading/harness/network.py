@@ -1,0 +1,181 @@
+"""The faults of the network between programs. Each relay asks here what becomes of a message.
+
+    slow = scene.network.hold(lambda call: call.receiver == "server 2", replies=True)
+    scene.network.isolate("server 0")
+    scene.until(lambda: slow.caught, "a call to server 2")
+    slow.lift()
+
+So a schedule is a check's own steps: it draws from `scene.random`, and waits for a fact of the
+history to reach a state that chance would take long to find.
+"""
+
+import functools
+import math
+import random
+import threading
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Any
+
+from labtools.grading.harness.history import Record
+
+_Match = Callable[[Any], object]  # of a Call or a Datagram
+_REQUESTS, _REPLIES, _BOTH = (False,), (True,), (False, True)
+
+
+@dataclass
+class Fate:
+    """What becomes of one message. Times are in seconds."""
+
+    lost: bool = False
+    delay: float = 0.0
+    copies: list[float] = field(default_factory=list)  # the delay of each duplicate
+    gates: list[threading.Event] = field(default_factory=list)  # it waits until all are set
+
+    @property
+    def is_late(self) -> bool:
+        return bool(self.delay or self.gates)
+
+    def wait(self) -> None:
+        """Return when the message is due."""
+        time.sleep(self.delay)
+        for gate in self.gates:
+            gate.wait()
+
+
+class Fault:
+    """A fault that is in force until it is lifted. `caught` has the messages that it applied to."""
+
+    def __init__(self, what: str, tell: Callable[[str], None]) -> None:
+        self.caught: list[Any] = []
+        self.lifted = threading.Event()
+        self._what, self._tell = what, tell
+
+    def lift(self) -> None:
+        """End it; messages that it holds go on."""
+        if not self.lifted.is_set():
+            self._tell(f"no longer: {self._what}")
+            self.lifted.set()
+
+
+@dataclass
+class _Rule:
+    fault: Fault
+    when: _Match
+    legs: tuple[bool, ...]  # whether it applies to requests (False) and to replies (True)
+    times: float
+    apply: Callable[[Fault, Fate, random.Random], None]
+
+
+class Network:
+    """The faults in force. A datagram counts as a request, whichever way it goes.
+
+    Args:
+        tell: shows a change in the report.
+    """
+
+    def __init__(self, seed: str, tell: Callable[[str], None]) -> None:
+        self._tell = tell
+        self._lock = threading.RLock()
+        self._rules: list[_Rule] = []
+        # Each direction of a link has its own dice, so traffic on the others does not shift them.
+        self._dice = functools.cache(lambda *link: random.Random(f"{seed} {link}"))
+
+    def lose(
+        self, when: _Match, what: str = "", *, replies: bool = False, times: float = math.inf
+    ) -> Fault:
+        """Lose the requests for which `when` holds, or their replies; at most so many."""
+        what = what or f"some {'replies' if replies else 'messages'} are lost"
+        return self._add(what, when, _REPLIES if replies else _REQUESTS, times, _lose)
+
+    def hold(
+        self, when: _Match, what: str = "", *, replies: bool = False, times: float = math.inf
+    ) -> Fault:
+        """Keep such requests, or their replies, back until the fault is lifted."""
+        what = what or f"some {'replies' if replies else 'messages'} are held back"
+        return self._add(what, when, _REPLIES if replies else _REQUESTS, times, _hold)
+
+    def cut(self, one: str, other: str) -> Fault:
+        """Lose all that goes between two lanes."""
+
+        def is_between(message: Record) -> bool:
+            return {message.sender, message.receiver} == {one, other}
+
+        return self._add(f"{one} is cut off from {other}", is_between, _BOTH, math.inf, _lose)
+
+    def isolate(self, lane: str) -> Fault:
+        """Lose all that goes to or from a lane."""
+
+        def touches(message: Record) -> bool:
+            return lane in (message.sender, message.receiver)
+
+        return self._add(f"{lane} is cut off", touches, _BOTH, math.inf, _lose)
+
+    def disturb(
+        self,
+        *,
+        loss: float = 0.0,
+        duplicate: float = 0.0,
+        delay: float = 0.0,
+        when: _Match = lambda message: True,
+    ) -> Fault:
+        """Lose and duplicate messages with these probabilities, and so reorder them by delays.
+
+        Args:
+            delay: the most seconds by which a message or its duplicate is late.
+        """
+
+        def by_chance(fault: Fault, fate: Fate, dice: random.Random) -> None:
+            fate.lost |= dice.random() < loss
+            # Most delays are short, so that a run gets on, and a few let others overtake.
+            fate.delay += delay * dice.random() ** 4
+            if dice.random() < duplicate:
+                fate.copies.append(dice.uniform(0, delay))
+
+        what = f"{loss:.0%} loss, {duplicate:.0%} duplicates, delays up to {delay * 1000:g} ms"
+        return self._add(what, when, _BOTH, math.inf, by_chance)
+
+    def heal(self) -> None:
+        """Lift all faults."""
+        with self._lock:
+            rules, self._rules = self._rules, []
+        if any(not rule.fault.lifted.is_set() for rule in rules):
+            self._tell("the network works again")
+        for rule in rules:
+            rule.fault.lifted.set()
+
+    def fate(self, message: Record, is_reply: bool = False) -> Fate:
+        """Return what becomes of a request, or of its reply."""
+        fate = Fate()
+        with self._lock:
+            dice = self._dice(message.sender, message.receiver, is_reply)
+            for rule in list(self._rules):
+                fault = rule.fault
+                is_due = not fault.lifted.is_set() and len(fault.caught) < rule.times
+                if is_due and is_reply in rule.legs and rule.when(message):
+                    fault.caught.append(message)
+                    rule.apply(fault, fate, dice)
+        return fate
+
+    def _add(
+        self,
+        what: str,
+        when: _Match,
+        legs: tuple[bool, ...],
+        times: float,
+        apply: Callable[[Fault, Fate, random.Random], None],
+    ) -> Fault:
+        fault = Fault(what, self._tell)
+        self._tell(what)
+        with self._lock:
+            self._rules.append(_Rule(fault, when, legs, times, apply))
+        return fault
+
+
+def _lose(fault: Fault, fate: Fate, dice: random.Random) -> None:
+    fate.lost = True
+
+
+def _hold(fault: Fault, fate: Fate, dice: random.Random) -> None:
+    fate.gates.append(fault.lifted)

@@ -1,0 +1,107 @@
+"""The one way to wait: for a fact, and only as long as the programs can still bring it about.
+
+A slow program or a busy machine then costs no points, and a program that hangs costs little time.
+"""
+
+import contextlib
+import math
+import sys
+import time
+from collections.abc import Callable, Iterable
+from typing import Any, TypeVar
+
+import psutil
+
+from labtools.grading.harness.program import GRACE_TIME, Program
+from labtools.grading.harness.verdicts import Failed
+
+IDLE_TIME = 2.0  # s in which the programs do nothing, after which a fact will not come
+BUSY_TIME = 10.0  # s for programs that keep computing or polling
+WINDOW = 0.5  # s between two looks at their processor time
+WORK = 0.015  # s of processor time in a window that is not idle
+LAST_TIME = 0.2  # s for the last messages and lines of a program that has ended
+SEES_WORK = sys.platform != "win32"  # Wine does not tell the processor time of another process
+T = TypeVar("T")
+
+
+def processor_time(programs: Iterable[Program]) -> float:
+    """Return the seconds that programs and their children have computed."""
+    seconds = 0.0
+    for program in programs:
+        with contextlib.suppress(psutil.Error):
+            seconds += sum(sum(process.cpu_times()[:2]) for process in program.processes())
+    return seconds
+
+
+def wait(
+    fact: Callable[[], T | None],
+    *programs: Program,
+    idle: float = IDLE_TIME,
+    busy: float = 0.0,
+    timeout: float | None = None,
+    every: float = 0.0,
+) -> T | None:
+    """Return the first truthy value of `fact()`, or None if there will be none.
+
+    Args:
+        idle, busy: give up after so many seconds in which the programs do nothing, or do anything,
+            and when one of them ends.
+        timeout: instead, for a fact that waits for a timer: give up after so many seconds, and
+            when all programs have ended.
+        every: seconds between two looks (default: 0.5 ms at first, later 20 ms).
+    """
+    begun = looked = time.monotonic()
+    if timeout is not None:
+        idle, busy = math.inf, max(timeout, 1e-9)
+    deadline, used = begun + (busy or min(BUSY_TIME, 5 * idle)), None
+    while not (value := fact()):
+        now = time.monotonic()
+        if now > deadline or idle <= 0:
+            return None
+        deadline = min(deadline, now + _time_left(programs, needs_all=timeout is None))
+        if SEES_WORK and timeout is None and now > looked + WINDOW:
+            before, used, looked = used, processor_time(programs), now
+            if before is None or used - before < WORK:
+                idle -= WINDOW
+        time.sleep(every or min(0.0005 + (now - begun) / 10, 0.02))
+    return value
+
+
+def wait_for(
+    fact: Callable[[], T | None],
+    expected: str,
+    *programs: Program,
+    idle: float = IDLE_TIME,
+    **limits: Any,
+) -> T:
+    """Return what `wait` returns with these limits; raise Failed where it gives up."""
+    if value := wait(fact, *programs, idle=idle, **limits):
+        return value
+    raise failure(expected, "", *programs)
+
+
+def _time_left(programs: tuple[Program, ...], needs_all: bool) -> float:
+    if needs_all:
+        return math.inf if all(program.running for program in programs) else LAST_TIME
+    is_over = programs and not any(program.running or program.stopped for program in programs)
+    return GRACE_TIME if is_over else math.inf
+
+
+def failure(expected: str, seen: str, *programs: Program) -> Failed:
+    """Return a failure of the first program, with the last lines of all of them."""
+    lines = [seen, *(program.tail() for program in programs)]
+    certain = any(map(is_unfinished, programs)) or any(map(ends_as_in_the_gate, programs))
+    lane = programs[0].lane if programs else ""
+    return Failed(expected, "\n".join(filter(None, lines)) or "it did not", lane, certain)
+
+
+def ends_as_in_the_gate(program: Program) -> bool:
+    """Tell whether it has ended by itself, and has worked with no command line in the gate."""
+    has_ended = not program.running and not program.stopped
+    return has_ended and program.role in program.scene.broken
+
+
+def is_unfinished(program: Program) -> bool:
+    """Tell whether it has raised an error that no other try or command line avoids."""
+    errors = "NotImplementedError", "ModuleNotFoundError", "SyntaxError", "IndentationError"
+    return any(error in program.err for error in errors)

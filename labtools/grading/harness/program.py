@@ -1,0 +1,245 @@
+"""A running program under test: type into it, wait for its answers, stop it."""
+
+import contextlib
+import re
+import socket
+import subprocess
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
+from pathlib import Path
+from typing import Any, Protocol, TypeVar
+
+import psutil
+
+from labtools.grading.harness import ports
+from labtools.grading.harness.history import History
+from labtools.grading.harness.network import Network
+from labtools.grading.harness.output import Output
+from labtools.grading.harness.trace import Trace
+from labtools.grading.harness.verdicts import Failed
+from labtools.grading.sandbox.plain import Sandbox, family
+
+HOST = "127.0.0.1"
+ANSWER_TIME = 5.0  # s for an answer where the assignment names no time
+QUIET_TIME = 0.2  # s without further output, after which an answer is complete
+KEY_TIME = 0.3  # s before Ctrl-C, since a program that listens may not have reached its loop
+GRACE_TIME = 1.0  # s that a wait goes on after the program that it depends on has died
+READS_STDIN = "0 0x0 ", "63 0x0 "  # read(0, ...) in /proc/PID/syscall, on x86-64 and on ARM
+LAST_WORDS_TIME = 1.0  # s to read what a program wrote before its end
+# What that file begins with while a thread computes or is in time.sleep: clock_nanosleep on the two
+# kinds of processor, and up to Python 3.10 a select() without files.
+_OCCUPIED = "running", "230 ", "115 ", "23 0x0 ", "270 0x0 ", "72 0x0 "
+_T = TypeVar("_T")
+
+
+class Stage(Protocol):
+    """What programs and the grader's peers need of their scene."""
+
+    sandbox: Sandbox
+    trace: Trace
+    history: History
+    network: Network
+    programs: list["Program"]
+    broken: list[str]
+
+    def note_step(self, step: str) -> None: ...
+    def note_ports(self, program: "Program") -> None: ...
+    def enter_context(self, cm: contextlib.AbstractContextManager[_T], /) -> _T: ...
+    def callback(self, callback: Callable[[], Any], /) -> object: ...
+
+
+class Program:
+    """A running program of the submission.
+
+    Args:
+        title: its name in a sentence of a report. lane: its name in the diagram.
+    """
+
+    def __init__(
+        self, scene: Stage, role: str, title: str, lane: str, process: subprocess.Popen[bytes]
+    ) -> None:
+        assert process.stdin and process.stdout and process.stderr
+        self.scene, self.role, self.title, self.lane = scene, role, title, lane
+        self.process, self.pid = process, process.pid
+        self.port = 0  # on which it serves, if the scene has started it as a server
+        self.stopped = False  # by the test
+        self.interrupted = False
+        self._stdin = process.stdin
+        self._takes_input = True
+        self._typist = ThreadPoolExecutor(1)  # a write blocks if the program does not read
+        self._typing: Future[None] | None = None
+        self._ended = threading.Event()
+        self.out_stream = Output(process.stdout, process.stderr, self._printed, self._closed)
+
+    def _printed(self, line: str) -> None:
+        self.scene.trace.add("printed", self.lane, line)
+
+    def _closed(self) -> None:
+        # A blocking wait would keep other threads from polling.
+        while self.running:
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self.process.wait(60)
+        self.scene.trace.add("exit", self.lane, self._state())
+        self._ended.set()
+
+    def _state(self) -> str:
+        return "still running" if self.running else f"ended with status {self.process.returncode}"
+
+    @property
+    def out(self) -> str:
+        """What it has printed on stdout and stderr, without tracebacks."""
+        return self.out_stream.text
+
+    @property
+    def err(self) -> str:
+        """What it has printed on stderr, with tracebacks."""
+        return self.out_stream.errors
+
+    @property
+    def running(self) -> bool:
+        return self.process.poll() is None
+
+    @property
+    def crashed(self) -> bool:
+        """Whether it has ended with an error, and not because the test told it to."""
+        return bool(self.process.poll()) and not (self.stopped or self.interrupted)
+
+    def processes(self) -> list[psutil.Process]:
+        """Return its process and all descendants."""
+        return family(self.pid) if self.running else []
+
+    def ports(self, kind: socket.SocketKind = socket.SOCK_STREAM) -> set[int]:
+        """Return the ports on which it listens."""
+        return set(ports.of_processes(self.processes(), kind)) if self.running else set()
+
+    def awaits_input(self) -> bool:
+        """Tell whether it has handled all that was typed and waits for more; only Linux tells."""
+        if self._typing and not self._typing.done():
+            return False
+        if is_reading := self._system_call().startswith(READS_STDIN):
+            self.out_stream.catch_up()
+        return is_reading
+
+    def is_occupied(self) -> bool:
+        """Tell whether it computes or sleeps, and so reads nothing yet; only Linux tells."""
+        return self._system_call().startswith(_OCCUPIED)
+
+    def _system_call(self) -> str:
+        try:
+            return Path(f"/proc/{self.pid}/syscall").read_text()
+        except OSError:
+            return ""
+
+    def tail(self) -> str:
+        """Return its last lines, for a report."""
+        if not self.running:
+            self._ended.wait(LAST_WORDS_TIME)  # its children may still have the streams open
+        shown = "\n".join(f"    {line[:200]}" for line in self.out_stream.last_lines())
+        return f"{self.title} ({self._state()}) printed:\n{shown or '    nothing'}"
+
+    def type(self, line: str) -> None:
+        """Type a line; if the program has ended, the next check shows it."""
+        self.scene.trace.add("typed", self.lane, line)
+        if self._takes_input:
+            self._typing = self._typist.submit(self._write, f"{line}\n".encode())
+
+    def _write(self, data: bytes) -> None:
+        with contextlib.suppress(OSError):
+            while data:
+                data = data[self._stdin.write(data) :]
+
+    def close_stdin(self) -> None:
+        """End its input, as Ctrl-D does."""
+        if self._takes_input:
+            self._takes_input = False
+            self._typist.submit(self._stdin.close)
+            self._typist.shutdown(wait=False)
+
+    def ask(
+        self, line: str, pattern: str, expected: str, timeout: float = ANSWER_TIME
+    ) -> re.Match[str]:
+        """Type a line; return the first match in what is printed after it."""
+        self.scene.note_step(f"type in the {self.role}: {line}")
+        self.out_stream.cursor = len(self.out)
+        self.type(line)
+        return self.expect(pattern, expected, timeout)
+
+    def expect(
+        self, pattern: str, expected: str = "", timeout: float = ANSWER_TIME
+    ) -> re.Match[str]:
+        """Return the next match in its output; raise Failed if it does not come."""
+        deadline = time.monotonic() + timeout
+        peers = [other for other in self.scene.programs if other.role != "client"]
+        peers = [peer for peer in peers if peer.running] or peers
+        while not (match := self.out_stream.expect(pattern, min(0.3, timeout))):
+            if self.role == "client" and any(peer.crashed for peer in peers):
+                deadline = min(deadline, time.monotonic() + GRACE_TIME)
+            if not self.running or self.out_stream.closed or time.monotonic() > deadline:
+                self.out_stream.catch_up()
+                if match := self.out_stream.expect(pattern, 0):
+                    return match
+                raise Failed(expected or f"output that matches {pattern}", self.tail(), self.lane)
+        return match
+
+    def answer(self, line: str, timeout: float = ANSWER_TIME) -> str:
+        """Type a line; return what is printed until it reads the next, or its output pauses."""
+        self.scene.note_step(f"type in the {self.role}: {line}")
+        begin = len(self.out)
+        deadline = time.monotonic() + timeout
+        self.type(line)
+        changed, size = time.monotonic(), begin
+        while time.monotonic() < deadline and not self.out_stream.closed:
+            if self.out_stream.grows(size, 0.01):
+                changed, size = time.monotonic(), len(self.out)
+            is_quiet = time.monotonic() - changed > QUIET_TIME and self.out[begin:].strip(" >\n")
+            if is_quiet or self.awaits_input():
+                break
+        return self.out[begin:]
+
+    def ends(self, timeout: float) -> bool:
+        """Tell whether it ends in time; if so, all its output is read."""
+        deadline = time.monotonic() + timeout
+        while self.running and (left := deadline - time.monotonic()) > 0:
+            self._ended.wait(min(left, 0.1))
+        if self.running:
+            return False
+        self._ended.wait(LAST_WORDS_TIME)
+        return True
+
+    def press_ctrl_c(self) -> None:
+        """Send SIGINT to the program and all its children, as a terminal does."""
+        self.scene.note_step(f"press Ctrl-C in the {self.role}")
+        time.sleep(KEY_TIME)
+        self.scene.trace.fault(self.lane, "Ctrl-C")
+        self.interrupted = True
+        self.scene.sandbox.interrupt(self.pid)
+
+    def pause(self) -> None:
+        """Freeze it, as if its machine hung."""
+        self.scene.trace.fault(self.lane, "frozen")
+        for process in self.processes():
+            with contextlib.suppress(psutil.Error):
+                process.suspend()
+
+    def resume(self) -> None:
+        """Let it go on after `pause`."""
+        self.scene.trace.fault(self.lane, "goes on")
+        for process in self.processes():
+            with contextlib.suppress(psutil.Error):
+                process.resume()
+
+    def kill(self) -> None:
+        """End it with its children, as a crash that the diagram shows."""
+        self.scene.trace.fault(self.lane, "killed")
+        self.stop()
+
+    def stop(self) -> None:
+        """End it with its children, because the test no longer needs it."""
+        self.stopped = True
+        self.scene.note_ports(self)
+        if not self._ended.is_set():
+            self.scene.sandbox.kill(self.pid)
+        self.close_stdin()
+        self.ends(LAST_WORDS_TIME)

@@ -1,0 +1,284 @@
+"""The steps of a check, as a person would take them: start programs, type lines, read the output.
+
+    server = scene.serve_udp("server")
+    client = scene.run("client", PORT=server.port)
+    client.expect(r"15 is not prime", "the line: 15 is not prime")
+
+`scene.tried` lists the steps, so that a report can say how to repeat them by hand. A fact that does
+not come true raises Failed, with what was expected and what was seen.
+"""
+
+import base64
+import contextlib
+import itertools
+import pickle
+import random
+import re
+import socket
+import time
+from collections.abc import Callable, Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any, TypeVar
+
+from labtools.grading.harness import commands, ports
+from labtools.grading.harness.grpc_server import GrpcServer
+from labtools.grading.harness.history import History, Record
+from labtools.grading.harness.network import Network
+from labtools.grading.harness.patience import wait, wait_for
+from labtools.grading.harness.program import ANSWER_TIME, HOST, Program
+from labtools.grading.harness.protos import Services
+from labtools.grading.harness.trace import GRADER, Trace
+from labtools.grading.harness.verdicts import Failed, require
+from labtools.grading.jobs import GATE, Job
+from labtools.grading.sandbox.plain import Sandbox, copy_work
+from labtools.ports import free_port
+
+EPHEMERAL = 32768  # from this port on, a UDP socket is taken for a client's
+START_TIME = 10.0  # s for a program to listen, on a busy machine
+PROMPT_TIME = 2.0  # s for a client to show a prompt or a greeting; some show none
+_T = TypeVar("_T")
+_Kind = TypeVar("_Kind", bound=Record)
+
+
+class Scene(contextlib.ExitStack):
+    """The stage of one try of one check.
+
+    Args:
+        command_lines: the lab's, by role.
+    """
+
+    services: Services  # of the submission's .proto files
+
+    def __init__(
+        self, sandbox: Sandbox, job: Job, command_lines: Mapping[str, str] | None = None
+    ) -> None:
+        super().__init__()
+        self.sandbox = sandbox
+        self.folder = sandbox.folder  # of the submission's copy
+        self.scripts = job.scripts  # its programs, by role
+        self.rubric = job.rubric  # the names of the lab's checks that count
+        self.broken = job.findings.broken  # the roles that the gate could not get to work
+        self.learned = job.findings.learned  # for checks of version 2; `known` has types
+        self.tried: list[str] = []
+        self.programs: list[Program] = []
+        self.random = random.Random(f"{job.seed} {job.test}")
+        self.remarks: list[str] = []
+        self.notes: list[str] = []
+        self.trace = Trace()
+        self.history = History()
+        self.network = Network(f"{job.seed} {job.test}", self._tell_fault)
+        self._job = job
+        self._command_lines = command_lines or {}
+        self._ports: dict[int, int] = {}
+        self._last_port = 0
+        # Only the gate's judge has written this, never a program under test.
+        stored = base64.b64decode(job.findings.known)
+        self._known: dict[type, Any] = pickle.loads(stored) if stored else {}
+
+    def __exit__(self, *exception: Any) -> bool | None:  # type: ignore[override]
+        for program in self.programs:  # first, so that no peer of the grader waits for one
+            program.stop()
+        self.network.heal()
+        return super().__exit__(*exception)
+
+    # What the report says
+
+    def note_step(self, step: str) -> None:
+        """Remember a step for the report."""
+        if not self.tried or self.tried[-1] != step:
+            self.tried.append(step)
+
+    def remark(self, text: str) -> None:
+        """Tell the student something that costs no points."""
+        if text not in self.remarks:
+            self.remarks.append(text)
+
+    def review(self, text: str) -> None:
+        """Ask the teacher to have a look, as at a habit that no check knows."""
+        if text not in self.notes:
+            self.notes.append(text)
+
+    def record(self, record: _Kind, text: str) -> _Kind:
+        """Add a fact to the history, and show it with this text in the lane of its sender."""
+        record.events.append(self.trace.add("fact", record.sender, text))
+        return self.history.add(record)
+
+    @contextlib.contextmanager
+    def essential(self) -> Iterator[None]:
+        """Let no other check excuse a failure in these steps: without them, nothing was seen."""
+        try:
+            yield
+        except Failed as failed:
+            failed.excusable = False
+            raise
+
+    def _tell_fault(self, text: str) -> None:
+        self.note_step(f"network: {text}")
+        self.trace.fault(GRADER, text)
+
+    # What the gate has found out
+
+    def known(self, kind: type[_T]) -> _T:
+        """Return the one instance of a dataclass: as the gate has left it, or with its defaults."""
+        if kind not in self._known:
+            self._known[kind] = kind()
+        return self._known[kind]  # type: ignore[no-any-return]
+
+    def pack_known(self) -> str:
+        """Return all those instances as text, for the jobs of the checks."""
+        return base64.b64encode(pickle.dumps(self._known)).decode()
+
+    # Ports and files
+
+    def port(self, number: int, kind: socket.SocketKind = socket.SOCK_STREAM) -> int:
+        """Return the assignment's port; without a sandbox, a free port in its place."""
+        if self.sandbox.isolated:
+            return number
+        if number not in self._ports:
+            self._ports[number] = free_port(kind)
+        return self._ports[number]
+
+    def new_port(self, kind: socket.SocketKind = socket.SOCK_STREAM) -> int:
+        """Return a port of five digits that is no example's, and that the check has not used."""
+        last = self._last_port or self.random.randrange(13_000, 30_000)
+        self._last_port = last + self.random.randint(2, 9)
+        return self.port(self._last_port, kind)
+
+    def note_ports(self, program: Program) -> None:
+        """In a shared network, let the gate find out whether tests would meet on a fixed port."""
+        if self._job.test == GATE and not self.sandbox.isolated:
+            udp = {port for port in program.ports(socket.SOCK_DGRAM) if port < EPHEMERAL}
+            if (program.ports() | udp) - set(self._ports.values()):
+                self._job.findings.fixed_port = True
+
+    def copy_folder(self, name: str) -> Path:
+        """Return another copy of the submission, for a program that needs files of its own."""
+        copy = self.sandbox.home / name
+        copy_work(self.folder, copy)
+        self.sandbox.give(copy)
+        return copy
+
+    def work(self) -> Path:
+        """Return a folder for files of the test, which programs can read and write."""
+        path = self.sandbox.home / "work"
+        path.mkdir(exist_ok=True)
+        path.chmod(0o777)
+        return path
+
+    # Programs
+
+    def start(
+        self, role: str, *args: object, lane: str = "", folder: Path | None = None
+    ) -> Program:
+        """Start a program with these arguments, perhaps from a folder of `copy_folder`."""
+        if role not in self.scripts:
+            raise Failed(f"a program for the {role}", "there is none in the folder", certain=True)
+        script = (folder or self.folder) / self.scripts[role]
+        words = list(map(str, args))
+        if role in self._job.arguments:
+            words = commands.arguments(self._job.arguments[role], args)
+        command, lane = " ".join([script.name, *words]), lane or self._lane(role)
+        self.tried.append(f"start: python3 {command}")
+        self.trace.add("start", lane, command)
+        process = self.sandbox.start([str(script), *words], script.parent)
+        self.programs.append(Program(self, role, f"the {role}, {script.name}", lane, process))
+        return self.programs[-1]
+
+    def run(self, role: str, *, lane: str = "", **values: object) -> Program:
+        """Start a program by the lab's command line, with values for its words in capitals."""
+        if role not in self._command_lines:
+            raise ValueError(f"the lab has no program {role!r}: {', '.join(self._command_lines)}")
+        line, values = self._command_lines[role], {"HOST": HOST, **values}
+
+        def filled(name: re.Match[str]) -> str:
+            if name[0] not in values:
+                raise ValueError(f"`{line}` needs a value for {name[0]}")
+            return str(values[name[0]])
+
+        words = [re.sub(r"(?<![\w-])[A-Z][A-Z\d_]*\b", filled, word) for word in line.split()[1:]]
+        return self.start(role, *words, lane=lane)
+
+    def serve_tcp(self, role: str, *, lane: str = "", **values: object) -> Program:
+        """Run a program with a new PORT, and wait until it listens there."""
+        return self._serve(role, lane, values, socket.SOCK_STREAM)
+
+    def serve_udp(self, role: str, *, lane: str = "", **values: object) -> Program:
+        """Run a program with a new PORT, and wait until it has bound that."""
+        return self._serve(role, lane, values, socket.SOCK_DGRAM)
+
+    def serve_grpc(self, role: str, *, lane: str = "", **values: object) -> GrpcServer:
+        """Run a program with a new PORT; return it as a server to call through its .proto."""
+        return GrpcServer(self, self.services, self.serve_tcp(role, lane=lane, **values))
+
+    def _serve(
+        self, role: str, lane: str, values: dict[str, Any], kind: socket.SocketKind
+    ) -> Program:
+        values = {"PORT": self.new_port(kind), **values}
+        program = self.run(role, lane=lane, **values)
+        program.port = int(values["PORT"])
+        expected = f"{program.title} listens on port {program.port}"
+        with self.essential():
+            found = self.wait_for_port(program, program.port, expected, kind)
+            require(program.port in found, expected, f"on {sorted(found)}")
+        return program
+
+    def start_client(self, *args: object, lane: str = "") -> Program:
+        """Start the submission's interactive client, and wait until it takes commands."""
+        client = self.start("client", *args, lane=lane)
+        prompt_due = time.monotonic() + PROMPT_TIME
+
+        def is_ready() -> bool:
+            if not client.running or client.awaits_input() or client.out_stream.expect(r"\S", 0):
+                return True
+            return time.monotonic() > prompt_due and not client.is_occupied()
+
+        wait(is_ready, timeout=START_TIME, every=0.02)
+        return client
+
+    def _lane(self, name: str) -> str:
+        """Return a name that no program has in the diagram: "client", then "client 2"."""
+        taken = {program.lane for program in self.programs}
+        names = [name, *(f"{name} {k + 2}" for k in range(len(taken)))]
+        return next(name for name in names if name not in taken)
+
+    # Waiting
+
+    def until(
+        self,
+        fact: Callable[[], _T | None],
+        expected: str,
+        timeout: float = ANSWER_TIME,
+        *show: Program,
+        every: float = 0.02,
+    ) -> _T:
+        """Return the first truthy value of `fact()`; raise Failed if there is none in time.
+
+        Args:
+            show: programs whose output the report then has. Soon after they all have ended, the
+                wait ends too.
+        """
+        return wait_for(fact, expected, *show, timeout=timeout, every=every)
+
+    def wait_for_port(
+        self,
+        program: Program,
+        port: int,
+        expected: str,
+        kind: socket.SocketKind = socket.SOCK_STREAM,
+    ) -> set[int]:
+        """Wait until a program listens on this port, or else on others; return the ports."""
+        looks, is_tcp = itertools.count(1), kind == socket.SOCK_STREAM
+
+        def listening() -> set[int]:
+            if ports.count(port, kind, ports.TCP_LISTEN if is_tcp else ports.UDP_BOUND):
+                return {port}
+            # This look costs far more, and a UDP socket on another port may be a client's.
+            return program.ports() if is_tcp and not next(looks) % 25 else set()
+
+        return self.until(listening, expected, START_TIME, program)
+
+    def concurrently(self, *clients: Callable[[], _T]) -> list[_T]:
+        """Call each function in a thread of its own; return their results, or raise a failure."""
+        with ThreadPoolExecutor(len(clients) or 1) as executor:
+            return list(executor.map(lambda client: client(), clients))

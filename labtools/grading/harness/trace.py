@@ -1,0 +1,93 @@
+"""What was observed during a test, in order: the material of a report's sequence diagram."""
+
+import threading
+import time
+from collections import deque
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+
+GRADER = "grader"  # the lane of the test itself
+FIRST, LAST = 500, 2500  # events that are kept of a long run
+MAX_TEXT = 300  # characters
+
+
+@dataclass
+class Event:
+    """Something that happened in a lane, which is a program or a peer that the grader plays."""
+
+    time: float  # s since the start of the test
+    kind: str  # start, typed, printed, exit, message, fault, fact, failure, or gap: events left out
+    lane: str  # of a message: its sender
+    text: str
+    receiver: str = ""
+    lost: bool = False
+    marked: bool = False  # it is evidence of the failure
+
+
+class Trace:
+    """Records events; any thread may add one."""
+
+    def __init__(self) -> None:
+        self._begun = time.monotonic()
+        self._lock = threading.Lock()
+        self._first: list[Event] = []
+        self._last: deque[Event] = deque(maxlen=LAST)
+        self._count = 0
+        self._names: dict[str, str] = {}
+
+    def message(self, sender: str, receiver: str, text: str, lost: bool = False) -> Event:
+        """Record a message that the grader has sent, got or relayed."""
+        return self.add("message", sender, text, receiver, lost)
+
+    def fault(self, lane: str, text: str) -> Event:
+        """Record a fault that the grader injects."""
+        return self.add("fault", lane, text)
+
+    def add(self, kind: str, lane: str, text: str, receiver: str = "", lost: bool = False) -> Event:
+        """Record an event of any kind."""
+        with self._lock:
+            events = self._first if self._count < FIRST else self._last
+            events.append(Event(self._now(), kind, lane, text[:MAX_TEXT], receiver, lost))
+            self._count += 1
+            return events[-1]
+
+    def _now(self) -> float:
+        return round(time.monotonic() - self._begun, 3)
+
+    def rename(self, lane: str, name: str) -> None:
+        """Show a lane under another name, such as the id that a node gets only after its start."""
+        self._names[lane] = name
+
+    def events(
+        self, evidence: Iterable[Event] = (), failure: tuple[str, str] | None = None
+    ) -> list[Event]:
+        """Return copies of the events so far. The evidence is marked, and never left out.
+
+        Args:
+            failure: the lane and text of a last event, which only this copy has.
+        """
+        marked = {id(event): event for event in evidence}
+        with self._lock:
+            first, last, count = list(self._first), list(self._last), self._count
+        kept = set(map(id, first + last))
+        middle = sorted((e for key, e in marked.items() if key not in kept), key=lambda e: e.time)
+        if left_out := count - len(kept) - len(middle):
+            middle.insert(0, Event(first[-1].time, "gap", GRADER, f"{left_out} events left out"))
+        if failure:
+            last.append(Event(self._now(), "failure", failure[0], failure[1][:MAX_TEXT]))
+        name = self._names.get
+        return [
+            replace(
+                event,
+                lane=name(event.lane, event.lane),
+                receiver=name(event.receiver, event.receiver),
+                marked=id(event) in marked,
+            )
+            for event in first + middle + last
+        ]
+
+
+def show_bytes(data: bytes) -> str:
+    """Return a message as reports have it: as text, or else in hexadecimal."""
+    text = data[:80].decode("latin-1")
+    return repr(text)[1:-1] if data.isascii() and text.strip().isprintable() else data[:24].hex(" ")

@@ -1,0 +1,55 @@
+"""The ways in which a check ends without passing."""
+
+from collections.abc import Iterable
+
+from labtools.grading.harness.history import Record
+from labtools.grading.harness.pictures import Picture
+
+
+class Failed(Exception):
+    """A failed check: a sentence of the assignment does not hold.
+
+    Args:
+        lane: where the diagram marks the failure (default: the grader's lane).
+        certain: neither chance nor a busy machine can be the cause, so it is not tried again.
+        evidence: the few records that show it; the report has them first.
+    """
+
+    excusable = True  # see Scene.essential
+
+    def __init__(
+        self,
+        expected: str,
+        seen: str,
+        lane: str = "",
+        certain: bool = False,
+        *,
+        evidence: Iterable[Record] = (),
+        picture: Picture | None = None,
+    ) -> None:
+        super().__init__(expected)
+        self.expected = expected
+        self.seen = seen
+        self.lane = lane
+        self.certain = certain
+        self.evidence = list(evidence)
+        self.picture = picture
+
+
+class Unsafe(Failed):
+    """A violation of safety, which the record proves: no retry and no excuse takes it back."""
+
+
+class Unobservable(Exception):
+    """The check cannot see what it is about, so it is not judged, and the teacher decides."""
+
+
+def require(fact: object, expected: str, seen: object, certain: bool = False) -> None:
+    """Raise Failed unless the fact holds."""
+    if not fact:
+        raise Failed(expected, seen if isinstance(seen, str) else repr(seen), certain=certain)
+
+
+def expect(seen: object, wanted: object, what: str = "") -> None:
+    """Raise Failed unless two values are equal. `what` names the value in the report."""
+    require(seen == wanted, f"{what} is {wanted!r}" if what else repr(wanted), repr(seen))

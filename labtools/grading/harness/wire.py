@@ -1,0 +1,86 @@
+"""A TCP relay that records what client and server send."""
+
+import contextlib
+import socket
+import threading
+import time
+
+from labtools.grading.harness.program import HOST
+from labtools.grading.harness.scene import Scene
+from labtools.grading.harness.trace import show_bytes
+
+UP, DOWN = "up", "down"
+
+
+class Recorder:
+    """Relays connections to a server and records each piece of data.
+
+    Args:
+        cut_after: the request after which it closes the connection and its port; 0 for never.
+        delay: seconds for which it holds each piece from the server.
+    """
+
+    def __init__(self, scene: Scene, server_port: int, cut_after: int = 0, delay: float = 0.0):
+        self.pieces: list[tuple[str, bytes]] = []
+        self.connections = 0
+        self.lanes: tuple[str, ...] = "client", "server"  # in the diagram; () to draw nothing
+        self.replaced = b"", b""  # what it changes in the client's data
+        self.is_cut = False
+        self._scene = scene
+        self._server_port = server_port
+        self._cut_after = cut_after
+        self._delay = delay
+        self.port = scene.new_port()
+        self._listener = scene.enter_context(socket.create_server((HOST, self.port)))
+        threading.Thread(target=self._run, daemon=True).start()
+
+    def _run(self) -> None:
+        with contextlib.suppress(OSError):
+            while True:
+                near, _ = self._listener.accept()
+                far = socket.create_connection((HOST, self._server_port), 5)
+                self.connections += 1
+                for way in ((near, far, UP), (far, near, DOWN)):
+                    threading.Thread(target=self._pump, args=way, daemon=True).start()
+
+    def _pump(self, source: socket.socket, target: socket.socket, direction: str) -> None:
+        with contextlib.suppress(OSError):
+            source.settimeout(None)
+            while data := source.recv(65536):
+                if direction == UP:
+                    data = data.replace(*self.replaced)
+                elif self._is_due():
+                    self._cut(target)
+                    break
+                else:
+                    time.sleep(self._delay)
+                self.pieces.append((direction, data))
+                if self.lanes:
+                    lanes = self.lanes if direction == UP else self.lanes[::-1]
+                    self._scene.trace.message(*lanes, show_bytes(data))
+                target.sendall(data)
+        with contextlib.suppress(OSError):
+            target.shutdown(socket.SHUT_WR)
+
+    def _is_due(self) -> bool:
+        return bool(self._cut_after) and len(self.exchanges()) >= self._cut_after
+
+    def _cut(self, near: socket.socket) -> None:
+        self._scene.trace.fault(self.lanes[0], "connection cut")
+        self.is_cut = True
+        for sock in (self._listener, near):
+            with contextlib.suppress(OSError):
+                sock.shutdown(socket.SHUT_RDWR)  # ends a waiting accept() or recv() as well
+            sock.close()
+
+    def exchanges(self) -> list[tuple[bytes, bytes]]:
+        """Return (request, reply) for each turn."""
+        turns: list[list[bytes]] = []
+        last = DOWN
+        for direction, data in list(self.pieces):
+            if direction == UP and last == DOWN:
+                turns.append([b"", b""])
+            if turns:
+                turns[-1][direction == DOWN] += data
+            last = direction
+        return [(up, down) for up, down in turns]

@@ -1,0 +1,200 @@
+"""The labs that this run knows: each package in checks/, and the folders that a teacher has named.
+
+A teacher's folder has TASK.md, checks.py and solution/, and may have given/ and requirements.txt.
+"""
+
+import argparse
+import graphlib
+import importlib
+import importlib.util
+import pkgutil
+import re
+import sys
+import threading
+import traceback
+from dataclasses import dataclass
+from pathlib import Path
+from types import ModuleType
+
+from labtools import catalog
+from labtools.catalog import LabId
+from labtools.grading import checks
+from labtools.grading.files import Unusable, work_files
+from labtools.grading.harness.lab import CAP, Check, Lab, Signs
+from labtools.grading.results import Test
+
+_loaded: dict[LabId, "KnownLab"] = {}
+_lock = threading.RLock()
+
+
+@dataclass(frozen=True)
+class KnownLab:
+    """A lab with its checks, those of earlier milestones first."""
+
+    id: LabId
+    lab: Lab
+    checks: dict[str, Check]
+    folder: Path | None = None  # of a teacher's lab
+
+    @property
+    def given(self) -> dict[str, Path]:
+        """The files that students get, and that replace their copies, by relative name."""
+        top = self.folder / "given" if self.folder else None
+        return {p.relative_to(top).as_posix(): p for p in work_files(top)} if top else {}
+
+    @property
+    def scripts(self) -> dict[str, str]:
+        """The file that the task names for each role."""
+        return {role: line.split()[0] for role, line in self.lab.programs.items()}
+
+    @property
+    def signs(self) -> Signs:
+        """What tells it in a submission, which need not have the programs that are given."""
+        given = self.given
+        own = {role: name for role, name in self.scripts.items() if name not in given}
+        roles: dict[str, tuple[str, ...]] = {r: (Path(n).stem.lower(), r) for r, n in own.items()}
+        return self.lab.signs or Signs(roles, re.escape(self.lab.name), ())
+
+    @property
+    def packages(self) -> list[str]:
+        """The packages that its programs may use beside the usual ones."""
+        path = self.folder / "requirements.txt" if self.folder else None
+        lines = path.read_text("utf-8-sig").splitlines() if path and path.is_file() else []
+        return [text for line in lines if (text := re.sub(r"(^|\s)#.*", "", line).strip())]
+
+    def rubric(self) -> list[Test]:
+        """Return the default rubric."""
+        return [
+            Test(
+                self.id,
+                check.test,
+                check.points,
+                check.name,
+                check.sentence,
+                requirement=check.requirement,
+                milestone=check.milestone,
+                outcome=check.outcome,
+                cap=CAP if check.outcome else None,
+            )
+            for check in self.checks.values()
+        ]
+
+
+def get(lab: LabId) -> KnownLab:
+    """Return one of our labs, or one that `load` has read; raise Unusable for any other."""
+    with _lock:
+        if lab not in _loaded and lab in _ours():
+            package = importlib.import_module(_ours()[lab])
+            for module in pkgutil.iter_modules(package.__path__, f"{package.__name__}."):
+                importlib.import_module(module.name)
+            _loaded[lab] = _gathered(package)
+        if lab not in _loaded:
+            raise Unusable(f"there is no lab {catalog.label(lab)}: name its folder in --labs")
+        return _loaded[lab]
+
+
+def every() -> list[KnownLab]:
+    """Return our labs, and then the teacher's."""
+    return [get(lab) for lab in sorted({*_ours(), *_loaded}, key=catalog.order)]
+
+
+def load(folder: Path) -> KnownLab:
+    """Read a teacher's lab; raise Unusable for a mistake in it."""
+    folder = folder.resolve()
+    with _lock:
+        if same := [each for each in _loaded.values() if each.folder == folder]:
+            return same[0]
+        if not (folder / "checks.py").is_file():
+            raise Unusable(f"{folder} has no checks.py: `labs author new DIR` writes an example")
+        try:
+            found = _gathered(_imported(folder), folder)
+        except Exception as error:
+            raise Unusable(f"{folder / 'checks.py'}: {explain(error, folder)}") from error
+        _loaded[found.id] = found
+        return found
+
+
+def explain(error: Exception, folder: Path) -> str:
+    """Return an error with those frames of its traceback that are in a lab's own files."""
+    frames = traceback.extract_tb(error.__traceback__)
+    own = [frame for frame in frames if Path(frame.filename).is_relative_to(folder)]
+    if isinstance(error, Unusable) and not own:
+        return str(error)
+    lines = [*traceback.format_list(own), *traceback.format_exception_only(error)]
+    return f"Traceback (most recent call last):\n{''.join(lines).rstrip()}"
+
+
+def parse_lab(text: str) -> LabId:
+    """Return the lab with this label or in this folder; or raise ArgumentTypeError."""
+    try:
+        return catalog.parse_lab(text)
+    except argparse.ArgumentTypeError as error:
+        if not (folder := Path(text.strip()).expanduser()).is_dir() or not text.strip():
+            raise argparse.ArgumentTypeError(f"{error}; nor is that a lab's folder") from None
+    try:
+        return load(folder).id
+    except Unusable as error:
+        raise argparse.ArgumentTypeError(str(error)) from None
+
+
+def parse_labs(text: str) -> list[LabId]:
+    """Return the labs of a list such as "1,6b,counter/", in order."""
+    return sorted({parse_lab(word) for word in text.split(",")}, key=catalog.order)
+
+
+def _ours() -> dict[LabId, str]:
+    names = (each.name for each in pkgutil.iter_modules(checks.__path__) if each.ispkg)
+    return {catalog.parse_lab(n.removeprefix("lab")): f"{checks.__name__}.{n}" for n in names}
+
+
+def _imported(folder: Path) -> ModuleType:
+    """Import a folder's checks.py as a package, so that it can import its neighbours with a dot."""
+    # Each process names it alike, since what a gate has learned travels between them as a pickle.
+    name = "_lab_" + re.sub(r"\W", "_", folder.name)
+    for stale in [module for module in sys.modules if module.partition(".")[0] == name]:
+        del sys.modules[stale]
+    spec = importlib.util.spec_from_file_location(
+        name, folder / "checks.py", submodule_search_locations=[str(folder)]
+    )
+    assert spec and spec.loader
+    module = sys.modules[name] = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    return module
+
+
+def _gathered(package: ModuleType, folder: Path | None = None) -> KnownLab:
+    labs = [value for value in vars(package).values() if isinstance(value, Lab)]
+    if len(labs) != 1:
+        raise Unusable(f"expected one `lab = Lab(...)`, not {len(labs)}")
+    inside = [
+        m for n, m in sorted(sys.modules.items()) if f"{n}.".startswith(f"{package.__name__}.")
+    ]
+    found: dict[str, Check] = {}
+    for module in inside:
+        for value in vars(module).values():
+            check = getattr(value, "__dict__", {}).get("declared")
+            is_own = isinstance(check, Check) and value.__module__ == module.__name__
+            if is_own and found.setdefault(check.test, check) is not check:
+                raise Unusable(f"two checks are called {check.test}")
+    ordered = dict(sorted(found.items(), key=lambda pair: pair[1].milestone or float("inf")))
+    _validate(labs[0], ordered, is_ours=not folder)
+    return KnownLab(
+        labs[0].name if folder else catalog.parse_lab(labs[0].name), labs[0], ordered, folder
+    )
+
+
+def _validate(lab: Lab, found: dict[str, Check], is_ours: bool) -> None:
+    if not is_ours and not catalog.LAB_NAME.fullmatch(lab.name):
+        raise Unusable(f"name the lab by a word in lower case, such as counter, not {lab.name!r}")
+    lines = lab.programs.values() if isinstance(lab.programs, dict) else ()
+    if not lines or not all(re.match(r"\S+\.py( |$)", str(line)) for line in lines):
+        raise Unusable('expected programs such as {"server": "server.py PORT"}')
+    if not found:
+        raise Unusable("it has no function with @check(...)")
+    for check in found.values():
+        if absent := set(check.excused_by) - set(found):
+            raise Unusable(f"{check.test} is excused by {min(absent)}, which is no check")
+    try:
+        graphlib.TopologicalSorter({name: it.excused_by for name, it in found.items()}).prepare()
+    except graphlib.CycleError as error:
+        raise Unusable(f"checks excuse each other: {', '.join(error.args[1])}") from None

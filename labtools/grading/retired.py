@@ -1,0 +1,27 @@
+"""Functions that only programs written against an earlier release still call. See moved.py."""
+
+import importlib
+import socket
+from types import ModuleType
+from typing import TypeVar
+
+from labtools.catalog import label
+from labtools.grading.harness.scene import Scene
+from labtools.grading.jobs import Job
+
+_T = TypeVar("_T")
+
+
+def module_name(lab: int) -> str:
+    """Return the name of the package that has a lab's gate and tests."""
+    return f"labtools.grading.checks.lab0{label(lab)}"
+
+
+def checks_of(job: Job) -> ModuleType:
+    """Import the package that has a job's test."""
+    return importlib.import_module(module_name(int(job.lab)))
+
+
+def new_port(scene: Scene, kind: socket.SocketKind = socket.SOCK_STREAM) -> int:
+    """Return a port that is neither an example's nor one that the test has used."""
+    return scene.new_port(kind)

@@ -1,0 +1,120 @@
+"""From the outcomes of a lab's checks to their results. Only here is a failure ever excused."""
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+from labtools.grading.harness.lab import Check
+from labtools.grading.jobs import Outcome
+from labtools.grading.results import GAP, LOST, PASSED, Result, Test
+
+
+class Tally:
+    """Takes the outcomes of the chosen tests as they end, and tells which results are final.
+
+    A result waits for other tests in two cases: one of them may yet excuse its failure, or may yet
+    break one of its invariants.
+    """
+
+    def __init__(self, checks: Mapping[str, Check], tests: list[Test]) -> None:
+        self._checks = checks
+        self._tests = {test.test: test for test in tests}
+        self._outcomes: dict[str, Outcome] = {}
+        self._violations: dict[str, Outcome] = {}
+        self.results: dict[str, Result] = {}  # that are final
+
+    def add(self, test: Test, outcome: Outcome) -> list[Result]:
+        """Take the outcome of a test; return the results that have become final."""
+        self._outcomes[test.test] = outcome
+        for owner, violation in outcome.violations.items():
+            if owner not in self._tests:
+                rule = f"It breaks the rule of {owner}, which is not among these checks."
+                outcome.remarks = [*outcome.remarks, f"{rule} {_in_words(violation)}"]
+            elif owner == test.test:
+                self._violations.setdefault(owner, violation)
+            else:
+                seen = f"{violation.seen} (in the test: {test.name})"
+                self._violations.setdefault(owner, replace(violation, seen=seen))
+        before = len(self.results)
+        for name in self._tests:
+            self._settle(name)
+        return list(self.results.values())[before:]
+
+    def is_excused(self, test: Test, outcome: Outcome) -> bool:
+        """Tell whether a failure is excused already, so that another try would change no mark."""
+        return any(map(_excuses, filter(None, map(self.results.get, self._causes(test, outcome)))))
+
+    def _causes(self, test: Test, outcome: Outcome) -> list[str]:
+        """Return the chosen tests that could excuse this outcome. Work not yet done has none."""
+        check = self._checks.get(test.test)
+        is_open = outcome.status == "failed" and outcome.excusable and not GAP.search(outcome.seen)
+        return (
+            [name for name in check.excused_by if name in self._tests] if check and is_open else []
+        )
+
+    def _settle(self, name: str) -> Result | None:
+        if name not in self.results and (result := self._final(self._tests[name])):
+            self.results[name] = result
+        return self.results.get(name)
+
+    def _final(self, test: Test) -> Result | None:
+        if violation := self._violations.get(test.test):
+            return scored(test, violation)
+        outcome, check = self._outcomes.get(test.test), self._checks.get(test.test)
+        if not outcome:
+            return None
+        result = scored(test, outcome)
+        causes = [self._settle(name) for name in self._causes(test, outcome)]
+        if cause := next(filter(_excuses, filter(None, causes)), None):
+            root = cause.excused_by or cause.test.test
+            result = replace(result, status="excused", score=test.points, excused_by=root, trace=[])
+        elif not all(causes):
+            return None
+        is_open = check and check.invariants and len(self._outcomes) < len(self._tests)
+        return None if is_open and result.status != "unsafe" else result
+
+
+def _excuses(cause: Result) -> bool:
+    """Tell whether a fault has been paid for: by this test, or by the one that excuses it."""
+    has_paid = cause.status in LOST and cause.test.points > 0 and not GAP.search(cause.seen)
+    return has_paid or bool(cause.excused_by and cause.test.points)
+
+
+def _in_words(outcome: Outcome) -> str:
+    return f"Expected: {outcome.expected}. Seen: {outcome.seen}"
+
+
+def scored(test: Test, outcome: Outcome) -> Result:
+    """Return the result of a test by itself; one without points can only make a remark."""
+    is_free = outcome.status == "failed" or (outcome.status == "unsafe" and test.cap is None)
+    if not test.points and is_free:
+        later = f'"{test.name}" can be tried when the gaps are filled.'
+        remark = later if GAP.search(outcome.seen) else _in_words(outcome)
+        outcome = Outcome("remarked", tried=outcome.tried, remarks=[*outcome.remarks, remark])
+    return Result(
+        test,
+        test.points if outcome.status in PASSED else 0,
+        outcome.status,
+        outcome.expected,
+        outcome.seen,
+        outcome.tried,
+        outcome.seconds,
+        outcome.remarks,
+        outcome.trace,
+        outcome.tries,
+        picture=outcome.picture,
+        witness=outcome.witness,
+    )
+
+
+def without_unsafe_parts(results: list[Result]) -> list[Result]:
+    """Take all points from each `part` of a rubric in which a test saw safety violated."""
+    unsafe = {r.test.part: r for r in results if r.status == "unsafe" and r.test.part}
+
+    def charged(result: Result) -> Result:
+        cause = unsafe.get(result.test.part)
+        if not cause or result.status not in PASSED:
+            return result
+        seen = f"{cause.seen} (in the test: {cause.test.name})"
+        return replace(result, score=0, status="unsafe", expected=cause.expected, seen=seen)
+
+    return list(map(charged, results))
