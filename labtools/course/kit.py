@@ -10,10 +10,11 @@ from pathlib import Path
 import jinja2
 
 from labtools.arguments import Parser
-from labtools.catalog import PACKAGE, REQUIRED, ROOT, label, parse_labs
+from labtools.catalog import PACKAGE, REQUIRED, ROOT, LabId, label
 from labtools.course import rubric
 from labtools.course.files import Files, write_missing, write_zip
 from labtools.course.starter import starter
+from labtools.grading.known import parse_labs
 from labtools.grading.results import Test
 from labtools.grading.submissions import Unusable
 from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
@@ -38,7 +39,7 @@ def grader(tests: list[Test]) -> Files:
     return files | {"requirements.txt": (PACKAGE / "requirements.txt").read_text("utf-8")}
 
 
-def for_students(labs: list[int], tests: list[Test]) -> Files:
+def for_students(labs: list[LabId], tests: list[Test]) -> Files:
     """Return the tasks, the starters, and the grader with the visible rows of a rubric."""
     visible = [test for test in tests if test.visibility == "visible"]
     files, titles = grader(visible), {}
@@ -69,7 +70,7 @@ def task_for_kit(task: str, tests: list[Test]) -> str:
     return task.replace("labs check", "python -m labtools check")
 
 
-def for_gradescope(labs: list[int], tests: list[Test]) -> Files:
+def for_gradescope(labs: list[LabId], tests: list[Test]) -> Files:
     """Return the grader with the whole rubric, and the two scripts that Gradescope calls."""
     chosen = ",".join(map(label, labs))
     return grader(tests) | {n: render(n, labs=chosen) for n in ("setup.sh", "run_autograder")}

@@ -3,14 +3,14 @@
 from pathlib import Path
 
 from labtools.arguments import Parser
-from labtools.catalog import PLAIN, TASKS, label, parse_lab
+from labtools.catalog import PLAIN, TASKS, LabId, label, parse_lab
 from labtools.course import gaps
 from labtools.course.files import Files, write_missing
 
 SOURCES = ".py", ".proto", ".conf"
 
 
-def starter(lab: int, milestone: int = 0) -> Files:
+def starter(lab: LabId, milestone: int = 0) -> Files:
     """Return a lab's task and its starter, with the gaps up to a milestone filled in."""
     name = f"lab{label(lab)}"
     files = {"TASK.md": (TASKS / f"{name}.md").read_text("utf-8")}

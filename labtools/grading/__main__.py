@@ -17,10 +17,11 @@ from pathlib import Path
 from tqdm import tqdm
 
 from labtools.arguments import Parser
-from labtools.catalog import REQUIRED, parse_labs
+from labtools.catalog import REQUIRED
 from labtools.grading import check, command, earlier, reports, submissions
 from labtools.grading.command import parse_path
 from labtools.grading.grade import Grader, Options
+from labtools.grading.known import parse_labs
 from labtools.grading.reports.marks import Sheet
 from labtools.grading.results import VERSION, LabResult
 from labtools.grading.submissions import Overrides, Roster, Unusable

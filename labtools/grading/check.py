@@ -9,10 +9,11 @@ import threading
 from pathlib import Path
 
 from labtools.arguments import Parser
-from labtools.catalog import PLAIN, label, parse_lab
+from labtools.catalog import PLAIN, label
 from labtools.grading import command, reports, submissions
 from labtools.grading.grade import Grader, Listener
 from labtools.grading.jobs import Outcome
+from labtools.grading.known import parse_lab
 from labtools.grading.machine import Machine
 from labtools.grading.results import LOST, LabResult, Result, Test
 from labtools.grading.submissions import Unusable

@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from labtools import system
-from labtools.catalog import label
+from labtools.catalog import LabId, label
 from labtools.grading.grade import Options
 from labtools.grading.machine import Machine
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric
@@ -50,7 +50,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     add("--with", dest="packages", nargs="+", default=[], metavar="PACKAGE", help=more)
 
 
-def read_options(args: argparse.Namespace, labs: list[int], *hidden: Path | None) -> Options:
+def read_options(args: argparse.Namespace, labs: list[LabId], *hidden: Path | None) -> Options:
     """Return how to grade these labs. This is the only time that the rubric is read."""
     paths = [str(path.resolve()) for path in (args.rubric, *hidden) if path]
     options = Options(labs, read_rubric(args.rubric), hidden=paths, seed=args.seed)

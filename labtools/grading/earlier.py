@@ -8,7 +8,7 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from labtools.catalog import label
+from labtools.catalog import LabId, label
 from labtools.grading.grade import Options
 from labtools.grading.results import VERSION, LabResult, from_json
 from labtools.grading.submissions import Unusable, digest
@@ -48,7 +48,7 @@ def fingerprint(path: Path, options: Options, packages: list[str]) -> str:
     return hashlib.sha256(ascii((grader, digest(path), tests, choices)).encode()).hexdigest()
 
 
-def read(out: Path, labs: list[int]) -> dict[str, Earlier]:
+def read(out: Path, labs: list[LabId]) -> dict[str, Earlier]:
     """Return the stored results by name; raise Unusable if this run would destroy some."""
     found = {}
     for path in sorted(out.glob("*/results.json")):

@@ -10,9 +10,10 @@ import sys
 import threading
 from pathlib import Path
 
-from labtools.catalog import REQUIRED, parse_labs
+from labtools.catalog import REQUIRED, LabId
 from labtools.grading import budget, command, reports
 from labtools.grading.grade import Grader, Listener, unjudged
+from labtools.grading.known import parse_labs
 from labtools.grading.results import LabResult
 from labtools.grading.submissions import Unusable
 
@@ -25,7 +26,7 @@ class ResultsFile(Listener):
 
     def __init__(self, path: Path) -> None:
         self._path = path
-        self._labs: dict[int, LabResult] = {}
+        self._labs: dict[LabId, LabResult] = {}
         self._lock = threading.Lock()
 
     def explain(self, text: str) -> None:

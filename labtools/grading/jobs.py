@@ -82,7 +82,7 @@ def decode_outcome(line: bytes) -> Outcome:
 
 
 def _outcome(fields: dict[str, Any]) -> Outcome:
-    nested = {
+    nested: dict[str, Any] = {
         "findings": Findings(**fields["findings"]),
         "trace": [Event(**event) for event in fields["trace"]],
         "violations": {name: _outcome(each) for name, each in fields["violations"].items()},

@@ -173,8 +173,9 @@ def _gathered(package: ModuleType, folder: Path | None = None) -> KnownLab:
     for module in inside:
         for value in vars(module).values():
             check = getattr(value, "__dict__", {}).get("declared")
-            is_own = isinstance(check, Check) and value.__module__ == module.__name__
-            if is_own and found.setdefault(check.test, check) is not check:
+            if not isinstance(check, Check) or value.__module__ != module.__name__:
+                continue
+            if found.setdefault(check.test, check) is not check:
                 raise Unusable(f"two checks are called {check.test}")
     ordered = dict(sorted(found.items(), key=lambda pair: pair[1].milestone or float("inf")))
     _validate(labs[0], ordered, is_ours=not folder)

@@ -6,10 +6,11 @@ import grpc
 import pytest
 from google.protobuf.message_factory import GetMessageClass
 
+from labtools.author import Caller
 from labtools.grading.checks.lab05.client import Result, ids_in, peers_in, replied, verdict
 from labtools.grading.checks.lab06.messages import agrees, build, numbers
 from labtools.grading.harness.grpc_relay import Call, Relay, serve
-from labtools.grading.harness.protos import Caller, Services, fill, show, unfold
+from labtools.grading.harness.protos import Services, fill, show, unfold
 from labtools.grading.harness.trace import Trace
 from labtools.ports import free_port
 

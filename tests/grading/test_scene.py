@@ -5,10 +5,10 @@ from socket import AF_INET, AF_INET6, SOCK_STREAM
 
 import pytest
 
+from labtools.author import Failed, Scene, Unobservable
 from labtools.grading import judge
 from labtools.grading.harness import ports, program
 from labtools.grading.harness import scene as scenes
-from labtools.grading.harness.scene import Failed, Scene, Unobservable
 from labtools.grading.jobs import Job
 from labtools.grading.sandbox.plain import Sandbox
 

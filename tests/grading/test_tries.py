@@ -115,7 +115,7 @@ def test_a_violation_of_safety_costs_its_part_and_no_more():
 )
 def test_a_test_without_points_makes_a_remark(failure, remark):
     [result] = graded(ScriptedMachine(a=[failure] * 3), row("a", 0)).results
-    assert (result.status, result.remarks) == ("passed", [remark])
+    assert (result.status, result.remarks) == ("remarked", [remark])
 
 
 def test_without_solutions_a_test_that_needs_them_is_left_to_the_teacher(monkeypatch, tmp_path):

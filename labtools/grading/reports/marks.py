@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass, replace
 
+from labtools.catalog import LabId, order
 from labtools.grading.reports.words import number
 from labtools.grading.results import LabResult, Result
 from labtools.grading.submissions import Overrides, Submission
@@ -70,7 +71,7 @@ class Sheet:
     """All marks of one submission, by lab."""
 
     submission: Submission
-    marks: dict[int, Mark]
+    marks: dict[LabId, Mark]
 
     @classmethod
     def of(
@@ -93,5 +94,5 @@ class Sheet:
         return all(mark.judged for mark in self.marks.values())
 
 
-def labs_of(sheets: list[Sheet]) -> list[int]:
-    return sorted({lab for sheet in sheets for lab in sheet.marks})
+def labs_of(sheets: list[Sheet]) -> list[LabId]:
+    return sorted({lab for sheet in sheets for lab in sheet.marks}, key=order)

@@ -6,7 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from labtools.catalog import label
+from labtools.catalog import LabId, label
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Mark, Sheet
 from labtools.grading.results import BUSY, LOST, PASSED, VERSION, LabResult, Test
@@ -109,9 +109,9 @@ def missing_packages(graded: dict[str, list[LabResult]]) -> dict[str, int]:
     return dict(sorted(counts.items()))
 
 
-def failure_rates(sheets: list[Sheet]) -> dict[int, list[Rate]]:
+def failure_rates(sheets: list[Sheet]) -> dict[LabId, list[Rate]]:
     """Return the tests of each lab, the most failed first. Only tests that ran are counted."""
-    rates: dict[tuple[int, str], Rate] = {}
+    rates: dict[tuple[LabId, str], Rate] = {}
     for result in (r for sheet in sheets for m in sheet.marks.values() for r in m.lab.results):
         if result.status in (*PASSED, *LOST):
             rate = rates.setdefault((result.test.lab, result.test.test), Rate(result.test))

@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from labtools.catalog import label
+from labtools.catalog import LabId, label
 from labtools.grading.harness import commands
 from labtools.grading.results import Test
 from labtools.grading.submissions import tables
@@ -30,19 +30,19 @@ class Overrides:
     """The content of an overrides file, by submission and lab."""
 
     path: Path | None = None
-    labs: dict[tuple[str, int], Override] = field(default_factory=dict)
+    labs: dict[tuple[str, LabId], Override] = field(default_factory=dict)
 
-    def of(self, name: str, lab: int) -> Override:
+    def of(self, name: str, lab: LabId) -> Override:
         return self.labs.get((name, lab), Override())
 
-    def commands(self, name: str, lab: int) -> dict[str, list[str]]:
+    def commands(self, name: str, lab: LabId) -> dict[str, list[str]]:
         """Return the script and its words for each role that the teacher has a command for."""
         return self.of(name, lab).commands
 
 
-def read_map(path: Path, roster: Roster) -> dict[tuple[str, int], str]:
+def read_map(path: Path, roster: Roster) -> dict[tuple[str, LabId], str]:
     """Return {(submission, lab): path} of a CSV file with these three columns."""
-    found: dict[tuple[str, int], str] = {}
+    found: dict[tuple[str, LabId], str] = {}
     for place, row in tables.read_table(path, (*REQUIRED, "path")):
         with tables.located(place):
             folder = row["path"].replace("\\", "/")
@@ -62,11 +62,11 @@ def read_overrides(path: Path | None, roster: Roster, rubric: list[Test]) -> Ove
     return overrides
 
 
-def _key(row: tables.Row, roster: Roster) -> tuple[str, int]:
+def _key(row: tables.Row, roster: Roster) -> tuple[str, LabId]:
     return roster.resolve(row["submission"]), tables.parse_lab(row["lab"])
 
 
-def _apply(row: tables.Row, override: Override, lab: int, tests: list[Test]) -> None:
+def _apply(row: tables.Row, override: Override, lab: LabId, tests: list[Test]) -> None:
     if row.keys().isdisjoint({"points", "adjust", "command", "comment"}):
         raise ValueError("it has nothing under points, adjust, command or comment")
     subject = WHOLE_LAB
@@ -99,7 +99,7 @@ def _points(text: str, most: float) -> float:
     return points
 
 
-def _role(word: str, lab: int) -> str:
+def _role(word: str, lab: LabId) -> str:
     roles = [role for role in LABS[lab].roles if role in word.lower()]
     if len(roles) != 1:
         raise ValueError(f"write under 'program' which it starts: {' or '.join(LABS[lab].roles)}")

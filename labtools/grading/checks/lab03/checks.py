@@ -5,7 +5,13 @@ import re
 
 from labtools.author import Failed, Scene, check, require
 from labtools.grading.checks import primes
-from labtools.grading.checks.habits import Role, attempt, check_command_lines, note_broken
+from labtools.grading.checks.habits import (
+    CommandLines,
+    Role,
+    attempt,
+    check_command_lines,
+    note_broken,
+)
 from labtools.grading.checks.lab03.peers import CLIENT, GCD, PRIME, SERVER, SOCKETS
 from labtools.grading.checks.lab03.systems import (
     Bench,
@@ -56,7 +62,7 @@ def _learn(scene: Scene, role: Role) -> Failed | None:
     for name in reversed(suspects):
         scene.learned[f"{role.name} reverses"] = name
         if not attempt(scene, trial):
-            scene.learned[f"{role.name} works"] = True
+            scene.known(CommandLines).working.add(role.name)
             return None
         del scene.learned[f"{role.name} reverses"]
     return failure
@@ -82,14 +88,14 @@ def gate(scene: Scene) -> None:
 
 def _agree_on_another_order(scene: Scene) -> bool:
     """Tell whether both ends swap a pair of ports, so that the task's command lines work."""
-    orders = {role: scene.learned[f"form of {role.name}"][0].split() for role in ROLES}
+    orders = {role: scene.known(CommandLines).forms[role.name].split() for role in ROLES}
     server = orders[SERVER]
     workers = [{"{2}": "{0}", "{3}": "{1}"}.get(word) for word in server[2:]]
     wanted = {CLIENT: server[:2], PRIME: workers, GCD: workers}
     if server == SERVER.forms[0].split() or any(orders[role] != wanted[role] for role in wanted):
         return False
     for role in ROLES:
-        scene.learned[f"form of {role.name}"][1] = []  # ports in the source stay as they are
+        scene.known(CommandLines).fixed[role.name] = []  # ports in the source stay as they are
         if role.works(scene):
             _alone(role, scene)
     scene.remark("The programs agree on another order of the ports than the task's.")
@@ -104,7 +110,8 @@ def command_lines(scene: Scene) -> None:
     """
     if "together" in scene.learned and not any(role.works(scene) for role in ROLES):
         for role in ROLES:
-            del scene.learned[f"form of {role.name}"]
+            del scene.known(CommandLines).forms[role.name]
+            del scene.known(CommandLines).fixed[role.name]
         _together(working(scene, PRIME, GCD)[0], scene)
     elif not _agree_on_another_order(scene):
         check_command_lines(scene, {role: functools.partial(_alone, role) for role in ROLES})

@@ -203,7 +203,7 @@ def call_past(scene: Scene, relay: GrpcRelay, method: MethodDescriptor, *values:
                 stream = stub(call.requests[0].SerializeToString(), timeout=ANSWER_TIME)
                 call.replies += [decode(method.output_type, data) for data in stream]
             else:
-                call.replies.append(caller.send(method, call.request, ANSWER_TIME))
+                call.replies.append(caller.send(method, call.requests[0], ANSWER_TIME))
         except grpc.RpcError as error:
             call.error = status_of(error)
     return call

@@ -1,6 +1,5 @@
 """Lab 5: the tests of the registry alone."""
 
-import functools
 import random
 import re
 from collections.abc import Callable
@@ -19,7 +18,6 @@ def _nodes_only_if_needed(test: Callable[[Scene, bool], None]) -> Callable[[Scen
     A registry that calls its nodes, or wants more than an address, gets a second try with them.
     """
 
-    @functools.wraps(test)
     def run(scene: Scene) -> None:
         try:
             test(scene, False)
@@ -30,6 +28,7 @@ def _nodes_only_if_needed(test: Callable[[Scene, bool], None]) -> Callable[[Scen
                 program.stop()
             test(scene, True)
 
+    run.__name__, run.__doc__, run.__module__ = test.__name__, test.__doc__, test.__module__
     return run
 
 

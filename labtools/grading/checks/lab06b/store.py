@@ -47,6 +47,7 @@ def five_if_needed(test: Callable[[Scene, int], None]) -> Callable[[Scene], None
                 program.stop()
             test(scene, 5)
 
+    run.__name__, run.__doc__, run.__module__ = test.__name__, test.__doc__, test.__module__
     return run
 
 
