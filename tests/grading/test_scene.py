@@ -7,8 +7,7 @@ import pytest
 
 from labtools.author import Failed, Scene, Unobservable
 from labtools.grading import judge
-from labtools.grading.harness import ports, program
-from labtools.grading.harness import scene as scenes
+from labtools.grading.harness import patience, ports, program
 from labtools.grading.jobs import Job
 from labtools.grading.sandbox.plain import Sandbox
 
@@ -23,7 +22,7 @@ def job(tmp_path):
 
 @pytest.fixture
 def scene(job, monkeypatch):
-    for module in (program, scenes):
+    for module in (program, patience):
         monkeypatch.setattr(module, "GRACE_TIME", 0)
     with Scene(Sandbox(job), job) as scene:
         scene.folder.mkdir()

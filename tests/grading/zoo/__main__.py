@@ -4,14 +4,17 @@ The plain and full solutions must have all points. specimens.py describes the ot
 """
 
 import argparse
+import random
 import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor, as_completed
+from dataclasses import replace
 from pathlib import Path
 
 from labtools.catalog import REPLICATION, REQUIRED, label, parse_lab
 from labtools.grading import grade, reports, submissions
 from labtools.grading.machine import Machine
+from labtools.grading.reports.words import status
 from tests.grading.zoo import specimens
 from tests.grading.zoo.specimens import Specimen
 
@@ -20,9 +23,13 @@ def examine(specimen: Specimen, machine: Machine, rubric: list, args) -> tuple[b
     """Run the tests that a specimen is about; return whether they judged it right, and a report."""
     tests = [test for test in rubric if test.lab == specimen.lab]
     needed = specimen.needed({test.test for test in tests})
+    if args.only:
+        needed = set(args.only) | specimen.failing()
     chosen = [test for test in tests if args.whole or test.test in needed]
-    grader = grade.Grader(machine, grade.Options([specimen.lab], tests, seed=args.seed))
-    title = f"lab {label(specimen.lab)}: {specimen.title}"
+    grader = grade.Grader(machine, grade.Options([specimen.lab], tests, seed=specimen.seed))
+    title = f"lab {label(specimen.lab)}: {specimen.title}" + f" (seed {specimen.seed})" * (
+        args.seeds > 1
+    )
     with tempfile.TemporaryDirectory(prefix="zoo-") as scratch:
         try:
             folder = specimen.row.get("path") or specimens.plant(specimen.row, Path(scratch))
@@ -30,11 +37,11 @@ def examine(specimen: Specimen, machine: Machine, rubric: list, args) -> tuple[b
             return False, f"{title}: {error}"
         found = submissions.find_lab(folder, specimen.lab)
         lab = grader.grade_lab(specimen.lab, found, folder, chosen)
-    misses = list(specimen.misses(lab))
+    misses = list(specimen.misses(lab, is_partial=bool(args.only)))
     notable = [r for r in lab.results if args.verbose or r.status != "passed" or r.tries > 1]
     lines = ["; ".join([f"{title}: {lab.score:g} of {lab.most:g}", *misses])]
     lines += [
-        f"       {r.test.test}: {r.status}, {r.tries} x {r.seconds} s" for r in notable if r.tries
+        f"       {r.test.test}: {status(r)}, {r.tries} x {r.seconds} s" for r in notable if r.tries
     ]
     if misses or args.verbose:
         lines.append(reports.terminal(lab))
@@ -44,7 +51,10 @@ def examine(specimen: Specimen, machine: Machine, rubric: list, args) -> tuple[b
 def choose(args: argparse.Namespace) -> list[Specimen]:
     labs = args.labs or [*REQUIRED, REPLICATION]
     found = specimens.edited(labs) + specimens.solutions(labs) * (0 if args.bugs else args.repeat)
-    return [each for each in found if any(words in each.title for words in args.k or [""])]
+    found = [each for each in found if any(words in each.title for words in args.k or [""])]
+    if args.sample:
+        found = random.Random(args.seed).sample(found, min(args.sample, len(found)))
+    return [replace(each, seed=args.seed + k) for k in range(args.seeds) for each in found]
 
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
@@ -56,6 +66,9 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("--whole", action="store_true", help="run all tests, not only those that a row names")
     add("--once", action="store_true", help="do not repeat a failed test")
     add("--seed", type=int, default=1)
+    add("--seeds", type=int, default=1, metavar="N", help="run each with so many seeds")
+    add("--only", action="append", metavar="TEST", help="this test, and the one that must fail")
+    add("--sample", type=int, metavar="N", help="only so many programs, drawn by the seed")
     add("--repeat", type=int, default=1, help="runs of the labs that are right")
     add("--jobs", type=int, help="most tests at a time")
     add("--bugs", action="store_true", help="leave the solutions out")

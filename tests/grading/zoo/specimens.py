@@ -2,7 +2,8 @@
 
 Each of these folders has a JSON list for each lab:
 
-    bugs    `test` must fail. The tests in `passes` must pass, or all but those in `also_fails`.
+    bugs    `test` must fail. The tests in `passes` must pass or be excused, or all but those in
+            `also_fails`. With `"capped": true`, the lab must have shown a harmful outcome.
     habits  another right way to do something: the `tests` must pass.
     fakes   programs that do no work get `at_most` so many points.
     cases   `expect` is "all points", "loses points", "named test passes" or "named test fails".
@@ -67,6 +68,7 @@ class Specimen:
 
     title: str
     row: dict
+    seed: int = 1
 
     @property
     def lab(self) -> int:
@@ -91,22 +93,27 @@ class Specimen:
         unnamed_loss = self.row.get("expect") == "loses points" and not self.failing()
         return named | tests if unnamed_loss or self.row.keys() & {"at_most", "at_least"} else named
 
-    def misses(self, lab) -> Iterator[str]:
-        """Yield what is wrong with the grader's result."""
+    def misses(self, lab, is_partial: bool = False) -> Iterator[str]:
+        """Yield what is wrong with the grader's result, perhaps of only some tests."""
         row, status = self.row, {result.test.test: result.status for result in lab.results}
         if lab.fault and ("at_most" not in row or not lab.judged):
             yield "the gate failed"
             return
-        wanted = dict.fromkeys(self.passing(set(status)), PASSED)
+        is_right = "tests" in row or row.get("expect") == "all points"
+        good = set(PASSED) - {"excused"} if is_right else PASSED
+        wanted = dict.fromkeys(self.passing(set(status)), good)
         wanted |= dict.fromkeys(self.failing(), LOST)
-        for test in sorted(wanted.keys() | status.keys()):
+        for test in sorted(status if is_partial else wanted.keys() | status.keys()):
             if status.get(test) not in wanted.get(test, (*PASSED, *LOST, "blocked")):
                 yield f"{test}: {status.get(test, 'no such test')}"
         if not row.get("at_least", 0) <= lab.score <= row.get("at_most", math.inf):
             yield f"{lab.score:g} points"
         if row.get("expect") == "loses points" and lab.score == lab.most:
             yield "all points"
+        if row.get("capped", bool(lab.capped_by)) != bool(lab.capped_by):
+            yield "a cap" if lab.capped_by else "no cap"
         remarks = [*lab.remarks, *(text for result in lab.results for text in result.remarks)]
+        yield from (text for text in remarks if is_right and "breaks the rule of" in text)
         if "remark" in row and not any(re.search(row["remark"], text) for text in remarks):
             yield f"no remark matches {row['remark']!r}"
 
