@@ -14,7 +14,7 @@ import rpc
 import shell
 from codec import protobuf, services
 from rpc import grpc
-from transfer import transfer_time
+from transfer import slow_link_time, transfer_time
 from wire import ANY_LENGTH
 
 CONNECT_TIMEOUT = 2.0  # s
@@ -128,7 +128,8 @@ class Client(shell.Shell):
         if node := self.need_node():
             request = protobuf.SaveRequest(key=key, text=rest)
             # The text goes to the node, then to the owner, and then to its two replicas.
-            self.tell(node.save(request, timeout=CALL_TIMEOUT + 4 * transfer_time(rest)), key)
+            timeout = CALL_TIMEOUT + 4 * transfer_time(rest) + slow_link_time(request.ByteSize())
+            self.tell(node.save(request, timeout=timeout), key)
 
     def do_remove(self, text: str) -> None:
         self.ask("remove", text, "is removed from")

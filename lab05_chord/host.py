@@ -32,7 +32,10 @@ class Host(Protocol):
         """Let others run."""
 
     async def call(self, address: str, method: str, request: Any, timeout: float) -> Any:
-        """Call a method of chord.proto; raise Unreachable after `timeout` seconds at the latest."""
+        """Call a method of chord.proto; raise Unreachable after `timeout` seconds without a reply.
+
+        A call with one large value may get more time, as long as the peer answers other calls.
+        """
 
     async def gather(self, *awaitables: Awaitable[T]) -> list[T]:
         """Await all at the same time; if some fail, raise what one of them raised."""

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 import messages
 from chord import Node, key_id, next_hop
 from host import try_call
+from pace import SMALLEST_PIECE
 from transfer import transfer_time
 
 HOP_TIMEOUT = 2.0  # s for an answer of an owner, which may have to wait for its replicas
@@ -75,8 +76,9 @@ class Lookup:
             outcome = await self._walk(operation, timeout, path)
             if outcome is not None:
                 return outcome
-            if operation.kind == messages.Kind.GET and self.silent.keys() - silent_before:
-                timeout = OPERATION_TIMEOUT  # the text may be long: only the owner knows
+            may_be_long = operation.kind == messages.Kind.GET or _is_long(operation)
+            if may_be_long and self.silent.keys() - silent_before:
+                timeout = max(timeout, OPERATION_TIMEOUT)  # the link may be slow
             self.member.heartbeat_soon()
             await self.host.sleep(pause)
             pause = min(2 * pause, longest)
@@ -129,9 +131,14 @@ class Lookup:
         """Ask one node. One that only names the next needs no time: it is silent sooner."""
         view = self.place.view
         is_owner = view.members and view.successor(key_id(operation.key, view.m)).id == node.id
-        if not is_owner:
-            timeout = FORWARD_TIMEOUT + transfer_time(operation.text)
         hop = operation._replace(ring=view.ring)
+        if not is_owner and _is_long(operation):  # only the owner needs the text
+            find = hop._replace(kind=messages.Kind.FIND, text="")
+            outcome = await self.host.call(node.address, "route", find, FORWARD_TIMEOUT)
+            if outcome.status != messages.Status.DONE:
+                return outcome
+        elif not is_owner:
+            timeout = FORWARD_TIMEOUT + transfer_time(operation.text)
         return await self.host.call(node.address, "route", hop, timeout)
 
     def _end(self, outcome: messages.Outcome) -> messages.Outcome | None:
@@ -170,3 +177,8 @@ class Lookup:
         if node is None or node.id == place.id:  # no way, or a key that it may not serve now
             return messages.Outcome(messages.Status.RETRY, epoch=view.epoch)
         return messages.Outcome(messages.Status.NEXT, node=node, epoch=view.epoch)
+
+
+def _is_long(operation: messages.Operation) -> bool:
+    """Tell whether the text of an operation holds a slow link for long."""
+    return len(operation.text) > SMALLEST_PIECE

@@ -10,6 +10,8 @@ The replica set of a key is its owner and the owner's next two successors.
    The next owner finds the record or not, and decides for all (see sync.py).
 3. A dead replica holds up the writes of an owner until the registry has dropped it
    (SILENCE_TIMEOUT) and the next view names another. Reads go on.
+4. A retry that can never be in time would fill a slow link for ever. So after a copy has timed
+   out, the next one gets twice the time, as far as its size can need it.
 """
 
 import messages
@@ -17,6 +19,8 @@ from chord import Node, View
 from host import try_call
 from store import is_over, remember
 from transfer import transfer_time
+
+SLOWEST_RATE = 1_000  # characters/s of 4 bytes each, if two copies share a link of 100 kbit/s
 
 
 class Replication:
@@ -28,6 +32,7 @@ class Replication:
         self.counter = 0  # of versions
         self.writing: set[str] = set()  # keys of which the replicas are being asked
         self.uncertain: set[str] = set()  # keys of which a replica may have a write that failed
+        self.retry_timeout = 0.0  # s for a copy, while keys are uncertain
 
     # --- the owner ---
 
@@ -74,6 +79,8 @@ class Replication:
         if request:
             done = remember(done, request)
         record = messages.Record(key, self.next_version(view), text, done)
+        if not self.uncertain and not self.writing:
+            self.retry_timeout = 0.0
         self.writing.add(key)
         try:
             replicas = view.next_nodes(self.place.id)
@@ -96,14 +103,22 @@ class Replication:
 
     async def _copy_to(self, node: Node, record: messages.Record, view: View) -> bool:
         copies = messages.Copies(node.id, view.epoch, (record,), view.ring)
-        timeout = messages.CALL_TIMEOUT + transfer_time(record.text)
-        reply = await try_call(self.host, node, "replicate", copies, timeout)
+        sent = self.host.now()
+        reply = await try_call(self.host, node, "replicate", copies, self._timeout(record))
+        if reply is None:
+            self.retry_timeout = max(self.retry_timeout, 2 * (self.host.now() - sent))
         if reply is None or reply.accepted:
             return reply is not None
         self.member.adopt_if_same_ring(reply.view)
         if reply.view.epoch < view.epoch:
             await try_call(self.host, node, "install", view)
         return False
+
+    def _timeout(self, record: messages.Record) -> float:
+        """Return the seconds in which a replica has to take a copy; see rule 4."""
+        usual = messages.CALL_TIMEOUT + transfer_time(record.text)
+        longest = usual + (len(record.key) + len(record.text or "")) / SLOWEST_RATE
+        return min(max(usual, self.retry_timeout), longest)
 
     async def resolve_uncertain(self) -> bool:
         """Write uncertain keys anew, so that a write that failed stays without effect.

@@ -15,9 +15,10 @@ from typing import Any, TypeVar, cast
 import cli
 from chord import View
 from codec import from_message, protobuf, to_message
-from messages import Refused, Unreachable, WrongRing
+from messages import LEASE_TIMEOUT, Refused, Unreachable, WrongRing
 from rpc import SERVER_OPTIONS, bind, grpc, is_refused
-from wire import ANY_LENGTH, BULK_OPTIONS, Channel, Channels, is_bulk
+from transfer import slow_link_time
+from wire import ANY_LENGTH, BULK_OPTIONS, Channel, Channels, is_bulk, is_one_large_value
 
 # An RPC takes several turns of the event loop, and asyncio.sleep(0) would give it only one.
 SHORTEST_SLEEP = 0.001  # s
@@ -93,7 +94,12 @@ class AsyncioHost:
         stub = channel.node if hasattr(channel.node, method) else channel.registry
         channel.calls += 1
         try:
-            reply = await getattr(stub, method)(to_message(request), timeout=timeout)
+            send, message = getattr(stub, method), to_message(request)
+            if is_one_large_value(request):
+                call = send(message, timeout=timeout + slow_link_time(message.ByteSize()))
+                reply = await self._while_peer_answers(call, channel, request.ring, timeout)
+            else:
+                reply = await send(message, timeout=timeout)
         except grpc.RpcError as error:
             log.info("%s: %s fails: %s", address, method, error.code().name)
             other_ring = error.code() is grpc.StatusCode.FAILED_PRECONDITION
@@ -110,6 +116,25 @@ class AsyncioHost:
             return from_message(reply)
         except ValueError as error:  # it is no node or registry
             raise Unreachable(f"{address}: {error}") from None
+
+    async def _while_peer_answers(
+        self, call: Awaitable[T], channel: Channel, ring: int, interval: float
+    ) -> T:
+        """Await a large call, and tell a slow link from a peer that hangs by small ones."""
+        reply, (address, _) = asyncio.ensure_future(call), channel.key
+        try:
+            await asyncio.wait([reply], timeout=interval)
+            while not reply.done():
+                # This call changes nothing. It may have to wait in a router, behind the large one.
+                await self.call(address, "install", View(ring=ring), LEASE_TIMEOUT)
+                await asyncio.wait([reply], timeout=interval)
+        except Unreachable:
+            if not reply.done():
+                self.channels.replace_silent(channel)
+                raise
+        finally:
+            reply.cancel()
+        return reply.result()
 
     async def find_registry(self, address: str, timeout: float) -> None:
         """Wait until there is a registry at an address; raise Unreachable if there is none."""

@@ -37,11 +37,17 @@ LONGEST_PIECE_TIMEOUT = 30.0  # s for its first attempt, after others that were 
 FETCHED = 5_000  # keys asked for in one message; fewer if they are long
 SLICE = 5_000  # keys gone through before others may run
 TRANSFER_RATE = 5_000_000  # characters/s that a node takes, at the least
+SLOW_RATE = 12_500  # bytes/s of a slow link: 100 kbit/s
 
 
 def transfer_time(*texts: str | None) -> float:
     """Return how long texts are under way, at the most, in seconds."""
     return sum(len(text or "") for text in texts) / TRANSFER_RATE
+
+
+def slow_link_time(size: int) -> float:
+    """Return the seconds that one message of so many bytes may take longer on a slow link."""
+    return min(size / SLOW_RATE, LONGEST_PIECE_TIMEOUT)
 
 
 def size_of(message: object) -> int:

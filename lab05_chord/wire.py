@@ -35,11 +35,21 @@ def is_bulk(request: object) -> bool:
     A connection carries its bytes in order, so a prompt call must not share one with such a call.
     """
     match request:
-        case messages.Operation(kind=kind, key=key, text=text):
-            return kind == messages.Kind.GET or len(key) + len(text) > BULK_SIZE
+        case messages.Operation(kind=messages.Kind.GET):
+            return True
+        case messages.Operation() | messages.Copies(records=[_]):
+            return is_one_large_value(request)
+    return isinstance(request, messages.Copies | messages.DigestRequest | messages.FetchRequest)
+
+
+def is_one_large_value(request: object) -> bool:
+    """Tell whether a request is large, and cannot be cut into pieces for a slow link."""
+    match request:
+        case messages.Operation(key=key, text=text):
+            return len(key) + len(text) > BULK_SIZE
         case messages.Copies(records=[record]):
             return len(record.key) + len(record.text or "") > BULK_SIZE
-    return isinstance(request, messages.Copies | messages.DigestRequest | messages.FetchRequest)
+    return False
 
 
 class Channel:
