@@ -41,7 +41,7 @@ QUIET = 0.05  # s of silence that end a number if the client sends no white spac
 LONG_QUIET = 1.0  # s for one that does: more than TCP needs to send a lost segment again
 SWITCH_INTERVAL = 0.001  # s for which one thread computes before another may; as long as a turn
 ACCEPT_PAUSE = 0.05  # s until the next attempt if no file descriptor is free
-QUEUE_POLL = 0.01  # s between two looks into a plain Queue, for which select() cannot wait
+QUEUE_POLL = 0.01  # s between two looks into a plain Queue; see Worker.polls
 # If a client's machine vanishes, the system ends the connection after 30 s: an idle one after three
 # probes without an answer, one with unacknowledged data by TCP_USER_TIMEOUT. This also ends the
 # connection of a client that takes so few of its answers that none can be sent for 30 s.
@@ -68,6 +68,8 @@ class Worker(Thread):
         self.stopping = False
         self.quiet_at: dict[Connection, float] = {}  # when silence ends its partial number
         self.selector = system.Selector()
+        # Never true in this server. A program written against an earlier version may pass a plain
+        # multiprocessing.Queue, for which select() cannot wait: then the worker polls it.
         self.polls = not isinstance(queue, SelectableQueue)
         if not self.polls:
             self.selector.register(queue, READ)

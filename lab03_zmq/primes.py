@@ -1,7 +1,5 @@
+# Shared, so that each lab runs alone: edit lab04_grpc/primes.py, then run `make copies`.
 """Is it prime? A fast test for integers of any size, exact below 3.3e24.
-
-Labs 2 to 4 have a copy of this file each, so that each folder runs alone; a test keeps the copies
-identical.
 
 The greatest common divisor with the product of all small primes shows whether a number has a small
 factor. One that has none is prime if it is below SMALL**2. Up to PROVEN the Miller-Rabin test

@@ -1,7 +1,5 @@
-"""The loop of an interactive client: commands from a terminal, a pipe or the command line.
-
-Labs 3 to 6 have a copy of this file each, so that each folder runs alone.
-"""
+# Shared, so that each lab runs alone: edit lab05_chord/shell.py, then run `make copies`.
+"""The loop of an interactive client: commands from a terminal, a pipe or the command line."""
 
 import argparse
 import cmd
@@ -13,7 +11,6 @@ from collections.abc import Iterable, Iterator
 
 import cli
 import editing
-from editing import HISTORY_LENGTH, open_history  # noqa: F401
 
 
 class Shell(cmd.Cmd):
@@ -114,7 +111,7 @@ class Shell(cmd.Cmd):
 
     def preloop(self) -> None:
         editing.set_up(self.redraw, self.complete)
-        self.history_file = open_history()
+        self.history_file = editing.open_history()
         self.at_prompt = True
 
     def onecmd(self, line: str) -> bool:
@@ -191,3 +188,7 @@ def read_line() -> str:
 def write_line(text: str) -> None:
     """Print a line in one piece: print(text) writes its end apart, and a line may come between."""
     print(f"{text}\n", end="", flush=True)
+
+
+# Not used here: programs written against earlier versions import these names from this module.
+HISTORY_LENGTH, open_history = editing.HISTORY_LENGTH, editing.open_history

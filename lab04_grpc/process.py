@@ -1,3 +1,4 @@
+# Shared, so that each lab runs alone: edit lab05_chord/process.py, then run `make copies`.
 """Not part of the lab: programs written against version 1.0.0 import these names from here."""
 
 from cli import end_on_signal, say

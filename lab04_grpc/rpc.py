@@ -1,7 +1,5 @@
-"""What the gRPC labs share: compile the .proto of the folder, open a channel, bind a port.
-
-Labs 4 to 6 have a copy of this file each, so that each folder runs alone.
-"""
+# Shared, so that each lab runs alone: edit lab05_chord/rpc.py, then run `make copies`.
+"""What the gRPC labs share: compile the .proto of the folder, open a channel, bind a port."""
 
 import contextlib
 import logging

@@ -21,7 +21,7 @@ from collections.abc import Iterable
 
 import messages
 from chord import MAX_EPOCH, Node, View
-from failure_detector import LATE_TIMEOUT, LONGEST_TICK, FailureDetector  # noqa: F401 (re-exported)
+from failure_detector import FailureDetector
 from host import Host, try_call
 
 RESERVATION_TIMEOUT = 60.0  # s for which an id is kept for a newcomer that copies its records
@@ -287,3 +287,7 @@ class Membership:
     def _next_life(self, view: View) -> int:
         """Return a first epoch above all earlier ones; hardly any registry beside draws it too."""
         return (view.epoch // LIFE + 1) * LIFE + self.host.draw_identity() % (LIFE // 2)
+
+
+# Not used here: programs written against earlier versions import these names from this module.
+from failure_detector import LATE_TIMEOUT, LONGEST_TICK  # noqa: E402, F401

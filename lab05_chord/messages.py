@@ -206,7 +206,8 @@ class LeaseRequest(NamedTuple):
     ring: int = 0
 
 
-# --- for programs that import these names from here ---
+# --- Not part of the lab: you can stop reading here ---
+# Programs written against earlier versions import these names of host.py and codec.py from here.
 
 _ELSEWHERE = {
     **dict.fromkeys(["Host", "try_call"], "host"),

@@ -7,8 +7,9 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 import chord
+import codec
 import messages
-from codec import from_message, protobuf, services, to_message  # noqa: F401  (re-exported)
+from codec import services
 from rpc import CHANNEL_OPTIONS, SERVER_OPTIONS, grpc, target
 
 # A value may be larger than the 4 MB that gRPC takes by itself.
@@ -26,7 +27,6 @@ CHANNEL_IDLE_TIMEOUT = 300.0  # s
 # Keep-alive would find out after 4 s, when the registry has dropped the node; so a channel
 # with a new connection takes its place.
 ANSWER_TIMEOUT = 0.9  # s, less than messages.CALL_TIMEOUT
-SERVER_THREADS = 1000
 
 
 def is_bulk(request: object) -> bool:
@@ -113,7 +113,12 @@ def assigned(id: int, view: chord.View) -> str:
     return f"assigned node_id={id}, successor_id={successor.id}, predecessor_id={predecessor.id}"
 
 
-# --- for programs without an event loop; the scripts use runtime.py ---
+# --- Not part of the lab: you can stop reading here ---
+# Programs written against earlier versions use these names to serve with threads. The scripts serve
+# on an event loop, with handler() and listen() of runtime.py.
+
+SERVER_THREADS = 1000
+from_message, to_message, protobuf = codec.from_message, codec.to_message, codec.protobuf
 
 
 def receiver(rule: Callable) -> Callable:

@@ -1,3 +1,4 @@
+# Shared, so that each lab runs alone: edit lab05_chord/editing.py, then run `make copies`.
 """Line editing for shell.py: readline's history, and the mode into which it puts the terminal.
 
 Windows has no readline and needs none of this: its console edits lines and keeps a history itself.

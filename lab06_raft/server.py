@@ -5,7 +5,6 @@
 The algorithm is in raft.py; node.py drives it; service.py has its RPCs, lines.py what it prints.
 """
 
-# ruff: noqa: F401  (other programs import some of these names from here)
 import argparse
 import asyncio
 import os
@@ -18,12 +17,12 @@ from pathlib import Path
 import cli
 import rpc
 from config import add_config, members_of, parse_id
-from lines import MAX_UNPRINTED, Printer, announcements
-from node import Announced, Node
-from peers import SERVER_OPTIONS, Peer, messages, services
-from raft import ELECTION_TIMEOUT_RANGE, Raft, Role
+from lines import Printer
+from node import Node
+from peers import SERVER_OPTIONS, Peer, services
+from raft import ELECTION_TIMEOUT_RANGE, Raft
 from rpc import grpc
-from service import MAX_COMMAND, MAX_INDEX, RETRY_INTERVAL, RaftServicer
+from service import RaftServicer
 from storage import Disk, Memory, StorageError
 
 FILES_INTERVAL = 0.5  # s between two checks that the files of --data-dir are still there
@@ -115,6 +114,13 @@ def main(argv: list[str] | None = None) -> int:
         printer.close()
     return 0
 
+
+# Not used here: programs written against earlier versions import these names from this module.
+from lines import MAX_UNPRINTED, announcements  # noqa: E402, F401
+from node import Announced  # noqa: E402, F401
+from peers import messages  # noqa: E402, F401
+from raft import Role  # noqa: E402, F401
+from service import MAX_COMMAND, MAX_INDEX, RETRY_INTERVAL  # noqa: E402, F401
 
 if __name__ == "__main__":
     sys.exit(main())

@@ -19,7 +19,6 @@ from pathlib import Path
 import data_dir
 import data_format
 from data_format import EMPTY, FORMAT, StorageError, checked, checksum, in_words
-from data_format import SCHEMA as SCHEMA
 from protocol import Entry, Saved, Snapshot, Unsaved
 from state_machine import MAX_SESSIONS
 
@@ -229,3 +228,7 @@ class Disk:
             (MAX_SESSIONS,),
         )
         return self._snapshot_sum(count, checksums)
+
+
+# Not used here: programs written against earlier versions import these names from this module.
+SCHEMA = data_format.SCHEMA

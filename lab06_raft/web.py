@@ -1,12 +1,10 @@
+# Shared, so that each lab runs alone: edit lab05_chord/web.py, then run `make copies`.
 """The web server of a lab's live page; it needs the standard library and cli/ only.
 
     GET  /           the page: page/watch.html
     GET  /NAME       a style or script of the page, from the same folder
     GET  /events     what happens, as server-sent events: each page gets the same ones
     POST /do/NAME    an action: a JSON object comes in, a JSON object goes out
-
-Labs 5 and 6 have a copy of this file each, so that each folder runs alone; a test keeps
-the copies identical.
 
 It listens on 127.0.0.1 alone. A page of another site in the same browser must neither read nor do
 anything here, so Host must be a loopback name, and Origin, where there is one, must equal it. Any

@@ -1,6 +1,7 @@
 """Refresh the files that several labs share: `make copies`.
 
 Each lab's folder runs alone, so it has its own copy of them. Edit the one in the first lab named.
+The first line of each file names that source, and .gitattributes marks the copies as generated.
 """
 
 import shutil
@@ -19,6 +20,9 @@ SHARED = {
     "page/elements.js": (5, 6),
     "primes.py": (4, 2, 3),
 }
+COMMENTS = {".py": "#", ".js": "//"}
+SHARED_NOTE = "Shared, so that each lab runs alone:"
+GENERATED = " linguist-generated"  # GitHub folds such files in a diff
 
 
 def pairs(root: Path = ROOT) -> list[tuple[Path, Path]]:
@@ -40,7 +44,32 @@ def stale(root: Path = ROOT) -> list[tuple[Path, Path]]:
     return [(source, copy) for source, copy in pairs(root) if content(source) != content(copy)]
 
 
+def with_header(source: Path, root: Path = ROOT) -> str:
+    """Return the text of a source with a first line that names it, in place of an earlier one."""
+    begin = f"{COMMENTS[source.suffix]} {SHARED_NOTE}"
+    text = source.read_text("utf-8")
+    if text.startswith(begin):
+        text = text.partition("\n")[2]
+    return f"{begin} edit {source.relative_to(root).as_posix()}, then run `make copies`.\n{text}"
+
+
+def attributes(root: Path = ROOT) -> str:
+    """Return the text of .gitattributes with a line for each copy; its other lines stay."""
+    lines = (content(root / ".gitattributes") or b"").decode().splitlines()
+    kept = [line for line in lines if not line.endswith(GENERATED)]
+    marked = [
+        f"/{LABS[lab - 1]}/{pattern}{GENERATED}"
+        for pattern, (_, *others) in SHARED.items()
+        for lab in others
+    ]
+    return "\n".join([*kept, *sorted(marked), ""])
+
+
 def refresh(root: Path = ROOT) -> None:
+    (root / ".gitattributes").write_bytes(attributes(root).encode())
+    for source in {source for source, _ in pairs(root) if source.exists()}:
+        if (text := with_header(source, root)) != source.read_text("utf-8"):
+            source.write_bytes(text.encode())
     for source, copy in stale(root):
         if source.exists():
             copy.parent.mkdir(exist_ok=True)

@@ -1,3 +1,4 @@
+# Shared, so that each lab runs alone: edit lab05_chord/cli/startup.py, then run `make copies`.
 """The start of a script: what it requires, its standard files and its limits."""
 
 from __future__ import annotations

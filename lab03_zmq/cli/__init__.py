@@ -1,4 +1,5 @@
-"""What every script needs besides its subject. Each lab has a copy, so that its folder runs alone.
+# Shared, so that each lab runs alone: edit lab05_chord/cli/__init__.py, then run `make copies`.
+"""What every script needs besides its subject.
 
     arguments.py   the command line: ports, hosts, errors of one line
     text.py        decoding what users write, escaping what peers send

@@ -1,3 +1,4 @@
+# Shared, so that each lab runs alone: edit lab05_chord/cli/logs.py, then run `make copies`.
 """The log on stderr: errors with their tracebacks always, events with --verbose."""
 
 from __future__ import annotations

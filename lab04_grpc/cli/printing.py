@@ -1,3 +1,4 @@
+# Shared, so that each lab runs alone: edit lab05_chord/cli/printing.py, then run `make copies`.
 """stdout and stderr.
 
 A client's output is its result, so show() waits for the reader. A server has to serve even if its

@@ -1,3 +1,4 @@
+# Shared, so that each lab runs alone: edit lab05_chord/cli/arguments.py, then run `make copies`.
 """The command line: a parser with errors of one line, and numbers, hosts and addresses for it."""
 
 from __future__ import annotations

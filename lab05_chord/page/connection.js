@@ -1,5 +1,5 @@
+// Shared, so that each lab runs alone: edit lab05_chord/page/connection.js, then run `make copies`.
 // Connects a live page with watch.py, which sends events and takes actions.
-// Labs 5 and 6 have a copy of this file each; a test keeps the copies identical.
 // URLs are relative, so that the page also works behind a path prefix such as /proxy/8006/.
 
 import { $ } from "./elements.js";

@@ -1,5 +1,5 @@
+// Shared, so that each lab runs alone: edit lab05_chord/page/elements.js, then run `make copies`.
 // Makes the elements of a live page. What comes from the network goes in as text only.
-// Labs 5 and 6 have a copy of this file each; a test keeps the copies identical.
 
 const SVG = ["svg", "g", "path", "circle", "line", "text", "tspan", "rect", "title"];
 

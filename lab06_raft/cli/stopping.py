@@ -1,3 +1,4 @@
+# Shared, so that each lab runs alone: edit lab05_chord/cli/stopping.py, then run `make copies`.
 """Ctrl-C, `kill`, a closed window, and Ctrl-Break on Windows: all of them ask a script to stop.
 
 Python runs a signal handler only in the main thread, and not while that waits for a name server

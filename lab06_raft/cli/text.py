@@ -1,3 +1,4 @@
+# Shared, so that each lab runs alone: edit lab05_chord/cli/text.py, then run `make copies`.
 """Text from elsewhere: decode what users write, and escape what peers send."""
 
 from __future__ import annotations

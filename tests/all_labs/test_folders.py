@@ -107,6 +107,18 @@ def test_copied_files_are_identical():
     assert copies.stale() == [], "edit the first file of each pair, then run `make copies`"
 
 
+def test_each_shared_file_names_its_source():
+    for source in {source for source, _ in copies.pairs()}:
+        assert source.read_text("utf-8") == copies.with_header(source), "run `make copies`"
+
+
+def test_the_copies_are_marked_as_generated_and_no_other_file():
+    text = (ROOT / ".gitattributes").read_text()
+    patterns = [line.split()[0] for line in text.splitlines() if "linguist-generated" in line]
+    marked = {file for pattern in patterns for file in ROOT.glob(pattern.lstrip("/"))}
+    assert marked == {copy for _, copy in copies.pairs()}, "run `make copies`"
+
+
 def test_make_copies_renews_and_adds_copies_and_deletes_nothing(tmp_path, capsys):
     for lab in LABS:
         (tmp_path / lab / "cli").mkdir(parents=True)
@@ -114,6 +126,8 @@ def test_make_copies_renews_and_adds_copies_and_deletes_nothing(tmp_path, capsys
     (tmp_path / "lab01_udp/cli/text.py").write_text("old")
     (tmp_path / "lab01_udp/cli/mine.py").write_text("mine")
     copies.refresh(tmp_path)
-    assert [file.read_text() for file in tmp_path.glob("*/cli/text.py")] == ["new"] * 6
+    copies.refresh(tmp_path)  # adds no second header
+    header = f"# {copies.SHARED_NOTE} edit lab05_chord/cli/text.py, then run `make copies`."
+    assert [file.read_text() for file in tmp_path.glob("*/cli/text.py")] == [f"{header}\nnew"] * 6
     assert [copy.read_text() for _, copy in copies.stale(tmp_path)] == ["mine"]
     assert "mine.py has no source" in capsys.readouterr().out
