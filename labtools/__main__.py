@@ -17,6 +17,7 @@ COMMANDS = {
     "new": ("labtools.course.starter", "write a lab's task and starter: labs new 1 lab1"),
     "check": ("labtools.grading.check", "check your own solution: labs check 1 lab1"),
     "kit": ("labtools.course.kit", "write what a teacher gives out: labs kit course"),
+    "author": ("labtools.course.authoring", "write a lab of your own: labs author new counter"),
     "rubric": ("labtools.course.rubric", "write the rubric to edit: labs rubric rubric.json"),
     "grade": ("labtools.grading.__main__", "grade a class: labs grade submissions grades"),
 }

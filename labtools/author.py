@@ -10,6 +10,7 @@ from labtools.grading.harness.patience import failure, wait, wait_for
 from labtools.grading.harness.pictures import Box, RingPicture, RowsPicture
 from labtools.grading.harness.program import HOST, Program
 from labtools.grading.harness.scene import Scene
+from labtools.grading.harness.tcp import TcpPeer
 from labtools.grading.harness.trace import GRADER
 from labtools.grading.harness.udp import Datagram, UdpPeer, UdpRelay
 from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe, expect, require
@@ -40,6 +41,7 @@ __all__ = [
     "Caller",
     "GrpcRelay",
     "GrpcServer",
+    "TcpPeer",
     "TcpRelay",
     "UdpPeer",
     "UdpRelay",

@@ -13,7 +13,7 @@ def write_missing(files: Files, folder: Path) -> list[str]:
         path = folder / name
         path.parent.mkdir(parents=True, exist_ok=True)
         try:
-            with path.open("x", encoding="utf-8", newline="\n") as file:
+            with path.open("x", encoding="utf-8", errors="surrogateescape", newline="\n") as file:
                 file.write(text)
         except FileExistsError:
             continue
@@ -29,4 +29,4 @@ def write_zip(files: Files, path: Path) -> None:
             entry = zipfile.ZipInfo(name)
             entry.create_system = 3  # Unix, also when written on Windows: else the mode is ignored
             entry.external_attr = (0o100755 if text.startswith("#!") else 0o100644) << 16
-            archive.writestr(entry, text, zipfile.ZIP_DEFLATED)
+            archive.writestr(entry, text.encode("utf-8", "surrogateescape"), zipfile.ZIP_DEFLATED)

@@ -6,13 +6,15 @@
         # End.
 
 The starter has a TODO there, and raises NotImplementedError. Where earlier milestones must run
-through the gap, its last line names another statement: `# End. Starter: pass`. Gaps may nest.
+through the gap, its last line names another statement: `# End. Starter: pass`. Gaps may nest. In a
+.proto file the marks begin with //.
 """
 
 import re
 
-BEGIN = re.compile(r"(?P<indent> *)# Milestone (?P<milestone>\d): (?P<todo>.+)")
-END = re.compile(r" *# End\.(?: Starter: (?P<stand_in>.+))?")
+BEGIN = re.compile(r"(?P<indent>\s*)(?P<mark>#|//) Milestone (?P<milestone>\d): (?P<todo>.+)")
+END = re.compile(r"\s*(?:#|//) End\.(?: Starter: (?P<stand_in>.+))?")
+_MISSPELLED = re.compile(r"(?i)(#|//)\s*(milestone\s*\d+\s*(:|$)|end\.?\s*(starter|$))")
 
 
 def solved(source: str, upto: float = float("inf")) -> str:
@@ -20,12 +22,16 @@ def solved(source: str, upto: float = float("inf")) -> str:
     lines: list[str] = []
     open_gaps: list[tuple[re.Match[str], int]] = []
     for line in source.splitlines():
-        if begin := BEGIN.fullmatch(line):
+        if begin := BEGIN.fullmatch(line.rstrip()):
             open_gaps.append((begin, len(lines)))
-        elif end := END.fullmatch(line):
+        elif end := END.fullmatch(line.rstrip()):
+            if not open_gaps:
+                raise ValueError("an `# End.` has no `# Milestone K: ...` before it")
             begin, first = open_gaps.pop()
             if int(begin["milestone"]) > upto:
                 lines[first:] = gap(begin, end["stand_in"])
+        elif _MISSPELLED.search(line):  # to pass it on would give the solution away
+            raise ValueError(f"expected `# Milestone K: text` or `# End.` alone: {line.strip()}")
         else:
             lines.append(line)
     if open_gaps:
@@ -35,6 +41,6 @@ def solved(source: str, upto: float = float("inf")) -> str:
 
 def gap(begin: re.Match[str], stand_in: str | None) -> list[str]:
     """Return the lines that stand for a part of the solution."""
-    indent, milestone, todo = begin.groups()
-    statement = stand_in or f'raise NotImplementedError("milestone {milestone}")'
-    return [f"{indent}# TODO milestone {milestone}: {todo}", indent + statement]
+    indent, mark, milestone, todo = begin.groups()
+    statement = stand_in or f'raise NotImplementedError("milestone {milestone}")' * (mark == "#")
+    return [f"{indent}{mark} TODO milestone {milestone}: {todo}", (indent + statement).rstrip()]

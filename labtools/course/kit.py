@@ -4,22 +4,26 @@ Both have their own copy of the grader, and neither has a solution.
 """
 
 import argparse
-import re
 from pathlib import Path
 
 import jinja2
 
 from labtools.arguments import Parser
-from labtools.catalog import PACKAGE, REQUIRED, ROOT, LabId, label
+from labtools.catalog import PACKAGE, REQUIRED, ROOT, LabId, label, order
 from labtools.course import rubric
 from labtools.course.files import Files, write_missing, write_zip
-from labtools.course.starter import starter
-from labtools.grading.known import parse_labs
+from labtools.course.starter import starter, with_checks
+from labtools.grading import known
 from labtools.grading.results import Test
 from labtools.grading.submissions import Unusable
 from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
 
-GRADER = "*.py", "course/__init__.py", "grading/**/*.py", "grading/reports/templates/[a-z]*"
+GRADER = (
+    "*.py",
+    "course/__init__.py",
+    "grading/**/*.py",
+    "grading/reports/templates/[a-z]*",
+)
 NEED_THE_LABS = {"demo.py", "run.py", "stage.py"}
 TEMPLATES = jinja2.Environment(
     loader=jinja2.PackageLoader("labtools.course"),
@@ -35,8 +39,13 @@ def grader(tests: list[Test]) -> Files:
     copy = {name: (PACKAGE / name).read_text("utf-8") for name in sorted(names - NEED_THE_LABS)}
     copy["grading/rubric/rubric.json"] = rubric.as_text(tests)
     copy["LICENSE"] = (ROOT / "LICENSE").read_text("utf-8")
+    for lab in {test.lab for test in tests}:
+        own = known.get(lab).bundle()
+        copy |= {f"{known.BUNDLED}/{lab}/{name}": text for name, text in own.items()}
     files = {f"labtools/{name}": text for name, text in copy.items()}
-    return files | {"requirements.txt": (PACKAGE / "requirements.txt").read_text("utf-8")}
+    more = sorted({f"{line}\n" for test in tests for line in known.get(test.lab).packages})
+    ours = (PACKAGE / "requirements.txt").read_text("utf-8")
+    return files | {"requirements.txt": ours + "".join(more)}
 
 
 def for_students(labs: list[LabId], tests: list[Test]) -> Files:
@@ -46,7 +55,7 @@ def for_students(labs: list[LabId], tests: list[Test]) -> Files:
     for lab in labs:
         own = starter(lab)
         own["TASK.md"] = task_for_kit(own["TASK.md"], [test for test in visible if test.lab == lab])
-        files |= {f"lab{label(lab)}/{name}": text for name, text in own.items()}
+        files |= {f"{_folder_of(label(lab))}/{name}": text for name, text in own.items()}
         titles[label(lab)] = own["TASK.md"].partition("\n")[0].removeprefix("# ")
     checked = [label(lab) for lab in labs if any(test.lab == lab for test in visible)]
     if not checked:
@@ -61,12 +70,7 @@ def for_students(labs: list[LabId], tests: list[Test]) -> Files:
 
 def task_for_kit(task: str, tests: list[Test]) -> str:
     """Return a task with the kit's command, and with only these checks in its milestones."""
-
-    def row(match: re.Match[str]) -> str:
-        names = [f"`{test.test}`" for test in tests if test.milestone == int(match["milestone"])]
-        return f"{match['head']} {', '.join(names) or 'none in this kit'} |"
-
-    task = re.sub(r"(?m)^(?P<head>\| (?P<milestone>\d) \|.*\|)[^|\n]*\|$", row, task)
+    task = with_checks(task, tests, "none in this kit")
     return task.replace("labs check", "python -m labtools check")
 
 
@@ -76,8 +80,12 @@ def for_gradescope(labs: list[LabId], tests: list[Test]) -> Files:
     return grader(tests) | {n: render(n, labs=chosen) for n in ("setup.sh", "run_autograder")}
 
 
+def _folder_of(lab: str) -> str:
+    return f"lab{lab}" if lab[0].isdigit() else lab
+
+
 def render(name: str, **values: object) -> str:
-    return TEMPLATES.get_template(f"{name}.j2").render(values)
+    return TEMPLATES.get_template(f"{name}.j2").render(values, folder_of=_folder_of)
 
 
 def write(args: argparse.Namespace) -> str:
@@ -85,10 +93,10 @@ def write(args: argparse.Namespace) -> str:
     if args.out.exists() and (args.out.is_file() or any(args.out.iterdir())):
         raise Unusable(f"{args.out} is already there: remove it, or choose another name")
     tests = read_rubric(args.rubric)
-    known = {test.lab for test in tests}
-    labs = args.labs or sorted(known.intersection(REQUIRED) or known)
-    if absent := set(labs) - known:
-        raise Unusable(f"the rubric has no check of lab {label(min(absent))}")
+    there = {test.lab for test in tests}
+    labs = args.labs or sorted(there.intersection(REQUIRED) or there, key=order)
+    if absent := set(labs) - there:
+        raise Unusable(f"the rubric has no check of lab {label(min(absent, key=order))}")
     tests = [test for test in tests if test.lab in labs]
     if args.gradescope:
         write_zip(for_gradescope(labs, tests), args.out)
@@ -101,7 +109,11 @@ def main(argv: list[str] | None = None) -> int:
     parser = Parser("kit", "Write tasks, starters and a self-check.", "course --labs 1,2")
     add = parser.add_argument
     add("out", nargs="?", type=Path, help="a new folder; or the zip (default: autograder.zip)")
-    add("--labs", type=parse_labs, help="such as 1,3,6b (default: the rubric's, without 6b)")
+    add(
+        "--labs",
+        type=known.parse_labs,
+        help="such as 1,3,6b, or your own lab's folder (default: the rubric's, without 6b)",
+    )
     add("--rubric", type=Path, default=DEFAULT_RUBRIC, help="your own; see `labs rubric`")
     add("--gradescope", action="store_true", help="write the zip to upload to Gradescope instead")
     args = parser.parse_args(argv)

@@ -30,7 +30,9 @@ def as_text(tests: Iterable[Test]) -> str:
 def main(argv: list[str] | None = None) -> int:
     parser = Parser("rubric", "Write the default rubric, to edit for --rubric.", "rubric.json")
     parser.add_argument("file", type=Path, help="a new JSON file")
-    parser.add_argument("--labs", type=parse_labs, help="such as 1,3,6b (default: all)")
+    parser.add_argument(
+        "--labs", type=parse_labs, help="such as 1,3,6b, or your own lab's folder (default: all)"
+    )
     args = parser.parse_args(argv)
     if args.file.suffix.lower() != ".json":
         parser.error(f"expected a name that ends in .json, not {args.file}")

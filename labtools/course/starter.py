@@ -1,37 +1,76 @@
 """Write the task of a lab and the files to start from: labs new 1 lab1"""
 
+import re
 from pathlib import Path
 
 from labtools.arguments import Parser
-from labtools.catalog import PLAIN, TASKS, LabId, label, parse_lab
+from labtools.catalog import PLAIN, TASKS, LabId, label
 from labtools.course import gaps
 from labtools.course.files import Files, write_missing
+from labtools.grading import known
+from labtools.grading.files import Unusable, verbatim, work_files
+from labtools.grading.results import Test
+from labtools.grading.submissions.tables import located, read_text
 
 SOURCES = ".py", ".proto", ".conf"
+_MILESTONES = re.compile(r"(?im)^\| *milestone *\|.*\n(?:\|.*\n?)+")  # a table
 
 
 def starter(lab: LabId, milestone: int = 0) -> Files:
-    """Return a lab's task and its starter, with the gaps up to a milestone filled in."""
-    name = f"lab{label(lab)}"
-    files = {"TASK.md": (TASKS / f"{name}.md").read_text("utf-8")}
-    for path in sorted((PLAIN / name).iterdir()):
+    """Return a lab's task and its starter, with the gaps up to a milestone filled in.
+
+    Raise Unusable for a mistake in a teacher's lab that could give its solution away.
+    """
+    own, name = known.get(lab), f"lab{label(lab)}"
+    task = own.folder / "TASK.md" if own.folder else TASKS / f"{name}.md"
+    solution = own.folder / "solution" if own.folder else PLAIN / name
+    files, has_gaps = {"TASK.md": with_checks(read_text(task), own.rubric())}, False
+    for path in work_files(solution):
         if path.suffix in SOURCES and "_pb2" not in path.name:
-            files[path.name] = gaps.solved(path.read_text("utf-8"), milestone)
+            source = read_text(path)
+            with located(str(path)):
+                files[path.relative_to(solution).as_posix()] = gaps.solved(source, milestone)
+                has_gaps |= gaps.solved(source, 0) != gaps.solved(source)
+    files |= {name: verbatim(path) for name, path in own.given.items()}
+    if absent := [script for script in own.scripts.values() if script not in files]:
+        raise Unusable(f"the lab's program {absent[0]} is neither in {solution} nor in given/")
+    if not has_gaps:
+        raise Unusable(f"{solution} has no `# Milestone 1: ...` gap: students would get all of it")
     return files
+
+
+def with_checks(task: str, tests: list[Test], none: str = "none") -> str:
+    """Return a task whose table of milestones has a last column with the names of these checks."""
+
+    def filled(table: re.Match[str]) -> str:
+        rows = [line.strip().removesuffix("|") for line in table[0].splitlines()]
+        if "check" in rows[0].rpartition("|")[2].lower():
+            rows = [row.rpartition("|")[0] for row in rows]
+        cells = [" Checks that turn green ", "---"]
+        for row in rows[2:]:
+            due = [test for test in tests if str(test.milestone) == row.split("|")[1].strip()]
+            cells.append(f" {', '.join(f'`{test.test}`' for test in due) or none} ")
+        return "".join(f"{row}|{cell}|\n" for row, cell in zip(rows, cells, strict=True))
+
+    return _MILESTONES.sub(filled, task)
 
 
 def main(argv: list[str] | None = None) -> int:
     parser = Parser("new", "Write a lab's task and starter. No file is overwritten.", "1 lab1")
-    parser.add_argument("lab", type=parse_lab, help="1 to 6, or 6b")
+    parser.add_argument("lab", type=known.parse_lab, help=known.HELP)
     parser.add_argument("folder", type=Path, help="is made if it is missing")
     args = parser.parse_args(argv)
-    files = starter(args.lab)
+    try:
+        files = starter(args.lab)
+    except Unusable as error:
+        parser.error(str(error))
     with parser.writing(args.folder):
         written = write_missing(files, args.folder)
     for name in files:
         path = args.folder / name
         print(f"wrote {path}" if name in written else f"kept  {path}, which was already there")
-    folder = f'"{args.folder}"' if " " in str(args.folder) else args.folder
+    words = str(known.get(args.lab).folder or label(args.lab)), str(args.folder)
+    lab, folder = (f'"{word}"' if " " in word else word for word in words)
     print(f"\nRead {args.folder / 'TASK.md'}, fill in the TODOs of milestone 1, and run:")
-    print(f"    labs check {label(args.lab)} {folder} --milestone 1")
+    print(f"    labs check {lab} {folder} --milestone 1")
     return 0

@@ -4,19 +4,19 @@ Exit status: 0 if every check passes, 1 if one fails, 2 if one could not be judg
 """
 
 import argparse
+import random
 import sys
 import threading
 from pathlib import Path
 
 from labtools.arguments import Parser
 from labtools.catalog import PLAIN, label
-from labtools.grading import command, reports, submissions
-from labtools.grading.grade import Grader, Listener
+from labtools.grading import command, known, recent, reports, submissions
+from labtools.grading.grade import Grader, Listener, Options
 from labtools.grading.jobs import Outcome
-from labtools.grading.known import parse_lab
 from labtools.grading.machine import Machine
 from labtools.grading.results import LOST, LabResult, Result, Test
-from labtools.grading.submissions import Unusable
+from labtools.grading.submissions import Found, Unusable
 
 EXPLAINED = 3  # failures that are shown in full, so that the first one stays on the screen
 STOPPED = "stopped at the first failure"
@@ -94,19 +94,47 @@ def check(args: argparse.Namespace) -> int:
     if args.list:
         sys.stdout.write(f"{listing(chosen)}\n")  # in one piece, for `| head`
         return 0
-    found = submissions.find_lab(args.path, args.lab)
+    found, top = submissions.find_lab(args.path, args.lab), args.path.resolve()
+    if args.exitfirst:
+        options.first = recent.failed(top, args.lab)
     with command.installed(args.packages) as options.site, command.this_machine(args) as machine:
-        grader = Grader(machine, options, Lines(machine, args.exitfirst))
-        result = grader.grade_lab(args.lab, found, args.path.resolve(), chosen)
+        if args.repeat:
+            result = _repeat(args, machine, options, found, chosen)
+        else:
+            grader = Grader(machine, options, Lines(machine, args.exitfirst))
+            result = grader.grade_lab(args.lab, found, top, chosen)
     result.results = [row for row in result.results if not row.seen.startswith(STOPPED)]
+    recent.remember(top, result)
     print(reports.terminal(result, None if args.verbose else EXPLAINED))
     if left := len(chosen) - len(result.results):
         print(f"{STOPPED.capitalize()}: {left} of {len(chosen)} checks have not run.")
-    for path in args.report:
-        write_report(path, args.path.resolve().name, result)
-    if not args.report and (result.trace or any(row.trace for row in result.results)):
+    paths = args.report
+    if args.repeat and _status(result) and not paths:  # a rare failure may not come again
+        paths = [Path(f"report-seed-{result.seed}.html")]
+    for path in paths:
+        write_report(path, top.name, result)
+    if not paths and (result.trace or any(row.trace for row in result.results)):
         print("For a diagram of each failed run, add: --report report.html")
-    return 2 if not result.judged else int(result.score < result.most or bool(result.fault))
+    return _status(result)
+
+
+def _repeat(
+    args: argparse.Namespace, machine: Machine, options: Options, found: Found, chosen: list[Test]
+) -> LabResult:
+    """Check with one new seed after another; return the first run that fails, or the last."""
+    first = random.randrange(1_000_000) if args.seed is None else args.seed
+    for run, options.seed in enumerate(range(first, first + args.repeat), 1):
+        result = Grader(machine, options).grade_lab(args.lab, found, args.path.resolve(), chosen)
+        points = f"{reports.number(result.score)} of {reports.number(result.most)} points"
+        print(f"run {run} of {args.repeat}, seed {options.seed}: {points}", flush=True)
+        if _status(result):
+            break
+    return result
+
+
+def _status(lab: LabResult) -> int:
+    has_failed = lab.score < lab.most or lab.fault or any(r.status in LOST for r in lab.results)
+    return 2 if not lab.judged else int(bool(has_failed))
 
 
 def write_report(path: Path, name: str, result: LabResult) -> None:
@@ -125,11 +153,12 @@ def parse_report(text: str) -> Path:
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
     parser = Parser("check", "Check your own solution of a lab.", "4 lab4 --milestone 1")
     add = parser.add_argument
-    add("lab", type=parse_lab, help="1 to 6, or 6b")
+    add("lab", type=known.parse_lab, help=known.HELP)
     add("path", nargs="?", default=".", type=command.parse_path, help="its folder (default: here)")
     add("--milestone", type=command.parse_count, metavar="K", help="the checks up to this one")
     add("--only", action="append", default=[], metavar="NAME", help="this check; may be repeated")
-    add("-x", "--exitfirst", action="store_true", help="stop at the first failure")
+    add("-x", "--exitfirst", action="store_true", help="stop at a failure; old ones run first")
+    add("--repeat", type=command.parse_count, metavar="N", help="new seeds, until one fails")
     add("-v", "--verbose", action="store_true", help="explain every failure, not the first few")
     add("--list", action="store_true", help="list the checks, and run none")
     forms = "write FILE.html, with a diagram of each failure, or FILE.md; may be repeated"

@@ -17,6 +17,7 @@ from pathlib import Path
 
 from labtools import system
 from labtools.catalog import LabId, label
+from labtools.grading import known
 from labtools.grading.grade import Options
 from labtools.grading.machine import Machine
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric
@@ -51,7 +52,12 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 
 def read_options(args: argparse.Namespace, labs: list[LabId], *hidden: Path | None) -> Options:
-    """Return how to grade these labs. This is the only time that the rubric is read."""
+    """Return how to grade these labs. This is the only time that the rubric is read.
+
+    The packages that a teacher's lab asks for are added to those of --with.
+    """
+    asked = (package for lab in labs for package in known.get(lab).packages)
+    args.packages = list(dict.fromkeys([*args.packages, *asked]))
     paths = [str(path.resolve()) for path in (args.rubric, *hidden) if path]
     options = Options(labs, read_rubric(args.rubric), hidden=paths, seed=args.seed)
     options.hurried = bool(args.deadline)

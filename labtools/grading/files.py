@@ -112,3 +112,8 @@ def sources(folder: Path) -> Iterator[Path]:
     for path in sorted(folder.rglob("*.py")):
         if path.is_file() and not path.is_symlink() and "_pb2" not in path.name:
             yield path
+
+
+def verbatim(path: Path) -> str:
+    """Return any file as text, which "surrogateescape" encodes to the very same bytes."""
+    return path.read_bytes().decode("utf-8", "surrogateescape")

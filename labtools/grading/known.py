@@ -1,9 +1,11 @@
 """The labs that this run knows: each package in checks/, and the folders that a teacher has named.
 
-A teacher's folder has TASK.md, checks.py and solution/, and may have given/ and requirements.txt.
+A teacher's folder has TASK.md, checks.py and solution/, and may have given/, data/ and
+requirements.txt.
 """
 
 import argparse
+import functools
 import graphlib
 import importlib
 import importlib.util
@@ -12,6 +14,7 @@ import re
 import sys
 import threading
 import traceback
+import zlib
 from dataclasses import dataclass
 from pathlib import Path
 from types import ModuleType
@@ -19,10 +22,12 @@ from types import ModuleType
 from labtools import catalog
 from labtools.catalog import LabId
 from labtools.grading import checks
-from labtools.grading.files import Unusable, work_files
+from labtools.grading.files import Unusable, verbatim, work_files
 from labtools.grading.harness.lab import CAP, Check, Lab, Signs
 from labtools.grading.results import Test
 
+HELP = "1 to 6, 6b, or the folder of a lab of your own"
+BUNDLED = "grading/bundled"  # in a kit's copy of the package: the teacher's labs, by name
 _loaded: dict[LabId, "KnownLab"] = {}
 _lock = threading.RLock()
 
@@ -35,6 +40,7 @@ class KnownLab:
     lab: Lab
     checks: dict[str, Check]
     folder: Path | None = None  # of a teacher's lab
+    modules: tuple[Path, ...] = ()  # that its checks have imported
 
     @property
     def given(self) -> dict[str, Path]:
@@ -62,6 +68,16 @@ class KnownLab:
         lines = path.read_text("utf-8-sig").splitlines() if path and path.is_file() else []
         return [text for line in lines if (text := re.sub(r"(^|\s)#.*", "", line).strip())]
 
+    def bundle(self) -> dict[str, str]:
+        """Return what another machine needs to run a teacher's checks. That is no solution."""
+        if not (top := self.folder):
+            return {}
+        if leaked := [path for path in self.modules if path.is_relative_to(top / "solution")]:
+            raise Unusable(f"the checks import {leaked[0]}, but no kit may have the solution")
+        paths = [*self.modules, *self.given.values(), *work_files(top / "data")]
+        paths += filter(Path.is_file, [top / "requirements.txt"])
+        return {path.relative_to(top).as_posix(): verbatim(path) for path in paths}
+
     def rubric(self) -> list[Test]:
         """Return the default rubric."""
         return [
@@ -88,6 +104,8 @@ def get(lab: LabId) -> KnownLab:
             for module in pkgutil.iter_modules(package.__path__, f"{package.__name__}."):
                 importlib.import_module(module.name)
             _loaded[lab] = _gathered(package)
+        if lab not in _loaded and lab in _bundled():
+            load(_bundled()[lab])
         if lab not in _loaded:
             raise Unusable(f"there is no lab {catalog.label(lab)}: name its folder in --labs")
         return _loaded[lab]
@@ -95,7 +113,7 @@ def get(lab: LabId) -> KnownLab:
 
 def every() -> list[KnownLab]:
     """Return our labs, and then the teacher's."""
-    return [get(lab) for lab in sorted({*_ours(), *_loaded}, key=catalog.order)]
+    return [get(lab) for lab in sorted({*_ours(), *_bundled(), *_loaded}, key=catalog.order)]
 
 
 def load(folder: Path) -> KnownLab:
@@ -110,7 +128,7 @@ def load(folder: Path) -> KnownLab:
             found = _gathered(_imported(folder), folder)
         except Exception as error:
             raise Unusable(f"{folder / 'checks.py'}: {explain(error, folder)}") from error
-        _loaded[found.id] = found
+        _loaded[found.id] = found  # on a Dask worker, it replaces that of an earlier run
         return found
 
 
@@ -121,11 +139,17 @@ def explain(error: Exception, folder: Path) -> str:
     if isinstance(error, Unusable) and not own:
         return str(error)
     lines = [*traceback.format_list(own), *traceback.format_exception_only(error)]
+    if isinstance(error, AssertionError):
+        lines.append("To fail a check, use require() or expect() instead of assert.")
+    if isinstance(error, ModuleNotFoundError) and (folder / f"{error.name}.py").is_file():
+        lines.append(f"Import a neighbour with a dot: from . import {error.name}")
     return f"Traceback (most recent call last):\n{''.join(lines).rstrip()}"
 
 
 def parse_lab(text: str) -> LabId:
     """Return the lab with this label or in this folder; or raise ArgumentTypeError."""
+    if text.strip("/\\") in _bundled():
+        return text.strip("/\\")
     try:
         return catalog.parse_lab(text)
     except argparse.ArgumentTypeError as error:
@@ -139,9 +163,18 @@ def parse_lab(text: str) -> LabId:
 
 def parse_labs(text: str) -> list[LabId]:
     """Return the labs of a list such as "1,6b,counter/", in order."""
-    return sorted({parse_lab(word) for word in text.split(",")}, key=catalog.order)
+    labs = {parse_lab(word) for word in text.split(",")}
+    return sorted(labs, key=catalog.order)
 
 
+@functools.cache
+def _bundled() -> dict[LabId, Path]:
+    return {
+        path.parent.name: path.parent for path in catalog.PACKAGE.glob(f"{BUNDLED}/*/checks.py")
+    }
+
+
+@functools.cache
 def _ours() -> dict[LabId, str]:
     names = (each.name for each in pkgutil.iter_modules(checks.__path__) if each.ispkg)
     return {catalog.parse_lab(n.removeprefix("lab")): f"{checks.__name__}.{n}" for n in names}
@@ -150,7 +183,7 @@ def _ours() -> dict[LabId, str]:
 def _imported(folder: Path) -> ModuleType:
     """Import a folder's checks.py as a package, so that it can import its neighbours with a dot."""
     # Each process names it alike, since what a gate has learned travels between them as a pickle.
-    name = "_lab_" + re.sub(r"\W", "_", folder.name)
+    name = f"_lab_{zlib.crc32(bytes(folder)):x}"
     for stale in [module for module in sys.modules if module.partition(".")[0] == name]:
         del sys.modules[stale]
     spec = importlib.util.spec_from_file_location(
@@ -179,9 +212,10 @@ def _gathered(package: ModuleType, folder: Path | None = None) -> KnownLab:
                 raise Unusable(f"two checks are called {check.test}")
     ordered = dict(sorted(found.items(), key=lambda pair: pair[1].milestone or float("inf")))
     _validate(labs[0], ordered, is_ours=not folder)
-    return KnownLab(
-        labs[0].name if folder else catalog.parse_lab(labs[0].name), labs[0], ordered, folder
-    )
+    if not folder:
+        return KnownLab(catalog.parse_lab(labs[0].name), labs[0], ordered)
+    files = tuple(Path(module.__file__) for module in inside if module.__file__)
+    return KnownLab(labs[0].name, labs[0], ordered, folder, files)
 
 
 def _validate(lab: Lab, found: dict[str, Check], is_ours: bool) -> None:

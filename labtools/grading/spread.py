@@ -16,12 +16,13 @@ import tempfile
 import threading
 import time
 import uuid
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from distributed import Client, Future, Security
 
-from labtools.grading.command import LATE
+from labtools.grading import known
+from labtools.grading.command import LATE, installed
 from labtools.grading.earlier import edition
 from labtools.grading.grade import Grader, Options, unjudged
 from labtools.grading.machine import Machine
@@ -29,6 +30,7 @@ from labtools.grading.results import LabResult
 from labtools.grading.submissions import Unusable, pack
 
 RETRIES = 3
+_Bundle = tuple[tuple[str, str], ...]  # the names and texts of the files of a teacher's lab
 _starting = threading.Lock()
 
 
@@ -43,7 +45,7 @@ def over_a_cluster(
         for name, (path, options) in work.items():
             try:
                 # As one opaque call, and with a key that no other run has.
-                call = functools.partial(task, pack(path), options, edition())
+                call = functools.partial(task, pack(path), options, edition(), _own_labs(options))
                 tasks[client.submit(call, retries=RETRIES, key=f"grade-{uuid.uuid4()}")] = name
             except OSError as error:
                 yield name, unjudged(options, f"the submission cannot be read: {error}")
@@ -92,6 +94,25 @@ def finishing(client: Client, tasks: list[Future], deadline: float) -> Iterator[
             left -= 1
 
 
+def _own_labs(options: Options) -> list[_Bundle]:
+    return [tuple(files.items()) for lab in options.labs if (files := known.get(lab).bundle())]
+
+
+@functools.cache
+def _unpacked(bundle: _Bundle) -> Path:
+    """Return a folder of the worker that has a teacher's lab."""
+    folder = Path(_machine().enter_context(tempfile.TemporaryDirectory(prefix="lab-")))
+    for name, text in bundle:
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_bytes(text.encode("utf-8", "surrogateescape"))
+    return folder
+
+
+@functools.cache
+def _site(*packages: str) -> str:
+    return _machine().enter_context(installed(list(packages)))
+
+
 @functools.cache
 def _machine() -> Machine:
     """Return the worker's machine: all its tasks share one budget."""
@@ -100,13 +121,17 @@ def _machine() -> Machine:
     return machine
 
 
-def task(packed: tuple[str, bytes], options: Options, wanted: str) -> tuple[list[LabResult], str]:
+def task(
+    packed: tuple[str, bytes], options: Options, wanted: str, own_labs: Sequence[_Bundle] = ()
+) -> tuple[list[LabResult], str]:
     """Grade a submission on a worker; return its results, and what the worker's sandbox lacks."""
     worker = f"the worker on {socket.gethostname()}"
     if edition() != wanted:
         raise Unusable(f"{worker} has version {edition()} of the grader, not {wanted}")
     with _starting:
         machine = _machine()
+        labs = [known.load(_unpacked(bundle)) for bundle in own_labs]
+        options.site = _site(*(package for lab in labs for package in lab.packages))
     with tempfile.TemporaryDirectory(prefix="task-") as folder:
         archive = Path(folder, packed[0])
         archive.write_bytes(packed[1])

@@ -1,0 +1,120 @@
+"""Write a lab of your own: labs author new DIR, then labs author check DIR
+
+docs/authoring.md teaches it. Exit status of `check`: 0 if the lab is sound, 1 if not.
+"""
+
+import argparse
+import re
+import tempfile
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from pathlib import Path
+from textwrap import indent
+
+from labtools.arguments import Parser
+from labtools.catalog import LAB_NAME, PACKAGE
+from labtools.course.files import write_missing
+from labtools.course.starter import starter
+from labtools.grading import command, known, reports, submissions
+from labtools.grading.files import Unusable, work_files
+from labtools.grading.grade import Grader, Options
+from labtools.grading.machine import Machine
+from labtools.grading.results import LOST, LabResult, Test
+
+_EXAMPLE = PACKAGE / "course" / "example"
+_SOLVED = 9  # the highest milestone that a gap can have
+
+
+def _new(folder: Path) -> int:
+    if folder.exists() and (folder.is_file() or any(folder.iterdir())):
+        raise Unusable(f"{folder} is already there: remove it, or choose another name")
+    files = {p.relative_to(_EXAMPLE).as_posix(): p.read_text("utf-8") for p in work_files(_EXAMPLE)}
+    if LAB_NAME.fullmatch(name := folder.resolve().name.lower()):
+        files["checks.py"] = re.sub(r'(?<=Lab\()\s*"\w+"', f'"{name}"', files["checks.py"])
+    for written in write_missing(files, folder):
+        print(f"wrote {folder / written}")
+    print(
+        f"\nChange this working lab into yours, and prove it with:\n    labs author check {folder}"
+    )
+    return 0
+
+
+def _check(args: argparse.Namespace) -> int:
+    lab = known.load(args.folder)
+    starter(lab.id)  # a mistake in the marks shows before any program runs
+    lab.bundle()
+    options = command.read_options(args, [lab.id])
+    tests = options.tests(lab.id)
+    milestones = sorted({test.milestone for test in tests} - {0})
+    with command.installed(args.packages) as options.site, command.this_machine(args) as machine:
+
+        def stage(solved: int) -> LabResult:
+            later = min((k for k in milestones if k > solved), default=_SOLVED)
+            due = [t for t in tests if solved in (0, _SOLVED) or 0 < t.milestone <= later]
+            return _graded(machine, options, lab, solved, due)
+
+        with ThreadPoolExecutor() as executor:
+            try:
+                stages = [0, *milestones, _SOLVED]
+                results = dict(zip(stages, executor.map(stage, stages), strict=True))
+            finally:
+                machine.stop("the run was interrupted")
+    faults = 0
+    for claim, holds, shown in _claims(results, milestones):
+        print(f"{'ok' if holds else 'FAIL':5}{claim}")
+        if not holds and not faults:  # the others often have the same cause
+            print(indent(reports.terminal(shown), "     "), end="\n\n")
+        faults += not holds
+    return int(faults > 0)
+
+
+def _graded(
+    machine: Machine, options: Options, lab: known.KnownLab, solved: int, tests: list[Test]
+) -> LabResult:
+    """Grade the starter with its gaps filled up to a milestone."""
+    with tempfile.TemporaryDirectory(prefix="stage-") as scratch:
+        folder = Path(scratch).resolve()
+        write_missing(starter(lab.id, solved), folder)
+        found = submissions.find_lab(folder, lab.id)
+        return Grader(machine, options).grade_lab(lab.id, found, folder, tests)
+
+
+def _claims(
+    results: dict[int, LabResult], milestones: list[int]
+) -> Iterator[tuple[str, bool, LabResult]]:
+    """Yield each claim, whether it holds, and the results that tell why."""
+
+    def points(lab: LabResult) -> str:
+        return f"{reports.number(lab.score)} of {reports.number(lab.most)} points"
+
+    def is_green(lab: LabResult) -> bool:
+        return all(result.status in ("passed", "unsteady") for result in lab.results)
+
+    def of(lab: LabResult, wanted: range) -> LabResult:
+        return replace(lab, results=[r for r in lab.results if r.test.milestone in wanted])
+
+    whole, start = results[_SOLVED], results[0]
+    yield f"the solution passes every check: {points(whole)}", is_green(whole), whole
+    yield f"the starter does not: {points(start)}", start.score < start.most, start
+    for before, milestone in zip([0, *milestones], milestones, strict=False):
+        earlier = of(results[before], range(milestone, milestone + 1))
+        is_red = any(
+            r.status in (*LOST, "blocked", "remarked", "unjudged") for r in earlier.results
+        )
+        yield f"milestone {milestone} fails before its gaps are filled", is_red, earlier
+        filled = of(results[milestone], range(1, milestone + 1))
+        yield f"milestone {milestone} passes after that", is_green(filled), filled
+    unjudged = [lab for lab in results.values() if not lab.judged]
+    yield "no check ends in an error of its own", not unjudged, [*unjudged, whole][0]
+
+
+def main(argv: list[str] | None = None) -> int:
+    parser = Parser("author", "Write a lab of your own.", "new counter")
+    actions = "new: write a working example; check: prove that solution, starter and checks agree"
+    parser.add_argument("action", choices=["new", "check"], help=actions)
+    parser.add_argument("folder", type=command.parse_path, help="of the lab")
+    command.add_options(parser)
+    args = parser.parse_intermixed_args(argv)
+    is_new = args.action == "new"
+    return command.run("labs author", lambda: _new(args.folder) if is_new else _check(args))

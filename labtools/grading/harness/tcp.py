@@ -1,0 +1,78 @@
+"""A TCP connection of the grader to a program."""
+
+import contextlib
+import select
+import socket
+import struct
+import sys
+
+from labtools.grading.harness.patience import failure, wait
+from labtools.grading.harness.program import ANSWER_TIME, HOST, Program, Stage
+from labtools.grading.harness.trace import GRADER, show_bytes
+
+
+class TcpPeer:
+    """A client that connects to a server's `port`."""
+
+    def __init__(self, scene: Stage, program: Program, lane: str = GRADER) -> None:
+        self.program, self.lane = program, lane
+        self._scene, self._unread, self._has_ended = scene, b"", False
+        self._step("connects", "connect")
+        try:
+            connection = socket.create_connection((HOST, program.port), ANSWER_TIME)
+        except OSError as error:
+            raise failure("the server takes a connection", str(error), program) from None
+        self._socket = scene.enter_context(connection)
+
+    def send(self, data: bytes) -> None:
+        """Send some bytes."""
+        self._step(f"sends `{show_bytes(data)}`", show_bytes(data))
+        with contextlib.suppress(OSError):  # the next wait shows that the connection has ended
+            self._socket.sendall(data)
+
+    def receive(self, end: bytes | int = b"\n", timeout: float = ANSWER_TIME) -> bytes:
+        """Return what comes up to and with these bytes, or so many; raise Failed if it does not."""
+
+        def length() -> int:
+            if isinstance(end, int):
+                return end if len(self._unread) >= end else 0
+            return self._unread.find(end) + len(end) if end in self._unread else 0
+
+        wait(lambda: length() or self._read() or length(), self.program, timeout=timeout)
+        if not (size := length()):
+            wanted = f"{end} bytes" if isinstance(end, int) else f"a reply that ends in {end!r}"
+            then = "the end of the connection" if self._has_ended else f"nothing for {timeout:g} s"
+            raise failure(wanted, f"{self._unread[:200]!r}, then {then}", self.program)
+        data, self._unread = self._unread[:size], self._unread[size:]
+        return data
+
+    def ask(self, data: bytes, end: bytes | int = b"\n", timeout: float = ANSWER_TIME) -> bytes:
+        """Send some bytes; return what `receive` returns."""
+        self.send(data)
+        return self.receive(end, timeout)
+
+    def is_closed(self, timeout: float = ANSWER_TIME) -> bool:
+        """Tell whether the server ends the connection within this time."""
+        return bool(wait(self._read, timeout=timeout))
+
+    def close(self, reset: bool = False) -> None:
+        """End the connection, perhaps as a crashed client does."""
+        self._step(*(("resets its connection", "reset") if reset else ("closes", "close")))
+        if reset:
+            linger = struct.pack("HH" if sys.platform == "win32" else "ii", 1, 0)
+            self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, linger)
+        self._socket.close()
+
+    def _step(self, step: str, message: str) -> None:
+        self._scene.note_step(f"{self.lane} {step}")
+        self._scene.trace.message(self.lane, self.program.lane, message)
+
+    def _read(self) -> bool:
+        """Take in what has come; tell whether the connection has ended."""
+        if not self._has_ended and select.select([self._socket], [], [], 0.02)[0]:
+            data = b""
+            with contextlib.suppress(ConnectionError):
+                data = self._socket.recv(65536)
+            self._unread, self._has_ended = self._unread + data, not data
+            self._scene.trace.message(self.program.lane, self.lane, show_bytes(data) or "close")
+        return self._has_ended

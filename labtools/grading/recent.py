@@ -1,0 +1,38 @@
+"""Which checks of a folder failed when `labs check` last ran them. It is only a cache."""
+
+import contextlib
+import hashlib
+import os
+from pathlib import Path
+
+from labtools.catalog import LabId
+from labtools.grading.results import LOST, PASSED, LabResult
+
+
+def failed(folder: Path, lab: LabId) -> list[str]:
+    """Return their names."""
+    try:
+        return _path(folder, lab).read_text("utf-8").split()
+    except (OSError, ValueError, RuntimeError):
+        return []
+
+
+def remember(folder: Path, lab: LabResult) -> None:
+    """Note the failures of a run, and keep those of checks that it has not judged."""
+    passed = {result.test.test for result in lab.results if result.status in PASSED}
+    lost = [result for result in lab.results if result.status in LOST]
+    names = [name for result in lost for name in (result.test.test, result.witness) if name]
+    names += [name for name in failed(folder, lab.lab) if name not in passed]
+    with contextlib.suppress(OSError, RuntimeError):  # such as a user without a home folder
+        path = _path(folder, lab.lab)
+        if names:
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text("\n".join(dict.fromkeys(names)), "utf-8")
+        else:
+            path.unlink(missing_ok=True)
+
+
+def _path(folder: Path, lab: LabId) -> Path:
+    cache = os.environ.get("XDG_CACHE_HOME") or os.environ.get("LOCALAPPDATA")
+    key = hashlib.sha256(ascii((str(folder), lab)).encode()).hexdigest()[:16]
+    return Path(cache or Path.home() / ".cache", "labs", f"failed-{key}")

@@ -1,0 +1,115 @@
+"""Excuses, invariants and caps: from the outcomes of checks to a lab's points."""
+
+import itertools
+import json
+from dataclasses import replace
+
+import pytest
+
+from labtools.author import check
+from labtools.catalog import ROOT
+from labtools.grading import grade, results
+from labtools.grading.jobs import Outcome
+from labtools.grading.reports import words
+from labtools.grading.scoring import Tally
+from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric
+
+OK, FAILED = Outcome("passed"), Outcome("failed", "an ack", "none")
+IN_A_GAP = Outcome("failed", "an ack", "NotImplementedError: milestone 2")
+BREAKS = Outcome("passed", violations={"rule": Outcome("unsafe", "one leader", "two")})
+
+
+def declared(**fields):
+    return check(points=1, **fields)(lambda scene: None).declared
+
+
+CHECKS = {
+    "save": declared(),
+    "find": declared(excused_by="save"),
+    "move": declared(excused_by="find"),
+    "rule": declared(invariants=[print]),
+}
+
+
+def row(name, points=25, **fields):
+    return results.Test(1, name, points, name, "", **fields)
+
+
+def tallied(outcomes, **rows):
+    """Return the lab's result, which must be the same in whatever order the tests end."""
+    tests, labs = [rows.get(name, row(name)) for name in outcomes], []
+    for order in itertools.permutations(tests):
+        tally = Tally(CHECKS, tests)
+        told = [r for test in order for r in tally.add(test, replace(outcomes[test.test]))]
+        assert len(told) == len(tests)
+        labs.append(results.LabResult(1, "", "", [tally.results[name] for name in outcomes]))
+    assert all(lab == labs[0] for lab in labs)
+    return labs[0]
+
+
+@pytest.mark.parametrize(
+    "outcomes, status",
+    [
+        ({"save": FAILED, "find": FAILED}, "excused by save"),
+        ({"save": FAILED, "find": FAILED, "move": FAILED}, "excused by save"),
+        ({"save": FAILED, "find": OK}, "passed"),
+        ({"save": OK, "find": FAILED}, "failed"),
+        ({"find": FAILED}, "failed"),
+        ({"save": Outcome("unjudged"), "find": FAILED}, "failed"),
+        ({"save": IN_A_GAP, "find": FAILED}, "failed"),
+        ({"save": FAILED, "find": IN_A_GAP}, "failed"),
+        ({"save": FAILED, "find": replace(FAILED, excusable=False)}, "failed"),
+        ({"save": FAILED, "find": Outcome("unsafe")}, "failed: safety was violated"),
+    ],
+)
+def test_a_failure_is_excused_only_by_a_check_that_has_paid(outcomes, status):
+    last = tallied(outcomes).results[-1]
+    assert (words.status(last), last.score) == (status, 0 if "failed" in status else 25)
+
+
+def test_a_check_without_points_excuses_nothing():
+    assert tallied({"save": FAILED, "find": FAILED}, save=row("save", 0)).score == 0
+
+
+@pytest.mark.parametrize("cap, score", [(None, 95), (70, 70), (0, 0), (100, 95)])
+def test_a_violation_in_any_check_costs_the_check_of_its_rule_and_caps_the_lab(cap, score):
+    rule = row("rule", 5, cap=cap, outcome="two leaders")
+    lab = tallied({"save": BREAKS, "rule": OK}, save=row("save", 95), rule=rule)
+    assert ([r.status for r in lab.results], lab.score) == (["passed", "unsafe"], score)
+    assert lab.results[1].seen == "two (in the test: save)"
+    assert ("have seen two leaders" in words.capped(lab)) == (cap is not None)
+
+
+def test_a_violation_of_a_rule_that_is_not_in_the_rubric_is_a_remark():
+    lab = tallied({"save": BREAKS})
+    assert lab.score == 25 and "one leader" in lab.results[0].remarks[0]
+
+
+def test_no_retry_forgives_a_violation():
+    outcome = grade.concluded(replace(OK), [replace(BREAKS, status="failed", delayed=True)])
+    assert list(outcome.violations) == ["rule"]
+
+
+def test_tenths_add_up():
+    lab = tallied({"save": OK, "find": OK}, save=row("save", 0.7), find=row("find", 0.1))
+    assert (lab.score, lab.most) == (0.8, 0.8)
+
+
+def test_only_a_rubric_that_names_a_cap_has_one(tmp_path):
+    capping = next(test for test in read_rubric(DEFAULT_RUBRIC) if test.cap)
+    assert capping.cap == 70
+    assert {test.cap for test in read_rubric(ROOT / "tests/grading/rubric.json")} == {None}
+    for cell, cap in ("", None), ("0", 0), ("50 %", 50):
+        (tmp_path / "r.csv").write_text(
+            f"lab,test,points,cap\n{capping.lab},{capping.test},5,{cell}"
+        )
+        assert read_rubric(tmp_path / "r.csv") == [replace(capping, points=5, cap=cap)]
+
+
+@pytest.mark.parametrize("more, complaint", [([{}], "twice"), ([{"cap": 120}], "0 to 100")])
+def test_a_mistake_in_a_rubric_is_named(tmp_path, more, complaint):
+    first = {"lab": 1, "test": "file_is_saved", "points": 1}
+    rows = [first | more[0], first]
+    (tmp_path / "r.json").write_text(json.dumps(rows))
+    with pytest.raises(Unusable, match=complaint):
+        read_rubric(tmp_path / "r.json")

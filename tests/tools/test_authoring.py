@@ -1,0 +1,162 @@
+"""A teacher's own lab: the one that docs/authoring.md teaches, through every command."""
+
+import json
+import re
+import zipfile
+
+import pytest
+
+from labtools.__main__ import main
+from labtools.catalog import ROOT
+from labtools.course.files import write_missing
+from labtools.course.starter import starter
+from labtools.grading import known
+from labtools.grading.files import Unusable
+from tests.tools.commands import labs, python, score
+
+PAGE = (ROOT / "docs/authoring.md").read_text("utf-8")
+FILES = dict(re.findall(r"(?ms)^`counter/(\S+)`[^\n]*\n\n```\w+\n(.*?)^```", PAGE))
+SECRET = "self.total += request.n"
+
+
+@pytest.fixture(autouse=True)
+def only_this_test_knows_its_labs(monkeypatch):
+    known.every()
+    monkeypatch.setattr(known, "_loaded", dict(known._loaded))
+
+
+@pytest.fixture
+def counter(tmp_path):
+    write_missing(FILES, tmp_path / "counter")
+    return tmp_path / "counter"
+
+
+def change(path, old, new):
+    assert old in path.read_text()
+    path.write_text(path.read_text().replace(old, new))
+
+
+def solved(counter, folder):
+    write_missing(starter(known.load(counter).id, 9), folder)
+    return folder
+
+
+@pytest.mark.slow
+def test_the_example_is_sound(tmp_path):
+    assert main(["author", "new", str(tmp_path / "mylab")]) == 0
+    assert known.load(tmp_path / "mylab").id == "mylab"
+    done = labs("author", "check", tmp_path / "mylab")
+    assert done.returncode == 0, done.stdout
+
+
+@pytest.mark.slow
+def test_author_check_names_a_milestone_that_tests_nothing(counter):
+    change(counter / "solution/server.py", "Milestone 2", "Milestone 1")
+    done = labs("author", "check", counter)
+    assert done.returncode == 1 and "ok   the solution passes every check: 100" in done.stdout
+    assert re.findall("(?m)^FAIL (.*)", done.stdout) == [
+        "milestone 2 fails before its gaps are filled"
+    ]
+
+
+@pytest.mark.slow
+def test_an_error_in_a_check_is_shown_and_not_judged(counter, tmp_path):
+    mine = solved(counter, tmp_path / "mine")
+    change(counter / "checks.py", ".status(", ".state(")
+    done = labs("check", counter, mine, "--only", "R2")
+    assert done.returncode == 2 and "FAIL" not in done.stdout
+    assert re.search(r'(?s)File "checks.py", line \d+.*\.state\(.*AttributeError', done.stdout)
+
+
+@pytest.mark.slow
+@pytest.mark.linux
+def test_a_program_cannot_read_the_solution_and_gets_the_given_files(counter, tmp_path):
+    mine = solved(counter, tmp_path / "mine")
+    (mine / "counter.proto").write_text("spoiled")
+    look = f"import os; assert not os.path.exists({str(counter / 'solution/server.py')!r})\n"
+    change(mine / "server.py", "import sys\n", f"{look}import sys\n")
+    done = labs("check", counter, mine, "--only", "R1")
+    if "no sandbox" in done.stderr:
+        pytest.skip(done.stderr)
+    assert score(done) == (50, 50), done.stdout
+
+
+@pytest.mark.slow
+def test_a_class_is_graded_and_an_invariant_caps_the_mark(counter, tmp_path):
+    invariant = re.search(r"(?s)def totals_differ.*?\n(?=```)", PAGE)[0]
+    change(counter / "checks.py", "Lab, check, expect\n", f"*\n{invariant}")
+    stated = 'points=5, invariants=[totals_differ], outcome="a lost update", '
+    change(counter / "checks.py", "points=20, ", stated)
+    solved(counter, tmp_path / "subs/ann/week 7")
+    bobs = solved(counter, tmp_path / "subs/bob/counter")
+    change(bobs / "server.py", SECRET, f"{SECRET} * (self.total != 5 or request.n != 1)")
+    labs("grade", tmp_path / "subs", tmp_path / "out", "--labs", counter, "--seed", 1)
+    ann, bob = (
+        json.loads((tmp_path / f"out/{n}/results.json").read_text()) for n in ("ann", "bob")
+    )
+    assert (ann["score"], bob["score"]) == (85, 50)
+    assert "have seen a lost update" in (tmp_path / "out/bob/report.html").read_text("utf-8")
+
+
+@pytest.mark.slow
+def test_a_kit_has_no_solution_and_checks_by_the_lab_s_name(counter, tmp_path):
+    (counter / "old_server.py").write_text(SECRET)
+    kit = tmp_path / "kit"
+    assert main(["kit", str(kit), "--labs", str(counter)]) == 0
+    assert not [path for path in kit.rglob("*.*") if path.is_file() and SECRET in path.read_text()]
+    assert (
+        "| 2 | the error | `negative_amount_is_refused` |" in (kit / "counter/TASK.md").read_text()
+    )
+    (kit / "counter/server.py").unlink()
+    solved(counter, kit / "counter")
+    assert score(labs("check", "counter", "counter", "--only", "R1", cwd=kit)) == (50, 50)
+
+
+@pytest.mark.slow
+def test_gradescope_grades_it(counter, tmp_path):
+    main(["kit", "--gradescope", str(tmp_path), "--labs", str(counter)])
+    with zipfile.ZipFile(tmp_path / "autograder.zip") as archive:
+        archive.extractall(tmp_path / "source")
+        command = archive.read("run_autograder").decode().partition("bin/python")[2].split()
+    solved(counter, tmp_path / "submission")
+    python(*command, "--root", tmp_path, cwd=tmp_path / "source")
+    assert json.loads((tmp_path / "results/results.json").read_text())["score"] == 100
+
+
+def test_its_rubric_is_written_and_read(counter, tmp_path, capsys):
+    rubric = str(tmp_path / "rubric.json")
+    assert main(["rubric", rubric, "--labs", str(counter)]) == 0
+    assert main(["check", str(counter), "--list", "--rubric", rubric]) == 0
+    assert "R2 A negative amount is an invalid argument" in capsys.readouterr().out
+
+
+def test_a_given_file_of_any_kind_is_handed_out_whole(counter, tmp_path):
+    (counter / "given/sample.bin").write_bytes(data := bytes(range(256)) + b"\r\n")
+    assert main(["new", str(counter), str(tmp_path / "mine")]) == 0
+    assert (tmp_path / "mine/sample.bin").read_bytes() == data
+
+
+@pytest.mark.parametrize(
+    "file, old, new, complaint",
+    [
+        ("checks.py", "import Lab,", "import Lap,", r'checks.py", line 1'),
+        ("checks.py", 'Lab("counter"', 'Lab("lab7"', "a word in lower case"),
+        ("checks.py", "lab = ", "", "one `lab = Lab"),
+        ("checks.py", "=add_is_counted", '="add"', "excused by add, which is no check"),
+        ("checks.py", "=add_is_counted", '="concurrent_adds_all_count"', "excuse each other"),
+        ("checks.py", "points=50", "points=-1", "points must be"),
+        ("checks.py", "server.py PORT", "main.py PORT", "main.py is neither in"),
+        ("checks.py", "\nlab = ", "from .solution import notes\nlab = ", "no kit may have"),
+        ("solution/server.py", "# Milestone 1:", "# milestone 1:", "expected `# Milestone K"),
+        ("solution/server.py", "# End.\n", "\n", "no `# End.` after"),
+        ("solution/server.py", "# Milestone 1: ", "# ", "no `# Milestone K"),
+        ("solution/server.py", "# ", "# - ", "students would get all of it"),
+    ],
+)
+def test_a_mistake_in_the_lab_is_named(counter, file, old, new, complaint):
+    (counter / "solution/notes.py").touch()
+    change(counter / file, old, new)
+    with pytest.raises(Unusable, match=complaint):
+        lab = known.load(counter)
+        starter(lab.id)
+        lab.bundle()
