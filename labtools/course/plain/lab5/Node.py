@@ -120,11 +120,11 @@ class Node(rpc.NodeServiceServicer):
                     return self.carry_out(method, request)
             if (finger := self.closest_preceding_finger(k)) in tried:
                 break
-            try:
+            with suppress(grpc.RpcError):
                 return getattr(stub(finger), method)(request, TIMEOUT)
-            except grpc.RpcError:  # If that node has left, a new table has another way.
-                tried.append(finger)
-                self.poll()
+            tried.append(finger)
+            with suppress(grpc.RpcError):
+                self.poll()  # If that node has left, a new table has another way.
         context.abort(grpc.StatusCode.UNAVAILABLE, f"node {self.me.id} cannot reach the owner")
 
     def carry_out(self, method: str, request: pb.KeyRequest) -> pb.Result:
@@ -153,7 +153,8 @@ class Node(rpc.NodeServiceServicer):
     def tell_predecessor(self) -> None:
         """Make the predecessor learn of its new successor now, and not at its next poll."""
         with suppress(grpc.RpcError):
-            stub(self.poll()).poll_now(pb.Empty(), TIMEOUT)
+            if (predecessor := self.poll()).address:  # There is none after the last node.
+                stub(predecessor).poll_now(pb.Empty(), TIMEOUT)
 
     def fetch_arc(self) -> None:
         self.poll()
