@@ -4,6 +4,7 @@ Both have their own copy of the grader, and neither has a solution.
 """
 
 import argparse
+import re
 from pathlib import Path
 
 import jinja2
@@ -71,7 +72,7 @@ def for_students(labs: list[LabId], tests: list[Test]) -> Files:
 def task_for_kit(task: str, tests: list[Test]) -> str:
     """Return a task with the kit's command, and with only these checks in its milestones."""
     task = with_checks(task, tests, "none in this kit")
-    return task.replace("labs check", "python -m labtools check")
+    return re.sub(r"labs (?=check|ring|cluster)", "python -m labtools ", task)
 
 
 def for_gradescope(labs: list[LabId], tests: list[Test]) -> Files:

@@ -2,7 +2,7 @@
 
 A follower that hears from no leader begins a new term and asks for votes. A server has one vote in
 a term, and a leader needs a majority. Any two majorities share a server, so no term has two
-leaders. Every message carries its sender's term, from which an outdated server learns that it is.
+leaders. Every message carries its sender's term, so a server that is behind finds out.
 """
 
 import logging
@@ -238,7 +238,7 @@ def main(kind: type[Server] = Server) -> None:
     try:
         raft.run()
     except KeyboardInterrupt:
-        server.stop(0)
+        server.stop(1).wait()
 
 
 if __name__ == "__main__":
