@@ -22,6 +22,7 @@ from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
 GRADER = (
     "*.py",
     "course/__init__.py",
+    "course/gaps.py",
     "grading/**/*.py",
     "grading/reports/templates/[a-z]*",
 )

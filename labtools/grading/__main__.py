@@ -1,6 +1,7 @@
 """Grade a class: labs grade SUBS OUT [--labs 1,3] [--rubric FILE] [--scheduler HOST:PORT] ...
 
 SUBS has a folder or an archive for each submission, or is the export of a learning platform.
+One OUT holds a whole term: each run adds its SUBS to it.
 Exit status: 0 if everything is judged, 2 if not. `--lab N=PATH` runs `labs check N PATH -v`.
 """
 
@@ -9,7 +10,7 @@ import contextlib
 import importlib.util
 import sys
 import tempfile
-from collections.abc import Generator, Iterable
+from collections.abc import Callable, Generator, Iterable
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import replace
 from pathlib import Path
@@ -17,15 +18,19 @@ from pathlib import Path
 from tqdm import tqdm
 
 from labtools.arguments import Parser
-from labtools.catalog import REQUIRED
+from labtools.catalog import REQUIRED, LabId, label
 from labtools.grading import check, command, earlier, reports, submissions
 from labtools.grading.command import parse_path
 from labtools.grading.grade import Grader, Options
 from labtools.grading.known import parse_labs
 from labtools.grading.reports.marks import Sheet
-from labtools.grading.results import VERSION, LabResult
+from labtools.grading.reports.review import Overview, undecided_packages
+from labtools.grading.results import LabResult
 from labtools.grading.submissions import Overrides, Roster, Unusable
-from labtools.grading.submissions.finding import ALSO_FIT
+from labtools.grading.term import intake, older, publishing
+from labtools.grading.term.class_lists import read_class_list
+from labtools.grading.term.downloads import HandIn
+from labtools.grading.term.record import Run, Term
 
 Work = dict[str, tuple[Path, Options]]  # by the name of the submission
 Graded = tuple[str, list[LabResult]]
@@ -35,9 +40,16 @@ def say(line: str) -> None:
     print(reports.plain(line), file=sys.stderr, flush=True)
 
 
-def plan(args: argparse.Namespace, roster: Roster, overrides: Overrides, options: Options) -> Work:
+def plan(
+    args: argparse.Namespace,
+    roster: Roster,
+    overrides: Overrides,
+    options: Options,
+    mapped: dict[tuple[str, LabId], str] | None = None,
+) -> Work:
     """Return the path of each submission, and the options with the teacher's choices for it."""
-    mapped = submissions.read_map(args.map, roster) if args.map else {}
+    if mapped is None:
+        mapped = submissions.read_map(args.map, roster) if args.map else {}
     paths = [submission.path for submission in roster.submissions.values()]
     hidden = [*options.hidden, *(str(path.resolve()) for path in paths if path.is_symlink())]
     work = {}
@@ -49,8 +61,10 @@ def plan(args: argparse.Namespace, roster: Roster, overrides: Overrides, options
     return work
 
 
-def grade_all(work: Work, args: argparse.Namespace) -> Generator[Graded, None, None]:
-    """Yield the results of each submission as soon as they are there."""
+def grade_all(
+    work: Work, args: argparse.Namespace, warn: Callable[[str], object] = str
+) -> Generator[Graded, None, None]:
+    """Yield the results of each submission as they come; `warn` hears what the sandbox lacks."""
     if not work:
         return
     if args.scheduler:
@@ -59,13 +73,15 @@ def grade_all(work: Work, args: argparse.Namespace) -> Generator[Graded, None, N
         yield from over_a_cluster(work, args.scheduler, args.deadline)
         return
     with command.installed(args.packages) as site, command.this_machine(args) as machine:
+        warn(machine.warning)
 
         def grade(name: str) -> Graded:
             path, options = work[name]
             return name, Grader(machine, replace(options, site=site)).grade(path)
 
+        widest = max(len(options.labs) for _, options in work.values())
         # Enough submissions are open that their tests fill the budget.
-        with ThreadPoolExecutor(2 + machine.budget.most // len(args.labs)) as executor:
+        with ThreadPoolExecutor(2 + machine.budget.most // widest) as executor:
             try:
                 for task in as_completed([executor.submit(grade, name) for name in work]):
                     yield task.result()
@@ -88,36 +104,62 @@ def show_progress(sheets: Iterable[Sheet], total: int) -> None:
 
 
 def grade_class(args: argparse.Namespace, scratch: Path) -> int:
-    """Grade what has no results yet, and write all reports; return the exit status."""
-    options = command.read_options(args, args.labs, args.subs, args.out, args.map, args.overrides)
-    roster = submissions.collect(args.subs, scratch, args.out)
-    overrides = submissions.read_overrides(args.overrides, roster, options.rubric)
-    work = plan(args, roster, overrides, options)
-    before = earlier.read(args.out, args.labs)
-    args.out.mkdir(parents=True, exist_ok=True)
-    if older := {name: old for name, old in before.items() if old.version < VERSION}:
-        kept = earlier.keep_older(args.out, older)
-        say(f"an older grader's results of {reports.submissions(len(older))} are kept in {kept}")
-    prints = {name: earlier.fingerprint(*work[name], args.packages) for name in work}
-    graded: dict[str, list[LabResult]] = {}
+    """Add SUBS to the term, grade what needs it, and write all reports; return the exit status."""
+    private = args.subs, args.out, args.map, args.overrides, args.roster
+    options = command.read_options(args, args.labs, *private)
+    with Term(args.out) as term:
+        run = Run(_labs_with_tests(args, options), overrides=args.overrides)
+        run.class_list = read_class_list(args.roster) if args.roster else None
+        kept = older.adopt(term)
+        hand_ins = intake.take_in(term, run, args.subs, scratch, options, args.map)
+        if kept:
+            place, count = earlier.keep_older(args.out, kept), reports.submissions(len(kept))
+            say(f"an older grader's results of {count} are kept in {place}")
+        term.save()
+        _grade_outdated(args, term, hand_ins, options)
+        for account in term:
+            publishing.write_reports_of(term, account)
+        overview = publishing.publish(term, run)
+        roster = term.roster()
+        roster.strays = run.strays
+        return conclude(args, roster, term.graded(), term.overrides(), overview)
+
+
+def _labs_with_tests(args: argparse.Namespace, options: Options) -> list[LabId]:
+    """Return the labs to look for. Without --labs, they are those of the rubric."""
+    without = [lab for lab in options.labs if not options.tests(lab)]
+    if without and args.labs != list(REQUIRED):
+        raise Unusable(f"the rubric {args.rubric} has no test of lab {label(without[0])}")
+    return [lab for lab in options.labs if lab not in without]
+
+
+def _grade_outdated(
+    args: argparse.Namespace, term: Term, hand_ins: list[HandIn], options: Options
+) -> None:
+    """Grade the works in SUBS that have no result by today's rubric, grader and overrides."""
+    by_name = {hand_in.submission.name: hand_in for hand_in in hand_ins if hand_in.works}
+    roster = Roster({name: hand_in.submission for name, hand_in in by_name.items()})
+    decided = {(name, w.lab): w.override for name in by_name for _, w in by_name[name].works}
+    mapped = {(name, lab): to for name in by_name for lab, to in by_name[name].mapped.items()}
+    work: Work = {}
+    for name, (path, own) in plan(args, roster, Overrides(None, decided), options, mapped).items():
+        if labs := by_name[name].outdated(term, own, args.packages):
+            work[name] = path, replace(own, labs=labs)
+    if before := len(by_name) - len(work):
+        say(f"{reports.submissions(before)} graded before")
+    warnings: list[str] = []
 
     def record(name: str, results: list[LabResult]) -> Sheet:
-        if name in older:
-            earlier.note_changes(results, older[name])
-        graded[name] = results
-        reports.write_one(args.out, roster.submissions[name], results, prints[name], overrides)
-        return Sheet.of(roster.submissions[name], results, overrides)
+        hand_in = by_name[name]
+        accounts = hand_in.record(results, work[name][1], args.packages, "".join(warnings))
+        term.save(*accounts)
+        for account in accounts:
+            publishing.write_reports_of(term, account)
+        marks = {result.lab: accounts[0].mark(result.lab) for result in results}
+        return Sheet(hand_in.submission, marks)
 
-    for name in [name for name in work if name in before and before[name].holds(prints[name])]:
-        record(name, before[name].results)
-        del work[name]
-    if graded:
-        say(f"{reports.submissions(len(graded))} graded before")
-    with contextlib.closing(grade_all(work, args)) as outcomes:
+    with contextlib.closing(grade_all(work, args, warnings.append)) as outcomes:
         show_progress((record(*outcome) for outcome in outcomes), len(work))
-    graded = dict(sorted(graded.items()))
-    reports.write_all(args.out, roster, graded, overrides)
-    return conclude(args, roster, graded, overrides)
 
 
 def conclude(
@@ -125,27 +167,26 @@ def conclude(
     roster: Roster,
     graded: dict[str, list[LabResult]],
     overrides: Overrides,
+    overview: Overview | None = None,
 ) -> int:
-    """Say where the results are and what they lack; return the exit status."""
+    """Say where the results are, what has changed and what they lack; return the exit status."""
+    overview = overview or Overview()
+    sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
     if roster.strays:
         say(f"not graded, no folder or archive: {', '.join(roster.strays)}")
-    if all(lab.found.startswith("not found") for results in graded.values() for lab in results):
-        raise Unusable(f"no submission in {args.subs} holds a lab")
+    changes = [f"{name}: {new.describe()}" for name, new in overview.changes() if not new.listed]
+    for line in (*reversed(changes), *overview.facts, *overview.notices):
+        say(line)
     print(f"{reports.submissions(len(graded))}: {args.out / 'index.html'}")
-    if missing := list(reports.missing_packages(graded)):
+    if missing := list(undecided_packages(sheets)):
         names = " ".join([*args.packages, *missing])
         say(f"submissions miss packages; if you know and allow them, add: --with {names}")
-    sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
-    if doubtful := list(reports.needs_review(sheets)):
+    if doubtful := overview.to_review(sheets):
         say(f'{reports.submissions(len(doubtful))} under "Needs review" on that page')
-    first, *others = roster.submissions.values()
-    notes = [note for lab in graded[first.name] for note in lab.notes]
-    if not others and not first.lms and any(ALSO_FIT in note for note in notes):
-        say(f"{first.name} was graded as one student; if it is the class, give it as SUBS")
     unjudged = [sheet.submission.name for sheet in sheets if not sheet.judged]
     if unjudged:
         say(f"not judged, see the reports: {', '.join(unjudged)}")
-    return 2 if roster.strays or unjudged else 0
+    return 2 if roster.strays or unjudged or not overview.is_complete else 0
 
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
@@ -154,6 +195,8 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("subs", nargs="?", type=parse_path, help="a folder of submissions, or a platform's export")
     add("out", nargs="?", type=parse_path, help="where the reports go")
     add("--labs", type=parse_labs, default=list(REQUIRED), help="such as 1,3,6b (default: 1 to 6)")
+    listed = "Moodle's grading worksheet, Canvas's gradebook or a class list, to be filled in"
+    add("--roster", type=parse_path, metavar="FILE", help=listed)
     add("--map", type=parse_path, metavar="FILE", help="CSV of submission, lab, path")
     decisions = "CSV of your points, comments and command lines (default: OUT/overrides.csv)"
     add("--overrides", type=parse_path, metavar="FILE", help=decisions)
@@ -165,6 +208,8 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
         parser.error("expected SUBS and OUT, or --lab N=PATH")
     if args.out and args.out.resolve() == args.subs.resolve():
         parser.error("OUT must be another folder than SUBS")
+    if args.roster and args.out and args.roster.resolve() == (args.out / "gradebook.csv").resolve():
+        parser.error("--roster takes the file from your LMS, not the gradebook.csv in OUT")
     if args.packages and args.scheduler:
         parser.error("--with installs packages on this machine only, not with --scheduler")
     if args.scheduler and not importlib.util.find_spec("distributed"):

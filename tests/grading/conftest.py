@@ -5,6 +5,7 @@ import contextlib
 import pytest
 
 from labtools.grading import command
+from labtools.grading.term import similarity
 from tests.grading.scripted import ScriptedMachine, lab1, write_rubric
 
 
@@ -26,7 +27,8 @@ def subs(tmp_path):
 
 @pytest.fixture
 def machine(monkeypatch):
-    """Let commands in this process use a machine that starts no programs."""
+    """Let commands here use a machine that starts no programs, and compare no sources."""
+    monkeypatch.setattr(similarity, "is_available", lambda: False)
     scripted = ScriptedMachine()
     monkeypatch.setattr(command, "this_machine", lambda args: contextlib.nullcontext(scripted))
     return scripted

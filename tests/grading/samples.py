@@ -81,9 +81,9 @@ def a_class():
     return {
         "ann": [lab(*both("passed"))],
         "bob": [lab(result("acks", "passed"), no_retry)],
-        "cy": [lab(*both("blocked"), fault=no_module)],
+        "cy": [lab(*both("blocked"), fault="Seen: SyntaxError: invalid syntax")],
         "di": [lab(*both("missing"), fault="Lab 1 was not found.")],
-        "ed": [lab(*both("unjudged", seen="ed.rar cannot be unpacked"), fault="unreadable")],
+        "ed": [lab(*both("unjudged", seen="ed.rar cannot be unpacked"), fault=no_module)],
     }
 
 

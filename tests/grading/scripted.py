@@ -18,7 +18,7 @@ HANGS = "import time; time.sleep(300)"
 class ScriptedMachine:
     """Gives each try of a test the next of its outcomes; when there are none, it passes."""
 
-    stopped = ""
+    stopped = warning = ""
     budget = SimpleNamespace(most=1)
 
     def __init__(self, **outcomes):

@@ -1,6 +1,5 @@
 """`labs grade`: marks, going on with an earlier run, and mistakes in the command line."""
 
-import json
 import platform
 import shlex
 import signal
@@ -16,7 +15,6 @@ from labtools.grading import __main__ as grading
 from labtools.grading.jobs import Outcome
 from labtools.waiting import wait_until
 from tests.grading.scripted import HANGS, lab1, python, running, scores
-from tests.support import releases
 
 
 @pytest.fixture
@@ -36,7 +34,7 @@ def files(folder):
 @pytest.mark.slow
 def test_a_right_submission_has_all_points_and_a_wrong_one_gets_reasons(arguments, out):
     result = python("tests.grading", *arguments, "--jobs", 3)
-    assert result.returncode == 0, result.stderr
+    assert result.returncode == 2, result.stderr  # the teacher has to decide on bob's package
     assert scores(out) == {"ann": 25, "bob": 20}
     assert "No module named 'yaml'" in (out / "bob/report.md").read_text()
     assert result.stderr.count("--with") == 1
@@ -100,33 +98,14 @@ def test_the_rubric_is_read_once(machine, arguments, rubric, out):
     assert scores(out) == {"ann": 25, "bob": 25}
 
 
-def test_results_of_other_labs_or_of_a_newer_grader_stay(machine, arguments, out, capsys):
+def test_the_record_of_a_newer_grader_stays(machine, arguments, out, capsys):
     grading.main(arguments)
-    assert grading.main([*arguments, "--labs", "1,4"]) == 2
-    assert f"{out} has results of the labs 1: give another folder" in capsys.readouterr().err
-    stored = out / "ann/results.json"
-    stored.write_text(stored.read_text().replace('"version": ', '"version": 9'))
+    stored = out / "record/ann.json"
+    stored.write_text(stored.read_text().replace('"format": ', '"format": 9'))
     before = files(out)
     assert grading.main(arguments) == 2
     assert "is from a newer grader" in capsys.readouterr().err
     assert files(out) == before
-
-
-@pytest.mark.slow
-@pytest.mark.linux
-def test_results_of_an_older_grader_are_recognised_and_kept(machine, subs, out, rubric, capsys):
-    release = releases.unpacked("cab5e79")
-    rubric.write_text(
-        json.dumps(json.loads((release / "tests/grading/rubric.json").read_text())[:1])
-    )
-    lab1(subs / "bob/week 1", "raise SystemExit")
-    arguments = [str(subs), str(out), "--labs", "1", "--rubric", str(rubric)]
-    assert python("tests.grading", *arguments, cwd=release).returncode == 0
-    before = files(out)
-    assert grading.main(arguments) == grading.main(arguments) == 0
-    assert capsys.readouterr().err.count("an older grader's results of 2 submissions") == 1
-    assert files(out / "grader-version-1") == before
-    assert "version 1 of the grader gave 0 points" in (out / "index.html").read_text()
 
 
 @pytest.mark.parametrize(
@@ -134,6 +113,8 @@ def test_results_of_an_older_grader_are_recognised_and_kept(machine, subs, out, 
     [
         ("--map absent.csv", "absent.csv"),
         ("--labs 2", "has no test of lab 2"),
+        ("--labs 1,4", "has no test of lab 4"),
+        ("--roster absent.csv", "absent.csv"),
         ("--jobs 0", "from 1 on"),
         ("--with numpy --scheduler 127.0.0.1:1", "this machine only"),
         ("--lab 9=here", "from 1 to 6"),

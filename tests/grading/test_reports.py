@@ -121,7 +121,8 @@ def test_the_gradebook_has_the_form_and_the_ids_of_the_lms(tmp_path, lms, lines)
     team = Submission("ann", Path(), (Student("Ян", "7"), Student("=A1", "8")), lms)
     files = write_reports(tmp_path, a_class(), known=[team])
     assert files["gradebook.csv"].startswith("\ufeff" + "\n".join(lines))
-    assert files["gradebook.csv"].splitlines()[-1].strip(",") == "ed"  # unjudged is not 0
+    for line in files["gradebook.csv"].splitlines():  # absent or unjudged is not 0
+        assert not line.startswith(("di,", "ed,")) or "0" not in line
     assert files["summary.csv"].startswith("\ufeffsubmission,lab1,points,most,unjudged,name,id\n")
 
 
@@ -166,7 +167,7 @@ def test_a_report_says_when_its_points_are_not_final(tmp_path):
     decided = write_reports(tmp_path, a_class(), OVERRIDES)
     for page in "report.md", "report.html":
         assert "ed: 0 of 20 points so far, not fully judged" in files[f"ed/{page}"]
-        assert "so far" not in files[f"cy/{page}"] + decided[f"ed/{page}"]
+        assert "so far" not in files[f"di/{page}"] + decided[f"ed/{page}"]
 
 
 def test_the_first_thing_to_do_is_in_the_earliest_milestone():

@@ -68,10 +68,12 @@ def write_all(
     roster: Roster,
     graded: dict[str, list[LabResult]],
     overrides: Overrides | None = None,
+    overview: review.Overview | None = None,
 ) -> None:
     """Write the reports of the class, and an empty overrides file if it has none."""
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
     sheets.sort(key=lambda sheet: sheet.submission.name)
+    overview = overview or review.Overview()
     overrides_file = (overrides and overrides.path) or out / "overrides.csv"
     if not overrides_file.exists():  # with a byte order mark, Excel saves it as UTF-8 again
         write(overrides_file, f"\ufeff{','.join(REQUIRED + OPTIONAL)}\n")
@@ -80,15 +82,17 @@ def write_all(
         sheets=sheets,
         labs=labs_of(sheets),
         strays=roster.strays,
-        review=list(needs_review(sheets)),
-        packages=missing_packages(graded),
+        overview=overview,
+        review=overview.to_review(sheets),
+        by_name={sheet.submission.name: sheet for sheet in sheets},
+        packages=review.undecided_packages(sheets),
         rates=review.failure_rates(sheets),
         overrides_file=overrides_file.name,
     )
-    write(out / "index.html", page)
     write(out / "junit.xml", formats.junit(sheets))
     write(out / "summary.csv", formats.as_csv(formats.summary(sheets)))
-    write(out / "gradebook.csv", formats.as_csv(formats.gradebook(sheets)))
+    write(out / "gradebook.csv", overview.gradebook or formats.as_csv(formats.gradebook(sheets)))
+    write(out / "index.html", page)
 
 
 def write(path: Path, text: str | bytes, durable: bool = False) -> None:

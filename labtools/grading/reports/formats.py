@@ -3,13 +3,14 @@
 import csv
 import io
 import re
-from collections.abc import Iterator
+import time
+from collections.abc import Collection, Iterator
 from typing import Any
 from xml.etree import ElementTree as xml
 
-from labtools.catalog import label
+from labtools.catalog import LabId, label
 from labtools.grading.reports import words
-from labtools.grading.reports.marks import Mark, Sheet, labs_of, rounded
+from labtools.grading.reports.marks import Mark, Sheet, are_final, labs_in_order, labs_of, rounded
 from labtools.grading.reports.words import number, plain
 from labtools.grading.results import PASSED, as_json
 from labtools.grading.submissions.exports import CANVAS, MOODLE, Student
@@ -77,14 +78,15 @@ def junit(sheets: list[Sheet]) -> str:
     for sheet in sheets:
         name = plain(sheet.submission.name)
         suite = xml.SubElement(suites, "testsuite", name=name)
-        for lab in (mark.lab for mark in sheet.marks.values()):
+        for mark in sheet.marks.values():
+            lab = mark.lab
             for result in lab.results:
                 case = xml.SubElement(suite, "testcase", name=plain(result.test.name))
                 case.attrib.update(
                     classname=f"{name}.lab{label(lab.lab)}", time=str(result.seconds)
                 )
                 if result.status not in PASSED:
-                    tag = JUNIT_TAGS.get(result.status, "failure")
+                    tag = JUNIT_TAGS.get(result.status, "error" if mark.lacking else "failure")
                     reason = xml.SubElement(case, tag, message=words.STATUS[result.status])
                     reason.text = plain(lab.fault) or words.explain(result)
         for count, path in {"tests": "*", "failures": "*/failure", "errors": "*/error"}.items():
@@ -94,52 +96,94 @@ def junit(sheets: list[Sheet]) -> str:
 
 
 def summary(sheets: list[Sheet]) -> Table:
-    """Yield a row for each submission; with name and id if an LMS gave them."""
+    """Yield a row for each student; with name, id and late labs if an LMS gave them."""
     labs = labs_of(sheets)
     from_lms = any(sheet.submission.students for sheet in sheets)
+    has_late = any(map(_late, sheets))
     heads = ["submission", *(f"lab{label(lab)}" for lab in labs), "points", "most", "unjudged"]
-    yield heads + ["name", "id"] * from_lms
+    yield heads + ["name", "id"] * from_lms + ["late"] * has_late
     for sheet in sheets:
         submission, marks = sheet.submission, sheet.marks
         points = [number(marks[lab].score) if lab in marks else "" for lab in labs]
         unjudged = " ".join(f"lab{label(lab)}" for lab in marks if not marks[lab].judged)
         row = [submission.name, *points, number(sheet.score), number(sheet.most), unjudged]
-        yield row + [submission.title, submission.ids] * from_lms
+        yield row + [submission.title, submission.ids] * from_lms + [_late(sheet)] * has_late
 
 
-def gradebook(sheets: list[Sheet]) -> Table:
-    """Yield a row for each student, in the form that the class's LMS imports."""
-    labs = labs_of(sheets)
+def _late(sheet: Sheet) -> str:
+    receipts = sheet.submission.receipts
+    return " ".join(f"lab{label(lab)}" for lab in receipts if receipts[lab].late)
+
+
+def gradebook(sheets: list[Sheet], labs: list[LabId] | None = None) -> Table:
+    """Yield the marks of some labs, or of all, in the form that the class's LMS imports.
+
+    An import replaces marks, so it has nothing for a lab that is absent or not judged.
+    """
+    labs = _handed_in(sheets) if labs is None else labs
     heads = [f"Lab {label(lab)}" for lab in labs]
     systems = {sheet.submission.lms for sheet in sheets} - {""}
     rows = [
-        (student, [_final(sheet.marks.get(lab)) for lab in labs], _final(sheet))
+        (sheet, student, [_final(sheet.marks.get(lab)) for lab in labs])
         for sheet in sheets
         for student in sheet.submission.students or [Student(sheet.submission.name)]
     ]
     if systems == {MOODLE}:
         yield ["Identifier", "Full name", "Grade", "Last modified (grade)"]
-        for student, _, total in rows:
-            yield [student.id and f"Participant {student.id}", student.name, total, ""]
+        yield from (row for sheet, student, _ in rows for row in _for_moodle(sheet, student, labs))
     elif systems == {CANVAS}:
         yield ["Student", "ID", "SIS User ID", "SIS Login ID", "Section", *heads]
-        yield from ([student.name, student.id, "", "", "", *points] for student, points, _ in rows)
+        for _, student, points in rows:
+            if all(points) and student.id.isdigit():  # an empty cell would erase a mark
+                yield [student.name, student.id, "", "", "", *points]
     else:
         yield ["Name", "SID", "Email", *heads, "Total"]
-        for student, points, total in rows:
-            yield [student.name, student.id, student.email, *points, total]
+        for sheet, student, points in rows:
+            yield [student.name, student.id, student.email, *points, _total(sheet.marks.values())]
 
 
-def _final(mark: Mark | Sheet | None) -> str:
-    """Return points that can be released; what is not judged must not be imported as 0."""
-    return number(mark.score) if mark and mark.judged else ""
+def with_gaps(sheets: list[Sheet]) -> list[str]:
+    """Return the students who have a mark in some of the class's labs, but not in all."""
+    labs = _handed_in(sheets)
+    given = [(sheet, [_final(sheet.marks.get(lab)) for lab in labs]) for sheet in sheets]
+    return [sheet.submission.name for sheet, points in given if any(points) and not all(points)]
 
 
-def as_csv(table: Table) -> str:
-    """Return a table so that Excel shows every cell as it is."""
+def _handed_in(sheets: list[Sheet]) -> list[LabId]:
+    marks = (item for sheet in sheets for item in sheet.marks.items())
+    return labs_in_order(lab for lab, mark in marks if mark.is_given)
+
+
+def _for_moodle(sheet: Sheet, student: Student, labs: list[LabId]) -> Table:
+    """Yield a student's row for each assignment that has one of these labs."""
+    receipts = sheet.submission.receipts
+    ids = {lab: receipts[lab].id if lab in receipts else student.id for lab in sheet.marks}
+    for participant in dict.fromkeys(ids[lab] for lab in labs if ids.get(lab)):
+        own = [lab for lab in ids if ids[lab] == participant]
+        dates = [sheet.submission.marked.get(lab, 0) for lab in own]
+        total = _total([sheet.marks[lab] for lab in own])
+        yield [f"Participant {participant}", student.name, total, moodle_date(max(dates))]
+
+
+def moodle_date(seconds: float) -> str:
+    """Return a date that Moodle reads in every language. It skips a grade older than its own."""
+    return time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(seconds)) if seconds else ""
+
+
+def _final(mark: Mark | None) -> str:
+    return number(mark.score) if mark and mark.is_given else ""
+
+
+def _total(marks: Collection[Mark]) -> str:
+    return number(sum(mark.score for mark in marks)) if are_final(marks) else ""
+
+
+def as_csv(table: Table, verbatim: bool = False) -> str:
+    """Return a table so that Excel shows every cell as it is, or else with its cells `verbatim`."""
     file = io.StringIO()
     writer = csv.writer(file, lineterminator="\n")
     for row in table:
-        writer.writerow(plain(f"'{cell}" if FORMULA.match(cell) else cell) for cell in row)
+        safe = (plain(f"'{cell}" if FORMULA.match(cell) else cell) for cell in row)
+        writer.writerow(row if verbatim else safe)
     text = file.getvalue()
     return text if text.isascii() else f"\ufeff{text}"  # only then does Excel read UTF-8

@@ -1,8 +1,10 @@
 """Marks: the grader's results with the teacher's overrides applied."""
 
-from dataclasses import dataclass, replace
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass, field, replace
 
-from labtools.catalog import LabId, order
+from labtools.catalog import LabId, label, order
+from labtools.grading.reports.packages import lacking
 from labtools.grading.reports.words import number
 from labtools.grading.results import LabResult, Result
 from labtools.grading.submissions import Overrides, Submission
@@ -23,10 +25,23 @@ class Mark:
         results = [replace(r, score=points.get(r.test.test, r.score)) for r in graded.results]
         self.lab = replace(graded, results=results)
         self.score = rounded(max(0, points.get(WHOLE_LAB, self.lab.score) + override.adjust))
+        self.lacking = lacking(graded)
+
+    @property
+    def is_reviewed(self) -> bool:
+        """Whether the teacher has given the whole lab points or a comment."""
+        return WHOLE_LAB in self.override.points or WHOLE_LAB in dict(self.override.comments)
+
+    @property
+    def is_given(self) -> bool:
+        """Whether it may go into a gradebook, where it replaces what is there."""
+        return self.state not in ("unjudged", "absent")
 
     @property
     def judged(self) -> bool:
-        """Whether the grader or the teacher has decided on every test."""
+        """Whether the grader or the teacher has decided on every test, and on missing packages."""
+        if self.lacking and not self.is_reviewed:
+            return False
         undecided = {r.test.test for r in self.lab.results if r.status == "unjudged"}
         return WHOLE_LAB in self.override.points or undecided <= self.override.points.keys()
 
@@ -46,9 +61,10 @@ class Mark:
         hidden = [r for r in self.lab.results if r.test.visibility != "visible"]
 
         def discreet(result: Result) -> Result:
-            if result.status == "unsafe" and any(r.test.name in result.seen for r in hidden):
-                expected = "no violation of safety in any test"
-                return replace(result, expected=expected, seen="one in a hidden test", trace=[])
+            quotes = (r.test.name in result.seen or r.test.test == result.witness for r in hidden)
+            if result.status == "unsafe" and any(quotes):
+                expected, seen = "no violation of safety in any test", "one in a hidden test"
+                return Result(result.test, result.score, result.status, expected, seen)
             return result
 
         shown = [discreet(r) for r in self.lab.results if r.test.visibility == "visible"]
@@ -64,6 +80,31 @@ class Mark:
         for role, command in override.commands.items():
             lines.append((WHOLE_LAB, f"The {role} was started as: {' '.join(command)}"))
         return [about[test] + text for test, text in lines + override.comments if test in about]
+
+
+@dataclass
+class Entry:
+    """A mark in a student's history."""
+
+    lab: LabId
+    work: int  # 1 for the student's first work on this lab
+    points: float
+    most: float
+    date: float
+    basis: dict[str, str]  # a hash for each cause that a mark can have
+    before: float | None = None  # the mark that it replaces
+    reasons: list[str] = field(default_factory=list)  # for the difference
+    listed: bool = False  # a run has ended since, and has shown it
+    answered: bool = False  # the teacher has changed the work's overrides since
+
+    @property
+    def is_change(self) -> bool:
+        return self.before is not None and self.before != self.points
+
+    def describe(self) -> str:
+        """Return a line on a change."""
+        change = f"from {number(self.before or 0)} to {number(self.points)}"
+        return f"Lab {label(self.lab)}: changed {change} ({', '.join(self.reasons)})"
 
 
 @dataclass
@@ -94,5 +135,14 @@ class Sheet:
         return all(mark.judged for mark in self.marks.values())
 
 
+def are_final(marks: Collection[Mark]) -> bool:
+    """Tell whether the sum of some marks may go into a gradebook."""
+    return all(mark.judged for mark in marks) and any(mark.is_given for mark in marks)
+
+
 def labs_of(sheets: list[Sheet]) -> list[LabId]:
-    return sorted({lab for sheet in sheets for lab in sheet.marks}, key=order)
+    return labs_in_order(lab for sheet in sheets for lab in sheet.marks)
+
+
+def labs_in_order(labs: Iterable[LabId]) -> list[LabId]:
+    return sorted(set(labs), key=order)

@@ -2,6 +2,7 @@
 
 import functools
 import re
+import time
 from typing import TYPE_CHECKING
 
 from labtools.catalog import label
@@ -23,6 +24,10 @@ def markdown_text(text: str) -> str:
     return text.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")
 
 
+def _date(seconds: float) -> str:
+    return time.strftime("%Y-%m-%d %H:%M", time.localtime(seconds))
+
+
 @functools.cache
 def _environment() -> "jinja2.Environment":
     import jinja2  # here, since a check on the terminal needs no template
@@ -36,7 +41,7 @@ def _environment() -> "jinja2.Environment":
         keep_trailing_newline=True,
     )
     environment.filters.update(
-        number=words.number, label=label, plain=words.plain, text=markdown_text
+        number=words.number, label=label, plain=words.plain, text=markdown_text, date=_date
     )
     environment.globals.update(words=words, Diagram=Diagram, LOST=LOST)
     return environment

@@ -1,35 +1,19 @@
 """What the teacher should see before the marks are released."""
 
 import re
-import sys
 from collections import Counter, defaultdict
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from labtools.catalog import LabId, label
 from labtools.grading.reports import words
-from labtools.grading.reports.marks import Mark, Sheet
+from labtools.grading.reports.marks import Entry, Mark, Sheet
+from labtools.grading.reports.packages import NO_MODULE, lacking
 from labtools.grading.results import BUSY, LOST, PASSED, VERSION, LabResult, Test
 from labtools.grading.submissions.finding import NO_PROGRAM
-from labtools.grading.submissions.overrides import WHOLE_LAB
 
 MANY = 5  # tests with one cause, which may be a habit that the checks do not know
-NO_MODULE = re.compile(r"No module named '([A-Za-z]\w*)'", re.ASCII)
-PACKAGE_OF = {  # modules that pip knows under another name
-    "Crypto": "pycryptodome",
-    "PIL": "pillow",
-    "bs4": "beautifulsoup4",
-    "cv2": "opencv-python",
-    "dateutil": "python-dateutil",
-    "dotenv": "python-dotenv",
-    "grpc_reflection": "grpcio-reflection",
-    "sklearn": "scikit-learn",
-    "yaml": "pyyaml",
-}
-# Usual names of a student's own files. If one is missing, a stranger's package is no help.
-OWN_MODULE = re.compile(
-    r".*_pb2.*|(lab|week).*|client|common|config|const(ants)?|helpers?|protos?|server|src|utils?"
-)
 
 
 @dataclass
@@ -45,29 +29,71 @@ class Rate:
         return round(100 * self.failed / self.ran)
 
 
+class Reason(NamedTuple):
+    text: str
+    link: str = ""  # to a page in OUT that shows more
+
+
+@dataclass
+class Overview:
+    """What the teacher's page says of a term, beside the marks."""
+
+    facts: list[str] = field(default_factory=list)
+    notices: list[str] = field(default_factory=list)  # for review, about no one student
+    reasons: dict[str, list[Reason]] = field(default_factory=dict)  # for review, by student
+    history: dict[str, list[Entry]] = field(default_factory=dict)  # by student
+    files: list[str] = field(default_factory=list)  # to upload, beside the gradebook
+    gradebook: str = ""  # its text, unless it is that of all marks
+    is_complete: bool = True  # the gradebook has a place for each mark
+
+    def to_review(self, sheets: list[Sheet]) -> list[tuple[Sheet, list[Reason]]]:
+        """Return each student who needs a look, with the term's reasons and the results'."""
+        of_results = {sheet.submission.name: texts for sheet, texts in needs_review(sheets)}
+        listed = []
+        for sheet in sheets:
+            name = sheet.submission.name
+            if reasons := [*self.reasons.get(name, []), *map(Reason, of_results.get(name, []))]:
+                listed.append((sheet, reasons))
+        return listed
+
+    def changes(self) -> list[tuple[str, Entry]]:
+        """Return each mark that differs from the one before, with its student; the newest first."""
+        marks = [(name, entry) for name in self.history for entry in self.history[name]]
+        return sorted((mark for mark in marks if mark[1].is_change), key=lambda m: -m[1].date)
+
+
+def some(names: list[str]) -> str:
+    """Return the first names of a list, and how many more it has."""
+    return ", ".join(names[:10]) + f" and {len(names) - 10} more" * (len(names) > 10)
+
+
 def needs_review(sheets: list[Sheet]) -> Iterator[tuple[Sheet, list[str]]]:
     """Yield each submission that needs a look, with the reasons."""
     due = {lab for sheet in sheets for lab, mark in sheet.marks.items() if mark.state != "absent"}
-    handed_in = Counter(student for sheet in sheets for student in sheet.submission.students)
     for sheet in sheets:
         labs: dict[str, list[str]] = defaultdict(list)  # by reason, so that each is given once
         for lab, mark in sheet.marks.items():
             for reason in _reasons(mark) if lab in due or mark.lab.notes else ():
                 labs[reason].append(label(lab))
         reasons = [f"Lab {', '.join(labels)}: {reason}" for reason, labels in labs.items()]
-        twice = [student for student in sheet.submission.students if handed_in[student] > 1]
-        reasons += [f"{student.name} has more than one submission" for student in twice]
         if reasons:
             yield sheet, reasons
 
 
 def _reasons(mark: Mark) -> list[str]:
-    lab, override = mark.lab, mark.override
+    lab = mark.lab
     if not mark.judged:
-        why = (result.seen or lab.fault for result in lab.results if result.status == "unjudged")
-        return [*dict.fromkeys(f"not judged: {words.cause(text)}" for text in why), *lab.notes]
-    if WHOLE_LAB in override.points or WHOLE_LAB in dict(override.comments):
-        return []  # the teacher has had a look
+        why = [words.cause(r.seen or lab.fault) for r in lab.results if r.status == "unjudged"]
+        if mark.lacking:
+            why.append(
+                f"a program cannot import {', '.join(mark.lacking)}; allow it with --with, give "
+                f"points, or write a comment to accept the {words.number(mark.score)} points"
+            )
+        return [*dict.fromkeys(f"not judged: {text}" for text in why), *lab.notes]
+    too_high = f"your adjustment gives {words.points(mark.score, lab.most)}"
+    excess = [too_high] * (mark.score > lab.most)
+    if mark.is_reviewed:
+        return excess
     unsteady = "; ".join(result.test.name for result in lab.results if result.status == "unsteady")
     busy = "; ".join(result.test.name for result in lab.results if BUSY in result.seen)
     modules = ", ".join(sorted({m for r in lab.results for m in NO_MODULE.findall(r.seen)}))
@@ -85,7 +111,7 @@ def _reasons(mark: Mark) -> list[str]:
         f"failed on a busy machine; delete its folder in OUT to grade again: {busy}": bool(busy),
         "graded by an older version of the grader": lab.version < VERSION,
     }
-    return [reason for reason, holds in reasons.items() if holds] + lab.notes
+    return [reason for reason, holds in reasons.items() if holds] + excess + lab.notes
 
 
 def _shared_cause(lab: LabResult) -> str:
@@ -103,10 +129,14 @@ def missing_packages(graded: dict[str, list[LabResult]]) -> dict[str, int]:
     """Return the packages that programs could not import, with the number of submissions."""
     counts: Counter[str] = Counter()
     for labs in graded.values():
-        texts = [lab.fault for lab in labs] + [r.seen for lab in labs for r in lab.results]
-        modules = set(NO_MODULE.findall("\n".join(texts))) - sys.stdlib_module_names
-        counts.update(PACKAGE_OF.get(m, m) for m in modules if not OWN_MODULE.fullmatch(m.lower()))
+        counts.update({package for lab in labs for package in lacking(lab)})
     return dict(sorted(counts.items()))
+
+
+def undecided_packages(sheets: list[Sheet]) -> dict[str, int]:
+    """Return the missing packages of the labs on which the teacher has not decided."""
+    marks = {sheet.submission.name: sheet.marks.values() for sheet in sheets}
+    return missing_packages({name: [m.lab for m in marks[name] if not m.judged] for name in marks})
 
 
 def failure_rates(sheets: list[Sheet]) -> dict[LabId, list[Rate]]:

@@ -11,7 +11,7 @@ from labtools.grading.submissions.finding import LABS
 from labtools.grading.submissions.roster import Roster
 
 REQUIRED = "submission", "lab"
-OPTIONAL = "test", "points", "adjust", "program", "command", "comment"
+OPTIONAL = "test", "points", "adjust", "program", "command", "comment", "work"
 WHOLE_LAB = ""  # in the place of a test's name
 
 
@@ -58,15 +58,17 @@ def read_overrides(path: Path | None, roster: Roster, rubric: list[Test]) -> Ove
         with tables.located(place):
             name, lab = _key(row, roster)
             override = overrides.labs.setdefault((name, lab), Override())
-            _apply(row, override, lab, [test for test in rubric if test.lab == lab])
+            apply_row(row, override, lab, [test for test in rubric if test.lab == lab])
     return overrides
 
 
 def _key(row: tables.Row, roster: Roster) -> tuple[str, LabId]:
-    return roster.resolve(row["submission"]), tables.parse_lab(row["lab"])
+    word, lab = row["submission"], tables.parse_lab(row["lab"])
+    return next(iter(roster.members(word, lab)), "") or roster.resolve(word), lab
 
 
-def _apply(row: tables.Row, override: Override, lab: LabId, tests: list[Test]) -> None:
+def apply_row(row: tables.Row, override: Override, lab: LabId, tests: list[Test]) -> None:
+    """Add what a row says to an override; raise ValueError if it cannot be applied."""
     if row.keys().isdisjoint({"points", "adjust", "command", "comment"}):
         raise ValueError("it has nothing under points, adjust, command or comment")
     subject = WHOLE_LAB
@@ -100,6 +102,8 @@ def _points(text: str, most: float) -> float:
 
 
 def _role(word: str, lab: LabId) -> str:
+    if lab not in LABS:
+        raise ValueError(f"a command needs the folder of lab {label(lab)} in --labs")
     roles = [role for role in LABS[lab].roles if role in word.lower()]
     if len(roles) != 1:
         raise ValueError(f"write under 'program' which it starts: {' or '.join(LABS[lab].roles)}")

@@ -8,6 +8,7 @@ from collections.abc import Container
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from labtools.catalog import LabId
 from labtools.grading.files import (
     IGNORED,
     Unusable,
@@ -46,7 +47,8 @@ class Submission:
     lms: str = ""
     receipt: Receipt = Receipt()  # in a download
     fault: str = ""  # why some of its files could not be taken out of the download
-    receipts: dict[int, Receipt] = field(default_factory=dict)  # in the term, by lab
+    receipts: dict[LabId, Receipt] = field(default_factory=dict)  # in the term, by lab
+    marked: dict[LabId, float] = field(default_factory=dict)  # when each lab got its last mark
     also_known_as: tuple[str, ...] = ()
 
     @property
@@ -84,7 +86,7 @@ class Roster:
             new.name = f"{wanted} ({count})"
         self.submissions[new.name] = new
 
-    def members(self, word: str, lab: int) -> list[str]:
+    def members(self, word: str, lab: LabId) -> list[str]:
         """Return the students who have handed in a lab as the group that a word stands for."""
         return [
             name

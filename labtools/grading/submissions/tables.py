@@ -7,6 +7,7 @@ import difflib
 import io
 import re
 import unicodedata
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
@@ -71,6 +72,24 @@ def read_table(
             if first and any(cells[len(header) :]):
                 raise ValueError("it has more cells than the header: quote cells that have a comma")
             yield place, filled(dict(zip(header, cells, strict=False)), required)
+
+
+def read_cells(path: Path) -> list[list[str]]:
+    """Return the rows of a CSV file that have any content, with their cells as they are."""
+    text = re.sub(r"\Asep=.", "", read_text(path))  # Excel's hint
+
+    def rows(delimiter: str) -> list[list[str]]:
+        reader = csv.reader(io.StringIO(text), delimiter=delimiter)
+        return [row for row in reader if "".join(row).strip()]
+
+    def fit(table: list[list[str]]) -> tuple[int, int]:
+        """Return how many rows have the commonest number of cells, and that number."""
+        widths = Counter(len(row) for row in table if len(row) > 1)
+        return max(((count, width) for width, count in widths.items()), default=(0, 0))
+
+    if text.count('"') % 2:
+        raise ValueError("a closing quote is missing")
+    return max(map(rows, DELIMITERS), key=fit)
 
 
 def _split(text: str, required: Sequence[str]) -> dict[int, list[str]]:

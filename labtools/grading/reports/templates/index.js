@@ -1,6 +1,6 @@
 const rows = [...document.querySelectorAll("tr.row")];
 const reportOf = new Map(rows.map((row) => [row, row.nextElementSibling]));
-const heads = document.querySelectorAll("th");
+const heads = document.querySelectorAll("#marks th");
 
 for (const row of rows) {
   const toggle = () => row.setAttribute("aria-expanded", reportOf.get(row).classList.toggle("open"));
@@ -14,5 +14,5 @@ heads.forEach((head, column) => head.addEventListener("click", () => {
   head.setAttribute("aria-sort", sign > 0 ? "ascending" : "descending");
   const value = (row) => row.cells[column].dataset.value;
   rows.sort((a, b) => sign * (column ? value(a) - value(b) : value(a).localeCompare(value(b))));
-  document.querySelector("tbody").append(...rows.flatMap((row) => [row, reportOf.get(row)]));
+  document.querySelector("#marks tbody").append(...rows.flatMap((row) => [row, reportOf.get(row)]));
 }));

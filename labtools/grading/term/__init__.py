@@ -1,0 +1,8 @@
+"""A term of grading: one record in OUT, to which downloads add, and from which all reports come.
+
+record       students, their works by lab, and every mark with its date and its reasons
+older        takes the results of earlier releases into the record
+class_lists  reads the LMS's list of the class; students finds a submission's students
+intake       enters a download's works; decisions ties the overrides to works
+publishing   writes the pages, with gradebook, feedback and similarity
+"""

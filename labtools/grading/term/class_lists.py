@@ -1,0 +1,183 @@
+"""Read the file of --roster: Moodle's grading worksheet, Canvas's gradebook, or a class list.
+
+Moodle  Identifier,Full name,Email address,Status,Group,Grade,Maximum grade,...
+        Participant 123,Jane Doe,jane@example.org,Submitted for grading,Team A,,100.00,...
+Canvas  Student,ID,SIS User ID,SIS Login ID,Section,Lab 1 (456),...
+            Points Possible,,,,,100.00,...
+list    Name,ID,Email,Group
+
+Moodle translates every heading, so its columns are found by their order and their content.
+"""
+
+import re
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from labtools.grading.submissions import Student, Unusable, tables
+from labtools.grading.submissions.exports import CANVAS, MOODLE
+
+_PARTICIPANT = re.compile(r"([^\d]*[^\W\d]\W*)(\d+)(?:\.0)?")
+_EMAIL = re.compile(r"[^@\s]+@[^@\s]+")
+_STATUS = "status", "statut", "estado", "stato", "статус"  # in a worksheet without names
+_HEADINGS = {
+    "name": r"(full|student)?name|student",
+    "first": r"(first|given|fore)name",
+    "last": r"(last|family|sur)name",
+    "id": r"s?id|idnumber|student(id|number|no)",
+    "email": r"e?mail(address)?",
+    "group": r"groups?|team",
+}
+
+
+@dataclass
+class Line:
+    """A student's row. `cells` is the very list that the table has."""
+
+    student: Student
+    cells: list[str]
+    groups: list[str] = field(default_factory=list)  # the cells that may name the student's group
+    keys: list[str] = field(default_factory=list)  # the school's ids and logins
+    account: str = ""  # its name, once it is found
+
+
+@dataclass
+class ClassList:
+    """A file with a row for each student. All cells are kept as they were read."""
+
+    path: Path
+    lms: str
+    table: list[list[str]]  # the header is first
+    lines: list[Line]
+    grade: int = 0  # Moodle's column, which that of the maximum follows
+    modified: int = 0  # Moodle's column for the date of the grade
+    maxima: list[str] = field(default_factory=list)  # Canvas's row "Points Possible"
+
+
+def read_class_list(path: Path) -> ClassList:
+    """Return the class in a CSV file; raise Unusable if it is unclear."""
+    with tables.located(str(path)):
+        rows = tables.read_cells(path)
+        for reader in _canvas, _moodle, _plain:
+            for top in range(min(len(rows), 10)):  # Excel's users put a title above the header
+                width = max(map(len, rows[top:]))
+                table = [row + [""] * (width - len(row)) for row in rows[top:]]
+                if found := reader(path, _without_empty_columns(table)):
+                    _check_ids(found.lines)
+                    return found
+    raise Unusable(
+        f"{path} is neither Moodle's grading worksheet, nor Canvas's gradebook export, "
+        "nor a class list whose header has name, id or email"
+    )
+
+
+def number_in(cell: str) -> float | None:
+    """Return the number in a cell of an LMS, which has a decimal point or comma; else None."""
+    hit = re.fullmatch(r"(-?\d[\d.,]*?)(?:[.,](\d+))?", "".join(cell.split()))
+    return float(f"{re.sub('[.,]', '', hit[1])}.{hit[2] or 0}") if hit else None
+
+
+def _without_empty_columns(table: list[list[str]]) -> list[list[str]]:
+    columns = [column for column in zip(*table, strict=True) if "".join(column).strip()]
+    return list(map(list, zip(*columns, strict=True)))
+
+
+def _canvas(path: Path, table: list[list[str]]) -> ClassList | None:
+    header = [_word(cell) for cell in table[0]]
+    names = 2 if header[:2] == ["lastname", "firstname"] else 1
+    if header[: names + 1] not in (["student", "id"], ["lastname", "firstname", "id"]):
+        return None
+    if "section" not in header:
+        return None
+    lines = [
+        Line(
+            Student(", ".join(map(_text, row[:names])), _id(row[names])),
+            row,
+            [],
+            _keys(header, row),
+        )
+        for row in table[1:]
+        if row[names].strip()
+    ]
+    maxima = next((row for row in table if _word(row[0]) == "pointspossible"), [])
+    return ClassList(path, CANVAS, table, lines, maxima=maxima)
+
+
+def _keys(header: list[str], row: list[str]) -> list[str]:
+    return [cell for title, cell in zip(header, row, strict=True) if title.startswith("sis")]
+
+
+def _moodle(path: Path, table: list[list[str]]) -> ClassList | None:
+    header, *rows = table
+    dates = [i for i, cell in enumerate(header) if i > 3 and re.search(r"[)）]\s*$", cell)]
+    hits = [hit for row in rows if (hit := _PARTICIPANT.fullmatch(_text(row[0])))]
+    if not dates or not hits or _PARTICIPANT.fullmatch(_text(header[0])):
+        return None
+    rows = [row for row in rows if _PARTICIPANT.fullmatch(_text(row[0]))]
+
+    def holds(column: int, test: Callable[[str], object]) -> bool:
+        return all(test(row[column].strip()) for row in rows)
+
+    # Only the maximum is the same number in each row, and has no number after it.
+    maxima = [
+        i
+        for i in range(3, dates[0])
+        if holds(i, number_in)
+        and len({number_in(row[i]) for row in rows}) == 1
+        and not holds(i + 1, number_in)
+        and holds(i - 1, lambda cell: not cell or number_in(cell) is not None)
+    ]
+    if not maxima:
+        raise ValueError("it has no maximum grade: let the assignment use points, not a scale")
+    grade = maxima[-1] - 1
+    modified = max(dates, key=lambda i: (_word(header[grade]) in _word(header[i]), i))
+    has_names = grade > 2 and _word(header[1]) not in _STATUS
+    lines = []
+    for hit, row in zip(hits, rows, strict=True):
+        about = list(map(_text, row[1 + has_names : grade]))
+        email = next(filter(_EMAIL.fullmatch, about), "")
+        name = _text(row[1]) if has_names else hit[1].strip()
+        lines.append(Line(Student(name, hit[2], email), row, about))
+    return ClassList(path, MOODLE, table, lines, grade, modified)
+
+
+def _plain(path: Path, table: list[list[str]]) -> ClassList | None:
+    columns = {
+        key: place
+        for place, cell in reversed(list(enumerate(table[0])))
+        for key, pattern in _HEADINGS.items()
+        if re.fullmatch(pattern, _word(cell))
+    }
+    if not columns.keys() - {"group"}:
+        return None
+    lines = []
+    for row in table[1:]:
+        cell = dict.fromkeys(_HEADINGS, "") | {key: _text(row[i]) for key, i in columns.items()}
+        name = cell["name"] or f"{cell['first']} {cell['last']}".strip()
+        if name := name or cell["id"] or cell["email"]:
+            student = Student(name, _id(cell["id"]), cell["email"])
+            lines.append(Line(student, row, [cell["group"]], [student.id]))
+    return ClassList(path, "", table, lines)
+
+
+def _check_ids(lines: list[Line]) -> None:
+    seen: set[str] = set()
+    for student in (line.student for line in lines):
+        if student.id in seen:
+            raise ValueError(f"the id {student.id} is in two rows: keep one of them")
+        seen |= {student.id} - {""}
+
+
+def _id(cell: str) -> str:
+    if re.fullmatch(r"\d([.,]\d+)?E\+\d+", _text(cell), re.I):
+        raise ValueError(f"Excel has shortened an id to {cell}: give the file as it was downloaded")
+    grouped = re.fullmatch(r"\d{1,3}([ ,.']\d{3})+", _text(cell))
+    return re.sub(r"\D", "", cell) if grouped else re.sub(r"(?<=\d)[.,]0+$", "", _text(cell))
+
+
+def _text(cell: str) -> str:
+    return " ".join(cell.split())
+
+
+def _word(heading: str) -> str:
+    return re.sub(r"[\W_]", "", heading).casefold()

@@ -1,0 +1,164 @@
+"""Tie each row of the overrides to the work that it was written for.
+
+The file belongs to the teacher and is never changed, so the record keeps the ties. A row that is
+new was written for the work that the teacher could see, which is the one that counted before this
+run. The column `work` names another.
+"""
+
+from collections import defaultdict
+from collections.abc import Container
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from labtools.catalog import LabId, label
+from labtools.grading.grade import Options, unjudged
+from labtools.grading.results import Test
+from labtools.grading.submissions import Roster, tables
+from labtools.grading.submissions.exports import MOODLE, Receipt
+from labtools.grading.submissions.overrides import OPTIONAL, REQUIRED, Override, apply_row
+from labtools.grading.term.record import NOTHING, Account, Term, Work
+
+
+@dataclass
+class _Row:
+    place: str
+    cells: tables.Row  # without submission and lab
+    back: int | None  # 0 if it names the last work, 1 for the one before
+
+
+def tie(
+    term: Term, path: Path | None, options: Options, seen: Container[int], due: Container[int]
+) -> None:
+    """Give each work its overrides; raise Unusable for a row that cannot be applied.
+
+    Args:
+        seen: the `id` of each work that the record had before this run.
+        due: the `id` of each work that this run grades by its rubric.
+    """
+    is_default = not path or path.resolve() == (term.out / "overrides.csv").resolve()
+    source = str(path.resolve()) if path and not is_default else ""
+    rows = _read(term, path, options) if path else {}
+    for account in term:
+        for lab, current in account.current.items():
+            own = rows.get((account.name, lab), [])
+            if not own and current.rows_file != source:
+                continue  # each week may have a file of its own
+            works = account.works_on(lab)
+            tied = _assign(own, works, seen)
+            is_edited = [row.cells for row in tied[-1]] != current.rows
+            if id(current) in due:
+                current.override = _override(tied[-1], lab, options.tests(lab))
+            elif is_edited:
+                current.override = _override(tied[-1], lab, _tests_of(current))
+            if is_edited and tied[-1] and (last := account.last_mark(lab)):
+                last.answered = True
+            for work, of_work in zip(works, tied, strict=True):
+                work.rows, work.rows_file = [row.cells for row in of_work], source
+
+
+def lapsed(account: Account, lab: LabId) -> list[str]:
+    """Return a line for each override that new work has put out of force, and that is undecided."""
+    *before, _ = works = account.works_on(lab)
+    return [
+        f"your override ({', '.join(f'{key} {row[key]}' for key in said)}) was for work {number} "
+        f"and does not apply to work {len(works)}: delete its row, or write under `work` the "
+        "number of the work that it is for"
+        for number, work in enumerate(before, 1)
+        for row in work.rows
+        if "work" not in row and (said := [k for k in ("points", "adjust", "command") if k in row])
+    ]
+
+
+def _read(term: Term, path: Path, options: Options) -> dict[tuple[str, LabId], list[_Row]]:
+    roster, rows = term.roster(), defaultdict(list)
+    graded = {work.lab: _tests_of(work) for account in term for work in account.works}
+    for place, cells in tables.read_table(path, REQUIRED, OPTIONAL):
+        with tables.located(place):
+            word, lab = cells.pop("submission"), tables.parse_lab(cells.pop("lab"))
+            cells = {column: cell for column, cell in cells.items() if column in OPTIONAL}
+            accounts = _concerned(term, roster, word, lab, "command" in cells)
+            if lab not in accounts[0].current:
+                tests = graded.get(lab) or options.tests(lab)
+                if tests:
+                    apply_row(cells, Override(), lab, tests)
+                if lab not in graded or "points" not in cells:
+                    continue  # it waits for the work
+                _not_handed_in(accounts[0], lab, replace(options, rubric=tests))
+            back = _back(cells, accounts[0], lab)
+        for account in accounts:
+            rows[account.name, lab].append(_Row(place, cells, back))
+    return rows
+
+
+def _not_handed_in(account: Account, lab: LabId, options: Options) -> None:
+    """Add an empty work, to which the teacher can give points."""
+    [result] = unjudged(replace(options, labs=[lab]), "")
+    result.found, result.fault = "not found: it was not handed in", "Nothing was handed in."
+    for row in result.results:
+        row.status = "missing"
+    receipt = Receipt(account.lms, id=account.student.id if account.lms != MOODLE else "")
+    account.works.append(Work(receipt, result, upload="nothing"))
+
+
+def _concerned(
+    term: Term, roster: Roster, word: str, lab: LabId, is_command: bool
+) -> list[Account]:
+    """Return the students of a row: one, or all members of a group."""
+    names = roster.members(word, lab) or [roster.resolve(word)]
+    work = term.accounts[names[0]].current.get(lab)
+    # A group's work runs once for all. In earlier releases, a member's name stood for the group.
+    if work and work.receipt.group and (is_command or work.adopted):
+        names = list(dict.fromkeys(names + roster.members(work.receipt.name, lab)))
+    return [term.accounts[name] for name in names]
+
+
+def _back(cells: tables.Row, account: Account, lab: LabId) -> int | None:
+    if "work" not in cells:
+        return None
+    number, count = tables.parse_number(cells["work"], "work"), len(account.works_on(lab))
+    if number not in range(1, count + 1):
+        raise ValueError(f"'work' takes 1 to {count} for lab {label(lab)} here, not {number}")
+    return count - int(number)
+
+
+def _assign(rows: list[_Row], works: list[Work], seen: Container[int]) -> list[list[_Row]]:
+    """Return the rows of each work."""
+    tied: list[list[_Row]] = [[] for _ in works]
+    left = [[_essence(cells) for cells in work.rows if "work" not in cells] for work in works]
+    visible = max((i for i, work in enumerate(works) if id(work) in seen), default=-1)
+    for row in rows:
+        essence = _essence(row.cells)
+        known = [i for i in range(len(works)) if essence in left[i]]
+        if row.back is not None:
+            place = max(0, len(works) - 1 - row.back)
+        elif known:
+            place = known[-1]
+            left[place].remove(essence)
+        else:
+            is_for_late_work = works[visible].content == NOTHING and "points" not in row.cells
+            place = -1 if is_for_late_work else visible
+        tied[place].append(row)
+    return tied
+
+
+def _essence(cells: tables.Row) -> dict[str, object]:
+    """Return what a row says, whatever Excel makes of its numbers or the teacher of its comment."""
+    said: dict[str, object] = {key: cell for key, cell in cells.items() if key != "comment"}
+    for column in cells.keys() & {"points", "adjust"}:
+        try:
+            said[column] = tables.parse_number(cells[column], column)
+        except ValueError:  # `_override` reports it, with the place
+            continue
+    return said if said.keys() - {"test"} else dict(cells)
+
+
+def _override(rows: list[_Row], lab: LabId, tests: list[Test]) -> Override:
+    override = Override()
+    for row in rows:
+        with tables.located(row.place):
+            apply_row(row.cells, override, lab, tests)
+    return override
+
+
+def _tests_of(work: Work) -> list[Test]:
+    return [result.test for result in work.result.results]

@@ -1,0 +1,166 @@
+"""The submissions in SUBS: which labs each has, whose it is, and which of its works to grade."""
+
+import hashlib
+import tempfile
+from collections import defaultdict
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from labtools.catalog import REQUIRED, LabId, label
+from labtools.grading import earlier, submissions
+from labtools.grading.files import encoding_of, work_files
+from labtools.grading.grade import Options, seed_of
+from labtools.grading.reports import words
+from labtools.grading.reports.marks import Mark
+from labtools.grading.results import LabResult
+from labtools.grading.submissions import Found, Roster, Submission, Unusable
+from labtools.grading.submissions.finding import MAX_SOURCE, UNTOUCHED
+from labtools.grading.term.record import NOTHING, PROGRAMS, STARTER, Account, Term, Work
+from labtools.grading.term.students import Directory, Members
+
+_MAX_SOURCES = 30  # files of a work that are compared with others
+
+
+@dataclass
+class Files:
+    """What a submission has of one lab."""
+
+    content: int = NOTHING
+    digest: str = ""
+    sources: dict[str, str] = field(default_factory=dict)
+    seed: int | None = None
+    has_rival: bool = False  # another folder would fit as well
+
+
+@dataclass
+class HandIn:
+    """A submission on its way into the record."""
+
+    submission: Submission
+    upload: str = ""  # its digest
+    fault: str = ""  # why it cannot be read
+    files: dict[LabId, Files] = field(default_factory=dict)  # of the labs that it has
+    others: list[LabId] = field(default_factory=list)  # that it has, but this run leaves out
+    labs: list[LabId] = field(default_factory=list)  # that its download is for
+    members: Members = field(default_factory=list)
+    mapped: dict[LabId, str] = field(default_factory=dict)
+    works: list[tuple[Account, Work]] = field(default_factory=list)  # those of it that count
+    doubts: list[str] = field(default_factory=list)  # why an earlier mark stays
+
+    def of(self, lab: LabId) -> Files:
+        return self.files.get(lab, Files())
+
+    def outdated(self, term: Term, options: Options, packages: list[str]) -> list[LabId]:
+        """Return the labs that have no result by today's rubric, grader and overrides."""
+        labs = {
+            work.lab
+            for account, work in self.works
+            if not work.result.judged
+            or work.basis != earlier.basis(work.lab, options, packages)
+            or account.name in term.to_regrade
+        }
+        # The engine would grade the files that are left, and so give a wrong mark.
+        return [] if self.submission.fault else [lab for lab in self.labs if lab in labs]
+
+    def record(
+        self, results: list[LabResult], options: Options, packages: list[str], sandbox: str
+    ) -> list[Account]:
+        """Give its works their results; return their accounts."""
+        by_lab = {result.lab: result for result in results}
+        for account, work in self.works:
+            if not (result := by_lab.get(work.lab)):
+                continue
+            new = Mark(result, work.override)
+            is_worse = work.result.judged and not result.judged
+            if is_worse or (account.mark(work.lab).judged and not new.judged):
+                why = next((row.seen for row in result.results if row.status == "unjudged"), "")
+                why = words.cause(why) or f"a program cannot import {', '.join(new.lacking)}"
+                self.doubts.append(f"Lab {label(work.lab)}: could not be graded again ({why})")
+            else:
+                work.result, work.sandbox = result, sandbox
+                work.basis = earlier.basis(work.lab, options, packages)
+        return list({account.name: account for account, _ in self.works}.values())
+
+
+def receive(roster: Roster, directory: Directory, labs: list[LabId]) -> list[HandIn]:
+    """Return the submissions with their labs and their students.
+
+    A download is for those of `labs` that one of its submissions has. If it has none, it is for
+    the labs of the other downloads, or else for `labs` if these are not all six.
+    """
+    downloads = defaultdict(list)
+    for submission in roster.submissions.values():
+        hand_in = HandIn(submission, submissions.digest(submission.path))
+        _look_into(hand_in, labs)
+        downloads[submission.receipt.place].append(hand_in)
+    everything = [hand_in for download in downloads.values() for hand_in in download]
+    otherwise = _labs_in(everything, labs) or (labs if labs != list(REQUIRED) else [])
+    for download in downloads.values():
+        due = _labs_in(download, labs) or otherwise
+        members = directory.of_download([hand_in.submission for hand_in in download], due)
+        for hand_in, own in zip(download, members, strict=True):
+            hand_in.labs, hand_in.members = due, own
+    return everything
+
+
+def follow_map(term: Term, hand_ins: list[HandIn], path: Path, labs: list[LabId]) -> None:
+    """Look again into the submissions that the map names."""
+    roster = term.roster()
+    for hand_in in hand_ins:
+        for account, receipt in hand_in.members:
+            roster.submissions[account.name].receipts |= dict.fromkeys(hand_in.labs, receipt)
+    for (name, lab), folder in submissions.read_map(path, roster).items():
+        own = [one for one in hand_ins if any(name == account.name for account, _ in one.members)]
+        for hand_in in own if lab in labs else ():
+            is_due = lab in hand_in.labs
+            tried = replace(hand_in, mapped=hand_in.mapped | {lab: folder})
+            _look_into(tried, labs)
+            # The row may be about another week's download.
+            if is_due or lab in tried.files:
+                hand_in.mapped, hand_in.files = tried.mapped, tried.files
+                hand_in.labs = [each for each in labs if each in (*hand_in.labs, *tried.mapped)]
+
+
+def _labs_in(hand_ins: list[HandIn], labs: list[LabId]) -> list[LabId]:
+    """Return the labs that some submission has. A kit's untouched starters count last."""
+    most = {lab: max(hand_in.of(lab).content for hand_in in hand_ins) for lab in labs}
+    return [lab for lab in labs if most[lab] == max(most.values()) != NOTHING]
+
+
+def _look_into(hand_in: HandIn, labs: list[LabId]) -> None:
+    hand_in.fault, hand_in.files = hand_in.submission.fault, {}
+    if hand_in.fault:
+        return
+    with tempfile.TemporaryDirectory(prefix="unpacked-") as scratch:
+        try:
+            top = submissions.unpack(hand_in.submission.path, Path(scratch)).folder.resolve()
+            mapped = {lab: path for lab, path in hand_in.mapped.items() if (top / path).is_dir()}
+            found = submissions.find(top, mapped)
+            hand_in.files = {lab: _read(found[lab]) for lab in labs if lab in found}
+            hand_in.others = [lab for lab in found if lab not in labs]
+        except (Unusable, OSError) as error:
+            hand_in.fault = str(error)
+
+
+def _read(found: Found) -> Files:
+    digest = hashlib.sha256()
+    sources: dict[str, str] = {}
+    homes = {(found.folder / script).parent for script in found.scripts.values()}
+    for path in work_files(found.folder):
+        name = path.relative_to(found.folder).as_posix()
+        # An archive has been unpacked beside itself, and its bytes differ each time it is packed.
+        if not path.with_name(f"{path.name}-unpacked").is_dir():
+            digest.update(ascii((name, submissions.digest(path))).encode())
+        is_source = path.suffix == ".py" and "_pb2" not in path.name and path.parent in homes
+        if is_source and len(sources) < _MAX_SOURCES and path.stat().st_size <= MAX_SOURCE:
+            data = path.read_bytes()
+            sources[name] = data.decode(encoding_of(data), "replace")
+    is_starter = any(UNTOUCHED in sources.get(script, "") for script in found.scripts.values())
+    content = STARTER if is_starter else PROGRAMS
+    return Files(
+        content,
+        digest.hexdigest(),
+        sources,
+        seed_of(found),
+        bool(found.others),
+    )

@@ -1,0 +1,91 @@
+"""Take into the record what OUT has only as NAME/results.json, as earlier releases stored it."""
+
+import contextlib
+import csv
+import json
+import re
+from pathlib import Path
+
+from labtools.catalog import label
+from labtools.grading import earlier
+from labtools.grading.earlier import GRADER, NEW_WORK, OVERRIDE
+from labtools.grading.reports.marks import Entry, rounded
+from labtools.grading.results import VERSION, LabResult
+from labtools.grading.submissions import Student, Submission, exports
+from labtools.grading.submissions.exports import GRADESCOPE, Receipt
+from labtools.grading.term.record import (
+    NOTHING,
+    PROGRAMS,
+    Account,
+    Term,
+    Work,
+)
+from labtools.grading.term.students import Directory
+
+
+def adopt(term: Term) -> dict[str, earlier.Earlier]:
+    """Enter the results that the record lacks; return those of an older grader, by folder."""
+    stored = earlier.read(term.out, skipped=term.accounts)
+    known = {word for account in term for word in account.aliases}
+    known |= {word for account in term for work in account.works for word in work.receipt.group}
+    download = _as_download(term.out, [name for name in stored if name not in known])
+    labs = {lab.lab for old in stored.values() for lab in old.results if _is_there(lab)}
+    members = Directory(term).of_download([one for _, one in download], ())
+    for (name, _), [(account, receipt)] in zip(download, members, strict=True):
+        account.aliases.append(name)
+        for result in (result for result in stored[name].results if result.lab in labs):
+            if _is_there(result) or result.lab not in account.current:
+                _enter(account, receipt, result, term.out / name / "results.json")
+    for name in stored.keys() - term.accounts.keys():
+        term.drop(name)
+    return {name: old for name, old in stored.items() if old.version < VERSION}
+
+
+def _is_there(result: LabResult) -> bool:
+    return result.found != result.fault and not result.found.startswith("not found")
+
+
+def _as_download(out: Path, folders: list[str]) -> list[tuple[str, Submission]]:
+    """Return the submissions that folders of OUT were written for, the earlier uploads first."""
+    # Format 1 named a folder after the archive, and so after Canvas's upload.
+    entries = {name: re.sub(r" \(\d+\)$", "", name) for name in folders}
+    uploads = exports.by_name(list(entries.values()))
+    summary, lms = _summary(out)
+    download = []
+    for name, entry in entries.items():
+        one, serial, late = Submission(name, Path(name)), 0, False
+        if upload := uploads.get(entry):
+            one.name = upload.owner if upload.lms == exports.CANVAS else entry
+            one.students, one.lms = upload.students, upload.lms
+            serial, late = upload.serial, upload.late
+        elif name in summary:
+            one.name, one.students, one.lms = entry, (summary[name],), lms
+        date = (out / name / "results.json").stat().st_mtime
+        one.receipt = Receipt(one.lms, one.name, serial=serial, late=late, date=date)
+        download.append((name, one))
+    return sorted(download, key=lambda pair: pair[1].receipt.serial)
+
+
+def _summary(out: Path) -> tuple[dict[str, Student], str]:
+    """Return the students that summary.csv names, and the LMS that the gradebook was for."""
+    with contextlib.suppress(OSError, ValueError, KeyError, csv.Error):
+        first = (out / "gradebook.csv").read_text("utf-8-sig").partition(",")[0]
+        lms = {"Identifier": exports.MOODLE, "Student": exports.CANVAS}.get(first, GRADESCOPE)
+        rows = csv.DictReader((out / "summary.csv").read_text("utf-8-sig").splitlines())
+        return {r["submission"]: Student(r["name"], r["id"]) for r in rows if r["id"]}, lms
+    return {}, ""
+
+
+def _enter(account: Account, receipt: Receipt, result: LabResult, path: Path) -> None:
+    """Enter a result with the mark that was given for it, which includes the overrides."""
+    basis = {GRADER: f"version {result.version}"}
+    content = PROGRAMS if _is_there(result) else NOTHING
+    account.works.append(Work(receipt, result, content, basis=basis, adopted=True))
+    if not result.judged:
+        return
+    rows = json.loads(path.read_bytes()).get("tests", [])
+    own = [row for row in rows if row["name"].partition(":")[0] == f"Lab {label(result.lab)}"]
+    points = rounded(sum(row["score"] for row in own)) if own else result.score
+    count = len(account.works_on(result.lab))
+    basis = {NEW_WORK: str(count), OVERRIDE: "unknown", **basis}
+    account.history.append(Entry(result.lab, count, points, result.most, receipt.date, basis))

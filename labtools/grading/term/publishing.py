@@ -1,0 +1,142 @@
+"""Write what is derived from the record: the teacher's page, the exports, and the feedback."""
+
+import copy
+from collections import Counter, defaultdict
+from pathlib import Path
+from urllib.parse import quote
+
+from labtools.catalog import label
+from labtools.grading import reports
+from labtools.grading.earlier import GRADER, NEW_WORK, OVERRIDE, RUBRIC, hashed
+from labtools.grading.reports import formats
+from labtools.grading.reports.marks import Sheet
+from labtools.grading.reports.review import Overview, Reason, some
+from labtools.grading.reports.words import counted
+from labtools.grading.submissions import Overrides
+from labtools.grading.submissions.exports import CANVAS, MOODLE
+from labtools.grading.term import decisions, gradebook, similarity
+from labtools.grading.term.feedback import feedback_zip
+from labtools.grading.term.record import NOTHING, Account, Run, Term
+
+
+def write_reports_of(term: Term, account: Account) -> None:
+    """Write a student's folder."""
+    works = account.current.values()
+    if works:
+        fingerprint = hashed([(work.digest, work.basis) for work in works])
+        results, submission = [work.result for work in works], account.as_submission()
+        overrides = Overrides(None, {(account.name, work.lab): work.override for work in works})
+        reports.write_one(term.out, submission, results, fingerprint, overrides)
+
+
+def publish(term: Term, run: Run) -> Overview:
+    """Write the files of the class; return what its page says."""
+    roster, graded, overrides = term.roster(), term.graded(), term.overrides(run.overrides)
+    roster.strays = run.strays
+    sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
+    overview = Overview(notices=[*run.notices, *_notices(term)])
+    overview.is_complete = not any(any(doubts) for doubts in run.doubts.values())
+    _export(term, run, sheets, overview)
+    _write_or_remove(term.out / "feedback.zip", feedback_zip(sheets, run.due), overview)
+    for account in term:
+        overview.reasons[account.name] = [
+            *(Reason(doubt) for doubts in run.doubts.get(account.name, []) for doubt in doubts),
+            *map(Reason, _reasons(account)),
+        ]
+        overview.history[account.name] = copy.deepcopy(account.history)
+    _compare(term, run, overview)
+    reports.write_all(term.out, roster, graded, overrides, overview)
+    for account in term:
+        if not all(entry.listed for entry in account.history):
+            for entry in account.history:
+                entry.listed = True
+            term.save(account)
+    return overview
+
+
+def _export(term: Term, run: Run, sheets: list[Sheet], overview: Overview) -> None:
+    """Choose the content of gradebook.csv, and write one for each lab if it cannot hold all."""
+    systems = {account.lms for account in term}
+    of_labs = {}
+    if run.class_list:
+        filled = gradebook.fill(term, run.class_list, run.due, run.labs)
+        overview.gradebook = formats.as_csv(iter(filled.table), verbatim=True)
+        overview.facts += [f"gradebook.csv: {fact}" for fact in filled.facts]
+        overview.notices += [f"gradebook.csv: {doubt}" for doubt in filled.doubts]
+        overview.is_complete &= filled.is_complete
+    elif MOODLE in systems:
+        overview.gradebook = formats.as_csv(formats.gradebook(sheets, run.due))
+        overview.notices.append(
+            "gradebook.csv: give Moodle's grading worksheet with --roster. Without it, the grader "
+            "knows neither the maximum nor whether the ids are of students or of groups"
+        )
+    elif CANVAS in systems and (partial := formats.with_gaps(sheets)):
+        of_labs = {lab: formats.as_csv(formats.gradebook(sheets, [lab])) for lab in term.labs}
+        overview.notices.append(
+            f"gradebook.csv leaves out {some(partial)}: they lack a mark in some lab, and an "
+            "empty cell erases a mark in Canvas. Import the lab's own file in gradebooks/, or "
+            "give Canvas's gradebook export with --roster"
+        )
+    if not run.class_list and systems & {MOODLE, CANVAS}:
+        due = ((one, lab) for one in term for lab in run.due if lab in one.current)
+        if unknown := sorted({one.name for one, lab in due if not one.current[lab].receipt.id}):
+            overview.notices.append(f"gradebook.csv leaves out {some(unknown)}: no id is known")
+    for lab in term.labs:
+        path = term.out / "gradebooks" / f"lab{label(lab)}.csv"
+        _write_or_remove(path, of_labs.get(lab), overview)
+
+
+def _write_or_remove(path: Path, content: str | bytes | None, overview: Overview) -> None:
+    """Leave no file of an earlier run that could be uploaded by mistake."""
+    if content is None:
+        path.unlink(missing_ok=True)
+    else:
+        reports.write(path, content)
+        overview.files.append(path.name if path.suffix == ".zip" else f"gradebooks/{path.name}")
+
+
+def _notices(term: Term) -> list[str]:
+    """Return what concerns many students."""
+    works = [work for account in term for work in account.current.values()]
+    sandboxes = Counter(work.sandbox for work in works if work.sandbox)
+    notices = [f"{counted(n, 'lab')} ran with {lacks}" for lacks, n in sandboxes.items()]
+    for lab in term.labs:
+        bases = [work.basis for work in works if work.lab == lab and work.content != NOTHING]
+        if len({basis[RUBRIC] for basis in bases if RUBRIC in basis}) > 1:
+            notices.append(
+                f"The marks of lab {label(lab)} come from different rubrics: "
+                "grade each of its downloads with the same one"
+            )
+    namesakes = defaultdict(list)
+    for account in term:
+        if account.lms == MOODLE and not account.student.email:
+            namesakes[account.student.name].append(account.current.keys())
+    for name, labs in namesakes.items():
+        if len(labs) > 1 and not set.intersection(*map(set, labs)):
+            notices.append(f"{len(labs)} rows are called {name}, and Moodle's ids cannot join them")
+    return notices
+
+
+def _reasons(account: Account) -> list[str]:
+    """Return the changes of a student's marks that the teacher should see, and lapsed overrides."""
+    reasons = []
+    for entry in account.history:
+        if entry.is_change and entry.reasons != [OVERRIDE]:
+            is_loss = entry.points < (entry.before or 0) and {NEW_WORK, GRADER} & {*entry.reasons}
+            is_open = entry is account.last_mark(entry.lab) and not entry.answered
+            if not entry.listed or (is_loss and is_open):
+                reasons.append(entry.describe())
+    for lab in account.current:
+        reasons += [f"Lab {label(lab)}: {line}" for line in decisions.lapsed(account, lab)]
+    return reasons
+
+
+def _compare(term: Term, run: Run, overview: Overview) -> None:
+    if not similarity.is_available():
+        overview.facts.append("similarity is not checked: it needs the extra `similarity`")
+    for lab in term.labs:
+        for match in similarity.compare(term, lab, lab in run.due):
+            if (account := term.accounts.get(match.name)) and not account.mark(lab).is_reviewed:
+                text = f"Lab {label(lab)}: {match.percent} % like {match.other}"
+                link = quote(f"{similarity.FOLDER}/lab{label(lab)}.html") + f"#{match.anchor}"
+                overview.reasons[match.name].append(Reason(text, link))

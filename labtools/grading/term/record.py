@@ -1,0 +1,232 @@
+"""The record of a term: each student's works, and each mark that was ever given.
+
+OUT/record has one file for each student, which is replaced in one step. So a run that is killed
+leaves each student's record as it was before or after a change. Works and marks are only added.
+"""
+
+import contextlib
+import json
+import time
+from collections.abc import Iterator
+from dataclasses import asdict, dataclass, field
+from pathlib import Path
+from typing import Any
+
+from labtools import system
+from labtools.catalog import LabId
+from labtools.grading import reports
+from labtools.grading.earlier import NEW_WORK, OVERRIDE, Basis, hashed
+from labtools.grading.reports.marks import Entry, Mark, labs_in_order
+from labtools.grading.results import LabResult, from_json
+from labtools.grading.submissions import Overrides, Roster, Student, Submission, Unusable
+from labtools.grading.submissions.exports import Receipt
+from labtools.grading.submissions.overrides import Override
+from labtools.grading.submissions.roster import CLASS_FILES
+from labtools.grading.term.class_lists import ClassList
+
+FORMAT = 3  # formats 1 and 2 of OUT had no record
+FOLDER = "record"
+NOTHING, STARTER, PROGRAMS = range(3)  # how much of a lab a work has
+
+
+@dataclass
+class Work:
+    """What a student has handed in for one lab at one time, and what became of it."""
+
+    receipt: Receipt
+    result: LabResult
+    content: int = NOTHING
+    digest: str = ""  # of the lab's files
+    upload: str = ""  # the digest of the whole submission
+    sources: dict[str, str] = field(default_factory=dict)  # for the similarity report
+    basis: Basis = field(default_factory=dict)  # of the result
+    sandbox: str = ""  # what the sandbox lacked, if anything
+    rows: list[dict[str, str]] = field(default_factory=list)  # of the overrides, for this work
+    rows_file: str = ""  # where they stand; empty for OUT/overrides.csv
+    override: Override = field(default_factory=Override)  # what they say
+    adopted: bool = False  # it comes from an OUT without a record
+
+    @property
+    def lab(self) -> LabId:
+        return self.result.lab
+
+
+@dataclass
+class Account:
+    """A student's part of the record. `name` is that of the student's folder in OUT."""
+
+    name: str
+    student: Student
+    lms: str = ""
+    aliases: list[str] = field(default_factory=list)  # each name and id that the student has had
+    works: list[Work] = field(default_factory=list)  # the last of each lab counts
+    history: list[Entry] = field(default_factory=list)
+
+    def works_on(self, lab: LabId) -> list[Work]:
+        return [work for work in self.works if work.lab == lab]
+
+    @property
+    def current(self) -> dict[LabId, Work]:
+        """The work that counts for each lab."""
+        last = {work.lab: work for work in self.works}
+        return {lab: last[lab] for lab in labs_in_order(last)}
+
+    def last_mark(self, lab: LabId) -> Entry | None:
+        return next((entry for entry in reversed(self.history) if entry.lab == lab), None)
+
+    def mark(self, lab: LabId) -> Mark:
+        work = self.works_on(lab)[-1]
+        return Mark(work.result, work.override)
+
+    def enter_marks(self) -> None:
+        """Add each mark to the history that is new, with the causes that have changed."""
+        for lab, work in self.current.items():
+            mark, last, count = self.mark(lab), self.last_mark(lab), len(self.works_on(lab))
+            if not mark.judged:
+                continue
+            decided = hashed(work.basis.get(OVERRIDE, ""), work.override)
+            basis = {NEW_WORK: str(count), **work.basis, OVERRIDE: decided}
+            if last and (last.work, last.points, last.most) == (count, mark.score, mark.lab.most):
+                last.basis = basis
+                continue
+            entry = Entry(lab, count, mark.score, mark.lab.most, time.time(), basis)
+            if last:
+                causes = [key for key in basis if last.basis.get(key, basis[key]) != basis[key]]
+                if NEW_WORK in causes and OVERRIDE in causes and not work.rows:
+                    causes.remove(OVERRIDE)  # it has only stayed with the work before
+                entry.before, entry.reasons = last.points, causes or ["graded again"]
+            self.history.append(entry)
+
+    def as_submission(self) -> Submission:
+        students = (self.student,) if self.student != Student(self.name) else ()
+        submission = Submission(self.name, Path(self.name), students, self.lms)
+        submission.receipts = {lab: work.receipt for lab, work in self.current.items()}
+        submission.marked = {entry.lab: entry.date for entry in self.history}
+        submission.also_known_as = tuple(self.aliases)
+        return submission
+
+
+@dataclass
+class Run:
+    """What the reports tell of this run, beside the record."""
+
+    labs: list[LabId]  # of --labs
+    due: list[LabId] = field(default_factory=list)  # of its downloads
+    class_list: ClassList | None = None
+    overrides: Path | None = None
+    strays: list[str] = field(default_factory=list)
+    notices: list[str] = field(default_factory=list)  # for review, about no one student
+    doubts: dict[str, list[list[str]]] = field(default_factory=dict)  # by account and submission
+
+
+class Term(contextlib.ExitStack):
+    """The record in an OUT folder. Nothing is written before `save`."""
+
+    def __init__(self, out: Path) -> None:
+        super().__init__()
+        self.out, self.folder = out, out / FOLDER
+        self.accounts: dict[str, Account] = {}
+        self.damaged: list[Path] = []
+        self.to_regrade: set[str] = set()  # the students whose folders the teacher has deleted
+        self._dropped: set[str] = set()
+        self._is_locked = False
+
+    def __enter__(self) -> "Term":
+        with contextlib.ExitStack() as on_error:
+            on_error.callback(self.close)
+            if self.folder.is_dir():
+                self._lock()
+            for path in sorted(self.folder.glob("*.json")):
+                self._read(path)
+            on_error.pop_all()
+        return self
+
+    def __iter__(self) -> Iterator[Account]:
+        return iter(list(self.accounts.values()))
+
+    @property
+    def labs(self) -> list[LabId]:
+        return labs_in_order({work.lab for account in self for work in account.works})
+
+    def open_account(self, wanted: str, student: Student, lms: str) -> Account:
+        """Add an account, under another name if this one is taken."""
+        taken = {name.casefold() for name in (*self.accounts, *self._dropped, *CLASS_FILES)}
+        name, count = wanted, 1
+        while name.casefold() in taken:
+            count += 1
+            name = f"{wanted} ({count})"
+        self.accounts[name] = Account(name, student, lms)
+        return self.accounts[name]
+
+    def drop(self, name: str) -> None:
+        """Let the next save remove a folder and its account, whose content others have taken."""
+        self.accounts.pop(name, None)
+        self._dropped.add(name)
+
+    def roster(self) -> Roster:
+        return Roster({name: self.accounts[name].as_submission() for name in sorted(self.accounts)})
+
+    def graded(self) -> dict[str, list[LabResult]]:
+        current = {name: self.accounts[name].current for name in sorted(self.accounts)}
+        return {name: [work.result for work in current[name].values()] for name in current}
+
+    def overrides(self, path: Path | None = None) -> Overrides:
+        """Return the overrides of the works that count."""
+        works = ((one.name, work) for one in self for work in one.current.values())
+        return Overrides(path, {(name, work.lab): work.override for name, work in works})
+
+    def save(self, *accounts: Account) -> None:
+        """Enter the new marks of these accounts, or of all, and write them to the disk."""
+        self._lock()
+        while self.damaged and not accounts:
+            path = self.damaged.pop()
+            path.replace(path.with_name(f"{path.stem}.{time.time_ns()}.damaged"))
+        for account in accounts or self:
+            account.enter_marks()
+            text = json.dumps({"format": FORMAT, **asdict(account)})
+            reports.write(self.folder / f"{account.name}.json", text, durable=True)
+        while self._dropped and not accounts:
+            name = self._dropped.pop()
+            for file in "report.html", "report.md", "results.json":
+                (self.out / name / file).unlink(missing_ok=True)
+            with contextlib.suppress(OSError):  # the teacher has put a file there
+                (self.out / name).rmdir()
+            (self.folder / f"{name}.json").unlink(missing_ok=True)
+
+    def _lock(self) -> None:
+        if self._is_locked:
+            return
+        self.folder.mkdir(parents=True, exist_ok=True)
+        file = self.enter_context((self.folder / "lock").open("ab"))
+        try:
+            system.lock_byte(file, 0)
+        except (BlockingIOError, PermissionError):
+            raise Unusable(f"another run is writing to {self.out}: wait until it ends") from None
+        self._is_locked = True
+
+    def _read(self, path: Path) -> None:
+        try:
+            stored = json.loads(path.read_bytes())
+            if stored.pop("format") > FORMAT:
+                raise Unusable(f"{path} is from a newer grader: update, or give another folder")
+            self.accounts[stored["name"]] = _from_json(stored)
+            if not (self.out / stored["name"]).exists():
+                self.to_regrade.add(stored["name"])
+        except (ValueError, LookupError, TypeError, AttributeError):
+            self.damaged.append(path)
+
+
+def _from_json(stored: dict[str, Any]) -> Account:
+    account = Account(**stored)
+    account.student = Student(**stored["student"])
+    account.history = [Entry(**entry) for entry in stored["history"]]
+    account.works = list(map(_work_from_json, stored["works"]))
+    return account
+
+
+def _work_from_json(stored: dict[str, Any]) -> Work:
+    [result] = from_json({"labs": [stored.pop("result")]})
+    receipt, override = stored.pop("receipt"), Override(**stored.pop("override"))
+    override.comments = [(test, text) for test, text in override.comments]
+    receipt["group"] = tuple(receipt["group"])
+    return Work(Receipt(**receipt), result, override=override, **stored)

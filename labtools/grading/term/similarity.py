@@ -1,0 +1,193 @@
+"""Find works that resemble each other or this project's solutions. It never changes a mark.
+
+copydetect reduces a source to its tokens without names, strings and comments, and hashes each run
+of them. Two works are alike if they share most of these runs. The starter's lines and runs are
+left out, and between students also the runs that most of a large class has.
+"""
+
+import importlib.util
+import io
+import itertools
+import json
+from collections import Counter
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import Any
+
+from labtools import catalog
+from labtools.catalog import LabId
+from labtools.course import gaps
+from labtools.grading import known, reports
+from labtools.grading.earlier import hashed
+from labtools.grading.reports.pages import render
+from labtools.grading.term.record import Term
+
+FOLDER = "similarity"
+_RUN = 25  # characters of reduced source, which is about two lines
+_SHARE = 0.6  # of the runs of the smaller work
+_LEAST = 150  # shared runs; below that, two right solutions may well be the same
+_LARGE_CLASS = 20
+Sources = dict[str, str]
+
+
+@dataclass
+class Match:
+    """A student's work and the one that it resembles most."""
+
+    name: str
+    other: str  # a student's folder, or which of our solutions
+    percent: int
+    anchor: str  # of the pair on the lab's page
+
+
+@dataclass
+class _Text:
+    """The sources of one work."""
+
+    name: str
+    title: str
+    upload: str  # the same for the members of a group
+    sources: Sources
+    prints: dict[str, Any]  # copydetect's, by file
+    runs: set[int]
+
+
+def is_available() -> bool:
+    return bool(importlib.util.find_spec("copydetect"))
+
+
+def compare(term: Term, lab: LabId, is_due: bool) -> list[Match]:
+    """Return the works on a lab that resemble another, and write the page that shows them.
+
+    A lab that is not due in this run keeps its last comparison.
+    """
+    may_compare = is_due and is_available()
+    page = term.out / FOLDER / f"lab{catalog.label(lab)}.html"
+    works = {one.name: (one, one.current[lab]) for one in term if lab in one.current}
+    state = sorted((name, work.sources, work.receipt.group) for name, (_, work) in works.items())
+    key = hashed(state, _RUN, _SHARE, _LEAST)
+    try:
+        stored = json.loads(page.with_suffix(".json").read_bytes())
+        if page.is_file() and (stored["key"] == key or not may_compare):
+            return [Match(**match) for match in stored["matches"]]
+    except (OSError, ValueError, LookupError, TypeError):
+        pass  # it is compared again
+    if not may_compare:
+        return []
+    ours, starter = _solutions(lab)
+    reader = _Reader(starter)
+    texts = [
+        reader.read(name, one.student.name, work.sources, work.receipt.name + work.upload)
+        for name, (one, work) in sorted(works.items())
+    ]
+    pairs = _pairs(texts, [reader.read(title, title, ours[title], title) for title in ours])
+    matches = []
+    shown: dict[frozenset[str], tuple[str, int, list[object]]] = {}
+    for text, other, shared, percent in pairs:
+        both = frozenset((text.upload, other.upload))
+        if both not in shown:
+            sides: list[object] = [(side.title, _marked(side, shared)) for side in (text, other)]
+            shown[both] = f"pair{len(shown) + 1}", percent, sides
+        matches.append(Match(text.name, other.title, percent, shown[both][0]))
+    reports.write(page, render("similarity.html", lab=lab, pairs=list(shown.values())))
+    stored = {"key": key, "matches": list(map(asdict, matches))}
+    reports.write(page.with_suffix(".json"), json.dumps(stored))
+    return matches
+
+
+def _solutions(lab: LabId) -> tuple[dict[str, Sources], Sources]:
+    """Return this project's solutions of a lab by title, and its starter. A kit has neither."""
+    name = catalog.label(lab)
+    own = known.get(lab).folder
+    marked = _sources_in(own / "solution" if own else catalog.PLAIN / f"lab{name}")
+    title = "your solution" if own else "the plain solution"
+    ours = {title: {file: gaps.solved(text) for file, text in marked.items()}}
+    for folder in () if own else catalog.ROOT.glob(f"lab0{name[0]}_*"):
+        ours["the full solution"] = _sources_in(folder)
+    starter = {file: gaps.solved(text, 0) for file, text in marked.items()}
+    return ours, starter | (_sources_in(own / "given") if own else {})
+
+
+def _sources_in(folder: Path) -> Sources:
+    paths = (path for path in sorted(folder.glob("*.py")) if "_pb2" not in path.name)
+    return {path.name: path.read_text("utf-8") for path in paths}
+
+
+class _Reader:
+    """Takes the fingerprints of sources, without the starter."""
+
+    def __init__(self, starter: Sources) -> None:
+        self._lines = {line.strip() for text in starter.values() for line in text.splitlines()}
+        # A student may rename things in the starter's lines, which leaves their runs as they are.
+        self._runs = {run for text in starter.values() for run in _fingerprint(text).hashes}
+
+    def read(self, name: str, title: str, sources: Sources, upload: str) -> _Text:
+        prints = {file: _fingerprint(self._own(text)) for file, text in sources.items()}
+        runs = {run for each in prints.values() for run in each.hashes} - self._runs
+        return _Text(name, title, upload, sources, prints, runs)
+
+    def _own(self, text: str) -> str:
+        """Return a source in which the starter's lines are comments."""
+        lines = text.splitlines()
+        # A line with quotes may begin or end a docstring of the student's.
+        is_given = [line.strip() in self._lines and line.count('"""') != 1 for line in lines]
+        return "\n".join(
+            "#" if given else line for line, given in zip(lines, is_given, strict=True)
+        )
+
+
+def _fingerprint(source: str) -> Any:
+    from copydetect import CodeFingerprint  # an optional extra, which takes a second to import
+
+    return CodeFingerprint("source.py", _RUN, 1, language="python", fp=io.StringIO(source))
+
+
+def _pairs(texts: list[_Text], ours: list[_Text]) -> list[tuple[_Text, _Text, set[int], int]]:
+    """Return each work that is like another, with that other, the shared runs and their share."""
+    distinct = list({text.upload: text for text in texts if text.runs}.values())
+    counts = Counter(itertools.chain.from_iterable(text.runs for text in distinct))
+    common = {run for run in counts if counts[run] > max(len(distinct), _LARGE_CLASS) / 2}
+    rare = {text.upload: text.runs - common for text in texts}
+    pairs = []
+    for text in texts:
+        others = [(one, rare[one.upload]) for one in distinct if one.upload != text.upload]
+        match = _closest(text.runs, [(one, one.runs) for one in ours])
+        if match := match or _closest(rare[text.upload], others):
+            pairs.append((text, *match))
+    return sorted(pairs, key=lambda pair: -pair[3])
+
+
+def _closest(
+    runs: set[int], others: list[tuple[_Text, set[int]]]
+) -> tuple[_Text, set[int], int] | None:
+    best = None
+    for other, its in others:
+        if len(shared := runs & its) >= max(_LEAST, _SHARE * min(len(runs), len(its))):
+            percent = 100 * len(shared) // min(len(runs), len(its))
+            best = best if best and best[2] >= percent else (other, shared, percent)
+    return best
+
+
+def _marked(text: _Text, shared: set[int]) -> dict[str, list[tuple[str, bool]]]:
+    """Return the lines of each file that has shared runs, each with whether it is in one."""
+    files = {}
+    for file, prints in text.prints.items():
+        starts = [start for run in prints.hashes & shared for start in prints.hash_idx[run]]
+        covered = {place for start in starts for place in range(start, start + _RUN)}
+        numbers = _lines_at(prints, covered)
+        if numbers:
+            lines = text.sources[file].splitlines()
+            files[file] = [(line, number in numbers) for number, line in enumerate(lines)]
+    return files
+
+
+def _lines_at(prints: Any, places: set[int]) -> set[int]:
+    """Return the lines of a source that have these places of its reduced form."""
+    source = prints.raw_code.lstrip("\n")  # as the tokenizer does
+    skipped = len(prints.raw_code) - len(source)
+    line_of = [number for number, line in enumerate(source.split("\n")) for _ in f"{line}\n"]
+    # Each pair says how many characters were removed before a token that was reduced.
+    offsets = prints.offsets
+    after = offsets[:, 0].searchsorted(sorted(places)).clip(0, len(offsets) - 1)
+    positions = (place + offsets[i, 1] for place, i in zip(sorted(places), after, strict=True))
+    return {skipped + line_of[min(position, len(line_of) - 1)] for position in positions}

@@ -1,0 +1,221 @@
+"""Find the accounts of a submission's students.
+
+Canvas and Gradescope give a student one id for the term. Moodle gives a new one in each
+assignment, so only the worksheet's email address, or else the name, joins the weeks. In a group
+assignment, Moodle's file names look the same but have the group's name and id.
+"""
+
+import copy
+import re
+from collections import Counter, defaultdict
+from collections.abc import Collection
+from dataclasses import replace
+
+from labtools.catalog import LabId
+from labtools.grading.files import portable
+from labtools.grading.submissions import Student, Submission
+from labtools.grading.submissions.exports import CANVAS, GRADESCOPE, MOODLE, Receipt
+from labtools.grading.term.class_lists import ClassList, Line
+from labtools.grading.term.record import PROGRAMS, Account, Term
+
+_GROUP = re.compile(
+    r"(?i)(?<![^\W\d])(group|team|gruppe|groupe|équipe|grupp?o|equipo|groep|группа|команда)"
+    r"(?![^\W\d])"
+)
+Members = list[tuple[Account, Receipt]]
+
+
+class Directory:
+    """Finds accounts, and opens those that are missing."""
+
+    def __init__(self, term: Term, class_list: ClassList | None = None) -> None:
+        self._term, self._list = term, class_list
+        self._lines = class_list.lines if class_list else []
+        self._listed = Counter(line.student.name for line in self._lines)
+        self._called = defaultdict(list)
+        for line in self._lines:
+            for word in _words(line):
+                self._called[word].append(line)
+
+    def of_download(self, download: list[Submission], labs: Collection[LabId]) -> list[Members]:
+        """Return the students of each submission, each with a receipt of their own."""
+        students = [student for one in download for student in one.students if one.lms == MOODLE]
+        has_groups = any(_GROUP.search(student.name) for student in students)
+        names = Counter(student.name for student in set(students))
+        namesakes = {name for name in names if names[name] > 1}
+        return [self._members(one, labs, namesakes, has_groups) for one in download]
+
+    def of_line(self, line: Line) -> Account:
+        """Return the account of a row in the class list."""
+        assert self._list
+        if line.account not in self._term.accounts:
+            student, lms = line.student, self._list.lms
+            account = self._by_key(student, lms)
+            if not account and self._listed[student.name] == 1:
+                account = self._by_name(student, lms)
+            account = account or self._term.open_account(portable(student.name), student, lms)
+            self._enrol(account, line)
+        return self._term.accounts[line.account]
+
+    def _members(
+        self, one: Submission, labs: Collection[LabId], namesakes: set[str], has_groups: bool
+    ) -> Members:
+        name = one.receipt.name if one.lms else one.name  # the same in a repeated download
+        if len(one.students) > 1:
+            members = [self._individual(each, one.lms, "", labs) for each in one.students]
+            return self._group(one, name, members)
+        student = next(iter(one.students), Student(name))
+        is_listed = self._line_of(student, one.lms)
+        if not is_listed and (members := self._listed_group(one) or self._known_group(name, labs)):
+            return self._group(one, name, members)
+        has_no_id = not is_listed and (has_groups if one.lms == MOODLE else student.name == "anon")
+        account, id_ = self._individual(student, one.lms, name, labs, student.name in namesakes)
+        _add_aliases(account, one.aliases() - {one.path.name} | {name})
+        return [(account, replace(one.receipt, lms=account.lms, id="" if has_no_id else id_))]
+
+    def _individual(
+        self,
+        student: Student,
+        lms: str,
+        name: str,
+        labs: Collection[LabId],
+        is_common: bool = False,
+    ) -> tuple[Account, str]:
+        """Return a student's account, and the id under which the LMS takes this mark.
+
+        Args:
+            name: of the submission, if it is this student's alone.
+            is_common: another student of the download has the same name.
+        """
+        line = self._line_of(student, lms)
+        account = self._by_key(student, lms)
+        if line and self._list:
+            account = self._by_key(line.student, self._list.lms) or account
+        email = line.student.email if line else student.email
+        account = account or self._by_submission(name, email)
+        if not (account or is_common or lms == CANVAS or self._listed[student.name] > 1):
+            account = self._by_name(
+                replace(student, email=email), lms, labs if lms == MOODLE else ()
+            )
+        account = account or self._term.open_account(name or portable(student.name), student, lms)
+        if lms == MOODLE or (lms == CANVAS != account.lms) or (lms and not account.lms):
+            _update(account, student, lms)
+        if line:
+            self._enrol(account, line)
+        is_own = lms == MOODLE or account.lms != MOODLE or (line and self._list and self._list.lms)
+        return account, account.student.id if is_own else ""
+
+    def _enrol(self, account: Account, line: Line) -> None:
+        assert self._list
+        line.account = account.name
+        _update(account, line.student, self._list.lms)
+
+    def _group(self, one: Submission, name: str, members: list[tuple[Account, str]]) -> Members:
+        """Return a group's members, who take over the account that it had as if it were one."""
+        accounts = [account for account, _ in members]
+        words = (name, one.title, one.ids) if len(one.students) < 2 else (name, one.title)
+        stand_in = self._term.accounts.get(name)
+        if stand_in and stand_in not in accounts and not stand_in.student.email:
+            for account in accounts:
+                _take_over(account, stand_in, words)
+            self._term.drop(stand_in.name)
+        return [(account, replace(one.receipt, id=id_, group=words)) for account, id_ in members]
+
+    def _listed_group(self, one: Submission) -> list[tuple[Account, str]]:
+        if not self._list or self._list.lms not in ("", one.lms):
+            return []
+        name = _letters(one.title)
+        lines = [line for line in self._lines if name and name in map(_letters, line.groups)]
+        return [(self.of_line(line), line.student.id if self._list.lms else "") for line in lines]
+
+    def _known_group(self, name: str, labs: Collection[LabId]) -> list[tuple[Account, str]]:
+        """Return the members that a group had last. Their ids in this assignment are not known."""
+        members = []
+        for account in self._term:
+            works = [work for work in account.works if work.lab in labs] or account.works
+            if works and name in works[-1].receipt.group:
+                members.append((account, ""))
+        return members
+
+    def _line_of(self, student: Student, lms: str) -> Line | None:
+        """Return a student's row in the class list, if exactly one fits."""
+        if self._list and lms and self._list.lms == lms:
+            fitting = [line for line in self._lines if line.student.id == student.id]
+            if lms == MOODLE:  # a group can have the id of a participant
+                name = _letters(student.name)
+                fitting = [line for line in fitting if _letters(line.student.name) in name]
+        else:
+            words = student.email, student.id * (lms == GRADESCOPE), student.name
+            found = (self._called.get(_letters(word)) for word in words if word)
+            fitting = next(filter(None, found), [])
+        return fitting[0] if len(fitting) == 1 else None
+
+    def _by_key(self, student: Student, lms: str) -> Account | None:
+        """Return the account with a student's email address or id."""
+        for account in self._term:
+            known = account.student
+            if student.email and student.email.casefold() == known.email.casefold():
+                return account
+            if student.id and account.lms == lms != MOODLE:
+                if student.id == known.id:
+                    return account
+            elif student.id in account.aliases and student.name in account.aliases:
+                return account
+        return None
+
+    def _by_submission(self, name: str, email: str) -> Account | None:
+        """Return the account that has had a submission of this name."""
+        fitting = [account for account in self._term if name == account.name]
+        fitting = fitting or [account for account in self._term if name in account.aliases]
+        return fitting[0] if len(fitting) == 1 and not _differ(fitting[0], email) else None
+
+    def _by_name(self, student: Student, lms: str, labs: Collection[LabId] = ()) -> Account | None:
+        """Return the only account with a student's name, unless it has these labs already."""
+        fitting = [account for account in self._term if account.student.name == student.name]
+        if len(fitting) != 1 or _differ(fitting[0], student.email):
+            return None
+        [known] = fitting
+        if student.id and known.student.id and known.lms == lms != MOODLE:
+            return None  # the id would have found it
+        done = {work.lab for work in known.works if work.content == PROGRAMS and work.receipt.id}
+        return None if labs and done.issuperset(labs) else known
+
+
+def _update(account: Account, student: Student, lms: str) -> None:
+    _add_aliases(account, {student.name, student.id})
+    if account.lms and not lms:  # a class list has the school's ids, and the LMS needs its own
+        student = replace(student, id=account.student.id)
+    account.student = replace(student, email=student.email or account.student.email)
+    account.lms = lms or account.lms
+
+
+def _add_aliases(account: Account, words: set[str]) -> None:
+    account.aliases = sorted({*account.aliases, *words} - {""})
+
+
+def _take_over(account: Account, stand_in: Account, words: tuple[str, ...]) -> None:
+    for lab in stand_in.current.keys() - account.current.keys():
+        works = copy.deepcopy(stand_in.works_on(lab))
+        for work in works:
+            work.receipt = replace(work.receipt, id="", group=words)
+        account.works += works
+        account.history += [copy.deepcopy(each) for each in stand_in.history if each.lab == lab]
+
+
+def _differ(account: Account, email: str) -> bool:
+    known = account.student.email
+    return bool(known and email) and known.casefold() != email.casefold()
+
+
+def _words(line: Line) -> set[str]:
+    """Return what a teacher's folder, or another system, may call a student."""
+    student = line.student
+    parts = student.name.split(", ") if ", " in student.name else student.name.rsplit(" ", 1)
+    names = student.name, " ".join(reversed(parts))
+    words = *names, *line.keys, student.email, student.email.partition("@")[0]
+    return set(map(_letters, words)) - {""}
+
+
+def _letters(name: str) -> str:
+    """Return a name without what an LMS or a teacher changes to make a file name of it."""
+    return re.sub(r"[\s!-/:-@\[-`{-~]", "", name).casefold().lstrip("0")

@@ -1,0 +1,79 @@
+"""A teacher with one OUT, whose grader reads each work's verdicts from a comment in it."""
+
+import contextlib
+import csv
+import io
+import itertools
+import os
+from pathlib import Path
+
+import pytest
+
+from labtools.grading import __main__ as grading
+from labtools.grading import command
+from labtools.grading.jobs import Outcome
+from labtools.grading.term import similarity
+from tests.grading.samples import put, zipped
+from tests.grading.scripted import ScriptedMachine
+from tests.grading.term.works import RUBRIC
+
+
+class ReadingMachine(ScriptedMachine):
+    """Fails the checks that a work's server names, with the rest of that line as what was seen."""
+
+    def run(self, job, rank, alone, owner):
+        outcome = super().run(job, rank, alone, owner)
+        _, named, rest = Path(job.folder, "server.py").read_text().partition(f"# {job.test}:")
+        return Outcome("failed", seen=rest.split("\n")[0], certain=True) if named else outcome
+
+
+class Teacher:
+    def __init__(self, folder, machine, capsys):
+        self.folder, self.out, self.machine, self._capsys = folder, folder / "out", machine, capsys
+        self._days = itertools.count(20_000)
+        self.write("rubric.csv", RUBRIC)
+
+    def write(self, name, content):
+        """Save a file, a day after the one before."""
+        path = put(self.folder, {name: content}) / name
+        os.utime(path, (date := next(self._days) * 86400, date))
+        return path
+
+    def download(self, name, *works):
+        return self.write(name, zipped({name: text for w in works for name, text in w.items()}))
+
+    def decide(self, *rows, columns="points,adjust,comment,work"):
+        self.write("out/overrides.csv", "\n".join([f"submission,lab,{columns}", *rows]))
+
+    def grade(self, subs, *more, status=0):
+        """Run `labs grade`; return what it says."""
+        self.machine.jobs.clear()
+        words = self.folder / subs, self.out, "--rubric", self.folder / "rubric.csv", *more
+        ended, said = grading.main(list(map(str, words))), self._capsys.readouterr().err
+        assert ended == status, said
+        return said
+
+    @property
+    def graded(self):
+        """The number of labs that the last run has graded."""
+        return len(self.machine.jobs["gate"])
+
+    def table(self, name="gradebook.csv"):
+        return list(csv.reader(io.StringIO((self.out / name).read_text("utf-8-sig"))))
+
+    def marks(self):
+        """Return the cells of the labs in summary.csv, by student."""
+        header, *rows = self.table("summary.csv")
+        return {row[0]: row[1 : header.index("points")] for row in rows}
+
+    def section(self, name):
+        page = (self.out / "index.html").read_text("utf-8")
+        return page.partition(f'<section id="{name}">')[2].partition("</section>")[0]
+
+
+@pytest.fixture
+def teacher(tmp_path, monkeypatch, capsys):
+    machine = ReadingMachine()
+    monkeypatch.setattr(command, "this_machine", lambda args: contextlib.nullcontext(machine))
+    monkeypatch.setattr(similarity, "is_available", lambda: False)
+    return Teacher(tmp_path, machine, capsys)

@@ -1,0 +1,237 @@
+"""What goes back into the LMS: the marks in its own file, and the reports in one zip."""
+
+import csv
+import io
+import re
+import tarfile
+import zipfile
+
+import pytest
+
+from labtools.grading.submissions import Student, Unusable
+from labtools.grading.term.class_lists import read_class_list
+from tests.grading.samples import put, tarred, zipped
+from tests.grading.term.works import canvas, moodle, work
+
+CANVAS = """\
+Student,ID,SIS User ID,SIS Login ID,Section,Exam 1 (70),Lab 1: UDP (71),Lab 2 (72),Lab 12 (73)
+,,,,,Manual Posting,,,
+    Points Possible,,,,,50.00,10.00,100.00,100.00
+"Lee, Ann",1,s1,ann,A,-1.00,,77.00,
+"Roe, Bob",2,s2,bob,A,EX,,,3.00
+"Wu, Cy",3,s3,cy,A,,8.50,,
+"""
+GERMAN = (
+    "ID,Vollständiger Name,E-Mail-Adresse,Status,Gruppe,Bewertung,Bestwertung,Bewertung kann "
+    "geändert werden,Zuletzt geändert (Abgabe),Zuletzt geändert (Bewertung),Feedback als Kommentar"
+)
+PARTICIPANTS = ("Ann Lee", "ann"), ("Bob Roe", "bob"), ("Cy Wu", "cy")
+
+
+def worksheet(first_id, groups=("", "", ""), people=PARTICIPANTS):
+    rows = [
+        f'Teilnehmer/in{first_id + n},{name},{mail}@example.org,Neu,{group},,"20,00",Ja,-,-,Gut'
+        for n, ((name, mail), group) in enumerate(zip(people, groups, strict=True))
+    ]
+    return "\n".join([GERMAN, *rows, ""])
+
+
+def cells(text):
+    return list(csv.reader(io.StringIO(text)))
+
+
+def as_excel_saves(text, delimiter, encoding):
+    file = io.StringIO()
+    csv.writer(file, delimiter=delimiter).writerows([*cells(text), [""] * 4])
+    return file.getvalue().encode(encoding)
+
+
+def feedback(teacher):
+    with zipfile.ZipFile(teacher.out / "feedback.zip") as archive:
+        return {name: archive.read(name) for name in archive.namelist()}
+
+
+def test_canvas_gets_no_column_for_a_lab_that_nobody_has_and_no_empty_cell(teacher):
+    teacher.download("week2.zip", canvas("ann_1", 20, 2), {"bob_2_21_notes.txt": ""})
+    teacher.grade("week2.zip")
+    assert [row[5:] for row in teacher.table()] == [["Lab 2"], ["100"]]
+    teacher.download("week1.zip", canvas("ann_1", 10, 1, 0), canvas("bob_2", 11))
+    assert "gradebook.csv leaves out bob_2" in teacher.grade("week1.zip")
+    assert [row[5:] for row in teacher.table()] == [["Lab 1", "Lab 2"], ["0", "100"]]
+    assert [row[5:] for row in teacher.table("gradebooks/lab1.csv")] == [["Lab 1"], ["0"], ["100"]]
+
+
+@pytest.mark.parametrize("form", [(",", "utf-8"), (";", "utf-8-sig"), ("\t", "utf-16")])
+def test_canvas_s_export_comes_back_with_only_our_cells_changed(teacher, form):
+    teacher.download("week1.zip", canvas("leeann_1", 10), canvas("roebob_2", 11, 1, 60))
+    roster = teacher.write("canvas.csv", as_excel_saves(CANVAS, *form))
+    assert "is lab 1, scaled from 100 to 10" in teacher.grade("week1.zip", "--roster", roster)
+    expected = cells(CANVAS)
+    expected[3][6], expected[4][6] = "10", "6"
+    assert teacher.table() == expected
+    assert teacher.marks() == {"leeann_1": ["100"], "roebob_2": ["60"], "Wu, Cy": [""]}
+
+
+def test_a_mark_from_elsewhere_is_named_when_replaced_and_stays_in_an_earlier_lab(teacher):
+    roster = teacher.write("canvas.csv", CANVAS)
+    teacher.download("week2.zip", canvas("leeann_1", 20, 2))
+    assert "Lee, Ann has 77.00 in lab 2" in teacher.grade("week2.zip", "--roster", roster)
+    teacher.download("week1.zip", canvas("leeann_1", 10))
+    teacher.grade("week1.zip", "--roster", roster)
+    assert teacher.table()[3][6:8] == ["10", "77.00"]
+
+
+@pytest.mark.parametrize("title", ["UDP", "Lab 1 report (74),Lab 1 code"])
+def test_an_unclear_column_of_canvas_is_not_filled_in(teacher, title):
+    text = f"Student,ID,Section,{title} (71)\nAnn,1,A{',' * (1 + title.count(','))}\n"
+    teacher.download("week1.zip", canvas("ann_1", 10))
+    said = teacher.grade("week1.zip", "--roster", teacher.write("canvas.csv", text), status=2)
+    assert 'call the right one "Lab 1"' in said and teacher.table() == cells(text)
+
+
+def test_a_student_who_handed_in_nothing_can_get_points_until_work_comes(teacher):
+    roster = "--roster", teacher.write("canvas.csv", CANVAS)
+    teacher.download("week2.zip", canvas("leeann_1", 20, 2))
+    teacher.decide("2,2,0")
+    teacher.grade("week2.zip", *roster)
+    assert [row[7] for row in teacher.table()[3:]] == ["100", "0", ""]
+    teacher.download("late.zip", canvas("roebob_LATE_2", 21, 2))
+    assert "changed from 0 to 100 (new work" in teacher.grade("late.zip", *roster)
+
+
+@pytest.mark.parametrize("form", [(",", "utf-8-sig"), (";", "utf-8-sig")])
+def test_moodle_s_worksheet_gets_a_scaled_grade_and_a_date_in_any_language(teacher, form):
+    teacher.download("week1.zip", moodle("Ann Lee_11"), moodle("Bob Roe_12", 1, 60))
+    teacher.decide("Ann Lee,1,,5")
+    teacher.grade(
+        "week1.zip", "--roster", teacher.write("w.csv", as_excel_saves(worksheet(11), *form))
+    )
+    table, expected = teacher.table(), cells(worksheet(11))
+    for row, wanted, grade in zip(table[1:], expected[1:], ["20", "12"], strict=False):
+        assert re.fullmatch(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC", row[9])
+        wanted[5], wanted[9] = grade, row[9]
+    assert table == expected
+
+
+def test_moodle_s_weeks_are_joined_although_each_has_new_ids(teacher):
+    twins = [("Ann Lee", "ann"), ("Ann Lee", "lee"), ("Cy Wu", "cy")]
+    teacher.download("week1.zip", moodle("Ann Lee_11"), moodle("Ann Lee_12", 1, 60))
+    teacher.download("week2.zip", moodle("Ann Lee_22", 2, 40), moodle("Cy Wu_23", 2))
+    first = teacher.write("1.csv", worksheet(11, people=twins))
+    teacher.grade("week1.zip", "--roster", first)
+    teacher.grade("week2.zip", "--roster", teacher.write("2.csv", worksheet(21, people=twins)))
+    assert list(teacher.marks().values()) == [["100", ""], ["60", "40"], ["", "100"]]
+    assert [row[5] for row in teacher.table()[1:]] == ["", "8", "20"]
+    assert "of another assignment" in teacher.grade("week2.zip", "--roster", first, status=2)
+    assert teacher.table() == cells(first.read_text("utf-8"))
+
+
+def test_without_a_worksheet_moodle_gets_this_week_s_ids_and_marks(teacher):
+    teacher.download("week1.zip", moodle("Ann_11"), moodle("Bob_12"))
+    teacher.download("week2.zip", moodle("Ann_21", 2, 40))
+    teacher.download("namesake.zip", moodle("Ann_22", 2, 60))
+    for name in "week1.zip", "week2.zip", "namesake.zip":
+        assert "--roster" in teacher.grade(name)
+    rows = teacher.table()[1:]
+    assert [row[:3] for row in rows] == [
+        ["Participant 21", "Ann", "40"],
+        ["Participant 22", "Ann", "60"],
+    ]
+    assert all(row[3].endswith(" UTC") for row in rows) and len(teacher.marks()) == 3
+
+
+def test_a_group_s_mark_goes_to_its_members_and_never_to_the_student_with_its_id(teacher):
+    teacher.download("week1.zip", moodle("Team A_13", 1, 60))
+    teacher.grade("week1.zip")
+    assert teacher.table()[1:] == [] and not (teacher.out / "feedback.zip").exists()
+    roster = "--roster", teacher.write("w.csv", worksheet(11, ["Team A", "Team A", "Team B"]))
+    teacher.decide("Team A,1,,10", "Bob Roe,1,,-20")
+    teacher.grade("week1.zip", *roster)
+    assert ([row[5] for row in teacher.table()[1:]], teacher.graded) == (["14", "10", ""], 0)
+    assert [name.split("_")[1] for name in feedback(teacher)] == ["11", "12"]
+    teacher.grade("week1.zip")
+    assert teacher.marks() == {"Ann Lee": ["70"], "Bob Roe": ["50"], "Cy Wu": [""]}
+    assert [row[0] for row in teacher.table()[1:]] == ["Participant 11", "Participant 12"]
+
+
+def test_gradescope_s_groups_may_change_from_week_to_week(teacher):
+    def export(number, lab, *students):
+        people = "".join(
+            f"  - :name: {name}\n    :email: {name}@example.org\n" for name in students
+        )
+        metadata = {"submission_metadata.yml": f"submission_{number}:\n  :submitters:\n{people}"}
+        teacher.download(f"{lab}.zip", metadata, work(f"submission_{number}/", lab))
+        teacher.grade(f"{lab}.zip")
+
+    export(71, 1, "ann", "bob")
+    export(72, 2, "bob", "cy")
+    assert teacher.marks() == {"ann": ["100", ""], "bob": ["100", "100"], "cy": ["", "100"]}
+
+
+def test_a_class_list_finds_folders_by_name_id_login_or_group(teacher):
+    text = (
+        "Name,ID,Email,Group\nAnn Lee,7,,\nBob,8,roe@example.org,\nCy,9,,red\nDi,10,,red\nEd,11,,\n"
+    )
+    put(teacher.folder / "subs", work("lee_ann/") | work("roe/", 1, 60) | work("Red/", 1, 40))
+    teacher.grade("subs", "--roster", teacher.write("subs/class.csv", text))
+    assert [row[4] for row in teacher.table()] == ["Lab 1", "100", "60", "40", "40", ""]
+    put(teacher.folder / "subs", work("stranger/"))
+    said = teacher.grade("subs", "--roster", teacher.folder / "subs/class.csv", status=2)
+    assert "class.csv has no row for the marks of: stranger" in said
+
+
+def test_a_class_list_s_ids_never_stand_in_for_canvas_s(teacher):
+    teacher.download("week1.zip", canvas("leeann_LATE_1", 10))
+    teacher.grade("week1.zip", "--roster", teacher.write("class.csv", "Name,ID\nAnn Lee,2"))
+    assert teacher.table()[1] == ["Ann Lee", "2", "100", "lab1"]
+    teacher.grade("week1.zip")
+    assert teacher.table()[1:] == [["Ann Lee", "1", "", "", "", "100"]]
+
+
+@pytest.mark.parametrize(
+    "text, complaint",
+    [
+        ("a,b\n1,2", "neither Moodle's grading worksheet"),
+        ("Name,ID\nAnn,1\nBob,1", "the id 1 is in two rows"),
+        ("Name;ID\nAnn;1,23457E+11", "Excel has shortened an id"),
+        (worksheet(11).replace('"20,00"', "gut"), "use points, not a scale"),
+        (worksheet(11).encode("cp1252"), "CSV UTF-8"),
+    ],
+)
+def test_an_unclear_roster_is_refused_with_the_cause(tmp_path, text, complaint):
+    with pytest.raises(Unusable, match=complaint):
+        read_class_list(put(tmp_path, {"r.csv": text}) / "r.csv")
+
+
+def test_a_worksheet_of_blind_marking_has_participants_without_names(tmp_path):
+    text = (
+        "Identifier,Status,Grade,Maximum grade,Grade can be changed,Last modified (submission),"
+        "Last modified (grade)\nParticipant 5,Submitted,100.00,100.00,Yes,-,-"
+    )
+    sheet = read_class_list(put(tmp_path, {"r.csv": text}) / "r.csv")
+    assert (sheet.grade, sheet.modified, sheet.lines[0].student) == (
+        2,
+        6,
+        Student("Participant", "5"),
+    )
+
+
+def test_moodle_s_feedback_has_this_week_s_report_under_this_week_s_id(teacher):
+    teacher.download("week1.zip", moodle("Ян Ли_11"))
+    teacher.download("week2.zip", moodle("Ян Ли_21", 2, 40))
+    teacher.grade("week1.zip")
+    teacher.grade("week2.zip")
+    [(name, page)] = feedback(teacher).items()
+    assert name.split("_", 4) == ["Ян Ли", "21", "assignsubmission", "file", "lab2-report.html"]
+    assert b"Lab 2: 40 of 100" in page and b"Lab 1" not in page
+
+
+def test_canvas_s_feedback_has_the_names_of_the_uploads_and_content_that_suits_them(teacher):
+    packed = {"bob_LATE_2_11_a.zip": zipped(work("")), "cy_3_12_a.tgz": tarred(work(""))}
+    teacher.download("week1.zip", canvas("ann_1", 10), packed, {"di_4_13_a.rar": "unjudged"})
+    teacher.grade("week1.zip", status=2)
+    [(name, ann), (_, bob), (_, cy)] = (files := feedback(teacher)).items()
+    assert name in canvas("ann_1", 10) and list(files)[1:] == list(packed)
+    assert ann.startswith(b"# ann: 100 of 100")
+    with zipfile.ZipFile(io.BytesIO(bob)) as one, tarfile.open(None, "r:gz", io.BytesIO(cy)) as two:
+        assert one.namelist() == two.getnames() == ["report.html"]

@@ -1,0 +1,85 @@
+"""An OUT that an earlier release has written becomes the beginning of the term."""
+
+import json
+import os
+
+import pytest
+
+from tests.grading.samples import put, zipped
+from tests.grading.scripted import python
+from tests.grading.term.works import canvas, moodle, work
+from tests.support import releases
+from tests.tools import commands
+
+pytestmark = pytest.mark.slow
+# Release fd99408 with the machine of its own tests, on which every check passes.
+SCRIPTED = """
+import contextlib, sys
+from labtools.grading import __main__ as grading, command
+from tests.grading.scripted import ScriptedMachine
+command.this_machine = lambda args: contextlib.nullcontext(ScriptedMachine())
+sys.exit(grading.main())
+"""
+
+
+def files(folder):
+    return {p.relative_to(folder): p.read_bytes() for p in folder.rglob("*") if p.is_file()}
+
+
+def grade_in_format_2(teacher, subs):
+    words = teacher.folder / subs, teacher.out, "--rubric", teacher.folder / "rubric.csv"
+    release = releases.unpacked("fd99408")
+    done = commands.python("-c", SCRIPTED, *words, "--labs", "1,2", cwd=release)
+    assert done.returncode == 0, done.stderr
+    return files(teacher.out)
+
+
+def test_format_2_keeps_its_marks_ids_and_overrides_while_the_term_goes_on(teacher):
+    teacher.download("week1.zip", canvas("ann_1", 10, 1, 60), canvas("bob_2", 11))
+    teacher.decide("bob,1,,-10,Late", columns="points,adjust,comment")
+    before = grade_in_format_2(teacher, "week1.zip")
+    teacher.download("week2.zip", canvas("ann_1", 20, 2), canvas("bob_2", 21, 2))
+    assert "an older grader's results of 2 submissions" in teacher.grade("week2.zip")
+    assert [row[1:] for row in teacher.table()[1:]] == [
+        ["1", "", "", "", "100", "100"],
+        ["2", "", "", "", "90", "100"],
+    ]
+    assert "Changed marks: none" in teacher.section("changes")
+    said = teacher.grade("week1.zip")
+    assert "ann_1: Lab 1: changed from 100 to 60 (grader)" in said and "older" not in said
+    assert teacher.marks()["bob_2"] == ["90", "100"]
+    assert files(teacher.out / "grader-version-2") == before
+
+
+def test_an_override_of_format_2_stays_only_if_the_work_is_the_same(teacher):
+    teacher.download("week1.zip", moodle("Ann_1"), moodle("Bob_2"))
+    teacher.decide("Ann,1,40", "Bob,1,40", columns="points")
+    grade_in_format_2(teacher, "week1.zip")
+    os.utime(teacher.download("again.zip", moodle("Ann_1"), moodle("Bob_2", 1, 60)))
+    assert "changed from 40 to 60 (new work" in teacher.grade("again.zip")
+    assert list(teacher.marks().values()) == [["40"], ["60"]]
+
+
+def test_a_gradescope_group_of_format_2_becomes_its_members(teacher):
+    people = "".join(f"  - :name: {name}\n    :sid: {n}\n" for n, name in enumerate("AB", 1))
+    metadata = {"submission_metadata.yml": f"submission_7:\n  :submitters:\n{people}"}
+    teacher.download("week1.zip", metadata, work("submission_7/"))
+    teacher.decide("A,1,40", columns="points")
+    grade_in_format_2(teacher, "week1.zip")
+    teacher.grade("week1.zip")
+    assert teacher.marks() == {"A": ["40"], "B": ["40"]}
+    assert "Changed marks: none" in teacher.section("changes")
+
+
+@pytest.mark.linux
+def test_a_canvas_folder_of_format_1_is_recognised(teacher):
+    release = releases.unpacked("cab5e79")
+    rubric = json.loads((release / "tests/grading/rubric.json").read_text())[:1]
+    options = "--labs", "1", "--rubric", teacher.write("rubric.json", json.dumps(rubric))
+    subs = put(teacher.folder / "subs", {"ann_LATE_1_10_lab.zip": zipped(work(""))})
+    assert python("tests.grading", subs, teacher.out, *options, cwd=release).returncode == 0
+    before = files(teacher.out)
+    said = teacher.grade("subs", *options)
+    assert f"ann_1: Lab 1: changed from 0 to {rubric[0]['points']} (grader)" in said
+    assert [path.parent.name for path in teacher.out.glob("*/results.json")] == ["ann_1"]
+    assert files(teacher.out / "grader-version-1") == before

@@ -1,0 +1,252 @@
+"""Downloads add up in one OUT, and no mark changes unseen."""
+
+import os
+import subprocess
+import sys
+from functools import partial
+
+import pytest
+
+from labtools.catalog import ROOT
+from labtools.grading import earlier
+from labtools.grading.jobs import Outcome
+from tests.grading.samples import put
+from tests.grading.term.works import RUBRIC, canvas, moodle, work
+
+
+@pytest.fixture
+def week1(teacher):
+    """Return a teacher who has graded lab 1: ann has 100 points and bob has 60."""
+    teacher.download("week1.zip", canvas("ann_1", 10), canvas("bob_2", 11, 1, 60))
+    teacher.grade("week1.zip")
+    return teacher
+
+
+def test_a_second_week_adds_a_column_and_no_row(week1):
+    week1.download("week2.zip", canvas("ann_1", 20, 2, 40), canvas("bob_2", 21, 2))
+    week1.grade("week2.zip")
+    assert week1.marks() == {"ann_1": ["100", "40"], "bob_2": ["60", "100"]}
+    assert "Needs review: nothing" in week1.section("review")
+
+
+def test_a_late_student_is_graded_alone_and_joins_the_class(week1):
+    week1.download("late.zip", canvas("cy_LATE_3", 12))
+    week1.grade("late.zip")
+    assert week1.graded == 1
+    assert [row[-1] for row in week1.table()] == ["Lab 1", "100", "60", "100"]
+    assert [row[-1] for row in week1.table("summary.csv")] == ["late", "", "", "lab1"]
+    assert week1.section("marks").count(">late<") == 1
+
+
+@pytest.mark.parametrize(
+    "named",
+    [partial(canvas, "ann_1"), lambda _, lab, points: moodle(f"Ann_{lab}", lab, points)],
+    ids=["Canvas", "Moodle"],
+)
+def test_of_several_downloads_in_subs_the_latest_work_for_each_lab_counts(teacher, named):
+    teacher.download("subs/z submissions.zip", named(10, 1, 100))
+    teacher.download("subs/a submissions.zip", named(11, 1, 60))
+    teacher.download("subs/week 2 submissions.zip", named(12, 2, 40))
+    teacher.grade("subs")
+    assert (list(teacher.marks().values()), teacher.graded) == ([["60", "40"]], 2)
+
+
+def test_an_earlier_download_does_not_undo_a_resubmission(teacher):
+    teacher.download("monday.zip", moodle("Ann_1", 1, 40), moodle("Bob_2"))
+    teacher.download("friday.zip", moodle("Ann_1"))
+    for name in "monday.zip", "friday.zip", "monday.zip":
+        teacher.grade(name)
+    assert (list(teacher.marks().values()), teacher.graded) == ([["100"], ["100"]], 0)
+    history = teacher.section("marks")
+    assert "40 points for work 1" in history and "100 points for work 2 (new work)" in history
+
+
+def test_older_work_that_was_never_seen_is_named_and_does_not_count(week1):
+    week1.download("other.zip", canvas("ann_1", 9, 1, 0))
+    week1.grade("other.zip", status=2)
+    assert week1.marks()["ann_1"] == ["100"] and "is older" in week1.section("review")
+
+
+def test_a_folder_whose_files_are_replaced_by_older_ones_is_new_work(teacher):
+    put(teacher.folder, work("subs/ann/"))
+    teacher.grade("subs")
+    for path in put(teacher.folder, work("subs/ann/", 1, 60)).glob("subs/ann/*"):
+        os.utime(path, (1, 1))
+    assert "changed from 100 to 60 (new work)" in teacher.grade("subs")
+
+
+def test_a_starter_or_a_missing_lab_never_replaces_work(week1):
+    starter = work("ann_1/lab1/")
+    starter = {name: 'SOCK_DGRAM |\nraise NotImplementedError("milestone 1")' for name in starter}
+    put(week1.folder / "subs", starter)
+    put(week1.folder / "subs", work("ann_1/lab2/", 2) | work("bob_2/lab2/", 2) | work("cy/lab1/"))
+    week1.grade("subs")
+    assert week1.marks() == {"ann_1": ["100", "100"], "bob_2": ["60", "100"], "cy": ["100", "0"]}
+    assert week1.graded == 3
+
+
+def test_a_resubmission_that_cannot_be_read_is_named_and_costs_nothing(week1):
+    week1.download("late.zip", {"ann_1_30_lab.rar": "Rar!"})
+    week1.grade("late.zip", "--labs", "1", status=2)
+    assert week1.marks()["ann_1"] == ["100"] and "cannot be read" in week1.section("review")
+
+
+def test_each_change_is_listed_with_both_values_and_its_reason(week1, monkeypatch):
+    week1.write("rubric.csv", RUBRIC.replace("60", "70").replace("40", "30"))
+    assert "bob_2: Lab 1: changed from 60 to 70 (rubric)" in week1.grade("week1.zip")
+    week1.decide("bob,1,,-5")
+    assert "changed from 70 to 65 (override)" in week1.grade("week1.zip")
+    monkeypatch.setattr(earlier, "edition", lambda: "next")
+    week1.machine.outcomes["start_is_acked"] = [Outcome("failed", certain=True)] * 2
+    assert "ann_1: Lab 1: changed from 100 to 30 (grader)" in week1.grade("week1.zip")
+    assert "changed" not in week1.grade("week1.zip")
+    assert "Changed marks: 4" in week1.section("changes")
+
+
+def test_a_new_rubric_for_only_some_students_is_pointed_out(week1):
+    week1.write("rubric.csv", RUBRIC.replace("60", "70"))
+    week1.download("late.zip", canvas("cy_3", 12))
+    assert "lab 1 come from different rubrics" in week1.grade("late.zip")
+
+
+def test_an_override_stays_with_its_work_until_the_teacher_moves_it(week1):
+    week1.decide("bob,1,40")
+    week1.grade("week1.zip")
+    week1.download("late.zip", canvas("bob_2", 12))
+    assert "changed from 40 to 100" in week1.grade("late.zip")
+    week1.decide('bob,1,"40,0",,As Excel saves it')
+    week1.grade("late.zip")
+    assert week1.marks()["bob_2"] == ["100"]
+    assert "(points 40,0) was for work 1" in week1.section("review")
+    week1.decide("bob,1,40,,,1", "bob,1,,-10")
+    week1.grade("late.zip")
+    assert week1.marks()["bob_2"] == ["90"] and "nothing" in week1.section("review")
+    week1.decide("bob,1,40,,,2")
+    assert "from 90 to 40 (override)" in week1.grade("late.zip")
+
+
+def test_a_row_that_comes_with_new_work_was_written_for_the_work_before(week1):
+    week1.decide("bob,1,40")
+    week1.download("late.zip", canvas("bob_2", 12))
+    week1.grade("late.zip")
+    assert week1.marks()["bob_2"] == ["100"] and "was for work 1" in week1.section("review")
+
+
+def test_an_old_comment_does_not_hide_a_loss_and_a_new_one_settles_it(week1):
+    week1.decide("ann,1,,,Well done")
+    week1.grade("week1.zip")
+    week1.download("late.zip", canvas("ann_1", 12, 1, 0))
+    for _ in range(2):
+        week1.grade("late.zip")
+        assert "changed from 100 to 0 (new work)" in week1.section("review")
+    assert "Well done" not in (week1.out / "ann_1/report.md").read_text()
+    week1.decide("ann,1,,,Well done", "ann,1,,,The second upload is broken")
+    week1.grade("late.zip")
+    assert "nothing" in week1.section("review")
+
+
+def test_the_overrides_of_earlier_weeks_hold_with_another_rubric_and_file(week1):
+    week1.decide("bob,1,file_is_saved,30", columns="test,points")
+    week1.download("week2.zip", canvas("ann_1", 20, 2), canvas("bob_2", 21, 2))
+    week1.write("rubric.csv", "lab,test,points\n2,client_prints_all_results,5")
+    week1.grade("week2.zip")
+    week1.grade("week2.zip", "--overrides", week1.write("2.csv", "submission,lab,points\n1,2,4"))
+    assert week1.marks() == {"ann_1": ["100", "4"], "bob_2": ["90", "5"]}
+
+
+def test_an_adjustment_beyond_the_maximum_needs_review(week1):
+    week1.decide("ann,1,,5,A bonus")
+    week1.grade("week1.zip")
+    assert "gives 105 of 100 points" in week1.section("review")
+
+
+def test_a_lab_that_lacks_a_package_has_no_mark_until_the_teacher_decides(teacher):
+    lacks = canvas("ann_1", 10, 1, 40, "ModuleNotFoundError: No module named 'numpy'")
+    teacher.download("week1.zip", lacks, canvas("bob_2", 11))
+    assert "--with numpy" in teacher.grade("week1.zip", status=2)
+    assert [row[0] for row in teacher.table()] == ["Student", "bob"]
+    teacher.decide("ann,1,,,The task allows no numpy")
+    assert "--with" not in teacher.grade("week1.zip")
+    assert (teacher.table()[1][-1], teacher.graded) == ("40", 0)
+
+
+def test_a_regrade_that_cannot_judge_keeps_the_mark(week1):
+    week1.machine.outcomes["gate"] = [Outcome("unjudged", seen="no memory", certain=True)] * 2
+    week1.grade("week1.zip", "--seed", "1", status=2)
+    assert week1.marks() == {"ann_1": ["100"], "bob_2": ["60"]}
+    assert "could not be graded again (no memory)" in week1.section("review")
+
+
+def test_deleting_a_student_s_folder_grades_again_and_keeps_the_history(week1):
+    for path in (week1.out / "ann_1").iterdir():
+        path.unlink()
+    (week1.out / "ann_1").rmdir()
+    week1.machine.outcomes["file_is_saved"] = [Outcome("failed", certain=True)]
+    assert "from 100 to 60 (graded again)" in week1.grade("week1.zip")
+
+
+def test_a_damaged_record_is_put_aside_and_its_mark_is_taken_from_the_results(week1):
+    (week1.out / "record/bob_2.json").write_text("{")
+    week1.download("late.zip", canvas("cy_3", 12))
+    assert "bob_2.json was damaged" in week1.grade("late.zip")
+    assert week1.table()[2] == ["bob", "2", "", "", "", "60"]
+    assert [path.read_text() for path in week1.out.glob("record/*.damaged")] == ["{"]
+
+
+def test_a_weak_sandbox_is_named_on_the_page(teacher):
+    teacher.machine.warning = "no sandbox here"
+    teacher.download("week1.zip", canvas("ann_1", 10))
+    teacher.grade("week1.zip")
+    teacher.grade("week1.zip")
+    assert "no sandbox here" in teacher.section("review")
+
+
+def test_a_lab_that_the_rubric_lacks_is_named_and_has_no_column(teacher):
+    teacher.write("rubric.csv", "lab,test,points\n2,client_prints_all_results,5")
+    put(teacher.folder, work("subs/ann/lab1/") | work("subs/ann/lab2/", 2))
+    assert "Lab 1 is not graded: the rubric has no test" in teacher.grade("subs")
+    assert teacher.table()[0] == ["Name", "SID", "Email", "Lab 2", "Total"]
+
+
+class Killed(BaseException):
+    pass
+
+
+@pytest.mark.slow
+def test_a_run_that_ends_before_any_of_its_writes_loses_no_mark(week1, monkeypatch):
+    week1.download("late.zip", canvas("ann_1", 12, 1, 40), canvas("cy_3", 13))
+    files = {p.relative_to(week1.out): p.read_bytes() for p in week1.out.rglob("*") if p.is_file()}
+    replace = os.replace
+    for writes in range(100):
+        week1.out, left = put(week1.folder / f"out{writes}", files), [None] * writes
+
+        def dying(*paths, left=left):
+            if not left:
+                raise Killed
+            left.pop()
+            replace(*paths)
+
+        with monkeypatch.context() as patch:
+            patch.setattr(os, "replace", dying)
+            try:
+                week1.grade("late.zip")
+                break
+            except Killed:
+                pass
+        week1.grade("late.zip")
+        assert week1.marks() == {"ann_1": ["40"], "bob_2": ["60"], "cy_3": ["100"]}
+        assert "changed from 100 to 40 (new work)" in week1.section("review")
+        assert "Changed marks: 1" in week1.section("changes")
+    assert 10 < writes < 99
+
+
+@pytest.mark.slow
+def test_a_second_run_on_the_same_out_is_refused(week1):
+    hold = (
+        "import sys, pathlib, labtools.grading.term.record as r\n"
+        "with r.Term(pathlib.Path(sys.argv[1])): print(flush=True); sys.stdin.read()"
+    )
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+    with subprocess.Popen([sys.executable, "-c", hold, week1.out], cwd=ROOT, **pipes) as other:
+        other.stdout.readline()
+        assert "another run is writing" in week1.grade("week1.zip", status=2)
