@@ -1,7 +1,9 @@
 """All that the checks of a lab need. docs/authoring.md teaches it."""
 
 from labtools.grading.harness.calls import Call, Caller
+from labtools.grading.harness.grpc_peer import GrpcPeer
 from labtools.grading.harness.grpc_relay import Relay as GrpcRelay
+from labtools.grading.harness.grpc_relay import await_server
 from labtools.grading.harness.grpc_server import GrpcServer
 from labtools.grading.harness.history import History, Record
 from labtools.grading.harness.lab import Lab, Signs, check
@@ -27,6 +29,7 @@ __all__ = [
     "HOST",
     "Program",
     "Scene",
+    "await_server",
     "pass_time",
     "wait",
     "wait_for",
@@ -39,6 +42,7 @@ __all__ = [
     "require",
     # Peers and relays
     "Caller",
+    "GrpcPeer",
     "GrpcRelay",
     "GrpcServer",
     "TcpPeer",

@@ -1,0 +1,59 @@
+"""A gRPC server that the grader plays, for a program under test to call."""
+
+import functools
+import time
+from collections.abc import Callable
+
+import grpc
+from google.protobuf.descriptor import MethodDescriptor
+from google.protobuf.message import Message
+
+from labtools.grading.harness.calls import Call
+from labtools.grading.harness.grpc_relay import decode, serve
+from labtools.grading.harness.scene import Scene
+
+
+class GrpcPeer:
+    """Answers the unary methods of the submission's .proto on `port`, and records the calls.
+
+    Args:
+        answer: returns the reply to a call, and may take its time. With None, the call fails.
+        sender, lane: the lanes of the program that calls, and of this peer.
+    """
+
+    def __init__(
+        self,
+        scene: Scene,
+        port: int,
+        answer: Callable[[Call], Message | None],
+        sender: str = "client",
+        lane: str = "grader as server",
+    ) -> None:
+        self.port, self.sender, self.lane = port, sender, lane
+        self.calls: list[Call] = []
+        self._scene, self._answer = scene, answer
+        handlers: dict[MethodDescriptor, grpc.RpcMethodHandler] = {
+            method: grpc.unary_unary_rpc_method_handler(functools.partial(self._handle, method))
+            for method in scene.services.methods
+        }
+        serve(scene, port, handlers)
+
+    def _handle(
+        self, method: MethodDescriptor, data: bytes, context: grpc.ServicerContext
+    ) -> bytes:
+        request = decode(method.input_type, data)
+        call = Call(method, requests=[request], sender=self.sender, receiver=self.lane)
+        call.delivered = call.began
+        call.draw_request(self._scene.trace)
+        self.calls.append(self._scene.history.add(call))
+        try:
+            if (reply := self._answer(call)) is None:
+                call.error = grpc.StatusCode.UNAVAILABLE.name
+                call.draw_reply(self._scene.trace, lost=True)
+                context.abort(grpc.StatusCode.UNAVAILABLE, "the grader does not answer this call")
+            call.replies.append(reply)
+            call.answered = call.returned = time.perf_counter()
+            call.draw_reply(self._scene.trace, lost=not context.is_active())
+            return reply.SerializeToString()
+        finally:
+            call.done = True
