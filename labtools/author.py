@@ -7,6 +7,7 @@ from labtools.grading.harness.grpc_relay import await_server
 from labtools.grading.harness.grpc_server import GrpcServer
 from labtools.grading.harness.history import History, Record
 from labtools.grading.harness.lab import Lab, Signs, check
+from labtools.grading.harness.linearizability import FOREVER, IMPOSSIBLE, can_be_ordered
 from labtools.grading.harness.network import Fault
 from labtools.grading.harness.patience import failure, wait, wait_for
 from labtools.grading.harness.pictures import Box, RingPicture, RowsPicture
@@ -58,4 +59,8 @@ __all__ = [
     "Record",
     "RingPicture",
     "RowsPicture",
+    # Linearizability
+    "FOREVER",
+    "IMPOSSIBLE",
+    "can_be_ordered",
 ]

@@ -5,6 +5,7 @@ import random
 import time
 from collections import Counter, defaultdict
 
+from labtools.grading.harness.linearizability import can_be_ordered
 from labtools.processes import spawning
 from labtools.waiting import pass_time, wait_until
 from tests.lab05.ring import Ring, Rpc, assert_all_found, save_some
@@ -12,7 +13,6 @@ from tests.lab05.sim import messages
 from tests.lab05.sim.oracle import WRITES, Operation
 from tests.lab05.sim.scenarios import SCENARIOS, run
 from tests.soak import clients
-from tests.support.linearizability import search
 
 HEALING = 60.0  # s for a ring to be whole again, on a busy machine
 KEYS = 12  # in use at a time
@@ -146,7 +146,7 @@ def check(by_key):
     for key, operations in by_key.items():
         told = [o for o in operations if o.success is not None or o.kind in WRITES]
         told.sort(key=lambda operation: operation.called)
-        assert search(told, Operation.apply), f"{key}:\n" + "\n".join(map(str, told))
+        assert can_be_ordered(told, Operation.apply), f"{key}:\n" + "\n".join(map(str, told))
 
 
 def sixty_four(scale):

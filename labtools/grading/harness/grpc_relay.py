@@ -19,6 +19,7 @@ from labtools.grading.harness.calls import Call
 from labtools.grading.harness.program import Program
 from labtools.grading.harness.protos import CHANNEL_OPTIONS, SILENCE, path_of
 from labtools.grading.harness.scene import START_TIME, Scene
+from labtools.grading.harness.trace import GRADER
 from labtools.grading.harness.verdicts import Failed
 
 WORKERS = 64  # calls in flight; a sleeping server holds many
@@ -84,6 +85,20 @@ class Relay:
         scene.callback(self._channel.close)
         serve(scene, port, {method: self._handler(method) for method in scene.services.methods})
 
+    def translate(self, message: Message, lane: str) -> Message:
+        """Return a message as it is to reach a lane, or the history if that is GRADER.
+
+        A subclass may return a changed copy, such as one with the addresses of other relays.
+        """
+        return message
+
+    def _pass(self, kind: Descriptor, data: bytes, record: list[Message], lane: str) -> bytes:
+        """Add a message to a call's record; return the bytes that go on to a lane."""
+        message = decode(kind, data)
+        record.append(self.translate(message, GRADER))
+        passed = self.translate(message, lane)
+        return data if passed is message else passed.SerializeToString()
+
     def _handler(self, method: MethodDescriptor) -> grpc.RpcMethodHandler:
         if method.client_streaming or method.server_streaming:
             return grpc.stream_stream_rpc_method_handler(functools.partial(self._stream, method))
@@ -96,7 +111,9 @@ class Relay:
         return self.scene.history.add(call)
 
     def _unary(self, method: MethodDescriptor, data: bytes, context: grpc.ServicerContext) -> bytes:
-        call = self._begin(Call(method, requests=[decode(method.input_type, data)]))
+        call = Call(method)
+        data = self._pass(method.input_type, data, call.requests, self.receiver)
+        self._begin(call)
         try:
             fate = self.scene.network.fate(call)
             if self.loses_request(call) or fate.lost:
@@ -125,7 +142,7 @@ class Relay:
         call.delivered = time.perf_counter()
         stub: Any = self._channel.unary_unary(path_of(call.method))
         reply: bytes = stub(data, timeout=timeout)
-        call.replies.append(decode(call.method.output_type, reply))
+        reply = self._pass(call.method.output_type, reply, call.replies, self.sender)
         call.answered = time.perf_counter()
         return reply
 
@@ -144,19 +161,19 @@ class Relay:
 
         def recorded() -> Iterator[bytes]:
             for data in requests:
-                call.requests.append(decode(method.input_type, data))
+                passed = self._pass(method.input_type, data, call.requests, self.receiver)
                 call.draw_request(self.scene.trace)
-                yield data
+                yield passed
 
         stub: Any = self._channel.stream_stream(path_of(method))
         replies = stub(recorded())
         context.add_callback(replies.cancel)
         try:
             for data in replies:
-                call.replies.append(decode(method.output_type, data))
+                passed = self._pass(method.output_type, data, call.replies, self.sender)
                 call.answered = call.returned = time.perf_counter()
                 call.draw_reply(self.scene.trace)
-                yield data
+                yield passed
         except grpc.RpcError as error:
             self._fail(call, error, context)
         finally:

@@ -2,8 +2,8 @@
 
 import math
 
+from labtools.grading.harness.linearizability import IMPOSSIBLE
 from tests.lab05.sim import messages
-from tests.support.linearizability import IMPOSSIBLE
 
 WRITES = (messages.Kind.SAVE, messages.Kind.REMOVE)
 

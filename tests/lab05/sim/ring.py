@@ -3,10 +3,10 @@
 import itertools
 import math
 
+from labtools.grading.harness.linearizability import can_be_ordered
 from tests.lab05.sim import chord, member, membership, messages, store
 from tests.lab05.sim.oracle import WRITES, Operation
 from tests.lab05.sim.processes import Process, start
-from tests.support.linearizability import search
 from tests.support.simnet import Network, Simulation
 
 
@@ -274,7 +274,7 @@ class Ring:
             operations = [o for o in self.history if o.key == key]
             # A question without an answer says nothing.
             told = [o for o in operations if o.success is not None or o.kind in WRITES]
-            assert search(told, Operation.apply), (
+            assert can_be_ordered(told, Operation.apply), (
                 f"seed {self.seed}: no dictionary would answer so about {key}:\n"
                 + "\n".join(map(str, operations))
             )

@@ -1,0 +1,53 @@
+"""Is a history of operations linearizable? The search of Wing and Gong (1993).
+
+It is if every operation can be given one instant between its call and its return, so that a single
+copy of the data would have answered as seen. An operation without a known result may have taken
+effect at any time after its call, or never.
+"""
+
+from collections.abc import Callable, Iterable
+from typing import Any
+
+FOREVER = float("inf")
+IMPOSSIBLE = object()
+
+
+def can_be_ordered(history: Iterable[Any], apply: Callable[[Any, Any], object]) -> bool:
+    """Tell whether one order of the operations explains all results, beginning with state None.
+
+    Tries each operation that may come next, and skips what it has tried: the same operations left
+    with the same state.
+
+    Args:
+        history: operations with the times `called` and `returned`, FOREVER if there was no answer.
+        apply: `apply(operation, state)` returns the state after the operation, or IMPOSSIBLE if
+            its result does not fit the state before.
+    """
+    operations = sorted(history, key=lambda operation: operation.called)
+    certain = sum(1 << i for i, each in enumerate(operations) if each.returned < FOREVER)
+    start: tuple[int, object] = ((1 << len(operations)) - 1, None)
+    seen, todo = {start}, [start]
+    while todo:
+        left, state = todo.pop()
+        if not left & certain:
+            return True
+        for i in _may_be_next(operations, left):
+            after = apply(operations[i], state)
+            following = (left ^ 1 << i, after)
+            if after is not IMPOSSIBLE and following not in seen:
+                seen.add(following)
+                todo.append(following)
+    return False
+
+
+def _may_be_next(history: list[Any], left: int) -> list[int]:
+    """Return the operations left that were called before any operation left had returned."""
+    found, first_return = [], FOREVER
+    while left:
+        i = (left & -left).bit_length() - 1
+        if history[i].called > first_return:
+            break
+        first_return = min(first_return, history[i].returned)
+        found.append(i)
+        left &= left - 1
+    return found
