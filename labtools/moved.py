@@ -12,10 +12,12 @@ from typing import Any
 # names now. `old=module:new` is a name that has also changed.
 _MOVED = {
     "checks.grpc_relay": "harness.grpc_relay",
-    "checks.lab01": "checks.lab01.checks",
+    "checks.lab01": "checks.lab01.server checks.lab01.sessions checks.lab01.client "
+    "checks.lab01.habits",
     "checks.lab01_client": "checks.lab01.client",
-    "checks.lab01_dialects": "checks.lab01.dialects",
-    "checks.lab01_peers": "checks.lab01.peers",
+    "checks.lab01_dialects": "checks.lab01.habits",
+    "checks.lab01_peers": "checks.lab01.peers checks.lab01.protocol checks.lab01.played_client "
+    "checks.lab01.played_server",
     "checks.lab02": "checks.lab02.checks",
     "checks.lab02_peers": "checks.lab02.peers",
     "checks.lab03": "checks.lab03.checks",

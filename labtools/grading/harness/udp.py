@@ -1,10 +1,13 @@
-"""Datagrams: a peer that the grader plays, and a relay that applies the network's faults."""
+"""Datagrams: a peer that the grader plays, and a relay. Both apply the network's faults."""
 
 import contextlib
+import math
 import select
 import socket
 import threading
 import time
+from collections import deque
+from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from labtools.grading.harness.history import Record
@@ -14,6 +17,8 @@ from labtools.grading.harness.program import ANSWER_TIME, HOST, Program, Stage
 from labtools.grading.harness.trace import GRADER, show_bytes
 
 _LONGEST = 65535  # bytes in a datagram
+_LOOK = 0.02  # s for one look at a socket
+_Show = Callable[[bytes], str]
 
 
 @dataclass(eq=False)
@@ -25,44 +30,92 @@ class Datagram(Record):
     lost: bool = False
 
 
-def _bound(scene: Stage, port: int = 0) -> socket.socket:
+def _bound(scene: Stage, host: str = HOST, port: int = 0) -> socket.socket:
     sock = scene.enter_context(socket.socket(socket.AF_INET, socket.SOCK_DGRAM))
     # macOS sends no datagram that is longer than this buffer, which has 9216 bytes at first.
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 2 * _LONGEST)
-    sock.bind((HOST, port))
+    sock.bind((host, port))
     return sock
 
 
-def _draw(scene: Stage, datagram: Datagram, note: str = "") -> None:
-    text = show_bytes(datagram.data) + note
-    event = scene.trace.message(datagram.sender, datagram.receiver, text, datagram.lost)
-    datagram.events.append(event)
+def _carry(scene: Stage, datagram: Datagram, deliver: Callable[[], object], show: _Show) -> None:
+    """Record a datagram, and deliver it as often and as late as `scene.network` says."""
+
+    def draw(note: str = "") -> None:
+        lanes, text = (datagram.sender, datagram.receiver), show(datagram.data) + note
+        datagram.events.append(scene.trace.message(*lanes, text, datagram.lost))
+
+    def arrive(fate: Fate, note: str) -> None:
+        if fate.is_late:
+            fate.wait()
+        draw(note)
+        with contextlib.suppress(OSError):  # the program or the check has ended
+            deliver()
+
+    fate = Fate(lost=True) if datagram.lost else scene.network.fate(datagram)
+    datagram.lost = fate.lost
+    scene.history.add(datagram)
+    if fate.lost:
+        return draw()
+    copies = [(Fate(delay=delay, gates=fate.gates), " (duplicate)") for delay in fate.copies]
+    for own, note in [(fate, " (late)" * bool(fate.gates)), *copies]:
+        if own.is_late:
+            threading.Thread(target=arrive, args=(own, note), daemon=True).start()
+        else:
+            arrive(own, note)
 
 
 class UdpPeer:
-    """A socket of the grader that talks to one program.
+    """A socket of the grader that talks to one program, through `scene.network`.
 
     As a client it is given the program. As a server it is given none: start the program with the
     peer's `port`, and set `program`. It then answers to where the last datagram came from.
+
+    Args:
+        show: gives the text of a datagram in reports.
     """
 
-    def __init__(self, scene: Stage, program: Program | None = None, lane: str = GRADER) -> None:
+    def __init__(
+        self,
+        scene: Stage,
+        program: Program | None = None,
+        lane: str = GRADER,
+        *,
+        host: str = HOST,
+        port: int = 0,
+        show: _Show = show_bytes,
+    ) -> None:
         self.program, self.lane = program, lane
-        self._scene, self._socket = scene, _bound(scene)
+        self._scene, self._socket, self._show = scene, _bound(scene, host, port), show
         self._address = (HOST, program.port if program else 0)
+        self._is_server = program is None
+        self._arrived: deque[bytes] = deque()
         self.port: int = self._socket.getsockname()[1]
 
     def send(self, data: bytes) -> None:
-        """Send one datagram."""
-        self._scene.note_step(f"send `{show_bytes(data)}`")
-        self._record(Datagram(data, sender=self.lane, receiver=self._other.lane))
-        with contextlib.suppress(ConnectionError):  # the next wait shows that the program has ended
-            self._socket.sendto(data, self._address)
+        """Send one datagram, as a step of the report."""
+        self._scene.note_step(f"send `{self._show(data)}`")
+        self.post(data)
+
+    def post(self, data: bytes, lost: bool = False) -> None:
+        """Send one of many datagrams, which is no step of its own; or only show it as lost."""
+        datagram = Datagram(data, lost=lost, sender=self.lane, receiver=self._other.lane)
+        _carry(self._scene, datagram, lambda: self._socket.sendto(data, self._address), self._show)
+
+    def poll(self, seconds: float = _LOOK) -> bytes | None:
+        """Return the next datagram, or None if there is none within this time."""
+        deadline = time.monotonic() + seconds
+        while not self._arrived:
+            # A late datagram arrives from another thread, so no single wait is long.
+            self._read(min(max(deadline - time.monotonic(), 0), _LOOK))
+            if time.monotonic() >= deadline:
+                break
+        return self._arrived.popleft() if self._arrived else None
 
     def receive(self, timeout: float = ANSWER_TIME) -> bytes:
         """Return the next datagram; raise Failed if none comes."""
-        if found := wait(self._read, self._other, timeout=timeout):
-            return found.data
+        if found := wait(lambda: self._all_within(_LOOK, most=1), self._other, timeout=timeout):
+            return found[0]
         raise failure(f"a datagram within {timeout:g} s", "none", self._other)
 
     def ask(self, data: bytes, timeout: float = ANSWER_TIME) -> bytes:
@@ -73,11 +126,7 @@ class UdpPeer:
     def listen(self, seconds: float) -> list[bytes]:
         """Return all datagrams that come within this time, perhaps none."""
         self._scene.note_step(f"listen for {seconds:g} s")
-        found, deadline = [], time.monotonic() + seconds
-        while (left := deadline - time.monotonic()) > 0:
-            if datagram := self._read(left):
-                found.append(datagram.data)
-        return found
+        return self._all_within(seconds)
 
     @property
     def _other(self) -> Program:
@@ -85,16 +134,22 @@ class UdpPeer:
             raise ValueError("set the peer's `program` to the program that it talks to")
         return self.program
 
-    def _read(self, seconds: float = 0.02) -> Datagram | None:
+    def _all_within(self, seconds: float, most: float = math.inf) -> list[bytes]:
+        found: list[bytes] = []
+        deadline = time.monotonic() + seconds
+        while len(found) < most and (left := deadline - time.monotonic()) > 0:
+            if (data := self.poll(left)) is not None:
+                found.append(data)
+        return found
+
+    def _read(self, seconds: float) -> None:
         if select.select([self._socket], [], [], seconds)[0]:
             with contextlib.suppress(ConnectionError):  # how Windows reports a closed port
-                data, self._address = self._socket.recvfrom(_LONGEST)
-                return self._record(Datagram(data, sender=self._other.lane, receiver=self.lane))
-        return None
-
-    def _record(self, datagram: Datagram) -> Datagram:
-        _draw(self._scene, datagram)
-        return self._scene.history.add(datagram)
+                data, source = self._socket.recvfrom(_LONGEST)
+                if self._is_server:
+                    self._address = source
+                datagram = Datagram(data, sender=self._other.lane, receiver=self.lane)
+                _carry(self._scene, datagram, lambda: self._arrived.append(data), self._show)
 
 
 class UdpRelay:
@@ -103,12 +158,13 @@ class UdpRelay:
     It records each datagram, and does to it what `scene.network` says.
 
     Args:
-        lane: the client's.
+        lane: the client's. show: gives the text of a datagram in reports.
     """
 
-    def __init__(self, scene: Stage, server: Program, lane: str = "client") -> None:
-        self._scene = scene
-        self._socket = _bound(scene)
+    def __init__(
+        self, scene: Stage, server: Program, lane: str = "client", *, show: _Show = show_bytes
+    ) -> None:
+        self._scene, self._socket, self._show = scene, _bound(scene), show
         self._lanes = lane, server.lane
         self._server = HOST, server.port
         self.port: int = self._socket.getsockname()[1]
@@ -121,28 +177,11 @@ class UdpRelay:
                 with contextlib.suppress(ConnectionError):
                     data, source = self._socket.recvfrom(_LONGEST)
                     if source == self._server:
-                        self._carry(data, *reversed(self._lanes), target=client)
+                        self._pass_on(data, *reversed(self._lanes), target=client)
                     else:
                         client = source
-                        self._carry(data, *self._lanes, target=self._server)
+                        self._pass_on(data, *self._lanes, target=self._server)
 
-    def _carry(self, data: bytes, *lanes: str, target: tuple[str, int]) -> None:
-        datagram = self._scene.history.add(Datagram(data, sender=lanes[0], receiver=lanes[1]))
-        fate = self._scene.network.fate(datagram)
-        datagram.lost = fate.lost
-        if fate.lost:
-            _draw(self._scene, datagram)
-            return
-        copies = [(Fate(delay=delay, gates=fate.gates), " (duplicate)") for delay in fate.copies]
-        for own, note in [(fate, ""), *copies]:
-            arguments = datagram, own, target, note
-            if own.is_late:
-                threading.Thread(target=self._deliver, args=arguments, daemon=True).start()
-            else:
-                self._deliver(*arguments)
-
-    def _deliver(self, datagram: Datagram, fate: Fate, target: tuple[str, int], note: str) -> None:
-        fate.wait()
-        _draw(self._scene, datagram, note)
-        with contextlib.suppress(OSError):
-            self._socket.sendto(datagram.data, target)
+    def _pass_on(self, data: bytes, *lanes: str, target: tuple[str, int]) -> None:
+        datagram = Datagram(data, sender=lanes[0], receiver=lanes[1])
+        _carry(self._scene, datagram, lambda: self._socket.sendto(data, target), self._show)

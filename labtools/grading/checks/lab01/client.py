@@ -1,18 +1,35 @@
-"""Lab 1: the tests of the client."""
+"""The checks of the client, and of both command lines."""
 
-import contextlib
 import statistics
 import time
 
-from labtools.author import Failed, Scene, check, failure, require
-from labtools.grading.checks.lab01.peers import Dialect, RawServer, binary, content, show
-from labtools.grading.harness import patience
+from labtools.author import Scene, check, failure, require, wait
+from labtools.grading.checks.habits import OTHER_HOST, check_command_lines
+from labtools.grading.checks.lab01.peers import CLIENT, SERVER, Server
+from labtools.grading.checks.lab01.played_server import RETRY_TIME, RawServer
+from labtools.grading.checks.lab01.protocol import Dialect, Habits, binary, content, show
 
 SENDS = 5, 6  # of one message; "5 retries" is read with and without the first
 
 
+@check(points=5, requirement="R16", milestone=4, name="Both programs take the task's arguments")
+def command_lines(scene: Scene) -> None:
+    """The programs are started as server.py PORT and client.py HOST:PORT FILE NAME, with any
+    port and host.
+    """
+
+    def client(scene: Scene) -> None:
+        own = scene.known(Habits).own_file
+        seen = f"it opens {own}; the other checks put their data there"
+        require(not own, "the client sends the file that it is given", seen, certain=True)
+        for host in (OTHER_HOST, "localhost"):
+            RawServer(scene, host=host)
+
+    check_command_lines(scene, {SERVER: Server, CLIENT: client})
+
+
 @check(
-    points=4,
+    points=3,
     requirement="R10",
     milestone=4,
     name="The client begins with a start message of name and size",
@@ -23,13 +40,13 @@ def client_sends_start(scene: Scene) -> None:
     """
     server = RawServer(scene)
     fields = [field.strip() for field in server.start[2].decode("latin-1").split("|")]
-    wanted = [fields[0] if "own file" in scene.learned else server.name, str(server.size)]
+    wanted = [fields[0] if server.habits.own_file else server.name, str(server.size)]
     expected = " | ".join(["s", "seqno0", *wanted])
     require(fields == wanted, expected, show(server.start[0]), certain=True)
 
 
 @check(
-    points=6,
+    points=5,
     requirement="R11",
     milestone=5,
     name="The client sends the whole file, numbered one by one",
@@ -51,7 +68,7 @@ def client_sends_any_file(scene: Scene) -> None:
     from seqno0 + 1. It ends after the last ack.
     """
     seen = "it takes pictures only"
-    require(not scene.learned.get("pictures"), "the client sends any file", seen, certain=True)
+    require(not scene.known(Habits).takes_pictures, "the client sends any file", seen, certain=True)
     for data in (b"x", binary(scene), content(scene, 120_000)):
         RawServer(scene, data).check_file()
     RawServer(scene, b"")
@@ -59,11 +76,11 @@ def client_sends_any_file(scene: Scene) -> None:
 
 def _longest_message(scene: Scene, least: int) -> int:
     """Offer a buf_size just above `least`; raise Failed unless the client keeps to it."""
-    server = RawServer(scene, content(scene, 20_000))
+    server = RawServer(scene, content(scene, 50_000))
     server.buf_size = least + scene.random.randint(0, 40)
     expected = f"no data message is longer than the buf_size of {server.buf_size}"
     message, lengths = server.start, [0]
-    while sum(lengths) < server.size * 0.8:  # another test is about the file's end
+    while sum(lengths) < server.size * 0.8:  # the file's end is not the point here
         message = server.follow(message)
         lengths.append(len(message[0]))
         seen = f"`{show(message[0])}` has {lengths[-1]} bytes with its header"
@@ -79,12 +96,9 @@ def _longest_message(scene: Scene, least: int) -> int:
 )
 def client_keeps_to_buf_size(scene: Scene) -> None:
     """No data message, with its header, is longer than the buf_size that the server has named."""
-    try:
+    # A client that follows the buf_size may leave so much room for the header that 120 is too few.
+    if _longest_message(scene, 400) >= _longest_message(scene, 700):
         _longest_message(scene, 120)
-    except Failed:  # some leave so much room for the header that none is left for data
-        if _longest_message(scene, 400) >= _longest_message(scene, 700):
-            raise
-        scene.remark("The client keeps to a buf_size of 400, but not to one of 120.")
 
 
 def _check_waits(server: RawServer, message: bytes) -> None:
@@ -130,7 +144,7 @@ def client_takes_the_awaited_ack_only(scene: Scene) -> None:
 
 
 @check(
-    points=4,
+    points=3,
     requirement="R14",
     milestone=5,
     name="The client sends a message again when no ack comes",
@@ -147,6 +161,13 @@ def client_repeats_what_is_not_acked(scene: Scene) -> None:
         message = server.follow(message)
 
 
+def _time_to_the_next(server: RawServer) -> float:
+    """Return the seconds until the client sends a datagram, or ends."""
+    begun, client = time.monotonic(), server.program
+    wait(lambda: server.listen() or not client.running, client, idle=RETRY_TIME)
+    return time.monotonic() - begun
+
+
 @check(points=2, requirement="R14", milestone=5, name="The client's timeout is 0.5 s")
 def client_waits_half_a_second(scene: Scene) -> None:
     """If the ack to a start or data message has not come after 0.5 s, the client sends the same
@@ -156,12 +177,10 @@ def client_waits_half_a_second(scene: Scene) -> None:
         server = RawServer(scene)
         message = server.start if kind == "start" else server.follow(server.start)
         waits: list[float] = []
-        again: bytes | None = message[0]
-        while again and len(waits) < 3 and sum(waits) < 2:
-            begun = time.monotonic()
-            again = server.retry(message)
-            waits.append(time.monotonic() - begun - (0 if again else patience.LAST_TIME))
-        waited = statistics.median(waits)
+        while server.program.running and len(waits) < 3 and sum(waits) < 2:
+            server.ack(message, lost=True)
+            waits.append(_time_to_the_next(server))
+        waited = statistics.median(waits or [0])
         expected = f"the client waits 0.5 s for the ack to a {kind} message"
         require(0.35 < waited < 0.75, expected, f"{waited:.1f} s\n{server.program.tail()}")
 
@@ -171,33 +190,33 @@ def client_waits_half_a_second(scene: Scene) -> None:
     requirement="R15",
     milestone=4,
     name="The client ends after 5 retries when no server answers",
+    excused_by=client_repeats_what_is_not_acked,
 )
 def client_gives_up(scene: Scene) -> None:
     """After 5 retries of one message without an ack, the client ends."""
-    server = RawServer(scene)
-    has_waited = not server.program.ends(0.3)
-    count = server.fall_silent(server.start)
-    never_retries = count == 1 and has_waited  # client_repeats_what_is_not_acked charges that
-    require(count in SENDS or never_retries, "the start message and 5 retries", f"{count} in all")
+    with scene.essential():
+        server = RawServer(scene)
+        require(not server.program.ends(0.3), "the client waits for an ack", server.program.tail())
+        count = server.fall_silent(server.start)
+    require(count in SENDS, "the start message and 5 retries", f"{count} in all")
 
 
 @check(
-    points=2, requirement="R15", milestone=5, name="The client ends when the server falls silent"
+    points=2,
+    requirement="R15",
+    milestone=5,
+    name="The client ends when the server falls silent",
+    excused_by=(client_repeats_what_is_not_acked, client_gives_up),
 )
 def client_gives_up_in_the_middle(scene: Scene) -> None:
     """After 5 retries of one message without an ack, the client ends."""
-    server = RawServer(scene)
-    message = server.follow(server.start)
-    count = 1
-    if server.retry(message) and server.retry(message):  # these do not count for the next message
-        count = server.fall_silent(server.follow(message))
-    require(server.program.ends(0), "the client ends when no ack comes", server.program.tail())
-    if count not in SENDS:
-        with contextlib.suppress(Failed):
-            other = RawServer(scene)
-            if other.fall_silent(other.start) == count:
-                return  # client_gives_up charges this count
-        raise Failed("each data message and 5 retries", f"{count} in all")
+    with scene.essential():
+        server = RawServer(scene)
+        message, count = server.follow(server.start), 1
+        if server.retry(message) and server.retry(message):  # the next message has its own five
+            count = server.fall_silent(server.follow(message))
+        require(server.program.ends(0), "the client ends when no ack comes", server.program.tail())
+    require(count in SENDS, "each data message and 5 retries", f"{count} in all")
 
 
 @check(

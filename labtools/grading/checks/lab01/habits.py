@@ -1,38 +1,43 @@
-"""Lab 1: find the faults that would fail every test, so that each is charged in one only."""
+"""The gate of lab 1. It finds the habits that would fail every check, so that they cost one."""
 
+import copy
 import re
 import time
 from pathlib import Path
 
-from labtools.author import Failed, Scene, require
-from labtools.grading.checks.habits import attempt, sources
-from labtools.grading.checks.lab01.peers import (
-    CLIENT,
-    SAVE_TIME,
-    SERVER,
-    Dialect,
-    RawClient,
-    RawServer,
-    Server,
-    own_file,
-)
+from labtools.author import Failed, Scene, require, wait
+from labtools.grading.checks.habits import CommandLines, attempt, note_broken, sources
+from labtools.grading.checks.lab01.peers import CLIENT, SERVER, Server
+from labtools.grading.checks.lab01.played_client import RawClient
+from labtools.grading.checks.lab01.played_server import RawServer, own_file
+from labtools.grading.checks.lab01.protocol import SAVE_TIME, Dialect, Habits
 
 DISK_TIME = 1.5  # s for the file of a server that does not put off writing it
 
 
+def gate(scene: Scene) -> None:
+    """The server listens, or the client sends a start message."""
+    of_server, of_client = SERVER.learn(scene, Server), learn_client(scene)
+    if of_server and of_client:
+        raise of_server
+    learn(scene)
+    note_broken(scene, [SERVER, CLIENT])
+
+
 def learn_client(scene: Scene) -> Failed | None:
     """Learn how the client starts, and whether it opens a fixed file, or its file as a picture."""
+    habits, lines = scene.known(Habits), scene.known(CommandLines)
     code = b"".join(path.read_bytes() for path in sources(scene.folder))
     if re.search(rb"Image\.open|imread", code) and attempt(scene, RawServer):
-        scene.learned["pictures"] = True
+        habits.takes_pictures = True
     failure = CLIENT.learn(scene, RawServer)
-    known = dict(scene.learned)
+    learned = copy.deepcopy(vars(lines))
     for name in _fixed_names(scene, code, failure):
-        scene.learned["own file"] = name
+        habits.own_file = name
         if not CLIENT.learn(scene, _check_size):
             return None
-        del scene.learned["own file"]
-        scene.learned.update(known)
+        habits.own_file = ""
+        vars(lines).update(copy.deepcopy(learned))
     return failure
 
 
@@ -58,22 +63,32 @@ def _fixed_names(scene: Scene, code: bytes, failure: Failed | None) -> list[str]
 
 def learn(scene: Scene) -> None:
     """Note the delimiter, the numbers in acks, and whether and when files are saved."""
+    habits = scene.known(Habits)
     if SERVER.works(scene):
         learn_server(scene)
-    steps = Dialect(*scene.learned.get("dialect of server", ()))[1:]
-    differ = CLIENT.works(scene) and steps != Dialect()[1:]
-    if differ and attempt(scene, lambda scene: RawServer(scene).check_file()):
-        scene.learned["steps of client"] = steps
+
+    def receive(scene: Scene) -> None:
+        server = RawServer(scene)
+        habits.client_binds = b".bind(" in (scene.folder / scene.scripts["client"]).read_bytes()
+        server.check_file()
+        habits.client_sends_a_file = not habits.takes_pictures
+
+    steps = habits.dialect.start_step, habits.dialect.data_step
+    if CLIENT.works(scene) and attempt(scene, receive) and steps != habits.client_steps:
+        habits.client_steps = steps
+        if attempt(scene, receive):
+            habits.client_steps = Habits.client_steps
 
 
 def learn_server(scene: Scene) -> None:
     """Send a file with each delimiter, and keep the one with which the server gets further."""
+    habits = scene.known(Habits)
     reached: list[tuple[int, Dialect]] = [(0, Dialect())]
 
     def transfer(scene: Scene) -> None:
         client = RawClient(Server(scene))
         ack = client.any_ack(client.start)
-        client.buf_size = int(ack[2] or 0)
+        habits.buf_size = client.buf_size = int(ack[2] or 0)
         client.dialect = client.dialect._replace(start_step=int(ack[1]))
         reached.append((1, client.dialect))
         first, *rest = client.pieces()
@@ -82,20 +97,23 @@ def learn_server(scene: Scene) -> None:
         client.deliver(rest)
         reached.append((2, client.dialect))
         sent = time.monotonic()
-        client.check_saved()
+        require(client.gets_saved(), "a saved file", "none")
         reached.append((3, client.dialect))
-        is_late = time.monotonic() - sent > 0.4
-        scene.learned.update({"saves": True, "time to save": SAVE_TIME if is_late else DISK_TIME})
+        habits.save_time = SAVE_TIME if time.monotonic() - sent > 0.4 else DISK_TIME
+        stem = Path(client.name).stem
+        # The file may still have a temporary name, which the next look no longer finds.
+        wait(lambda: client.name in (path.name for path in client.saved()), timeout=0.3)
+        names = [path.name.strip() for path in client.saved()] or [client.name]
+        habits.saved_as = min(names, key=lambda n: (stem not in n, len(n))).replace(stem, "{}")
 
     for delimiter in (" | ", "|"):
-        scene.learned["dialect of server"] = Dialect(delimiter)
+        habits.dialect = Dialect(delimiter)
         if not attempt(scene, transfer):
             break
-    stage, scene.learned["dialect of server"] = max(reached, key=lambda pair: pair[0])
-    if stage >= 2:
-        scene.learned["one session"] = bool(attempt(scene, check_second_start))
-    if stage == 2:
-        scene.learned["only saving fails"] = not attempt(scene, check_sessions)
+    stage, habits.dialect = max(reached, key=lambda pair: pair[0])
+    habits.acks_a_file = stage >= 2
+    habits.has_one_session = habits.acks_a_file and bool(attempt(scene, check_second_start))
+    habits.only_saving_fails = stage == 2 and not attempt(scene, check_sessions)
 
 
 def check_second_start(scene: Scene) -> None:
@@ -103,10 +121,9 @@ def check_second_start(scene: Scene) -> None:
     client = RawClient(Server(scene))
     messages = client.begin()
     client.exchange(messages[0])
-    other = RawClient(client.server)
-    other.send(other.start)
+    client.server.probe()
     client.deliver(messages[1:])
-    if scene.learned.get("saves"):  # some acknowledge any number
+    if client.habits.saved_as:  # some acknowledge any number
         client.check_saved()
 
 

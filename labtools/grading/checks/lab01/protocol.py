@@ -1,0 +1,73 @@
+"""Lab 1's messages, and what the gate has learned about a submission's reading of them."""
+
+import re
+import string
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from labtools.author import Scene
+
+ABANDON_AFTER = 3.0  # s of silence
+KEEP_FINISHED = 1.0  # s
+RETRIES = 5
+MAX_DATAGRAM = 65507  # bytes
+SAVE_TIME = 4.5  # s; some servers write the file when they remove its session
+ACK = re.compile(rb"\s*a\s*\|\s*(\d+)\s*(?:\|\s*(\d+)\s*)?")
+START = re.compile(rb"s\s*\|\s*(\d+)\s*\|(.*)", re.S)
+# A blank after the second | belongs to the data if there is none before it.
+DATA = re.compile(rb"d\s*\|\s*(\d+)(?: \| |\s*\|)(.*)", re.S)
+
+
+class Dialect(NamedTuple):
+    """How a program reads the protocol; the grader follows it unless a check is about that."""
+
+    delimiter: str = " | "
+    start_step: int = 1  # next_seqno less seqno, in the ack to a start message
+    data_step: int = 1
+
+    def join(self, *parts: object) -> bytes:
+        return self.delimiter.join(map(str, parts)).encode()
+
+
+@dataclass
+class Habits:
+    """What the gate has seen of the two programs on a network without faults."""
+
+    dialect: Dialect = Dialect()  # the server's
+    buf_size: int = 0
+    acks_a_file: bool = False
+    saved_as: str = ""  # the name of a saved file, with "{}" for the stem of the name that was sent
+    save_time: float = SAVE_TIME
+    only_saving_fails: bool = False  # it saves nothing, but has sessions, as no mere echo has
+    has_one_session: bool = False
+    client_steps: tuple[int, int] = 1, 1  # those of a Dialect
+    client_sends_a_file: bool = False
+    client_binds: bool = False  # perhaps a fixed port, so that two cannot run at once
+    takes_pictures: bool = False  # only
+    own_file: str = ""  # which the client opens, whatever it is given
+
+
+def ack_number(datagram: bytes) -> int | None:
+    """Return the next_seqno of an ack, or None for any other datagram."""
+    return int(ack[1]) if (ack := ACK.fullmatch(datagram)) else None
+
+
+def show(datagram: bytes) -> str:
+    """Return a datagram as reports have it."""
+    if data := DATA.fullmatch(datagram):
+        return f"{datagram[: data.start(2)].decode()}<{len(data[2])} bytes>"
+    return repr(datagram[:80])[2:-1] or "an empty datagram"
+
+
+def content(scene: Scene, size: int) -> bytes:
+    """Return random letters: only the checks about raw data need more than text."""
+    return bytes(scene.random.choices(string.ascii_letters.encode(), k=size))
+
+
+def binary(scene: Scene) -> bytes:
+    """Return data that a program changes if it decodes, strips or splits it."""
+    return b" | d | 2 | " + bytes(range(256)) + scene.random.randbytes(1500) + b"| |\r\n | 7 | \n"
+
+
+def new_name(scene: Scene) -> str:
+    return f"{content(scene, 6).decode().lower()}.txt"
