@@ -51,6 +51,7 @@ _MOVED = {
     "output": "harness.output",
     "ports": "harness.ports",
     "program": "harness.program",
+    "reports.diagram": "retired",
     "results": "GATE=jobs:GATE",
     "scene": "harness.scene harness.verdicts check=harness.verdicts:require",
     "submissions.commands": "harness.commands",

@@ -5,21 +5,29 @@ Exit status: 0 if every check passes, 1 if one fails, 2 if one could not be judg
 
 import argparse
 import random
+import shlex
+import subprocess
 import sys
 import threading
 from pathlib import Path
+from textwrap import indent
 
 from labtools.arguments import Parser
-from labtools.catalog import PLAIN, label
+from labtools.catalog import PACKAGE, PLAIN, label
 from labtools.grading import command, known, recent, reports, submissions
 from labtools.grading.grade import Grader, Listener, Options
 from labtools.grading.jobs import Outcome
 from labtools.grading.machine import Machine
+from labtools.grading.reports import console, words
 from labtools.grading.results import LOST, LabResult, Result, Test
-from labtools.grading.submissions import Found, Unusable
+from labtools.grading.submissions import DEFAULT_RUBRIC, Found, Unusable
 
 EXPLAINED = 3  # failures that are shown in full, so that the first one stays on the screen
 STOPPED = "stopped at the first failure"
+
+
+def _say(text: str) -> None:
+    print(console.wrap(text), flush=True)
 
 
 class Lines(Listener):
@@ -34,8 +42,8 @@ class Lines(Listener):
         if self._has_failed:  # only the first failure is worth showing before it is certain
             return
         self._has_failed = True
-        expected = reports.plain(failure.expected).partition("\n")[0]
-        self._print(f"{'retry':13}{name}\n{'':15}Expected: {expected[:100]}")
+        expected = reports.plain(words.shorten(failure.expected))
+        self._print(f"{'retry':13}{name}\n{'':15}Expected: {expected}")
 
     def judged(self, result: Result) -> None:
         if result.status != "unjudged" or not self._machine.stopped:
@@ -47,7 +55,7 @@ class Lines(Listener):
     def _print(self, line: str) -> None:
         with self._lock:
             try:
-                print(line, flush=True)
+                _say(line)
             except BrokenPipeError:  # as after `| head`
                 self._machine.stop("the output is closed")
 
@@ -78,13 +86,33 @@ def named(tests: list[Test], name: str) -> list[Test]:
 
 
 def listing(tests: list[Test]) -> str:
-    width = max(len(test.test) for test in tests)
-    lines = [f"milestone  points  {'check':{width}}  requirement"]
+    """Return a table of tests. If it is too wide, each requirement stands below its check."""
+    rows = [("milestone  points", "check", "requirement")]
     for test in tests:
         note = " (run by the teacher)" if test.reference and not PLAIN.is_dir() else ""
         subject = f"{test.requirement} {test.name}{note}".strip()
-        lines.append(f"{test.milestone or '':>9}  {test.points:6g}  {test.test:{width}}  {subject}")
+        rows.append((f"{test.milestone or '':>9}  {test.points:6g}", test.test, subject))
+    width, room = max(len(name) for _, name, _ in rows), console.columns()
+    lines = [f"{numbers}  {name:{width}}  {subject}" for numbers, name, subject in rows]
+    if max(map(len, lines)) > room:
+        margin = " " * (len(rows[0][0]) + 4)
+        below = (console.wrap(subject, max(room - len(margin), 1)) for *_, subject in rows)
+        lines = [
+            f"{console.wrap(f'{numbers}  {name}')}\n{indent(subject, margin)}"
+            for (numbers, name, _), subject in zip(rows, below, strict=True)
+        ]
     return "\n".join(lines)
+
+
+def _command(args: argparse.Namespace) -> str:
+    """Return the command of this run, without its choice of checks and its seed."""
+    lab = known.get(args.lab)
+    is_known = not lab.folder or lab.folder.is_relative_to(PACKAGE)
+    parts = ["labs", "check", label(args.lab) if is_known else str(lab.folder), str(args.path)]
+    parts += ["--rubric", str(args.rubric)] * (args.rubric != DEFAULT_RUBRIC)
+    if packages := [package for package in args.packages if package not in lab.packages]:
+        parts += ["--with", *packages]
+    return subprocess.list2cmdline(parts) if sys.platform == "win32" else shlex.join(parts)
 
 
 def check(args: argparse.Namespace) -> int:
@@ -105,16 +133,16 @@ def check(args: argparse.Namespace) -> int:
             result = grader.grade_lab(args.lab, found, top, chosen)
     result.results = [row for row in result.results if not row.seen.startswith(STOPPED)]
     recent.remember(top, result)
-    print(reports.terminal(result, None if args.verbose else EXPLAINED))
+    _say(reports.terminal(result, None if args.verbose else EXPLAINED, _command(args)))
     if left := len(chosen) - len(result.results):
-        print(f"{STOPPED.capitalize()}: {left} of {len(chosen)} checks have not run.")
+        _say(f"{STOPPED.capitalize()}: {left} of {len(chosen)} checks have not run.")
     paths = args.report
     if args.repeat and _status(result) and not paths:  # a rare failure may not come again
         paths = [Path(f"report-seed-{result.seed}.html")]
     for path in paths:
         write_report(path, top.name, result)
     if not paths and (result.trace or any(row.trace for row in result.results)):
-        print("For a diagram of each failed run, add: --report report.html")
+        _say("For a diagram of each failed run, add: --report report.html")
     return _status(result)
 
 
@@ -126,7 +154,7 @@ def _repeat(
     for run, options.seed in enumerate(range(first, first + args.repeat), 1):
         result = Grader(machine, options).grade_lab(args.lab, found, args.path.resolve(), chosen)
         points = f"{reports.number(result.score)} of {reports.number(result.most)} points"
-        print(f"run {run} of {args.repeat}, seed {options.seed}: {points}", flush=True)
+        _say(f"run {run} of {args.repeat}, seed {options.seed}: {points}")
         if _status(result):
             break
     return result
@@ -140,7 +168,7 @@ def _status(lab: LabResult) -> int:
 def write_report(path: Path, name: str, result: LabResult) -> None:
     render = reports.markdown if path.suffix.lower() == ".md" else reports.html
     reports.write(path, render(name, [result]))
-    print(f"Report: {path}")
+    _say(f"Report: {path}")
 
 
 def parse_report(text: str) -> Path:

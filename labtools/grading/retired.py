@@ -1,6 +1,7 @@
-"""Functions that only programs written against an earlier release still call. See moved.py."""
+"""Names that only programs written against an earlier release still use. See moved.py."""
 
 import importlib
+import re
 import socket
 from types import ModuleType
 from typing import TypeVar
@@ -10,6 +11,9 @@ from labtools.grading.harness.scene import Scene
 from labtools.grading.jobs import Job
 
 _T = TypeVar("_T")
+
+TERM = re.compile(r"term[a-z_]*[ :=]*(\d+)", re.I)
+ELECTION = re.compile(r"vote|am (a|the) leader", re.I)
 
 
 def module_name(lab: int) -> str:

@@ -1,5 +1,7 @@
 """`labs check`: choosing checks, what it prints, and its exit status."""
 
+import re
+import shlex
 import sys
 
 import pytest
@@ -36,6 +38,27 @@ def test_only_the_chosen_checks_run(machine, arguments, more, ran):
 def test_the_list_needs_no_folder(rubric, capsys):
     assert check.main(["1", "--list", "--rubric", str(rubric)]) == 0
     assert capsys.readouterr().out.splitlines()[-1].split()[:3] == ["3", "12", "file_is_saved"]
+
+
+def test_the_list_fits_80_columns_with_all_its_words(monkeypatch, capsys):
+    def listed(columns):
+        monkeypatch.setenv("COLUMNS", columns)
+        check.main(["6b", "--list"])
+        return capsys.readouterr().out
+
+    narrow = listed("80")
+    assert narrow.split() == listed("200").split() and max(map(len, narrow.splitlines())) <= 80
+
+
+def test_the_printed_command_repeats_the_failure(machine, arguments, capsys):
+    machine.outcomes["file_is_saved"] = [Outcome("failed", certain=True)] * 2
+    check.main(arguments)
+    out = capsys.readouterr().out.replace("\\\n", "")
+    [command] = re.findall("labs check (.*)", out)
+    machine.jobs.clear()
+    assert check.main([word.strip("'\"") for word in shlex.split(command, posix=False)]) == 1
+    assert set(machine.jobs) == {"gate", "file_is_saved"}
+    assert "0 of 12 points" in capsys.readouterr().out and "--seed" in command
 
 
 @pytest.mark.parametrize(
@@ -77,7 +100,7 @@ def test_of_many_failures_the_earliest_milestone_is_explained(
         machine.outcomes[test] = [FAILURE] * 3
     check.main([*arguments, *more])
     out = capsys.readouterr().out
-    assert "(--only start_is_acked)" in out and out.count("(--only ") == explained
+    assert "--only start_is_acked" in out and out.count("Repeat it") == explained
     assert ("details of 2 more" in out) == (not more)
 
 

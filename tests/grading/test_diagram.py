@@ -27,16 +27,28 @@ def test_folds_keep_every_event_in_order_and_add_none():
     assert [row.text for row in rows if row.kind != "silence"] == [e.text for e in lost_ack()]
 
 
-def test_among_many_elections_the_votes_of_the_blamed_term_are_shown():
+def elections():
+    """Return a hundred terms of votes and heartbeats, with the votes of term 50 marked."""
     trace = []
     for term in range(100):
         for leader in ("server 2", "server 1"):
-            trace.append(Event(0, "message", "server 0", f"vote reply my_term={term}", leader))
-            trace += [Event(0, "message", leader, f"AppendEntries term={term}", "server 0")] * 9
-    diagram = Diagram(trace, "servers 1 and 2 both lead term 50")
-    votes = [row for row in diagram.rows if row.text == "vote reply my_term=50"]
-    assert [(row.start, row.end, row.blamed) for row in votes] == [(0, 2, True), (0, 1, True)]
-    assert len(shown(diagram)) < 70
+            trace.append(Event(term, "message", "server 0", f"vote {term}", leader))
+            trace[-1].marked = term == 50
+            trace += [Event(term, "message", leader, f"heartbeat {term}", "server 3")] * 9
+        trace.append(Event(term, "fault", "grader", f"cuts link {term}"))
+    return trace
+
+
+def test_marked_events_are_never_folded():
+    votes = [row for row in Diagram(elections()).rows if row.blamed]
+    assert [(row.text, row.start, row.end) for row in votes] == [("vote 50", 0, n) for n in (2, 1)]
+
+
+def test_the_evidence_alone_has_only_its_lanes_and_claims_no_silence():
+    trace = [*elections(), Event(200, "fact", "server 1", "leads", marked=True)]
+    diagram = Diagram(trace, only_marked=True)
+    assert diagram.lanes == ["server 0", "server 1", "server 2"]
+    assert shown(diagram) == ["vote 50", "vote 50", "leads"]
 
 
 def test_a_traceback_is_one_box_and_is_never_folded():

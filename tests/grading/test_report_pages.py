@@ -3,6 +3,7 @@
 import pytest
 
 from labtools.grading.harness.trace import Event
+from tests.grading.failures import logs, routing_loop
 from tests.grading.samples import a_class, lab, result, write_reports
 from tests.support.chromium import browsing, look, needs_browser, texts
 
@@ -73,3 +74,18 @@ def test_many_lanes_and_long_lines_do_not_widen_the_page(browser, tmp_path):
     browser.get((tmp_path / "ann/report.html").as_uri())
     assert fits_the_window(browser)
     assert element(browser, ".lanes b").rect["width"] > 80
+
+
+def test_on_a_phone_the_cause_is_in_view_and_the_whole_run_opens(browser, tmp_path):
+    long_logs = result("matches", "failed", picture=logs(a="1 " * 30, b="1 " * 20 + "2!"))
+    write_reports(tmp_path, {"ann": [lab(routing_loop(), long_logs)]})
+    look(browser, 390)
+    browser.get((tmp_path / "ann/report.html").as_uri())
+    assert texts(browser, ".evidence .lanes b") == ["node 2", "node 16", "node 24"]
+    assert texts(browser, ".hop text") == ["1", "2", "3"]
+    assert element(browser, ".ring svg").rect["y"] < element(browser, ".evidence").rect["y"]
+    assert not element(browser, ".whole .blamed").is_displayed()
+    element(browser, ".whole summary").click()
+    assert element(browser, ".whole .blamed").is_displayed()
+    element(browser, ".test:not([open]) > summary").click()
+    assert element(browser, ".box.marked").is_displayed() and fits_the_window(browser)

@@ -1,6 +1,9 @@
 """The report on a terminal: a line for each test as it ends, and then the details."""
 
 import re
+import shutil
+import sys
+import textwrap
 from textwrap import indent
 
 from labtools.grading.reports import words
@@ -8,6 +11,42 @@ from labtools.grading.reports.words import number, plain
 from labtools.grading.results import LOST, LabResult, Result
 
 TAGS = {"good": "ok", "bad": "FAIL", "odd": "--"}
+_ENOUGH = 20  # lines of details; one more failure would push the first one off the screen
+_COMMAND = "labs check "
+# What the rest of a wrapped line stays clear of: indentation, short columns, a step's number.
+_MARGIN = re.compile(r"(.{0,13}  (?=\S))?(\d+\. )?")
+
+
+def columns() -> int:
+    """Return how many characters fit in a line of the terminal."""
+    return max(shutil.get_terminal_size().columns, 20)
+
+
+def wrap(text: str, width: int | None = None) -> str:
+    """Break the lines of a text at blanks, so that the terminal breaks none inside a word."""
+    return "\n".join(_wrapped(line.expandtabs(), width or columns()) for line in text.split("\n"))
+
+
+def _wrapped(line: str, width: int) -> str:
+    if len(line) <= width:
+        return line
+    is_command = line.lstrip().startswith(_COMMAND)
+    margin = match[0] if (match := _MARGIN.match(line)) else ""
+    hang = len(margin) + (0 if margin.strip() else 2)
+    unbroken = r"--\w+ |'.*?'|\".*?\"" if is_command else r"--only "
+    lines = textwrap.wrap(
+        re.sub(unbroken, lambda match: match[0].replace(" ", "\0"), line),
+        width - len(" \\") * is_command,
+        subsequent_indent=" " * hang,
+        break_long_words=False,
+        break_on_hyphens=False,
+    )
+    # A long word gives up its indentation before the terminal has to break it.
+    lines = [part[-width:] if part[:-width].isspace() else part for part in lines]
+    if is_command and sys.platform == "win32":
+        # Its two shells continue a line in different ways, so the terminal breaks it, at blanks.
+        return "".join(part.ljust(width) for part in lines).rstrip().replace("\0", " ")
+    return (" \\\n" if is_command else "\n").join(lines).replace("\0", " ")
 
 
 def line(result: Result) -> str:
@@ -19,19 +58,19 @@ def line(result: Result) -> str:
     lines = [f"{tag:<4} {points:>6}  {result.test.name}{note}"]
     if result.status in LOST:
         lines.append(f"Expected: {words.shorten(result.expected)}")
-        lines.append(f"Seen: {words.cause(words.seen(result))}")
+        lines.append(f"Seen: {words.gist(result)}")
     return plain(f"\n{'':15}".join(lines))
 
 
-def terminal(lab: LabResult, most: int | None = None) -> str:
+def terminal(lab: LabResult, most: int | None = None, command: str = "") -> str:
     """Return the closing report of one lab. The points and the next step come last.
 
     Args:
-        most: explain only so many failures, all of the earliest milestone that has one.
+        most: explain at most so many failures, the largest cause first.
+        command: how the commands that repeat a failure begin, if with more than the lab.
     """
-    blocks = (
-        [f"No test was run:\n{indent(lab.fault, '    ')}"] if lab.fault else _details(lab, most)
-    )
+    fault = f"No test was run:\n{indent(lab.fault, '    ')}"
+    blocks = [fault] if lab.fault else _details(lab, most, command)
     taken = re.sub(r" \(by [^()]*\)", "", lab.found)  # the user has named the folder
     lines = [f"Taken for this lab: {taken}", *(f"Note: {note}" for note in lab.notes)]
     lines += [f"Remark (costs no points): {remark}" for remark in words.remarks(lab)]
@@ -47,16 +86,21 @@ def terminal(lab: LabResult, most: int | None = None) -> str:
     return plain("\n" + "\n\n".join([*blocks, "\n".join(lines)]))
 
 
-def _details(lab: LabResult, most: int | None) -> list[str]:
+def _details(lab: LabResult, most: int | None, command: str) -> list[str]:
     """Return a block for each failure; tests that end in the same gap of a starter share one."""
-    shown = groups = words.to_explain(lab)
-    if most and sum(map(len, groups)) > most:
-        earliest = min(group[0].test.milestone for group in groups)
-        shown = [group for group in groups if group[0].test.milestone == earliest][:most]
-    blocks = []
-    for alike in shown:
+    due = groups = words.to_explain(lab)
+    if most and sum(map(len, groups)) > most and words.is_unfinished(lab):
+        due = [group for group in groups if group[0].test.milestone == groups[0][0].test.milestone]
+    blocks: list[str] = []
+    shown = []
+    for alike in due[:most]:
+        if most and "\n".join(blocks).count("\n") > _ENOUGH:
+            break
         test, text = alike[0].test, words.explain_once(alike)
-        blocks.append(f"{test.name} (--only {test.test})\n{indent(text, '    ')}")
+        if again := words.to_repeat(lab, alike[0], command):
+            text += f"\nRepeat it:\n  {again}"
+        blocks.append(f"{test.name} ({test.test})\n{indent(text, '    ')}")
+        shown.append(alike)
     if left := sum(map(len, groups)) - sum(map(len, shown)):
         blocks.append(f"For the details of {left} more, add --verbose, or --only NAME for one.")
     return blocks

@@ -2,8 +2,9 @@
 
 A run has hundreds of heartbeats or datagrams, and a few events that matter. So an event is folded
 away when it repeats an earlier one but for its numbers. The events around a landmark (a fault, a
-typed line, an exit) stay. If that is still too much, the middle of the run is folded but for its
-landmarks. A fold can be opened, so nothing that was recorded is lost.
+typed line, an exit) stay, and so do those that the check has marked. If that is still too much, the
+middle of the run is folded but for its landmarks and marks. A fold can be opened, so nothing that
+was recorded is lost.
 """
 
 import re
@@ -20,8 +21,6 @@ MIN_FOLD = 4  # events
 MAX_SHOWN, HEAD, TAIL = 60, 6, 30  # of a run with more events than that, the middle is folded too
 SILENCE = 1.0  # s without an event that get a row of their own
 SILENCE_AFTER_LOSS = 0.4  # s; less than lab 1's timeout, to show where the retry is missing
-TERM = re.compile(r"term[a-z_]*[ :=]*(\d+)", re.I)  # students name the fields: my_term, termNumber
-ELECTION = re.compile(r"vote|am (a|the) leader", re.I)
 
 
 @dataclass
@@ -34,17 +33,25 @@ class Row:
     start: int = 0
     end: int = 0
     lost: bool = False
-    blamed: bool = False  # a vote or a victory in the Raft term that the failure names
+    blamed: bool = False  # the check has marked it as evidence
     folded: list["Row"] = field(default_factory=list)
 
 
 class Diagram:
-    """The lanes and rows for a trace. `seen` is what the test says of its failure."""
+    """The lanes and rows for a trace.
 
-    def __init__(self, trace: list[Event], seen: str = "") -> None:
-        self.lanes = _lanes(trace)
-        self._terms = set(TERM.findall(seen.partition("\n")[0]))
-        rows = list(self._rows(trace))
+    Args:
+        seen: what the test says of its failure.
+        only_marked: draw the evidence alone, in only its lanes.
+    """
+
+    def __init__(self, trace: list[Event], seen: str = "", only_marked: bool = False) -> None:
+        self.seen = seen
+        events = [event for event in trace if event.marked or not only_marked]
+        drawn = set(_lanes(events))
+        self.lanes = [lane for lane in _lanes(trace) if lane in drawn]
+        # Between the marked events there were others, so a pause there is no silence.
+        rows = [row for row in self._rows(events) if row.blamed or not only_marked]
         outer: list[Row] = []
         for is_shown, pairs in groupby(zip(self._shown(rows), rows, strict=True), lambda p: p[0]):
             run = [row for _, row in pairs]
@@ -61,10 +68,8 @@ class Diagram:
                 yield Row("silence", before.time, f"nothing observed for {pause:.1f} s")
             start = column.get(event.lane, -1)
             end = column.get(event.receiver, start)
-            in_term = not self._terms.isdisjoint(TERM.findall(event.text)[:1])
-            blamed = in_term and not event.lost and bool(ELECTION.search(event.text))
             if event.text.strip() or event.kind != "printed":
-                yield Row(event.kind, event.time, event.text, start, end, event.lost, blamed)
+                yield Row(event.kind, event.time, event.text, start, end, event.lost, event.marked)
 
     def _shown(self, rows: list[Row]) -> list[bool]:
         """Tell for each row whether it stays outside of the folds."""
@@ -76,16 +81,17 @@ class Diagram:
                 context.update(range(max(0, index - CONTEXT), index + CONTEXT + 1))
             if row.kind in ("typed", "fault"):
                 known.clear()
-            if shape not in known or row.text.startswith(('  File "', "    ")):  # a traceback
+            is_traceback = row.text.startswith(('  File "', "    "))
+            if shape not in known or row.blamed or is_traceback:
                 new.add(index)
             known.add(shape)
         shown = sorted(new | context)
         if len(shown) > MAX_SHOWN:
-            vital = [i for i in sorted(new) if rows[i].blamed or rows[i].kind in LANDMARKS]
+            vital = [i for i in sorted(new) if rows[i].kind in LANDMARKS]
             effects = [i + 1 for i in vital if rows[i].kind == "fault"]
             shown = shown[:HEAD] + effects + vital[-MAX_SHOWN:] + shown[-TAIL:]
         kept = set(shown)
-        return [index in kept for index in range(len(rows))]
+        return [index in kept or row.blamed for index, row in enumerate(rows)]
 
 
 def _lanes(trace: list[Event]) -> list[str]:
@@ -98,10 +104,8 @@ def _lanes(trace: list[Event]) -> list[str]:
 
 
 def _shape(row: Row) -> object:
-    """Return what a row shares with its repetitions. A new Raft term is no repetition."""
-    is_exact = row.blamed or (row.kind == "printed" and "vote" in row.text.lower())
-    text = row.text if is_exact else re.sub(r"\d+", "#", row.text)
-    return row.kind, row.start, row.end, row.lost, text, *TERM.findall(row.text)
+    """Return what a row shares with its repetitions."""
+    return row.kind, row.start, row.end, row.lost, re.sub(r"\d+", "#", row.text)
 
 
 def _joined(rows: list[Row]) -> list[Row]:

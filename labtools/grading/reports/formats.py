@@ -17,7 +17,7 @@ from labtools.grading.submissions.exports import CANVAS, MOODLE, Student
 
 Table = Iterator[list[str]]
 FORMULA = re.compile(r"\s*[-+=@]")  # a cell that a spreadsheet would compute
-JUNIT_TAGS = {"unjudged": "error", "teacher": "skipped"}
+JUNIT_TAGS = {"unjudged": "error", "teacher": "skipped", "excused": "skipped"}
 
 
 def gradescope(sheet: Sheet, fingerprint: str) -> dict[str, Any]:
@@ -37,6 +37,7 @@ def gradescope(sheet: Sheet, fingerprint: str) -> dict[str, Any]:
 def _overview(mark: Mark) -> str:
     lab = mark.for_student()
     lines = [f"Lab {label(lab.lab)}: {lab.found}", *lab.notes]
+    lines += filter(None, [words.capped(mark.lab)])
     if not mark.judged:
         lines.append("Not all tests could be judged, and those count as 0: tell your teacher.")
     lines += [f"Seed: {lab.seed}"] * (lab.seed is not None)
@@ -85,9 +86,9 @@ def junit(sheets: list[Sheet]) -> str:
                 case.attrib.update(
                     classname=f"{name}.lab{label(lab.lab)}", time=str(result.seconds)
                 )
-                if result.status not in PASSED:
+                if result.status not in PASSED or result.status in JUNIT_TAGS:
                     tag = JUNIT_TAGS.get(result.status, "error" if mark.lacking else "failure")
-                    reason = xml.SubElement(case, tag, message=words.STATUS[result.status])
+                    reason = xml.SubElement(case, tag, message=words.status(result))
                     reason.text = plain(lab.fault) or words.explain(result)
         for count, path in {"tests": "*", "failures": "*/failure", "errors": "*/error"}.items():
             suite.set(count, str(len(suite.findall(path))))

@@ -65,6 +65,8 @@ class Mark:
             if result.status == "unsafe" and any(quotes):
                 expected, seen = "no violation of safety in any test", "one in a hidden test"
                 return Result(result.test, result.score, result.status, expected, seen)
+            if any(r.test.test == result.excused_by for r in hidden):
+                return replace(result, excused_by="a hidden test")
             return result
 
         shown = [discreet(r) for r in self.lab.results if r.test.visibility == "visible"]

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from labtools.catalog import label
 from labtools.grading.reports import words
 from labtools.grading.reports.diagram import Diagram
+from labtools.grading.reports.pictures import layout
 from labtools.grading.results import LOST
 
 if TYPE_CHECKING:
@@ -43,5 +44,5 @@ def _environment() -> "jinja2.Environment":
     environment.filters.update(
         number=words.number, label=label, plain=words.plain, text=markdown_text, date=_date
     )
-    environment.globals.update(words=words, Diagram=Diagram, LOST=LOST)
+    environment.globals.update(words=words, Diagram=Diagram, layout=layout, LOST=LOST)
     return environment

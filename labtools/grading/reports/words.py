@@ -2,8 +2,11 @@
 
 import itertools
 import re
+from collections.abc import Iterator
 
 from labtools.catalog import label
+from labtools.grading.harness.trace import Event
+from labtools.grading.reports.pictures import layout
 from labtools.grading.results import GAP, LOST, PASSED, LabResult, Result, gaps_due
 
 STATUS = {
@@ -18,6 +21,7 @@ STATUS = {
     "unjudged": "could not be judged",
     "teacher": "run by the teacher",
 }
+_MAX_EVENTS = 12  # of the evidence, in a text
 # Control characters but tab and newline, marks that reorder text, and what XML forbids.
 UNPRINTABLE = re.compile(
     r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]"
@@ -29,13 +33,19 @@ def status(result: Result) -> str:
     return STATUS[result.status] + (f" by {result.excused_by}" if result.excused_by else "")
 
 
+def excuse(result: Result) -> str:
+    """Return why an excused test keeps its points."""
+    return f"It failed, but one fault costs points only once. Make {result.excused_by} pass first."
+
+
 def capped(lab: LabResult) -> str:
     """Return why a lab cannot have more points, if it has a cap."""
     if not (cause := lab.capped_by):
         return ""
     harm = cause.test.outcome or "a violation of safety"
     most = number(lab.most * (cause.test.cap or 0) / 100)
-    return f"At most {most} points, because the checks have seen {harm} ({cause.test.test})."
+    where = cause.test.test if cause.test.visibility == "visible" else "in a hidden test"
+    return f"At most {most} points, because the checks have seen {harm} ({where})."
 
 
 def number(value: float) -> str:
@@ -63,9 +73,12 @@ def plain(text: str) -> str:
 
 
 def shorten(text: str, width: int = 160) -> str:
-    """Return the first line of a text, cut to a width."""
+    """Return the first line of a text, cut to a width; at a blank if one is near."""
     line = text.strip().partition("\n")[0]
-    return line if len(line) <= width else f"{line[: width - 3]}..."
+    if len(line) <= width:
+        return line
+    blank = line.rfind(" ", width // 2, width - 3)
+    return f"{line[: blank + 1 or width - 3]}..."
 
 
 def seen(result: Result) -> str:
@@ -90,6 +103,12 @@ def cause(text: str) -> str:
     return shorten(first)
 
 
+def gist(result: Result) -> str:
+    """Return one line on what was seen. A check with evidence names the cause first."""
+    has_evidence = result.picture or any(event.marked for event in result.trace)
+    return shorten(seen(result), 240) if has_evidence else cause(seen(result))
+
+
 def requirement(result: Result) -> str:
     """Return the sentence that a test checks, with its id in the task."""
     test = result.test
@@ -102,12 +121,30 @@ def explain(result: Result) -> str:
     if result.status in LOST:
         lines += ["What the check did:"] * bool(result.tried)
         lines += [f"  {i}. {step}" for i, step in enumerate(result.tried, 1)]
-        lines += [f"Expected: {result.expected}", f"Seen: {seen(result)}"]
+        lines += [f"Expected: {result.expected}", f"Seen: {seen(result)}", *_evidence(result)]
         lines += [f"It was tried {result.tries} times."] * (result.tries > 1)
     else:
         why = f": {result.seen}" if result.status == "unjudged" else ""
         lines.append(f"Result: {status(result)}{why}")
     return plain("\n".join(lines))
+
+
+def _evidence(result: Result) -> Iterator[str]:
+    """Yield the picture and the marked events of a failure as lines."""
+    if picture := layout(result.picture):
+        yield picture.caption
+        yield from (f"  {line}" for line in picture.lines())
+    if lines := [_event(event) for event in result.trace if event.marked]:
+        half, left = _MAX_EVENTS // 2, len(lines) - _MAX_EVENTS
+        if left > 1:
+            lines[half:-half] = [f"{'':10}({left} more)"]
+        yield from ("The events that show it:", *lines)
+
+
+def _event(event: Event) -> str:
+    lanes = f"{event.lane} -> {event.receiver}" if event.receiver else event.lane
+    verb = f" {event.kind}" if event.kind in ("typed", "printed") else ""
+    return f"{event.time:6.2f} s  {lanes}{verb}: {shorten(event.text)}{' (lost)' * event.lost}"
 
 
 def remarks(lab: LabResult) -> list[str]:
@@ -116,10 +153,41 @@ def remarks(lab: LabResult) -> list[str]:
     return list(dict.fromkeys([*lab.remarks, *of_tests]))
 
 
+def is_unfinished(lab: LabResult) -> bool:
+    """Tell whether the work is still to be written, so that the task's order is the best one."""
+    tried = [result for result in lab.results if result.status in (*PASSED, *LOST)]
+    if lab.fault or any(GAP.search(result.seen) for result in tried):
+        return True
+    last = max((result.test.milestone for result in tried), default=0)
+    passed = [r.test.milestone for r in tried if r.status in ("passed", "unsteady")]
+    return last not in passed and len(passed) < len(tried) / 2
+
+
+def by_urgency(lab: LabResult) -> list[Result]:
+    """Return the tests that lost points or were not judged, the largest cause first.
+
+    That is the cause of a cap, or else the failure that costs most with all that it excuses.
+    Unfinished work goes by milestones.
+    """
+    cap, in_order = lab.capped_by, is_unfinished(lab)
+
+    def rank(result: Result) -> tuple[float, ...]:
+        test, milestone = result.test, result.test.milestone or float("inf")
+        cost = test.points - result.score + sum(r.test.points for r in _excused(lab, result))
+        is_open = result.status == "unjudged"
+        return result is not cap, is_open, milestone if in_order else 0, -cost, milestone
+
+    return sorted((r for r in lab.results if r.status in (*LOST, "blocked", "unjudged")), key=rank)
+
+
+def _excused(lab: LabResult, cause: Result) -> list[Result]:
+    return [result for result in lab.results if result.excused_by == cause.test.test]
+
+
 def to_explain(lab: LabResult) -> list[list[Result]]:
     """Return the lost and unjudged tests; those that end in the same gap of a starter together."""
     alike: dict[str, list[Result]] = {}
-    for result in lab.results:
+    for result in by_urgency(lab):
         if result.status in (*LOST, "unjudged"):
             gap = GAP.search(result.seen)
             alike.setdefault(gap[0] if gap else result.test.test, []).append(result)
@@ -134,11 +202,12 @@ def explain_once(alike: list[Result]) -> str:
 
 def first_step(lab: LabResult) -> str:
     """Return what the student should do first; nothing if no test failed."""
-    failed = [result for result in lab.results if result.status in (*LOST, "blocked")]
+    failed = [result for result in by_urgency(lab) if result.status != "unjudged"]
     if not failed:
         return ""
-    first = min(failed, key=lambda result: result.test.milestone or float("inf"))
-    due = (result.seen for result in failed if result.test.milestone == first.test.milestone)
+    first = failed[0]
+    peers = [first] if lab.capped_by else failed
+    due = (result.seen for result in peers if result.test.milestone == first.test.milestone)
     if gaps := gaps_due(lab.fault, 0) or gaps_due("\n".join(due), first.test.milestone):
         return f'fill in the gaps marked "TODO milestone {min(gaps)}"'
     test = first.test
@@ -146,7 +215,26 @@ def first_step(lab: LabResult) -> str:
     where = f" ({', '.join(filter(None, places))} in the task)" if any(places) else ""
     if lab.fault:
         return f"make the programs start and answer{where}"
-    return f'make "{test.name}" pass{where}'
+    others = len(_excused(lab, first))
+    effect = f"; it is also the cause of {counted(others, 'excused test')}" * bool(others)
+    return f'make "{test.name}" pass{where}{effect}'
+
+
+def to_repeat(lab: LabResult, result: Result, command: str = "") -> str:
+    """Return the command that repeats a lost test; nothing for any other.
+
+    Args:
+        command: its beginning, if that is more than `labs check` and the lab.
+    """
+    if result.status not in LOST:
+        return ""
+    # A violation is charged to the test of its rule, and to the rest of that test's part.
+    part = result.status == "unsafe" and not result.trace and result.test.part
+    causes = [result, *(r for r in lab.results if r.test.part == part and r.status == "unsafe")]
+    causes[1:] = [cause for cause in causes[1:] if cause.trace][:1]
+    names = dict.fromkeys(name for r in causes for name in (r.test.test, r.witness) if name)
+    options = [f"--only {name}" for name in names] + [f"--seed {lab.seed}"] * (lab.seed is not None)
+    return plain(" ".join([command or f"labs check {label(lab.lab)}", *options]))
 
 
 def points(score: float, most: float, judged: bool = True) -> str:

@@ -1,0 +1,183 @@
+"""Lay out the picture of a failure (see harness/pictures.py), for a page and as lines of text."""
+
+import cmath
+import math
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass
+from itertools import pairwise
+from typing import Any
+
+from labtools.grading.harness.pictures import Box, RingPicture, RowsPicture
+
+_RADIUS, _NODE = 130, 12  # of the ring and of a node, in the units of the SVG
+_MAX_TICKS = 64  # a larger ring shows only the ids of its nodes and of the key
+_MAX_HOPS = 10  # in a line of text
+_MAX_COLUMNS = 12  # of longer rows, only the telling columns are shown
+_BOX_WIDTH, _LINE_WIDTH = 24, 72  # characters
+
+
+@dataclass
+class _Arrow:
+    """All hops from one node to another. Points of the plane are complex numbers."""
+
+    curve: list[complex]  # the four points of a Bézier curve
+    label: str
+    place: complex  # of the label
+    returns: bool  # its first hop leads to a node that the request had passed before
+
+
+class _Ring:
+    """Ids on a circle around the origin, clockwise from the top."""
+
+    kind = "ring"
+
+    def __init__(self, picture: RingPicture) -> None:
+        self.caption, self.size, self.key = picture.caption, picture.size, picture.key
+        self.nodes, self.hops = sorted({*picture.nodes, *picture.hops}), picture.hops
+        self.radius, self.node_radius = _RADIUS, _NODE
+        self._turns, is_to_scale = _spread(sorted({*self.nodes, self.key}), self.size)
+        self.ticks = range(self.size if is_to_scale and self.size <= _MAX_TICKS else 0)
+
+    def at(self, id: int, outward: float = 0) -> complex:
+        """Return the place of an id on the circle, or at a distance outside of it."""
+        return _point(self._turn(id), _RADIUS + outward)
+
+    def arrows(self) -> list[_Arrow]:
+        """Return an arrow for each pair of nodes, so that the rounds of a loop share theirs."""
+        numbers: dict[tuple[int, int], list[int]] = defaultdict(list)
+        for number, pair in enumerate(pairwise(self.hops), 1):
+            numbers[pair].append(number)
+        arrows: list[_Arrow] = []
+        for (sender, receiver), own in numbers.items():
+            curve = self._curve(sender, receiver, (receiver, sender) in numbers)
+            label = ", ".join(map(str, own[:2])) + ", \N{HORIZONTAL ELLIPSIS}" * (len(own) > 2)
+            place = _free_place(curve, [arrow.place for arrow in arrows])
+            arrows.append(_Arrow(curve, label, place, receiver in self.hops[: own[0]]))
+        return arrows
+
+    def lines(self) -> list[str]:
+        nodes = ", ".join(map(str, self.nodes))
+        lines = [f"ring of {self.size} ids, with the nodes {nodes}"]
+        route = " -> ".join(map(str, self.hops[: _MAX_HOPS + 1]))
+        if len(self.hops) > _MAX_HOPS + 1:
+            route += f" -> ... ({len(self.hops) - 1} hops)"
+        return [
+            *lines,
+            f"key {self.key}" + f", route {route}" * bool(route),
+        ]
+
+    def _turn(self, id: int) -> float:
+        return self._turns.get(id, id / max(self.size, 1))
+
+    def _curve(self, sender: int, receiver: int, is_mutual: bool) -> list[complex]:
+        """Return a bow inside the ring. Of two between the same nodes, one is deeper."""
+        start, end = self._turn(sender), self._turn(receiver)
+        ahead = (end - start) % 1
+        if sender == receiver:
+            pulls = _point(start - 0.1, _RADIUS - 55), _point(start + 0.1, _RADIUS - 55)
+        else:
+            first, apart = (start, ahead) if ahead <= 0.5 else (end, 1 - ahead)
+            nearness = math.cos(math.pi * apart)  # 1 for neighbours, 0 for opposite nodes
+            depth = 22 + 50 * nearness**12 + (80 if is_mutual and ahead > 0.5 else 0)
+            pull = _point(first + apart / 2, _RADIUS * nearness - depth)
+            pulls = (self.at(sender) + 2 * pull) / 3, (self.at(receiver) + 2 * pull) / 3
+        tail, tip = _toward(self.at(sender), pulls[0]), _toward(self.at(receiver), pulls[1])
+        return [tail, *pulls, tip]
+
+
+def _spread(ids: list[int], size: int) -> tuple[dict[int, float], bool]:
+    """Return for sorted ids their share of a full turn, and whether that is to scale.
+
+    Ids that would cover each other are moved towards even distances.
+    """
+    turns = [id / max(size, 1) for id in ids]
+    needed = _NODE / (math.pi * _RADIUS)
+    is_to_scale = all(b - a >= needed for a, b in pairwise([*turns, turns[0] + 1]))
+    even = 0 if is_to_scale else min(1, 1.5 * needed * len(ids))
+    moved = ((1 - even) * turn + even * rank / len(ids) for rank, turn in enumerate(turns))
+    return dict(zip(ids, moved, strict=True)), is_to_scale
+
+
+def _point(turn: float, radius: float) -> complex:
+    return cmath.rect(radius, math.tau * (turn - 0.25))
+
+
+def _toward(node: complex, goal: complex) -> complex:
+    """Return where the line from a node's centre to a goal leaves the node."""
+    return node + cmath.rect(_NODE + 2, cmath.phase(goal - node))
+
+
+def _free_place(curve: list[complex], taken: list[complex]) -> complex:
+    """Return a place for a label: near the middle of its curve, and clear of other labels."""
+    places = [
+        sum(math.comb(3, k) * t**k * (1 - t) ** (3 - k) * point for k, point in enumerate(curve))
+        for t in (0.5, 0.35, 0.65, 0.2, 0.8)
+    ]
+    return max(places, key=lambda place: min([40, *(abs(place - other) for other in taken)]))
+
+
+class _Rows:
+    """A table of boxes. Its `columns` count from 1, and 0 stands for some that are left out."""
+
+    kind = "rows"
+
+    def __init__(self, picture: RowsPicture) -> None:
+        self.caption, self.columns = picture.caption, _telling(list(picture.rows.values()))
+        self.rows = {
+            title: [row[column - 1] if 0 < column <= len(row) else None for column in self.columns]
+            for title, row in picture.rows.items()
+        }
+
+    def lines(self) -> list[str]:
+        """Return the table; one that is too wide goes on below."""
+        titles = _padded(["", *self.rows])
+        bands = [titles]
+        for place, column in enumerate(self.columns):
+            boxes = (_as_text(row[place]) for row in self.rows.values())
+            cells = _padded([f" {column or '...'}", *boxes])
+            if len(bands[-1][0]) + len(cells[0]) > _LINE_WIDTH and bands[-1] is not titles:
+                bands.append(titles)
+            bands[-1] = [line + cell for line, cell in zip(bands[-1], cells, strict=True)]
+        legend = "[solid box]  (open box)  ! shows the failure"
+        return [*(line.rstrip() for band in bands for line in band), legend]
+
+
+def _telling(rows: list[list[Box]]) -> list[int]:
+    """Return all columns, or those around a mark, the first difference and the end of a row."""
+    every = range(1, max(map(len, rows), default=0) + 1)
+
+    def boxes(column: int) -> Iterator[Box]:
+        return (row[column - 1] for row in rows if column <= len(row))
+
+    marked = [column for column in every if any(box.marked for box in boxes(column))]
+    unlike = [column for column in every if len({box.text for box in boxes(column)}) > 1]
+    centres = [*marked[:2], *unlike[:1], *map(len, rows)]
+    near = sorted(every, key=lambda column: min(abs(column - centre) for centre in centres))
+    columns = []
+    for before, column in pairwise([0, *sorted(near[:_MAX_COLUMNS])]):
+        columns += [column] if column == before + 1 else [0, column]
+    return columns
+
+
+def _as_text(box: Box | None) -> str:
+    if not box:
+        return ""
+    text = " ".join(box.text.split())
+    text = text if len(text) <= _BOX_WIDTH else f"{text[: _BOX_WIDTH - 3]}..."
+    return (f"[{text}]" if box.solid else f"({text})") + "!" * box.marked
+
+
+def _padded(cells: list[str]) -> list[str]:
+    return [cell.ljust(max(map(len, cells)) + 1) for cell in cells]
+
+
+def layout(stored: dict[str, Any]) -> _Ring | _Rows | None:
+    """Return the layout of a result's picture; None if it has none, or one of an unknown kind."""
+    fields = {name: value for name, value in stored.items() if name != "kind"}
+    if stored.get("kind") == "ring":
+        return _Ring(RingPicture(**fields))
+    if stored.get("kind") == "rows":
+        rows = {title: [Box(**box) for box in row] for title, row in stored["rows"].items()}
+        return _Rows(RowsPicture(stored["caption"], rows))
+    return None
