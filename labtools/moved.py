@@ -3,10 +3,9 @@
 import importlib
 import sys
 from collections.abc import Callable, Sequence
-from importlib.abc import Loader, MetaPathFinder
 from importlib.machinery import ModuleSpec, PathFinder
 from types import ModuleType
-from typing import Any
+from typing import Any, cast
 
 # For each module of labtools.grading that is gone or has lost names: the modules that have its
 # names now. `old=module:new` is a name that has also changed.
@@ -68,27 +67,28 @@ def install() -> None:
     sys.meta_path.insert(0, _Finder())
 
 
-class _Finder(MetaPathFinder):
+class _Finder:
     def find_spec(
         self, name: str, path: Sequence[str] | None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
         if not name.startswith(_TOP) or name.removeprefix(_TOP) not in _MOVED:
             return None
-        spec = PathFinder.find_spec(name, path)
-        if spec and spec.loader:
-            spec.loader = _Loader(spec.loader)
-            return spec
-        return ModuleSpec(name, _Loader(None))
+        spec = PathFinder.find_spec(name, path) or ModuleSpec(name, None)
+        spec.loader = cast(Any, _Loader(spec.loader))  # importlib.abc is slow to import
+        return spec
 
 
-class _Loader(Loader):
+class _Loader:
     """Runs a module, if it is still there, and lets it look up the names that it lacks."""
 
-    def __init__(self, real: Loader | None) -> None:
+    def __init__(self, real: Any) -> None:
         self._real = real
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._real, name)  # such as get_code, which `python -m` calls
+
+    def create_module(self, spec: ModuleSpec) -> None:
+        """Let Python make an ordinary module."""
 
     def exec_module(self, module: ModuleType) -> None:
         if self._real:

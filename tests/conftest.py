@@ -213,3 +213,11 @@ def nothing_left_behind():
 def _lab_files() -> list[Path]:
     found = [file for lab in LABS for file in (ROOT / lab).rglob("*")]
     return [file for file in found if "__pycache__" not in file.parts]
+
+
+@pytest.fixture(scope="session", autouse=True)
+def own_cache(tmp_path_factory):
+    """Keep what `labs check` remembers of its last run out of the user's own cache."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("XDG_CACHE_HOME", str(tmp_path_factory.mktemp("cache")))
+        yield

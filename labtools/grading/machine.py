@@ -2,12 +2,14 @@
 
 import contextlib
 import os
+import socket
 import subprocess
 import sys
 import tempfile
 import threading
 from dataclasses import replace
 from pathlib import Path
+from typing import IO, Any
 
 from labtools import catalog, system
 from labtools.grading import jobs, sandbox
@@ -19,20 +21,47 @@ TEST_TIME = 240.0  # s
 SOLUTIONS = catalog.ROOT, catalog.PACKAGE, *(catalog.ROOT / lab for lab in catalog.LABS)
 
 
+def _start(*arguments: str, **streams: Any) -> subprocess.Popen[bytes]:
+    return subprocess.Popen(
+        [sys.executable, "-m", "labtools.grading.warden", *arguments],
+        cwd=catalog.PACKAGE.parent,
+        env={"GRPC_VERBOSITY": "NONE", "GRPC_ENABLE_FORK_SUPPORT": "0", **os.environ},
+        **streams,
+        **system.OWN_GROUP,
+    )
+
+
+class _Nursery:
+    """The process that forks the wardens on Linux."""
+
+    def __init__(self) -> None:
+        self._socket, other = socket.socketpair()
+        with other:
+            self._process = _start("--nursery", stdin=other, stdout=subprocess.DEVNULL)
+
+    def fork(self) -> tuple[IO[bytes], IO[bytes]]:
+        """Return the pipes to and from a new warden."""
+        (its_input, requests), (answers, its_output) = os.pipe(), os.pipe()
+        with contextlib.suppress(OSError):  # then the pipes end, as if the warden had died
+            socket.send_fds(self._socket, [b"."], [its_input, its_output])
+        os.close(its_input)
+        os.close(its_output)
+        return open(requests, "wb"), open(answers, "rb")
+
+    def close(self) -> None:
+        self._socket.close()
+        self._process.wait()
+
+
 class Warden:
     """A process of warden.py, which takes one job at a time."""
 
-    def __init__(self) -> None:
-        self._process = subprocess.Popen(
-            [sys.executable, "-m", "labtools.grading.warden"],
-            cwd=catalog.PACKAGE.parent,
-            env={"GRPC_VERBOSITY": "NONE", "GRPC_ENABLE_FORK_SUPPORT": "0", **os.environ},
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            **system.OWN_GROUP,
-        )
-        assert self._process.stdin and self._process.stdout
-        self._requests, self._answers = self._process.stdin, self._process.stdout
+    def __init__(self, nursery: _Nursery | None = None) -> None:
+        self._process = None if nursery else _start(stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        if nursery:
+            self._requests, self._answers = nursery.fork()
+        elif self._process and self._process.stdin and self._process.stdout:
+            self._requests, self._answers = self._process.stdin, self._process.stdout
         self.reusable = sys.platform == "linux"
 
     def run(self, job: Job) -> Outcome:
@@ -54,14 +83,17 @@ class Warden:
     def stop(self) -> None:
         """Let it end with all its programs; any thread may call this."""
         self.reusable = False
-        processes = [] if sys.platform == "linux" else family(self._process.pid)
+        processes = family(self._process.pid) if self._process and sys.platform != "linux" else []
         with contextlib.suppress(OSError):
             self._requests.close()
         kill_all(processes)
 
     def close(self) -> None:
         self.stop()
-        self._process.wait()
+        if self._process:
+            self._process.wait()
+        else:
+            self._answers.read()  # it is no child of ours, but its pipe ends with it
         self._answers.close()
 
 
@@ -81,6 +113,7 @@ class Machine(contextlib.ExitStack):
         self._busy: set[Warden] = set()
         self._top = Path(self.enter_context(_temporary("grading-"))).resolve()
         self.budget = Budget(most or default_jobs())
+        self._nursery = _Nursery() if sys.platform == "linux" else None
         self.callback(self._close)
         self._choose_isolation()
 
@@ -111,7 +144,7 @@ class Machine(contextlib.ExitStack):
         with self._lock:
             if self.stopped:
                 return Outcome("unjudged", seen=self.stopped, certain=True)
-            warden = self._idle.pop() if self._idle else Warden()
+            warden = self._idle.pop() if self._idle else Warden(self._nursery)
             self._busy.add(warden)
         hidden = [*job.hidden, *map(str, SOLUTIONS), tempfile.gettempdir()]
         jail = str(self._top) if self.isolation == sandbox.JAIL else ""
@@ -149,6 +182,8 @@ class Machine(contextlib.ExitStack):
         self.budget.close()
         for warden in self._idle:
             warden.close()
+        if self._nursery:
+            self._nursery.close()
 
 
 def _temporary(prefix: str, parent: Path | None = None) -> tempfile.TemporaryDirectory[str]:

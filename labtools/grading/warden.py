@@ -3,6 +3,9 @@
 On Linux it forks a judge for each job, which saves importing gRPC for each test. Afterwards it ends
 all that the test has left, and so it does when the grader closes stdin or dies. On other systems it
 judges one job itself, and the grader ends it with its descendants.
+
+With `--nursery` it takes no job, but forks a warden for each pair of pipes that it is sent. So all
+wardens of a machine share one import of the checks, and its memory.
 """
 
 import contextlib
@@ -10,11 +13,12 @@ import gc
 import os
 import select
 import signal
+import socket
 import sys
 import time
 from typing import BinaryIO
 
-from labtools.grading import jobs, judge
+from labtools.grading import jobs, judge, known
 from labtools.grading.sandbox.plain import descendants, kill_all
 from labtools.libc import libc
 
@@ -68,12 +72,34 @@ def serve(requests: BinaryIO, answers: BinaryIO) -> None:
         answers.flush()
 
 
+def _fork_wardens() -> None:
+    """Return only in a new warden, whose stdin and stdout are pipes that the grader has sent."""
+    with contextlib.suppress(Exception):  # a judge meets the same error, and reports it
+        known.every()
+    gc.freeze()
+    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # no warden that ends becomes a zombie
+    grader = socket.socket(fileno=os.dup(0))
+    while pipes := socket.recv_fds(grader, 1, 2)[1]:
+        if is_warden := os.fork() == 0:
+            signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+            grader.close()
+            os.dup2(pipes[0], 0)
+            os.dup2(pipes[1], 1)
+        for pipe in pipes:
+            os.close(pipe)
+        if is_warden:
+            return
+    os._exit(0)
+
+
 def main() -> None:
     os.umask(0o022)  # the programs may run as another user
     # A grader in the background ignores SIGINT, which programs would inherit.
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     if sys.platform != "win32":
         signal.pthread_sigmask(signal.SIG_SETMASK, ())
+    if "--nursery" in sys.argv:
+        _fork_wardens()
     answers, sys.stdout = sys.stdout.buffer, sys.stderr
     serve(sys.stdin.buffer, answers)
     os._exit(0)

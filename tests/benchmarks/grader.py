@@ -1,75 +1,118 @@
 """The grader beside that of an earlier release, on the same files, each with its own rubric.
 
-Right submissions are the plain solutions; the one with bugs has the zoo's first bug in each lab.
-For a class the earlier grader gets --jobs 7, as its manual advises.
+Right work is that release's plain solutions. Work with bugs has the zoo's first bug in each lab.
 """
 
 import contextlib
 import functools
 import json
+import os
 import subprocess
 import sys
 import time
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import NamedTuple
 
-from labtools.catalog import REQUIRED, ROOT
+import psutil
+
+from labtools.catalog import REPLICATION, REQUIRED, ROOT, label
 from labtools.waiting import Failure
 from tests.benchmarks.measure import Goal, Row
-from tests.benchmarks.processes import RELEASE, earlier_release, folder
+from tests.benchmarks.processes import earlier_release, folder
 from tests.grading.zoo import specimens
 
-CLASS_SIZE = 7
-SINGLES = {"right": "six right labs", "bugs": "six labs with bugs, one in each"}
+RELEASE = specimens.BASE
+CLASS_SIZE = int(os.environ.get("CLASS", 30))  # make bench-grader CLASS=6 is quicker
+LATE_BUGS = {1: "client_gives_up", 5: "keys_move_from_a_node_that_leaves"}  # of the last milestones
+
+
+class Run(NamedTuple):
+    seconds: float
+    megabytes: float  # the most that all its processes had at once
 
 
 def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
-    for part, what in SINGLES.items():
-        contestants = {
-            "ours": functools.partial(grade, ROOT, part),
-            RELEASE: lambda part=part: earlier_singles()[part],
-        }
-        goals = [Goal(RELEASE, 0.25)]
-        yield Row("grader", f"grading {what}", "s", "lower", contestants, goals, rounds=1)
-    contestants = {
-        "ours": lambda: class_rate(ROOT),
-        RELEASE: lambda: class_rate(earlier_release(), "--jobs", str(CLASS_SIZE)),
-    }
-    what = f"grading a class of {CLASS_SIZE}, submissions without a bug"
-    yield Row("grader", what, "1/h", "higher", contestants, [Goal(RELEASE, 1.3)], rounds=1)
+    def row(what, unit, better, work, *goals, **limits):
+        contestants = {"ours": lambda: work(ROOT), RELEASE: lambda: work(earlier_release(RELEASE))}
+        contestants |= {name: lambda limit=limit: limit for name, limit in limits.items()}
+        return Row("grader", what, unit, better, contestants, list(goals), rounds=1)
+
+    for lab in 5, 6, REPLICATION:
+        work = functools.partial(check_right, lab)
+        yield row(f"labs check of a right lab {label(lab)}", "s", "lower", work, Goal(RELEASE, 1))
+    for lab in LATE_BUGS:
+        what = f"labs check -x of lab {lab}, to a failure that is still there"
+        work = functools.partial(check_again, lab)
+        yield row(what, "s", "lower", work, Goal("3 s", 1), **{"3 s": 3})
+    what = f"a class of {CLASS_SIZE} with six labs, a third with bugs"
+    rate, memory = {"120 an hour": 120}, {"1 GB": 1000}
+    yield row(what, "1/h", "higher", class_rate, Goal(*rate, 1), **rate)
+    yield row(f"memory for {what}", "MB", "lower", class_memory, Goal(*memory, 1), **memory)
+
+
+def labs(root: Path, *arguments, statuses=(0,), sample_memory=False) -> Run:
+    """Run the `labs` command of a checkout."""
+    command = [sys.executable, "-m", "labtools", *map(str, arguments)]
+    with folder() as scratch, (scratch / "log").open("w+") as log:
+        begun, most = time.monotonic(), 0
+        with subprocess.Popen(command, cwd=root, stdout=log, stderr=log) as process:
+            while sample_memory and process.poll() is None:
+                most = max(most, memory_of(process.pid))
+                time.sleep(1)
+        if process.returncode not in statuses:
+            raise Failure(f"{command} in {root}:\n{(scratch / 'log').read_text()}")
+    return Run(time.monotonic() - begun, most / 1e6)
+
+
+def memory_of(pid: int) -> int:
+    """Return the bytes of a process and its descendants; on Linux, shared pages count once."""
+    total = 0
+    with contextlib.suppress(psutil.Error):
+        for process in [top := psutil.Process(pid), *top.children(recursive=True)]:
+            with contextlib.suppress(psutil.Error):
+                memory = process.memory_full_info()
+                total += getattr(memory, "pss", memory.rss)
+    return total
+
+
+def check_right(lab: int, root: Path) -> float:
+    with folder() as scratch:
+        return labs(root, "check", label(lab), specimens.plant({"lab": lab}, scratch)).seconds
+
+
+def check_again(lab: int, root: Path) -> float:
+    """Time the second of two runs on work that fails one check."""
+    bug = next(row for row in specimens.read("bugs", [lab]) if row.get("test") == LATE_BUGS[lab])
+    with folder() as scratch:
+        arguments = "check", lab, specimens.plant(bug, scratch), "-x"
+        labs(root, *arguments, "--only", bug["test"], statuses=[1])
+        return labs(root, *arguments, statuses=[1]).seconds
+
+
+def class_rate(root: Path) -> float:
+    return CLASS_SIZE * 3600 / graded_class(root).seconds
+
+
+def class_memory(root: Path) -> float:
+    return graded_class(root).megabytes
 
 
 @functools.cache
-def earlier_singles() -> dict[str, float]:
-    """Time the release's single submissions. They mostly wait, so they run at once, a core each."""
-    with ThreadPoolExecutor() as executor:
-        times = executor.map(functools.partial(grade, earlier_release()), SINGLES)
-        return dict(zip(SINGLES, times, strict=True))
-
-
-def class_rate(root: Path, *options: str) -> float:
-    """Return the submissions that the grader in a checkout grades in an hour."""
-    return CLASS_SIZE * 3600 / grade(root, "class", *options)
-
-
-def grade(root: Path, part: str, *options: str) -> float:
-    """Let the grader in a checkout grade the submissions of a part; return the seconds."""
+def graded_class(root: Path) -> Run:
+    """Grade a class in which every third student has bugs. Equal work must get equal marks."""
     with folder() as scratch:
         subs, out = scratch / "subs", scratch / "out"
-        for student in range(CLASS_SIZE if part == "class" else 1):
+        for student in range(CLASS_SIZE):
             for lab in REQUIRED:
-                row = specimens.read("bugs", [lab])[0] if part == "bugs" else {"lab": lab}
-                specimens.plant(row, subs / f"student{student}")
-        command = [sys.executable, "-m", "tests.grading", str(subs), str(out), *options]
-        begun = time.monotonic()
-        ended = subprocess.run(command, cwd=root, capture_output=True, text=True)
-        seconds = time.monotonic() - begun
-        if ended.returncode:
-            raise Failure(f"{part}: the grader in {root} has failed:\n{ended.stderr}")
-        stored = [json.loads(path.read_bytes()) for path in sorted(out.glob("*/results.json"))]
-    marks = [results["score"] for results in stored]
-    print(f"{part}, {'ours' if root == ROOT else RELEASE}: points", *marks, flush=True)
-    if root == ROOT and part != "bugs" and set(marks) != {100 * len(REQUIRED)}:
-        raise Failure(f"{part}: right work has lost points, so the time does not count")
-    return seconds
+                row = specimens.read("bugs", [lab])[0] if student % 3 == 0 else {"lab": lab}
+                work = specimens.plant(row, subs / f"student{student:03}")
+                (work / "NAME").write_text(str(student))  # or the grader could skip a twin
+        run = labs(root, "grade", subs, out, sample_memory=True)
+        paths = sorted(out.glob("student*/results.json"))
+        marks = [json.loads(path.read_bytes())["score"] for path in paths]
+    print(f"class, {'ours' if root == ROOT else RELEASE}: points", *marks, flush=True)
+    wanted = [marks[0] if k % 3 == 0 else 100 * len(REQUIRED) for k in range(CLASS_SIZE)]
+    if root == ROOT and marks != wanted:
+        raise Failure("equal work has got different marks, so the time does not count")
+    return run

@@ -36,10 +36,10 @@ def library(name: str) -> Path:
     return PEERS
 
 
-def earlier_release() -> Path:
-    """Return a folder with RELEASE; raise Missing if git's history does not have it."""
+def earlier_release(commit: str = RELEASE) -> Path:
+    """Return a folder with a release; raise Missing if git's history does not have it."""
     try:
-        return releases.unpacked(RELEASE)
+        return releases.unpacked(commit)
     except pytest.skip.Exception as reason:
         raise Missing(str(reason)) from None
 

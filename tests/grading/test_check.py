@@ -85,6 +85,25 @@ def test_a_failure_is_shown_at_its_first_try_and_drawn(machine, arguments, tmp_p
     assert "Expected: an ack" in (tmp_path / "a.md").read_text("utf-8")
 
 
+def test_repeat_stops_at_the_first_seed_that_fails_and_keeps_its_report(
+    machine, arguments, tmp_path, monkeypatch
+):
+    monkeypatch.chdir(tmp_path)
+    machine.outcomes["file_is_saved"] = [Outcome("passed"), *[FAILURE] * 3]
+    assert check.main([*arguments, "--repeat", "9", "--seed", "5"]) == 1
+    assert [job.seed for job in machine.jobs["gate"]] == [5, 6]
+    assert "hello" in (tmp_path / "report-seed-6.html").read_text("utf-8")
+
+
+def test_x_begins_with_what_has_failed_and_tries_that_once(machine, arguments):
+    machine.outcomes["file_is_saved"] = [FAILURE] * 4
+    check.main(arguments)
+    machine.jobs.clear()
+    assert check.main([*arguments, "-x"]) == 1
+    assert list(machine.jobs)[:2] == ["gate", "file_is_saved"]
+    assert len(machine.jobs["file_is_saved"]) == 1
+
+
 @pytest.mark.parametrize("status, code", [("passed", 0), ("failed", 1), ("unjudged", 2)])
 def test_the_older_option_lab_does_the_same(machine, arguments, status, code):
     machine.outcomes["file_is_saved"] = [Outcome(status, certain=True)]

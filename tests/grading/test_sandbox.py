@@ -28,9 +28,11 @@ SETTINGS = {
 }
 # In place of lab 1's checks: run the server, and report what it has printed.
 CHECKS = """
-def gate(scene):
-    pass
+from labtools.author import Lab, check
 
+lab = Lab("1", {"server": "server.py", "client": "client.py"})
+
+@check(points=1)
 def show(scene):
     server = scene.start("server")
     server.ends(60)
@@ -71,7 +73,9 @@ def site(tmp_path):
     real = tmp_path / "site-packages"
     shutil.copytree(PACKAGE, real / "labtools")
     shutil.copy(typing_extensions.__file__, real)
-    (real / "labtools/grading/checks/lab01.py").write_text(CHECKS)
+    shutil.rmtree(package := real / "labtools/grading/checks/lab01")
+    package.mkdir()
+    (package / "__init__.py").write_text(CHECKS)
     (tmp_path / "link").symlink_to(real)
     write_rubric(real / "rubric.json", show=1)
     return tmp_path / "link"

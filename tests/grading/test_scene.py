@@ -107,6 +107,14 @@ def test_programs_have_the_labs_packages_and_not_the_grader_s(scene):
     assert server.ends(20) and server.out.split() == names.split()[:5]
 
 
+@pytest.mark.linux
+def test_a_client_that_is_slow_to_start_is_awaited(scene, monkeypatch):
+    monkeypatch.setattr("labtools.grading.harness.scene.PROMPT_TIME", 0)
+    (scene.folder / "client.py").write_text("import time; time.sleep(0.4); print('up'); input()")
+    scene.scripts["client"] = "client.py"
+    assert scene.start_client().out == "up\n"
+
+
 def test_a_check_that_cannot_observe_does_not_pass(scene):
     def blind(scene):
         raise Unobservable("no threads are listed")

@@ -2,6 +2,7 @@
 
 import json
 import re
+import shutil
 import zipfile
 
 import pytest
@@ -12,6 +13,8 @@ from labtools.course.files import write_missing
 from labtools.course.starter import starter
 from labtools.grading import known
 from labtools.grading.files import Unusable
+from labtools.grading.grade import Options
+from labtools.grading.submissions import pack
 from tests.tools.commands import labs, python, score
 
 PAGE = (ROOT / "docs/authoring.md").read_text("utf-8")
@@ -121,6 +124,19 @@ def test_gradescope_grades_it(counter, tmp_path):
     solved(counter, tmp_path / "submission")
     python(*command, "--root", tmp_path, cwd=tmp_path / "source")
     assert json.loads((tmp_path / "results/results.json").read_text())["score"] == 100
+
+
+@pytest.mark.slow
+def test_a_dask_worker_gets_the_lab_with_its_task(counter, tmp_path):
+    spread = pytest.importorskip("labtools.grading.spread", reason="needs the extra `cluster`")
+    work, lab = pack(solved(counter, tmp_path / "mine")), known.load(counter)
+    options = Options([lab.id], lab.rubric()[:1])
+    sent = spread._own_labs(options)
+    shutil.rmtree(counter)
+    with spread._machine():
+        [result], _ = spread.task(work, options, spread.edition(), sent)
+    spread._machine.cache_clear()
+    assert result.score == 50 and SECRET not in str(sent)
 
 
 def test_its_rubric_is_written_and_read(counter, tmp_path, capsys):

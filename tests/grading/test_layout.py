@@ -1,0 +1,74 @@
+"""The grader's floors: imports go down only, and our labs use what a teacher's lab uses."""
+
+import ast
+import graphlib
+import importlib
+
+import pytest
+
+from labtools import author
+from labtools.catalog import PACKAGE
+
+CHECKS = "labtools.grading.checks"
+
+
+def imports():
+    """Return the modules that each module imports: anywhere, also only for a type."""
+    trees = {
+        ".".join(path.relative_to(PACKAGE.parent).with_suffix("").parts).removesuffix(
+            ".__init__"
+        ): (ast.parse(path.read_bytes()))
+        for path in PACKAGE.rglob("*.py")
+        if not {"plain", "example"} & set(path.parent.parts)
+    }
+
+    def named(node):
+        if isinstance(node, ast.ImportFrom):
+            inner = (f"{node.module}.{alias.name}" for alias in node.names)
+            return [name if name in trees else node.module for name in inner]
+        return [alias.name for alias in node.names] if isinstance(node, ast.Import) else []
+
+    return {
+        module: {name for node in ast.walk(tree) for name in named(node) if "labtools" in name}
+        for module, tree in trees.items()
+    }
+
+
+IMPORTS = imports()
+
+
+def below(package):
+    return {name for module in IMPORTS if module.startswith(package) for name in IMPORTS[module]}
+
+
+def test_no_modules_import_each_other():
+    graphlib.TopologicalSorter({m: names - {m} for m, names in IMPORTS.items()}).prepare()
+
+
+def test_our_code_uses_no_module_by_an_earlier_name():
+    assert below("labtools") <= IMPORTS.keys()
+
+
+def test_only_the_list_of_known_labs_imports_a_lab():
+    users = {module for module, names in IMPORTS.items() for name in names if CHECKS in name}
+    outside = {module for module in users if not module.startswith(CHECKS)}
+    assert outside <= {"labtools.grading.known", "labtools.grading.retired"}
+
+
+def test_our_labs_import_only_the_module_for_authors():
+    used = below(f"{CHECKS}.lab")
+    assert {name for name in used if not name.startswith(CHECKS)} == {"labtools.author"}
+
+
+def test_the_module_for_authors_offers_what_it_lists():
+    assert {name for name in vars(author) if not name.startswith("_")} == set(author.__all__)
+
+
+@pytest.mark.parametrize(
+    "module, old, new",
+    [("scene", "check", "require"), ("checks.grpc_relay", "Relay", "GrpcRelay")],
+)
+def test_an_earlier_name_is_today_s_very_object(module, old, new):
+    earlier = importlib.import_module(f"labtools.grading.{module}")
+    assert getattr(earlier, old) is getattr(author, new) and old in earlier.__all__
+    assert not hasattr(earlier, "never_there")
