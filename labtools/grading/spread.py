@@ -110,7 +110,8 @@ def _unpacked(bundle: _Bundle) -> Path:
 
 @functools.cache
 def _site(*packages: str) -> str:
-    return _machine().enter_context(installed(list(packages)))
+    """Return a folder of the worker that has these packages, if there are any."""
+    return _machine().enter_context(installed(list(packages))) if packages else ""
 
 
 @functools.cache

@@ -23,7 +23,14 @@ from tests.lab06.cluster import settled
 from tests.support.harness import load
 
 READMES = [path for pattern in ("*.md", "lab0*/*.md", "docs/*.md") for path in ROOT.glob(pattern)]
-ABOUT_USERS_FILES = {"grading.md", "platforms.md", "reports.md", "submissions.md", "term.md"}
+ABOUT_USERS_FILES = {
+    "authoring.md",
+    "grading.md",
+    "platforms.md",
+    "reports.md",
+    "submissions.md",
+    "term.md",
+}
 PORT = re.compile(r"(?<![\d.])(?:12300|5\d{3}|5000\d)(?!\d)")
 START = re.compile(r"(?<!\S)\$ python3 ")
 VARIABLE = [  # parts of an escaped line that differ each time, and patterns for them
