@@ -3,6 +3,7 @@
 import pytest
 
 from labtools.catalog import REPLICATION, REQUIRED, ROOT
+from labtools.course.starter import starter
 from labtools.grading import results
 from labtools.grading.submissions import DEFAULT_RUBRIC, read_rubric
 from tests.grading.zoo import __main__ as zoo
@@ -33,6 +34,27 @@ def test_each_lab_has_a_fake_and_bugs_that_spare_unrelated_tests(lab):
     assert len(bugs) >= (4 if lab == REPLICATION else 10)
     assert [bug["bug"] for bug in bugs if not bug.get("passes") and "also_fails" not in bug] == []
     assert any(fake["at_most"] <= 10 for fake in specimens.read("fakes", [lab]))
+
+
+@pytest.mark.parametrize("lab", ALL)
+def test_every_check_is_the_target_of_a_bug(lab):
+    rows = [specimen.row for specimen in specimens.edited([lab])]
+    targets = {name for specimen in specimens.edited([lab]) for name in specimen.failing()}
+    remarked = {name for row in rows if "remark" in row for name in row.get("tests", [])}
+    tests = [test for test in read_rubric(DEFAULT_RUBRIC) if test.lab == lab]
+    assert not [
+        t.test for t in tests if t.test not in (targets if t.points else targets | remarked)
+    ]
+
+
+@pytest.mark.parametrize("lab", ALL)
+def test_every_common_mistake_of_a_task_is_a_bug_that_costs_points(lab):
+    section = starter(lab)["TASK.md"].partition("## Common mistakes\n")[2].partition("\n## ")[0]
+    mistakes = [" ".join(bullet.split()) for bullet in section.split("\n- ")[1:]]
+    paid = {test.test for test in read_rubric(DEFAULT_RUBRIC) if test.lab == lab and test.points}
+    bugs = [each.row for each in specimens.edited([lab]) if each.failing() & paid]
+    named = tuple(bug["mistake"] for bug in bugs if "mistake" in bug)
+    assert mistakes and not [mistake for mistake in mistakes if not mistake.startswith(named)]
 
 
 @pytest.mark.parametrize(
