@@ -117,6 +117,7 @@ def grade_class(args: argparse.Namespace, scratch: Path) -> int:
             say(f"an older grader's results of {count} are kept in {place}")
         term.save()
         _grade_outdated(args, term, hand_ins, options)
+        run.doubts = [doubt for hand_in in hand_ins for doubt in hand_in.doubts]
         for account in term:
             publishing.write_reports_of(term, account)
         overview = publishing.publish(term, run)

@@ -63,7 +63,7 @@ def read_class_list(path: Path) -> ClassList:
                 width = max(map(len, rows[top:]))
                 table = [row + [""] * (width - len(row)) for row in rows[top:]]
                 if found := reader(path, _without_empty_columns(table)):
-                    _check_ids(found.lines)
+                    _check(found.lines)
                     return found
     raise Unusable(
         f"{path} is neither Moodle's grading worksheet, nor Canvas's gradebook export, "
@@ -150,6 +150,8 @@ def _plain(path: Path, table: list[list[str]]) -> ClassList | None:
     }
     if not columns.keys() - {"group"}:
         return None
+    if {"identifier", "sisloginid"} & set(map(_word, table[0])):
+        raise ValueError("its columns are not those of the LMS: give it as it was downloaded")
     lines = []
     for row in table[1:]:
         cell = dict.fromkeys(_HEADINGS, "") | {key: _text(row[i]) for key, i in columns.items()}
@@ -160,7 +162,9 @@ def _plain(path: Path, table: list[list[str]]) -> ClassList | None:
     return ClassList(path, "", table, lines)
 
 
-def _check_ids(lines: list[Line]) -> None:
+def _check(lines: list[Line]) -> None:
+    if not lines:
+        raise ValueError("it has no student")
     seen: set[str] = set()
     for student in (line.student for line in lines):
         if student.id in seen:

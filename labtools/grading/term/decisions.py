@@ -27,13 +27,13 @@ class _Row:
 
 
 def tie(
-    term: Term, path: Path | None, options: Options, seen: Container[int], due: Container[int]
+    term: Term, path: Path | None, options: Options, seen: Container[Work], due: Container[Work]
 ) -> None:
     """Give each work its overrides; raise Unusable for a row that cannot be applied.
 
     Args:
-        seen: the `id` of each work that the record had before this run.
-        due: the `id` of each work that this run grades by its rubric.
+        seen: the works that the record had before this run.
+        due: those that this run grades by its rubric.
     """
     is_default = not path or path.resolve() == (term.out / "overrides.csv").resolve()
     source = str(path.resolve()) if path and not is_default else ""
@@ -46,7 +46,7 @@ def tie(
             works = account.works_on(lab)
             tied = _assign(own, works, seen)
             is_edited = [row.cells for row in tied[-1]] != current.rows
-            if id(current) in due:
+            if current in due:
                 current.override = _override(tied[-1], lab, options.tests(lab))
             elif is_edited:
                 current.override = _override(tied[-1], lab, _tests_of(current))
@@ -121,11 +121,11 @@ def _back(cells: tables.Row, account: Account, lab: LabId) -> int | None:
     return count - int(number)
 
 
-def _assign(rows: list[_Row], works: list[Work], seen: Container[int]) -> list[list[_Row]]:
+def _assign(rows: list[_Row], works: list[Work], seen: Container[Work]) -> list[list[_Row]]:
     """Return the rows of each work."""
     tied: list[list[_Row]] = [[] for _ in works]
     left = [[_essence(cells) for cells in work.rows if "work" not in cells] for work in works]
-    visible = max((i for i, work in enumerate(works) if id(work) in seen), default=-1)
+    visible = max((i for i, work in enumerate(works) if work in seen), default=-1)
     for row in rows:
         essence = _essence(row.cells)
         known = [i for i in range(len(works)) if essence in left[i]]

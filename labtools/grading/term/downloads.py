@@ -45,10 +45,13 @@ class HandIn:
     members: Members = field(default_factory=list)
     mapped: dict[LabId, str] = field(default_factory=dict)
     works: list[tuple[Account, Work]] = field(default_factory=list)  # those of it that count
-    doubts: list[str] = field(default_factory=list)  # why an earlier mark stays
+    doubts: list[tuple[str, str]] = field(default_factory=list)  # as a run has them
 
     def of(self, lab: LabId) -> Files:
         return self.files.get(lab, Files())
+
+    def doubt(self, account: Account, lab: LabId, text: str) -> None:
+        self.doubts.append((account.name, f"Lab {label(lab)}: {text}"))
 
     def outdated(self, term: Term, options: Options, packages: list[str]) -> list[LabId]:
         """Return the labs that have no result by today's rubric, grader and overrides."""
@@ -75,7 +78,7 @@ class HandIn:
             if is_worse or (account.mark(work.lab).judged and not new.judged):
                 why = next((row.seen for row in result.results if row.status == "unjudged"), "")
                 why = words.cause(why) or f"a program cannot import {', '.join(new.lacking)}"
-                self.doubts.append(f"Lab {label(work.lab)}: could not be graded again ({why})")
+                self.doubt(account, work.lab, f"could not be graded again ({why})")
             else:
                 work.result, work.sandbox = result, sandbox
                 work.basis = earlier.basis(work.lab, options, packages)

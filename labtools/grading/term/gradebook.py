@@ -112,6 +112,8 @@ def _canvas(
         return
     [column], scaling = columns, ""
     possible = number_in(sheet.maxima[column]) if sheet.maxima else None
+    if is_due and not possible:
+        filled.doubts.append(f'"{header[column]}" has no Points Possible, so nothing is scaled')
     for line, account in rows:
         if not _marks(account, [lab]) or line.cells[column].strip().upper() in _NOT_OURS:
             continue

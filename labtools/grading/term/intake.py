@@ -18,7 +18,7 @@ def take_in(
     term: Term, run: Run, subs: Path, scratch: Path, options: Options, map_file: Path | None
 ) -> list[HandIn]:
     """Add SUBS, the class list and the overrides to the term; raise Unusable for a mistake."""
-    seen = {id(work): work for account in term for work in account.works}
+    seen = {work for account in term for work in account.works}
     lines = run.class_list.lines if run.class_list else []
     ids = {one.student.id for one in term} | {line.student.id for line in lines}
     roster = submissions.collect(subs, scratch, term.out, ids)
@@ -29,14 +29,14 @@ def take_in(
     if map_file:
         downloads.follow_map(term, hand_ins, map_file, run.labs)
     _enter(hand_ins, options)
-    due = {id(work) for hand_in in hand_ins for _, work in hand_in.works}
+    due = {work for hand_in in hand_ins for _, work in hand_in.works}
     decisions.tie(term, run.overrides, options, seen, due)
     run.due = [lab for lab in run.labs if any(lab in hand_in.labs for hand_in in hand_ins)]
     has_commands = any(work.override.commands for one in hand_ins for _, work in one.works)
     if not run.due or not (has_commands or any(one.files or one.fault for one in hand_ins)):
         why = next((f" ({one.fault})" for one in hand_ins if one.fault), "")
         raise Unusable(f"no submission in {subs} holds a lab{why}")
-    _note_doubts(term, run, hand_ins, options)
+    _add_notices(term, run, hand_ins, options)
     run.strays = [name for name in roster.strays if not _is_own_file(name, run, map_file)]
     return hand_ins
 
@@ -46,10 +46,7 @@ def _is_own_file(name: str, run: Run, map_file: Path | None) -> bool:
     return any(path.name == name for path in paths if path)
 
 
-def _note_doubts(term: Term, run: Run, hand_ins: list[HandIn], options: Options) -> None:
-    for hand_in in hand_ins:
-        for account, _ in hand_in.members:
-            run.doubts.setdefault(account.name, []).append(hand_in.doubts)
+def _add_notices(term: Term, run: Run, hand_ins: list[HandIn], options: Options) -> None:
     for lab in (lab for lab in options.labs if lab not in run.labs):
         if any(lab in hand_in.others for hand_in in hand_ins):
             run.notices.append(f"Lab {label(lab)} is not graded: the rubric has no test of it")
@@ -78,6 +75,10 @@ def _enter(hand_ins: list[HandIn], options: Options) -> None:
         files = hand_in.of(lab)
         work = Work(receipt, pending, files.content, files.digest, hand_in.upload, files.sources)
         _offer(hand_in, account, work)
+        for other, _, its in own[:-1]:
+            if its.place == receipt.place and other.of(lab).digest not in ("", files.digest):
+                both = f"{other.submission.name} and {hand_in.submission.name}"
+                hand_in.doubt(account, lab, f"{both} are both this student's; the second counts")
 
 
 def _offer(hand_in: HandIn, account: Account, new: Work) -> None:
@@ -85,13 +86,13 @@ def _offer(hand_in: HandIn, account: Account, new: Work) -> None:
     if old and _is_same(old, new, hand_in.of(new.lab).seed):
         _refresh(old, new, is_alone=len(hand_in.files) == 1)
         hand_in.works.append((account, old))
-    elif not old or (_is_later(new, old) and (new.content != NOTHING or not hand_in.files)):
+    elif not old or (_is_later(new, account) and (new.content != NOTHING or not hand_in.files)):
         for work in account.works_on(new.lab):
             work.sources = {}
         account.works.append(new)
         hand_in.works.append((account, new))
     elif why := _surprise(hand_in, account, new):
-        hand_in.doubts.append(f"Lab {label(new.lab)}: {why}, so the work before it counts")
+        hand_in.doubt(account, new.lab, f"{why}, so the work before it counts")
 
 
 def _is_same(old: Work, new: Work, seed: int | None) -> bool:
@@ -105,13 +106,17 @@ def _is_same(old: Work, new: Work, seed: int | None) -> bool:
     return old.result.seed in (None, seed) or new.receipt.date <= old.receipt.date
 
 
-def _is_later(new: Work, old: Work) -> bool:
-    """Tell whether a work replaces another. A starter or nothing never replaces programs."""
+def _is_later(new: Work, account: Account) -> bool:
+    """Tell whether a work replaces the one that counts. A starter never replaces programs."""
+    *before, old = account.works_on(new.lab)
     if new.content != old.content:
         return new.content > old.content
     if new.receipt.serial and old.receipt.serial and new.receipt.serial != old.receipt.serial:
         return new.receipt.serial > old.receipt.serial
-    return new.receipt.place == old.receipt.place or new.receipt.date >= old.receipt.date
+    if new.receipt.place == old.receipt.place:
+        return True
+    is_known = any(work.upload == new.upload for work in before)
+    return new.receipt.date > old.receipt.date if is_known else new.receipt.date >= old.receipt.date
 
 
 def _refresh(old: Work, new: Work, is_alone: bool) -> None:

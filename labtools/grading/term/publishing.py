@@ -35,12 +35,12 @@ def publish(term: Term, run: Run) -> Overview:
     roster.strays = run.strays
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
     overview = Overview(notices=[*run.notices, *_notices(term)])
-    overview.is_complete = not any(any(doubts) for doubts in run.doubts.values())
+    overview.is_complete = not run.doubts
     _export(term, run, sheets, overview)
     _write_or_remove(term.out / "feedback.zip", feedback_zip(sheets, run.due), overview)
     for account in term:
         overview.reasons[account.name] = [
-            *(Reason(doubt) for doubts in run.doubts.get(account.name, []) for doubt in doubts),
+            *(Reason(doubt) for name, doubt in run.doubts if name == account.name),
             *map(Reason, _reasons(account)),
         ]
         overview.history[account.name] = copy.deepcopy(account.history)

@@ -29,7 +29,7 @@ FOLDER = "record"
 NOTHING, STARTER, PROGRAMS = range(3)  # how much of a lab a work has
 
 
-@dataclass
+@dataclass(eq=False)
 class Work:
     """What a student has handed in for one lab at one time, and what became of it."""
 
@@ -51,7 +51,7 @@ class Work:
         return self.result.lab
 
 
-@dataclass
+@dataclass(eq=False)
 class Account:
     """A student's part of the record. `name` is that of the student's folder in OUT."""
 
@@ -116,7 +116,7 @@ class Run:
     overrides: Path | None = None
     strays: list[str] = field(default_factory=list)
     notices: list[str] = field(default_factory=list)  # for review, about no one student
-    doubts: dict[str, list[list[str]]] = field(default_factory=dict)  # by account and submission
+    doubts: list[tuple[str, str]] = field(default_factory=list)  # (account, why work is ungraded)
 
 
 class Term(contextlib.ExitStack):

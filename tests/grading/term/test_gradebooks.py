@@ -180,6 +180,12 @@ def test_a_class_list_finds_folders_by_name_id_login_or_group(teacher):
     assert "class.csv has no row for the marks of: stranger" in said
 
 
+def test_two_folders_of_one_student_are_pointed_out(teacher):
+    put(teacher.folder / "subs", work("ann/") | work("7/", 1, 60))
+    teacher.grade("subs", "--roster", teacher.write("class.csv", "Name,ID\nAnn,7"), status=2)
+    assert "are both this student" in teacher.section("review")
+
+
 def test_a_class_list_s_ids_never_stand_in_for_canvas_s(teacher):
     teacher.download("week1.zip", canvas("leeann_LATE_1", 10))
     teacher.grade("week1.zip", "--roster", teacher.write("class.csv", "Name,ID\nAnn Lee,2"))
@@ -192,6 +198,8 @@ def test_a_class_list_s_ids_never_stand_in_for_canvas_s(teacher):
     "text, complaint",
     [
         ("a,b\n1,2", "neither Moodle's grading worksheet"),
+        ("Name,ID", "it has no student"),
+        ("ID,Student,Section,SIS Login ID\n1,Ann,A,ann", "give it as it was downloaded"),
         ("Name,ID\nAnn,1\nBob,1", "the id 1 is in two rows"),
         ("Name;ID\nAnn;1,23457E+11", "Excel has shortened an id"),
         (worksheet(11).replace('"20,00"', "gut"), "use points, not a scale"),
