@@ -7,6 +7,7 @@ from types import ModuleType
 from typing import TypeVar
 
 from labtools.catalog import label
+from labtools.grading.checks.lab05.programs import NODE, REGISTRY
 from labtools.grading.harness.scene import Scene
 from labtools.grading.jobs import Job
 
@@ -29,3 +30,9 @@ def checks_of(job: Job) -> ModuleType:
 def new_port(scene: Scene, kind: socket.SocketKind = socket.SOCK_STREAM) -> int:
     """Return a port that is neither an example's nor one that the test has used."""
     return scene.new_port(kind)
+
+
+def forms(scene: Scene, role: str) -> list[str]:
+    """Return the common command lines of lab 5's registry or node."""
+    program, port = (NODE, "{registry}") if role == "node" else (REGISTRY, "{port}")
+    return [form.replace("{0}", port) for form in program.forms]

@@ -7,7 +7,7 @@ import pytest
 from google.protobuf.message_factory import GetMessageClass
 
 from labtools.author import Caller, History
-from labtools.grading.checks.lab05.client import Result, ids_in, peers_in, replied, verdict
+from labtools.grading.checks.lab05.answers import Result, ids_in, peers_in, replied, verdict
 from labtools.grading.checks.lab06.messages import agrees, build, numbers
 from labtools.grading.harness.grpc_relay import Call, Relay, serve
 from labtools.grading.harness.network import Network

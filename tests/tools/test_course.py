@@ -24,8 +24,7 @@ def rows(lab):
 @each_lab
 def test_each_row_has_a_requirement_and_each_requirement_a_row(lab):
     stated = re.findall(r"^- \*\*(R\d+)\.\*\*", starter(lab)["TASK.md"], re.M)
-    optional = {"R16"} if lab == 5 else set()
-    assert sorted(stated) == sorted({test.requirement for test in rows(lab)} | optional)
+    assert sorted(stated) == sorted({test.requirement for test in rows(lab)})
     assert sum(test.points for test in rows(lab)) == 100
 
 

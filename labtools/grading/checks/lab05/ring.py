@@ -1,234 +1,80 @@
-"""Lab 5: a registry and its nodes. Relays show their calls to the registry, and the client's."""
+"""A ring with keys: where they belong, and operations on them, which go into the history."""
 
-import contextlib
 import re
 import string
 import time
-import zlib
-from dataclasses import dataclass
+from collections.abc import Iterable, Sequence
 
-from labtools.author import Call, Failed, GrpcRelay, Program, Scene, pass_time, require
-from labtools.grading.checks.habits import declared_options, named_form
-from labtools.grading.checks.lab05.client import (
-    HOST,
-    Client,
-    Result,
-    asked,
-    call_past,
-    ids_in,
-    replied,
-)
-from labtools.grading.harness.grpc_relay import await_server
+from labtools.author import Call, Failed, Scene, require, wait
+from labtools.grading.checks.lab05.answers import Result, is_about, is_refusal
+from labtools.grading.checks.lab05.client import Client
+from labtools.grading.checks.lab05.members import M, Members, Node
+from labtools.grading.checks.lab05.programs import Habits
+from labtools.grading.checks.lab05.records import Operation
+from labtools.grading.checks.lab05.routes import is_same_hop
 
-REGISTRY_PORT = 5000
-M = 5
-JOIN_TIME = 3.0  # s for a node that listens to be in the ring
-POLL_TIME = 11.0  # s; some ask for their finger table every 10 s, and one test charges for that
-# Command lines: first the task's, of which the registry has two.
-FORMS = {
-    "registry": [
-        "{host}:{port} {m}",
-        "{port} {m}",
-        "{host} {port} {m}",
-        "{m} {host}:{port}",
-        "{m} {port}",
-    ],
-    "node": [
-        "{host}:{registry} {host}:{port}",
-        "{host}:{port} {host}:{registry}",
-        "{host}:{registry} {port}",
-        "{registry} {port}",
-        "{host} {registry} {host} {port}",
-        "{host}:{port}",
-    ],
-}
+_LETTERS = re.sub("(?i)[aeiou]", "", string.ascii_letters)  # they make no word of an answer
+_FETCH_TIME = 3.0  # s that a node may take for its keys once all know of it
+_TIMEOUT = 0.9  # s after which a False may mean that a node has given up on a call
+_TROUBLE = r"(?i)unavail|unreach|deadline|time.?out|timed out|connect|rpc|busy|ready|retry|again"
 
 
-def forms(scene: Scene, role: str) -> list[str]:
-    """Return the command lines to try for a program, last that with its own named options."""
-    options = declared_options(scene, role)
-    ports = [option for option in options if "port" in option]
-    values = {
-        "port": ["{port}"],
-        "host|ip|addr|listen|node": ["{host}" if ports else "{host}:{port}"],
-        r"-m\b|bit|size": ["{m}"] * (role == "registry"),
-    }
-    if role == "node":
-        registry = "{host}" if any("reg" in option for option in ports) else "{host}:{registry}"
-        values = {"reg.*port": ["{registry}"], "reg": [registry]} | values
-    return list(filter(None, [*FORMS[role], named_form(options, values)]))
-
-
-@dataclass(eq=False)
-class Node:
-    port: int
-    program: Program
-    front: GrpcRelay  # from the client
-    back: GrpcRelay  # to the registry
-    id: int = -1
-
-    def registration(self) -> Call | None:
-        """Return the first call in which it has told the registry its port, once that is over."""
-        calls = (call for call in self.back.calls if str(self.port) in str(asked(call)))
-        return next((call for call in calls if call.done), None)
-
-    def polls(self, since: float) -> list[Call]:
-        return [call for call in self.back.calls if call.began > since and call.done]
-
-
-class Ring:
+class Ring(Members):
     """A registry, nodes and a client."""
 
-    def __init__(self, scene: Scene, count: int, m: int = M, port: int = 0):
-        self.scene, self.m = scene, m
-        self.nodes: list[Node] = []
-        self.client = Client(scene)
-        self._patience = 2.5 if scene.learned.get("unrelayed") else POLL_TIME  # for a poll
+    def __init__(self, scene: Scene, count: int, m: int = M, port: int = 0) -> None:
+        super().__init__(scene, count, m, port)
         self._saved: dict[int, str] = {}  # the latest key of each id
-        self.port = scene.learned.get("fixed_port") or port or self.spare_port()
-        self.registry = self._start("registry", "registry", port=self.port, m=m)
-        self.listening = self._wait(self.registry, self.port)
-        self.front = self._relay(self.port, "client", "registry")
-        for _ in range(count):
-            self.join()
-        if count:
-            self.learn()
-            self.settle()
+        self._asking: list[str] = []  # the keys of the operations under way
+        self._began = 0.0  # the oldest of them
+        if count > 1:
+            scene.network.lose(self._is_circling, "a request that goes in circles is dropped")
 
-    def spare_port(self) -> int:
-        return self.scene.new_port()
+    def _is_circling(self, call: Call) -> bool:
+        """Tell whether a hop is taken a third time. A loop would take up all threads of a ring."""
+        request = call.request
+        askers = sum(is_about(request, key) for key in list(self._asking)) if request else 0
+        if not askers or not self.is_orderly or not self.links.is_between_nodes(call):
+            return False
+        calls = self.calls_between_nodes(self._began)
+        return sum(not it.done and is_same_hop(call, it) for it in calls) > 2 * askers
 
-    def _relay(self, target: int, sender: str, receiver: str) -> GrpcRelay:
-        relay = GrpcRelay(self.scene, self.spare_port(), target, sender, receiver)
-        self.scene.note_step(f"relay port {relay.port} to {target} (by hand, use {target} for it)")
-        return relay
-
-    def _start(self, role: str, lane: str, **values: int) -> Program:
-        if why := self.scene.learned.get(f"no_{role}"):
-            raise Failed(*why, certain=True)
-        form = self.scene.learned.get(role, FORMS[role][0])
-        return self.scene.start(role, *form.format(host=HOST, **values).split(), lane=lane)
-
-    def _wait(self, program: Program, port: int) -> set[int]:
-        expected = f"{program.title} listens on port {port}"
-        return await_server(program, port, expected)
-
-    def start_node(self) -> Node:
-        port = self.spare_port()
-        lane = f"node on {port}"
-        back = self._relay(self.port, lane, "registry")
-        program = self._start("node", lane, registry=back.port, port=port)
-        program.title = f"the {lane}"
-        return Node(port, program, self._relay(port, "client", lane), back)
-
-    def join(self) -> Node:
-        """Start a node, and wait until it listens and has registered."""
-        node = self.start_node()
-        ports = self._wait(node.program, node.port)
-        require(node.port in ports, f"the node listens on port {node.port}", f"on {sorted(ports)}")
-
-        def has_registered() -> object:
-            if self.scene.learned.get("unrelayed"):
-                return node.port in self.listed()
-            return node.registration()
-
-        self.scene.until(has_registered, "the node registers its address", JOIN_TIME, node.program)
-        self.nodes.append(node)
-        return node
-
-    def register(self, port: int) -> Call:
-        """Register an address as a node would."""
-        method = self.scene.services.find("(?<!de)(?<!un)regist(?!ry)|^join$", "the RPC register")
-        values = [HOST, port] if len(method.input_type.fields) > 1 else [f"{HOST}:{port}"]
-        self.scene.note_step(f"call register({HOST}, {port})")
-        return call_past(self.scene, self.front, method, *values)
-
-    def populate(self, count: int, with_nodes: bool) -> dict[int, int]:
-        """Fill the registry, by nodes or by calls of the judge; return the ids by port."""
-        if with_nodes:
-            nodes = [self.join() for _ in range(count)]
-            self.learn()
-            return {node.port: node.id for node in nodes}
-        ids = {}
-        for port in [self.spare_port() for _ in range(count)]:
-            call = self.register(port)
-            require(told := ids_in(replied(call)), "register returns an id", call.error or "none")
-            ids[port] = told[0]
-        return ids
-
-    def listed(self) -> dict[int, int]:
-        """Return the ids that the registry lists, by port."""
-        return {port: i for i, port in self.client.ask(self.front, "get_info").peers}
-
-    def learn(self) -> None:
-        """Learn the nodes' ids from the registry's list, or else from its replies to them."""
-        listed: dict[int, int] = {}
-
-        def has_all() -> bool:
-            listed.update(self.listed())
-            return all(node.port in listed for node in self.nodes)
-
-        with contextlib.suppress(Failed):
-            self.scene.until(has_all, "all nodes", JOIN_TIME, every=0.2)
-        for node in self.nodes:
-            told = ids_in(replied(call)) if (call := node.registration()) else []
-            require(node.port in listed or told, "the registry gives an id", self.registry.tail())
-            node.id = listed[node.port] if node.port in listed else told[0]
-
-    def settle(self, nodes: list[Node] | None = None) -> None:
-        """Wait until these nodes, or all, have asked the registry for their finger tables again."""
-        begun = time.perf_counter()
-        self.scene.note_step("wait until the nodes have new finger tables")
-        try:
-            self.scene.until(
-                lambda: all(
-                    node.polls(begun) or not node.program.running for node in nodes or self.nodes
-                ),
-                "polls",
-                self._patience,
-            )
-        except Failed:  # they ask only when they need a table, or never
-            self._patience = 2.5
-        pass_time(0.1)  # for the last to read its reply
-
-    def leave(self, node: Node) -> None:
-        """Press Ctrl-C in a node, and wait until it has gone."""
-        self.nodes.remove(node)
-        node.program.press_ctrl_c()
-        node.program.ends(POLL_TIME)  # some wait for the thread that polls
-
-    def deregister(self, node_id: int) -> Result:
-        method = self.scene.services.find("(de|un)regist|^leave$", "the RPC deregister")
-        self.scene.note_step(f"call deregister({node_id})")
-        return Result("", call_past(self.scene, self.front, method, node_id))
+    # Where keys belong
 
     def successor(self, k: int) -> Node:
         """Return the first node at or after k on the ring."""
-        return min(self.nodes, key=lambda node: (node.id - k) % 2**self.m)
+        return self._node(self.layout.successor(k))
 
     def predecessor(self, node: Node) -> Node:
-        return min(self.nodes, key=lambda other: (node.id - other.id - 1) % 2**self.m)
+        return self._node(self.layout.predecessor(node.id))
+
+    def _node(self, node_id: int) -> Node:
+        return next(node for node in self.nodes if node.id == node_id)
 
     def arc(self, node: Node) -> list[int]:
         """Return the ids that a node owns, its own last."""
-        ids = [(node.id + 1 + step) % 2**self.m for step in range(2**self.m)]
-        return [k for k in ids if self.successor(k) is node]
+        first = self.predecessor(node).id + 1
+        return [(first + k) % 2**self.m for k in range(self.layout.distance(first, node.id) + 1)]
 
     def widest(self) -> Node:
         """Return a node with many ids that do not wrap around, where few faults can show."""
         return max(self.nodes, key=lambda node: (0 not in self.arc(node), len(self.arc(node))))
 
+    def edges(self) -> list[int]:
+        """Return the ids at which intervals go wrong: both ends of the ring and of each arc."""
+        ends = {k for node in self.nodes for k in (node.id, self.arc(node)[0])}
+        return sorted(ends | {0, 2**self.m - 1})
+
     def key_id(self, key: str) -> int:
-        """Return the id of a key."""
-        return zlib.adler32(key.encode()) % 2**self.m
+        return self.layout.key_id(key)
 
     def owner(self, key: str) -> Node:
         return self.successor(self.key_id(key))
 
     def key_at(self, k: int) -> str:
-        """Return a random key with this id. It has no vowels, so it is no word of an answer."""
-        letters = re.sub("(?i)[aeiou]", "", string.ascii_letters)
-        while self.key_id(key := "".join(self.scene.random.choices(letters, k=8))) != k:
+        """Return a random key with this id."""
+        layout = self.layout
+        while layout.key_id(key := self._word()) != k:
             pass
         return key
 
@@ -237,60 +83,117 @@ class Ring:
         arc = self.arc(node)
         return self.key_at(arc[(len(arc) - 1) // 2])
 
+    def _word(self) -> str:
+        return "".join(self.scene.random.choices(_LETTERS, k=8))
+
     def fingers(self, node: Node) -> list[tuple[int, int]]:
         """Return the (id, port) of a node's right finger table, sorted, without its own."""
-        fingers = {self.successor(node.id + 2**i) for i in range(self.m)} - {node}
-        return sorted((finger.id, finger.port) for finger in fingers)
+        return sorted((it, self._node(it).port) for it in self.layout.fingers(node.id))
 
     def table(self, node: Node) -> list[tuple[int, int]]:
         """Return the finger table that a node shows, in the form of `fingers`."""
         peers = self.client.ask(node.front, "get_info").peers
         return sorted(peer for peer in peers if peer[1] != node.port)
 
-    def ask(self, command: str, key: str, node: Node) -> Result:
-        """Give a command. Make room in a node that keeps one key of an id: one test judges that."""
+    # Operations
+
+    @property
+    def reading(self) -> str:
+        """The command that tells most about a key."""
+        return "get" if "get" in self.scene.known(Habits).direct else "find"
+
+    def operate(
+        self, command: str, key: str, node: Node, client: Client | None = None
+    ) -> tuple[Operation, Result]:
+        """Give a command, and record it. Each save has a text of its own."""
+        values = [key, self._word()] if command == "save" else [key]
+        is_steady, called = self.is_orderly and self.is_steady(), time.perf_counter()
+        self._began = self._began if self._asking else called
+        self._asking.append(key)
+        result = (client or self.client).ask(node.front, command, *values)
+        self._asking.remove(key)
+        layout, returned = self.layout, time.perf_counter()
+        calls = self.calls_between_nodes(called)
+        operation = Operation(
+            command,
+            key,
+            layout,
+            called,
+            returned,
+            text=values[1] if command == "save" else result.wire,
+            named=result.ids,
+            calls=[call for call in calls if {call.sender, call.receiver} <= {*layout.lanes}],
+            is_certain=command in self.scene.known(Habits).direct and result.flag == result.success,
+            is_steady=is_steady and all(each.program.running for each in self.nodes),
+            has_right_tables=is_steady and self.has_right_tables(),
+            receiver=node.lane,
+            events=result.call.events if result.call else [],
+        )
+        is_troubled = (
+            any(not call.returned and not is_refusal(call) for call in calls if call.done)
+            or any(not hop.done for hop in operation.hops)
+            or returned - called > _TIMEOUT
+            or re.search(_TROUBLE, re.sub(r"\b[^\WaeiouAEIOU]{8}\b", "", result.wire))
+        )
+        operation.success = None if is_troubled and not result.success else result.success
+        return self.scene.history.add(operation), result
+
+    def _carry_out(self, command: str, key: str, node: Node) -> tuple[Operation, Result]:
+        """Give a command. Some nodes keep one key of an id, so a refused save gets that room."""
+        operation, result = self.operate(command, key, node)
         if command != "save":
-            return self.client.ask(node.front, command, key)
-        result = self.client.ask(node.front, "save", key, "text")
+            return operation, result
         if result.success is False and (rival := self._saved.get(self.key_id(key), key)) != key:
-            self.client.ask(node.front, "remove", rival)
-            result = self.client.ask(node.front, "save", key, "text")
+            self.operate("remove", rival, node)
+            operation, result = self.operate(command, key, node)
         if result.success:
             self._saved[self.key_id(key)] = key
-        return result
+        return operation, result
 
-    def expect(self, command: str, key: str, node: Node, success: bool = True, ids=()) -> Result:
+    def ask(self, command: str, key: str, node: Node) -> Result:
+        """Give a command to a node."""
+        return self._carry_out(command, key, node)[1]
+
+    def expect(
+        self, command: str, key: str, node: Node, success: bool = True, ids: Sequence[int] = ()
+    ) -> Result:
         """Raise Failed unless a command has this result and, if ids are given, names one."""
-        result = self.ask(command, key, node)
+        operation, result = self._carry_out(command, key, node)
         if result.success is not success or (ids and not set(ids) & set(result.ids)):
-            expected = f"{command} {key} (id {self.key_id(key)}) at node {node.id}: {success}"
-            expected += f", and node {ids[0]}" if ids else ""
-            ring = ", ".join(f"{each.id} on {each.port}" for each in self.nodes)
-            seen = f"{result}\nthe ring has the nodes {ring}"
-            raise Failed(expected, seen, node.program.lane)
+            wanted = f"{success}, and node {ids[0]}" if ids else str(success)
+            raise self.failure(operation, result, wanted)
         return result
 
     def expect_owner(self, command: str, key: str, node: Node) -> None:
         self.expect(command, key, node, ids=[self.owner(key).id])
 
+    def failure(self, operation: Operation, result: Result, wanted: str) -> Failed:
+        """Return the failure of an operation, with its route."""
+        answer = "no answer" if result.success is None else f"the answer {result.success}"
+        ring = ", ".join(f"{node.id} on {node.port}" for node in self.nodes)
+        seen = f"{operation.way()}, and got {answer}\n{result}\nthe ring has the nodes {ring}"
+        evidence, picture = operation.evidence, operation.picture()
+        expected = f"{operation}: {wanted}"
+        return Failed(expected, seen, operation.receiver, evidence=evidence, picture=picture)
+
     def stock(self, nodes: list[Node]) -> dict[str, list[int]]:
-        """Save a key at each of these nodes; return where each went, which another test judges."""
+        """Save a key at each of these nodes; return the ids that each answer has named."""
         keys = {self.key_of(node): node for node in nodes}
-        return {key: self.expect("save", key, node).ids for key, node in keys.items()}
+        with self.scene.essential():
+            return {key: self.expect("save", key, node).ids for key, node in keys.items()}
 
-    def fill(self, ids: list[int]) -> list[str]:
+    def fill(self, ids: Iterable[int]) -> list[str]:
         """Save a key of each id at its owner; return those that were taken."""
-        keys = {self.key_at(k): self.successor(k) for k in ids}
-        return [key for key, owner in keys.items() if self.ask("save", key, owner).success]
+        results = {key: self.ask("save", key, self.owner(key)) for key in map(self.key_at, ids)}
+        keys = [key for key, result in results.items() if result.success]
+        with self.scene.essential():
+            require(keys, "save works at the owner of a key", str([*results.values()][-1]))
+        return keys
 
-    def grow(self) -> Node:
-        """Add a node, and wait until all know of it."""
-        node = self.join()
-        self.learn()
-        self.settle()
-        return node
+    def await_keys(self, node: Node, keys: list[str]) -> None:
+        """Give a node time to get these keys: the task sets none for that."""
 
-    def edges(self) -> list[int]:
-        """Return the ids at which intervals go wrong: both ends of the ring and of each arc."""
-        ends = {k for node in self.nodes for k in (node.id, self.arc(node)[0])}
-        return sorted(ends | {0, 2**self.m - 1})
+        def is_there(key: str) -> bool:
+            return bool(self.client.ask(node.front, "find", key).success)
+
+        wait(lambda: all(map(is_there, keys)), timeout=_FETCH_TIME, every=0.5)

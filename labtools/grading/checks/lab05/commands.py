@@ -1,0 +1,142 @@
+"""The checks of the command lines, and of what the client reads and prints."""
+
+import itertools
+import re
+
+from labtools.author import HOST, Scene, check, require
+from labtools.grading.checks.habits import CommandLines
+from labtools.grading.checks.lab05.answers import (
+    DENIED,
+    Result,
+    asked,
+    has_key,
+    ids_in,
+    peers_in,
+    verdict,
+)
+from labtools.grading.checks.lab05.client import Client
+from labtools.grading.checks.lab05.programs import QUOTES, REGISTRY, Habits
+from labtools.grading.checks.lab05.ring import Ring
+
+
+@check(
+    points=3,
+    requirement="R1",
+    milestone=1,
+    name="Registry and node take their addresses as arguments",
+)
+def command_lines_are_as_assigned(scene: Scene) -> None:
+    """The registry gets its address and m; a node gets the registry's address, then its own."""
+    known = scene.known(CommandLines)
+    known.forms = {role: it for role, it in known.forms.items() if it in REGISTRY.forms[:2]}
+    known.fixed = {}
+    Ring(scene, 0).join()
+
+
+@check(
+    points=4,
+    requirement="R5",
+    milestone=1,
+    name="connect tells a registry, a node and a dead address apart",
+)
+def client_tells_registry_from_node(scene: Scene) -> None:
+    """connect says what it has reached; where nothing answers, it says so and the client goes
+    on.
+    """
+    scene.known(Habits).separator = ":"
+    ring = Ring(scene, 0)
+    ring.join()
+    client = Client(scene)
+    program = client.program
+    kinds = {"Registry": ring.front, "Node": ring.nodes[0].front}
+    for kind, other in itertools.permutations(kinds):
+        relay, before = kinds[kind], len(kinds[kind].calls)
+        text = client.connect(relay.port)
+        is_agreed = re.search(kind[:6], text, re.I) or not re.search(DENIED, text, re.I)
+        is_mistaken = re.search(rf"(?i)connected to\W+(\w+ )?{other[:6]}", text)
+        is_right = re.search(r"\w", text) and is_agreed and not is_mistaken
+        require(is_right, f"Connected to {kind}", program.tail())
+        require(relay.calls[before:], f"connect calls the {relay.receiver}", program.tail())
+    text = program.answer(f"connect {HOST}:{ring.spare_port()}", 8)
+    is_denied = re.search(DENIED, text, re.I) or not re.search(r"(?i)\bconnected", text)
+    expected = "a line that nothing answers there, and the client goes on"
+    require(
+        re.search(r"\w", text) and is_denied and not program.ends(0.3), expected, program.tail()
+    )
+
+
+@check(
+    points=2,
+    requirement="R8",
+    milestone=2,
+    name="get_info prints the nodes, and quit ends the client",
+)
+def client_lists_nodes_and_quits(scene: Scene) -> None:
+    """get_info prints id and address of each node in the reply; quit ends the client."""
+    ring = Ring(scene, 2)
+    for relay in (ring.front, ring.nodes[1].front):
+        result = ring.client.type(relay, "get_info")
+        ports = {node.port for node in ring.nodes if str(node.port) in result.wire}
+        wanted = {(n.id, n.port) for n in ring.nodes if n.port in ports and n.front is not relay}
+        is_shown = result.call and not result.call.error and wanted <= set(peers_in(result.printed))
+        require(
+            is_shown,
+            f"a line `id: address` for each node that the {relay.receiver} names",
+            str(result),
+        )
+    program = ring.client.program
+    program.answer("quit", 1)
+    require(program.ends(3), "quit ends the client", program.tail())
+
+
+@check(
+    points=3,
+    requirement="R12",
+    milestone=3,
+    name="The client prints the results of save, find and remove",
+    excused_by="ring_of_one_works",
+)
+def client_prints_the_results(scene: Scene) -> None:
+    """Each command calls the connected node, and prints the owner's id or the failure."""
+    ring = Ring(scene, 1)
+    (owner,) = ring.nodes
+    key = ring.key_at(owner.id)
+    commands: dict[str, str] = {}  # by RPC
+    for command in ("save", "save", "find", "remove", "find", "remove"):
+        result = ring.client.type(owner.front, command, key, "text")
+        rpc = result.call.method.name if result.call and has_key(result.call, key) else ""
+        with scene.essential():
+            is_own = rpc and commands.setdefault(rpc, command) == command
+            require(is_own, f"{command} calls its RPC with the key {key}", str(result))
+            if result.success is not None:
+                _check_printed(result, command, owner.id)
+        require(command != "save" or result.success is not None, "a reply to save", str(result))
+
+
+def _check_printed(result: Result, command: str, owner: int) -> None:
+    """Raise Failed unless the client has printed what the node has replied, right or wrong."""
+    if result.success:
+        is_named = owner in ids_in(result.printed) or owner not in ids_in(result.wire)
+        is_shown = verdict(result.printed) is not False and is_named
+    else:
+        is_shown = result.success is False and not re.search(r"(?i)\btrue\b", result.printed)
+    expected = f"the result of {command}: True and the node's id, or False and a reason"
+    require(is_shown and re.search(r"\w", result.printed), expected, str(result))
+
+
+@check(points=2, requirement="R12", milestone=3, name="A key and a text may have blanks")
+def key_and_text_may_have_blanks(scene: Scene) -> None:
+    """The key of save stands in quotes; the rest of the line is the text, quotes included."""
+    ring = Ring(scene, 0)
+    client, relay = ring.client, ring.join().front
+    client.quotes = client.quotes or QUOTES[0]
+    left, right = client.quotes[0], client.quotes[1]
+    key, text = f"some {ring.key_at(0)}", f"some {left}text{right} here"
+    result = client.type(relay, "save", key, text)
+    sent = [str(value).strip() for value in asked(result.call)] if result.call else []
+    expected = f"save sends the key `{key}` and the text `{text}`"
+    require(key in sent and text in sent, expected, sent or str(result), certain=bool(sent))
+    for command in ("find", "remove"):
+        calls = (client.type(relay, command, form).call for form in (key, left + key + right))
+        is_whole = any(call and key in asked(call) for call in calls)
+        require(is_whole, f"{command} sends the key `{key}`", client.program.tail())

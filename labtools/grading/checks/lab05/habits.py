@@ -1,0 +1,116 @@
+"""The gate. It learns the command lines, the client's syntax, and which RPC serves each command."""
+
+import itertools
+import re
+
+from labtools.author import Call, Failed, GrpcRelay, Scene
+from labtools.grading.checks.habits import attempt
+from labtools.grading.checks.lab05.answers import Result, has_key, peers_in, replied
+from labtools.grading.checks.lab05.client import Client, request_for
+from labtools.grading.checks.lab05.programs import NODE, QUOTES, REGISTRY, Habits
+from labtools.grading.checks.lab05.ring import Ring
+
+_KEY, _TEXT = "probe", "sample"
+
+
+def gate(scene: Scene) -> None:
+    """The registry listens. All else that fails here costs only the checks that need it."""
+    if not attempt(scene, _learn_all):  # most work needs no search
+        return
+    if failed := REGISTRY.learn(scene, lambda scene: Ring(scene, 0)):
+        raise failed
+    if failed := NODE.learn(scene, _learn_all):
+        scene.known(Habits).no_node = failed.expected, failed.seen
+
+
+def _learn_all(scene: Scene) -> None:
+    client = Client(scene)
+    has_client = "client" in scene.scripts
+    ring = scene.concurrently(lambda: _lone_node(scene), lambda: has_client and client.program)[0]
+    assert isinstance(ring, Ring)
+    ring.client, habits = client, scene.known(Habits)
+    if has_client:
+        _learn_syntax(client, ring.nodes[0].front)
+    _learn_lists(ring)
+    _learn_keys(ring)
+    is_calling = any(call.sender == "registry" for call in scene.history.of(Call))
+    habits.wants_nodes = is_calling or not _takes_any_address(ring)
+
+
+def _lone_node(scene: Scene) -> Ring:
+    ring = Ring(scene, 0)
+    ring.join()
+    return ring
+
+
+def _learn_syntax(client: Client, relay: GrpcRelay) -> None:
+    habits = client.scene.known(Habits)
+    for habits.separator, habits.quotes in itertools.product(": ", [*QUOTES, ""]):
+        client.quotes = habits.quotes
+        if has_key(client.type(relay, "save", "first", _TEXT).call, "first"):
+            return
+    habits.separator, habits.quotes = ":", QUOTES[0]
+    habits.broken.add("save")
+
+
+def _ask(ring: Ring, relay: GrpcRelay, command: str, *values: str) -> Result:
+    """Return the result of a command; an empty one if there is no way to give it."""
+    try:
+        return ring.client.ask(relay, command, *values)
+    except Failed:
+        return Result("", None)
+
+
+def _is_plain(result: Result, *values: str) -> bool:
+    """Tell whether the client has sent what the grader would send, and got a reply."""
+    call = result.call
+    return bool(call and call.replies and call.requests == [request_for(call.method, values)])
+
+
+def _learn_lists(ring: Ring) -> None:
+    habits, (node,) = ring.scene.known(Habits), ring.nodes
+    for name, relay in (("list", ring.front), ("get_info", node.front)):
+        result = _ask(ring, relay, "get_info")
+        if name == "list" and not result.call:
+            habits.broken.add(name)
+        if not result.call or not _is_plain(result) or result.peers != peers_in(result.wire):
+            return
+        is_table = re.search("(?i)finger", result.call.method.name)
+        if not (result.peers if name == "list" else is_table):
+            return
+        habits.direct[name] = result.call.method.full_name
+        if name == "list":
+            reply = result.call.replies[0]
+            fields = reply.DESCRIPTOR.fields_by_name
+            habits.other_lists = [it for it in fields if getattr(reply, it) in ([], {})]
+
+
+def _learn_keys(ring: Ring) -> None:
+    """Note each command whose reply says True in a field of its own."""
+    habits, relay = ring.scene.known(Habits), ring.nodes[0].front
+
+    def learn(command: str, *values: str) -> bool:
+        result = _ask(ring, relay, command, *values)
+        if result.call and _is_plain(result, *values) and result.flag and result.success:
+            habits.direct[command] = result.call.method.full_name
+        return bool(result.success)
+
+    if not learn("save", _KEY, _TEXT):  # a node may serve only after its first poll
+        ring.settle()
+        if not learn("save", _KEY, _TEXT):
+            return
+    learn("find", _KEY)
+    for method in ring.scene.services.methods:
+        if method.name.lower() == "get" and not method.client_streaming:
+            result = Result("", ring.client.call(relay, method, request_for(method, [_KEY])))
+            if result.flag and _TEXT in result.wire:
+                habits.direct["get"] = method.full_name
+    learn("remove", _KEY)
+
+
+def _takes_any_address(ring: Ring) -> bool:
+    try:
+        call = ring.register(ring.spare_port())
+    except Failed:
+        return False
+    return bool(call.replies) and not re.search(r"-1\b|False", replied(call))

@@ -1,0 +1,271 @@
+"""A registry and its nodes: start them, let them join and leave, and wait until all know."""
+
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from labtools.author import (
+    HOST,
+    Call,
+    Failed,
+    GrpcRelay,
+    Program,
+    Scene,
+    await_server,
+    require,
+    wait,
+)
+from labtools.grading.checks.lab05.answers import Result, ids_in, ports_in, replied
+from labtools.grading.checks.lab05.client import Client, call_past
+from labtools.grading.checks.lab05.links import Links
+from labtools.grading.checks.lab05.programs import NODE, REGISTRY, Habits
+from labtools.grading.checks.lab05.records import Change, Layout
+
+M = 5
+_JOIN_TIME = 3.0  # s for a node that listens to be in the ring
+_POLL_TIME = 11.0  # s; some ask for their finger table every 10 s
+_ROUND_TIME = 2.5  # s in which a node that keeps to the task asks at least once
+_HOLD_TIME = 0.5  # s for a new node's first call; the polls that wait for it must not time out
+
+
+@dataclass(eq=False)
+class Node:
+    port: int
+    program: Program
+    front: GrpcRelay  # from the client
+    back: GrpcRelay  # to the registry
+    id: int = -1
+
+    @property
+    def lane(self) -> str:
+        return self.program.lane
+
+    def registration(self) -> Call | None:
+        """Return the first call in which it has told the registry its port, once that is over."""
+        calls = (call for call in self.back.calls if self.port in ports_in(call.requests))
+        return next((call for call in calls if call.done), None)
+
+    def polls(self, since: float) -> list[Call]:
+        return [call for call in self.back.calls if call.began > since and call.done]
+
+    def has_learned(self, since: float) -> bool:
+        """Tell whether it has acted on the reply to a poll: its timer has brought the next one."""
+        calls = [call for call in self.back.calls if call.began > since]
+        return any(
+            first.returned and then.method is first.method and then.began > first.returned + 0.5
+            for first in calls[:8]
+            for then in calls[-8:]
+        )
+
+
+class Members:
+    """A registry and `count` nodes that know of each other."""
+
+    def __init__(self, scene: Scene, count: int, m: int = M, port: int = 0) -> None:
+        self.scene, self.m = scene, m
+        self.nodes: list[Node] = []
+        self.client, self.links = Client(scene), Links(scene)
+        self.is_orderly = True  # so far, the task has promised that no key is lost
+        self._patience = _POLL_TIME
+        self._changed = time.perf_counter()
+        self.port = port or self.spare_port()
+        self.links.add("registry", self.port)
+        with scene.essential():
+            self.registry = REGISTRY.start(scene, self.port, m=m, lane="registry")
+            self._await(self.registry, self.port)
+            self.front = self._relay("client", self.port)
+            for _ in range(count):
+                self.join()
+            if count:
+                self.learn()
+                self.settle()
+
+    @property
+    def layout(self) -> Layout:
+        lanes = {node.lane: node.id for node in self.nodes}
+        return Layout(self.m, lanes, {node.port: node.id for node in self.nodes})
+
+    def spare_port(self) -> int:
+        return self.scene.new_port()
+
+    def _relay(self, lane: str, target: int) -> GrpcRelay:
+        relay = self.links.relay(lane, target)
+        self.scene.note_step(f"relay port {relay.port} to {target} (by hand, use {target} for it)")
+        return relay
+
+    def _await(self, program: Program, port: int) -> None:
+        expected = f"{program.title} listens on port {port}"
+        ports = await_server(program, port, expected)
+        require(port in ports, expected, f"on {sorted(ports)}")
+
+    # The registry
+
+    def register(self, port: int) -> Call:
+        """Register an address as a node would."""
+        method = self.scene.services.find("(?<!de)(?<!un)regist(?!ry)|^join$", "the RPC register")
+        values = [HOST, port] if len(method.input_type.fields) > 1 else [f"{HOST}:{port}"]
+        return call_past(self.scene, self.front, method, *values)
+
+    def deregister(self, node_id: int) -> Result:
+        method = self.scene.services.find("(de|un)regist|^leave$", "the RPC deregister")
+        return Result("", call_past(self.scene, self.front, method, node_id))
+
+    def populate(self, count: int, with_nodes: bool) -> dict[int, int]:
+        """Fill the registry, by nodes or by calls of the grader; return the ids by port."""
+        if with_nodes:
+            nodes = [self.join() for _ in range(count)]
+            self.learn()
+            return {node.port: node.id for node in nodes}
+        ids = {}
+        for port in [self.spare_port() for _ in range(count)]:
+            call = self.register(port)
+            require(told := ids_in(replied(call)), "register returns an id", call.error or "none")
+            ids[port] = told[0]
+        return ids
+
+    def listed(self) -> dict[int, int]:
+        """Return the ids that the registry lists, by port."""
+        return {port: i for i, port in self.client.ask(self.front, "get_info").peers}
+
+    # Joining and leaving
+
+    def start_node(self) -> Node:
+        if why := self.scene.known(Habits).no_node:
+            raise Failed(*why, certain=True)
+        port = self.spare_port()
+        lane = f"node on {port}"
+        self.links.add(lane, port)
+        back = self._relay(lane, self.port)
+        program = NODE.start(self.scene, back.port, port=port, lane=lane)
+        program.title = f"the {lane}"
+        return Node(port, program, self._relay("client", port), back)
+
+    def admit(self, node: Node) -> Node:
+        """Wait until a node that was started listens and has registered."""
+        self._await(node.program, node.port)
+        expected = "the node registers its address"
+        call = self.scene.until(node.registration, expected, _JOIN_TIME, node.program)
+        require(call.replies, expected, f"{call.error}\n{self.registry.tail()}")
+        self.nodes.append(node)
+        return node
+
+    def join(self) -> Node:
+        """Start a node, and wait until it listens and has registered."""
+        return self.admit(self.start_node())
+
+    def learn(self) -> None:
+        """Learn the nodes' ids from the registry's list, or else from its replies to them."""
+        listed: dict[int, int] = {}
+
+        def has_all() -> bool:
+            listed.update(self.listed())
+            return all(node.port in listed for node in self.nodes)
+
+        if "list" not in self.scene.known(Habits).broken:
+            wait(has_all, timeout=_JOIN_TIME, every=0.1)
+        for node in self.nodes:
+            told = ids_in(replied(call)) if (call := node.registration()) else []
+            require(node.port in listed or told, "the registry gives an id", self.registry.tail())
+            node.id = listed[node.port] if node.port in listed else told[0]
+            self.scene.trace.rename(node.lane, f"node {node.id}")
+        self._changed = time.perf_counter()
+
+    def grow(self) -> Node:
+        """Add a node to a ring that has keys, and wait until all know of it.
+
+        A successor that hears of the new node from the registry first may hand over the wrong arc.
+        The task leaves that race to its optional part, so here the handoff wins it.
+        """
+        began, node = time.perf_counter(), self.start_node()
+
+        def own_calls() -> list[Call]:
+            return [call for call in self.calls_between_nodes(began) if call.sender == node.lane]
+
+        def tells_of_it(call: Call) -> bool:
+            is_poll = call.receiver == "registry" and call.sender not in (node.lane, "client")
+            return is_poll and bool(node.back.calls)
+
+        what = "the other nodes hear of the new one only after its first call to a node"
+        held = self.scene.network.hold(tells_of_it, what, replies=True)
+        self.scene.until(lambda: node.back.calls, "the node registers", 10, node.program)
+        is_first = wait(own_calls, timeout=_HOLD_TIME)
+        # That call may be one that tells its receiver to poll, and so waits for the hold to end.
+        wait(lambda: all(call.done for call in own_calls()), timeout=_HOLD_TIME / 2)
+        held.lift()
+        self.admit(node)
+        self.learn()
+        self.settle(sure=True)
+        self.is_orderly &= bool(is_first or not own_calls())
+        self._record(node, began, is_join=True)
+        return node
+
+    def leave(self, node: Node) -> None:
+        """Press Ctrl-C in a node, and wait until it has gone."""
+        self.nodes.remove(node)
+        node.program.press_ctrl_c()
+        self.is_orderly &= node.program.ends(_POLL_TIME)  # some wait for the thread that polls
+        self._changed = time.perf_counter()
+
+    def shrink(self, node: Node) -> None:
+        """Take a node out of a ring that has keys, if need be by force; wait until all know."""
+        began = time.perf_counter()
+        self.leave(node)
+        node.program.stop()
+        if "list" not in self.scene.known(Habits).broken and node.port in self.listed():
+            self.deregister(node.id)
+            self.is_orderly &= node.port not in self.listed()
+            self._changed = time.perf_counter()
+        self.settle(sure=True)
+        self._record(node, began, is_join=False)
+
+    def _record(self, node: Node, began: float, is_join: bool) -> None:
+        # A handoff that gets no reply counts as a crash, and a busy machine can be its cause.
+        late = "DEADLINE_EXCEEDED", "CANCELLED", "UNAVAILABLE"
+        self.is_orderly &= not any(
+            not call.done or call.error in late
+            for call in self.calls_between_nodes(began)
+            if is_join or call.sender == node.lane
+        )
+        change = Change(is_join, node.id, began, time.perf_counter(), sender=node.lane)
+        self.scene.record(change, f"{change}, and all nodes know")
+
+    def calls_between_nodes(self, since: float) -> list[Call]:
+        calls = self.scene.history.of(Call)
+        return [call for call in calls if call.began > since and self.links.is_between_nodes(call)]
+
+    # Polls
+
+    def settle(self, nodes: list[Node] | None = None, *, sure: bool = False) -> None:
+        """Wait until these nodes, or all, have asked the registry for their finger tables again.
+
+        Args:
+            sure: wait until the ring is steady, which takes another poll.
+        """
+        since = time.perf_counter() if nodes else self._changed
+        self.scene.note_step("wait until the nodes have new finger tables")
+
+        def have_asked() -> bool:
+            return all(it.polls(since) or not it.program.running for it in nodes or self.nodes)
+
+        if not wait(have_asked, timeout=self._patience):
+            self._patience = _ROUND_TIME  # they ask only when they need a table, or never
+        # Nothing but its next poll shows that a node has read a reply.
+        wait(lambda: not nodes and self.is_steady(), timeout=_ROUND_TIME if sure else 0.1)
+
+    def is_steady(self) -> bool:
+        """Tell whether it is proven that all nodes run, and know of the last join or leave."""
+        return all(node.program.running and node.has_learned(self._changed) for node in self.nodes)
+
+    def has_right_tables(self) -> bool:
+        """Tell whether the registry has named to each node its fingers, and no nodes further."""
+        layout = self.layout
+
+        def tables(node: Node) -> Iterator[set[int]]:
+            for call in node.polls(self._changed)[:4]:
+                yield {layout.ports.get(port, node.id) for port in ports_in(call.replies)}
+
+        def is_right(node: Node, table: set[int]) -> bool:
+            fingers = layout.fingers(node.id)
+            return fingers <= table <= fingers | {node.id, layout.predecessor(node.id)}
+
+        return all(any(is_right(node, table) for table in tables(node)) for node in self.nodes)
