@@ -20,6 +20,7 @@ from labtools.catalog import LabId, label
 from labtools.grading import known
 from labtools.grading.grade import Options
 from labtools.grading.machine import Machine
+from labtools.grading.reports.console import wrap
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric
 
 LATE = "the deadline of the run has passed"
@@ -94,12 +95,17 @@ def this_machine(args: argparse.Namespace) -> Iterator[Machine]:
     begun = time.monotonic()
     with Machine(args.jobs) as machine:
         if machine.warning:
-            print(machine.warning, file=sys.stderr)
+            _complain(machine.warning)
         if args.deadline:
             timer = threading.Timer(begun + args.deadline - time.monotonic(), machine.stop, [LATE])
             timer.start()
             machine.callback(timer.cancel)
         yield machine
+
+
+def _complain(line: str) -> None:
+    """Print one line for a log, or as many as a terminal needs."""
+    print(wrap(line) if sys.stderr.isatty() else line, file=sys.stderr)
 
 
 def run(name: str, work: Callable[[], int], interrupted: str = "interrupted") -> int:
@@ -111,7 +117,7 @@ def run(name: str, work: Callable[[], int], interrupted: str = "interrupted") ->
     try:
         return work()
     except (Unusable, OSError) as error:
-        print(f"{name}: {error}", file=sys.stderr)
+        _complain(f"{name}: {error}")
         return 2
     except KeyboardInterrupt:
         print(f"\n{interrupted}", file=sys.stderr)

@@ -139,8 +139,11 @@ class _Rows:
             if len(bands[-1][0]) + len(cells[0]) > _LINE_WIDTH and bands[-1] is not titles:
                 bands.append(titles)
             bands[-1] = [line + cell for line, cell in zip(bands[-1], cells, strict=True)]
-        legend = "[solid box]  (open box)  ! shows the failure"
-        return [*(line.rstrip() for band in bands for line in band), legend]
+        shown = [box for row in self.rows.values() for box in row if box]
+        legend = ["[solid box]  (open box)"] * any(box.solid for box in shown)
+        legend += ["! shows the failure"] * any(box.marked for box in shown)
+        lines = [line.rstrip() for band in bands for line in band]
+        return [*lines, "  ".join(legend)] if legend else lines
 
 
 def _telling(rows: list[list[Box]]) -> list[int]:
@@ -154,9 +157,9 @@ def _telling(rows: list[list[Box]]) -> list[int]:
     unlike = [column for column in every if len({box.text for box in boxes(column)}) > 1]
     centres = [*marked[:2], *unlike[:1], *map(len, rows)]
     near = sorted(every, key=lambda column: min(abs(column - centre) for centre in centres))
-    columns = []
+    columns: list[int] = []
     for before, column in pairwise([0, *sorted(near[:_MAX_COLUMNS])]):
-        columns += [column] if column == before + 1 else [0, column]
+        columns += [0, column] if column > before + 2 else range(before + 1, column + 1)
     return columns
 
 

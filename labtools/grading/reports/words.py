@@ -45,7 +45,8 @@ def capped(lab: LabResult) -> str:
     harm = cause.test.outcome or "a violation of safety"
     most = number(lab.most * (cause.test.cap or 0) / 100)
     where = cause.test.test if cause.test.visibility == "visible" else "in a hidden test"
-    return f"At most {most} points, because the checks have seen {harm} ({where})."
+    share = f" ({number(cause.test.cap or 0)}%)" * (lab.most != 100)
+    return f"At most {most} points{share}, because the checks have seen {harm} ({where})."
 
 
 def number(value: float) -> str:
