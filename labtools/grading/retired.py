@@ -1,13 +1,16 @@
 """Names that only programs written against an earlier release still use. See moved.py."""
 
+import functools
 import importlib
 import re
 import socket
+from collections.abc import Callable
 from types import ModuleType
 from typing import TypeVar
 
 from labtools.catalog import label
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY
+from labtools.grading.checks.lab06b.store import NoSuccessor
 from labtools.grading.harness.scene import Scene
 from labtools.grading.jobs import Job
 
@@ -36,3 +39,18 @@ def forms(scene: Scene, role: str) -> list[str]:
     """Return the common command lines of lab 5's registry or node."""
     program, port = (NODE, "{registry}") if role == "node" else (REGISTRY, "{port}")
     return [form.replace("{0}", port) for form in program.forms]
+
+
+def five_if_needed(test: Callable[[Scene, int], None]) -> Callable[[Scene], None]:
+    """Run a test of lab 6b with three servers, or with five if two of three elect no leader."""
+
+    @functools.wraps(test)
+    def run(scene: Scene) -> None:
+        try:
+            test(scene, 3)
+        except NoSuccessor:
+            for program in scene.programs:
+                program.stop()
+            test(scene, 5)
+
+    return run

@@ -1,16 +1,12 @@
 """Labs 6 and 6b: the client under test, with a server that the judge plays or relays."""
 
-import contextlib
-import functools
 from collections.abc import Sequence
 
-import grpc
-from google.protobuf.descriptor import MethodDescriptor
+from google.protobuf.message import Message
 
-from labtools.author import Call, Failed, Program, Scene, require
-from labtools.grading.checks.lab06.server import HOST, configure, described
-from labtools.grading.harness.grpc_relay import decode, serve
-from labtools.grading.harness.protos import fill, flat, show, unfold
+from labtools.author import HOST, Call, Failed, GrpcPeer, Program, Scene, require, wait
+from labtools.grading.checks.lab06.server import configure, described
+from labtools.grading.checks.layouts import fill, flat, show, unfold
 
 SEPARATORS = " ", ":"  # between the host and the port of `connect`; one of them is enough
 
@@ -24,23 +20,14 @@ class Played:
     """A server that gives fixed replies: `replies` has their values by the RPC's name."""
 
     def __init__(self, scene: Scene, replies: dict[str, list[object]]) -> None:
-        self.scene, self.replies, self.port = scene, replies, scene.new_port()
-        self.calls: list[Call] = []
+        self.replies, self.port = replies, scene.new_port()
         self._names = {described(scene, name): name for name in replies}
-        handlers: dict[MethodDescriptor, grpc.RpcMethodHandler] = {
-            method: grpc.unary_unary_rpc_method_handler(functools.partial(self._answer, method))
-            for method in scene.services.methods
-        }
-        serve(scene, self.port, handlers)
+        self.calls = GrpcPeer(scene, self.port, self._answer, lane=f"grader on {self.port}").calls
 
-    def _answer(self, method: MethodDescriptor, data: bytes, context: object) -> bytes:
-        request = decode(method.input_type, data)
-        reply = fill(method.output_type, self.replies.get(self._names.get(method, ""), []))
-        client, me = self.scene.programs[-1].lane, f"grader on {self.port}"
-        self.scene.trace.message(client, me, f"{method.name} {show(request)}")
-        self.scene.trace.message(me, client, f"{method.name} reply {show(reply)}")
-        self.calls.append(Call(method, requests=[request], replies=[reply], done=True))
-        return bytes(reply.SerializeToString())
+    def _answer(self, call: Call) -> Message:
+        values = self.replies.get(self._names.get(call.method, ""), [])
+        reply: Message = fill(call.method.output_type, values)
+        return reply
 
 
 class Client:
@@ -53,8 +40,7 @@ class Client:
             self.separator, self.program = separator, start_client(scene, [port])
             self.connect(port, calls)
             self.program.answer(line, timeout=2)
-            with contextlib.suppress(Failed):
-                scene.until(lambda: calls, "a call", 0.5, self.program)
+            if wait(lambda: calls, self.program, timeout=0.5):
                 return
             seen.append(self.program.tail())
         raise Failed(f"{line} calls the server that connect has named", "\n".join(seen))

@@ -5,46 +5,35 @@ leader is known by its heartbeats, whatever it prints. Servers that ignore confi
 relayed; they are judged by the states that they print.
 """
 
-import contextlib
 import itertools
 import time
 from collections import Counter
-from collections.abc import Iterable
-from typing import NamedTuple
+from collections.abc import Callable, Iterable, Sequence
+from typing import TypeVar
 
-from labtools.author import Call, Failed, GrpcRelay, Scene, Unobservable, Unsafe
-from labtools.grading.checks.lab06.messages import agrees, numbers
+from labtools.author import Call, Fault, GrpcRelay, Scene, Unobservable, Unsafe, wait
+from labtools.grading.checks.lab06.habits import Habits
+from labtools.grading.checks.lab06.messages import agrees
+from labtools.grading.checks.lab06.runs import Formed, Restarted, Sent, number_of, sent
 from labtools.grading.checks.lab06.server import (
     APPEND,
     VOTE,
     Server,
     choose_ports,
     described,
+    offered,
     patience,
 )
 
-STRAY = 2  # heartbeats to one peer that a leader's threads may still send as it steps down
-
-
-class Sent(NamedTuple):
-    """A request from one server to another."""
-
-    sender: int
-    receiver: int
-    term: int
-    call: Call
-
-
-def sent(sender: int, receiver: int, call: Call) -> Sent:
-    return Sent(sender, receiver, next(iter(numbers(call.requests[0])), 0), call)
+_T = TypeVar("_T")
 
 
 class Cluster:
     """The submission's servers."""
 
-    def __init__(self, scene: Scene, size: int = 3):
+    def __init__(self, scene: Scene, size: int = 3) -> None:
         self.scene = scene
-        self.relayed = "fixed_port" not in scene.learned
+        self.relayed = not scene.known(Habits).fixed_port
         ports = choose_ports(scene, size * size)
         self.ports = ports[:size]
         self.links: dict[tuple[int, int], GrpcRelay] = {}
@@ -55,9 +44,16 @@ class Cluster:
             for (i, j), port in zip(pairs, ports[size:], strict=True):
                 self.links[i, j] = GrpcRelay(scene, port, ports[j], f"server {i}", f"server {j}")
         self.servers: dict[int, Server] = {}  # that run
-        self.start(*range(size))
+        self._filter: Fault | None = None
+        scene.history.add(Formed(size, offered(scene)))
+        self._start(range(size))
 
     def start(self, *ids: int) -> None:
+        """Start servers again that were killed."""
+        self.scene.history.add(Restarted())
+        self._start(ids)
+
+    def _start(self, ids: Sequence[int]) -> None:
         for i in ids:
             ports = [
                 self.links[i, j].port if (i, j) in self.links else port
@@ -76,28 +72,95 @@ class Cluster:
         """Return the ids of all running servers except these."""
         return [other for other in self.servers if other not in ids]
 
-    def link(self, sender: int, receiver: int) -> GrpcRelay:
+    def _need_relays(self) -> None:
         if not self.relayed:
             raise Unobservable("the servers ignore config.conf, so their calls cannot be relayed")
+
+    def link(self, sender: int, receiver: int) -> GrpcRelay:
+        self._need_relays()
         return self.links[sender, receiver]
+
+    # Faults
 
     def cut(self, sender: int, receivers: Iterable[int]) -> None:
         """Lose the calls that a server makes to these others."""
-        for receiver in receivers:
-            self.link(sender, receiver).loses_request = lambda call: True
-            self.scene.note_step(f"lose the calls of server {sender} to server {receiver}")
-            self.scene.trace.fault(f"server {sender}", f"its calls to server {receiver} are lost")
+        self._need_relays()
+        others = list(receivers)
+        self.scene.network.lose(
+            lambda call: number_of(call.sender) == sender and number_of(call.receiver) in others,
+            f"the calls of server {sender} to the servers {others} are lost",
+        )
 
     def isolate(self, i: int) -> None:
-        self.cut(i, self.others(i))
-        for other in self.others(i):
-            self.cut(other, [i])
+        self._need_relays()
+        self.scene.network.isolate(f"server {i}")
+
+    def allow(self, when: Callable[[Sent], object], what: str) -> None:
+        """Lose all calls but these, in place of what the last `allow` has said."""
+        self._need_relays()
+
+        def is_barred(call: Call) -> bool:
+            return not when(sent(number_of(call.sender), number_of(call.receiver), call))
+
+        earlier, self._filter = self._filter, self.scene.network.lose(is_barred, what)
+        if earlier:
+            earlier.lift()
+
+    def allow_all(self) -> None:
+        """End what `allow` has said, and no other fault."""
+        if self._filter:
+            self._filter.lift()
 
     def heal(self) -> None:
-        self.scene.note_step("let all calls through again")
-        self.scene.trace.fault("grader", "all links work again")
+        self.scene.network.heal()
         for link in self.links.values():
             link.loses_request = link.loses_reply = lambda call: False
+
+    def contest(self, leader: int, term: int) -> None:
+        """Make both followers ask their leader for its vote in the same term."""
+        what = f"only the calls to server {leader} arrive"
+        self.allow(lambda request: request.receiver == leader, what)
+        self._await_candidates(self.others(leader), term)
+
+    def split(self, leader: int, term: int) -> None:
+        """Make both followers stand in the same term, each on its own side of a partition."""
+        self.allow(lambda request: False, "no call arrives")
+        self._await_candidates(self.others(leader), term)
+
+    def _await_candidates(self, ids: list[int], above: int) -> None:
+        def all_stand() -> bool:
+            return {i for term, i in self.elections() if term > above} >= set(ids)
+
+        self.until(all_stand, f"the servers {ids} hear no leader, and stand for election")
+
+    def favour(self, candidate: int, voters: list[int]) -> int | None:
+        """Let only this server be elected, by these; return its term, or None if they refuse.
+
+        Until the next `allow` or `heal`, no other call arrives, not even its heartbeats.
+        """
+        vote = described(self.scene, VOTE)
+        self.allow(
+            lambda it: it.sender == candidate and it.receiver in voters and it.call.method is vote,
+            f"only RequestVote of server {candidate} arrives, at the servers {voters}",
+        )
+        # The others stand too. A request with a term far ahead of theirs gives this one the lead.
+        ahead, server = max(it.term for it in self.sent(VOTE)) + 20, self.servers[candidate]
+        self.until(
+            lambda: server.attempt(VOTE, ahead, voters[0]) is not None,  # it may be suspended
+            f"{server.lane} answers RequestVote",
+        )
+
+        def own(name: str) -> list[Sent]:
+            return [it for it in self.sent(name) if it.sender == candidate and it.term > ahead]
+
+        def is_refused() -> bool:
+            answered = (it for it in own(VOTE) if it.call.returned)
+            return {it.receiver for it in answered if not agrees(it.call.reply)} >= set(voters)
+
+        self.until(lambda: own(APPEND) or is_refused(), f"server {candidate} stands for election")
+        return next((beat.term for beat in own(APPEND)), None)
+
+    # What has happened
 
     def sent(self, name: str, since: float = 0.0) -> list[Sent]:
         """Return the requests of one kind so far, also the lost ones."""
@@ -116,7 +179,7 @@ class Cluster:
         """Return each (term, leader) so far. Printed lines count only after real elections."""
         if beats := {(beat.term, beat.sender) for beat in self.sent(APPEND)}:
             return beats
-        return self.printed("leader") if self.scene.learned.get("asks_for_votes") else set()
+        return self.printed("leader") if self.scene.known(Habits).asks_for_votes else set()
 
     def elections(self) -> set[tuple[int, int]]:
         """Return each (term, candidate) so far."""
@@ -129,7 +192,7 @@ class Cluster:
         asked = [it for it in self.sent(VOTE) if (it.term, it.sender) == (term, candidate)]
         return sorted({it.receiver for it in asked if agrees(it.call.reply)})
 
-    def until(self, fact, expected: str, timeout: float = 0.0):
+    def until(self, fact: Callable[[], _T | None], expected: str, timeout: float = 0.0) -> _T:
         programs = [server.program for server in self.servers.values()]
         return self.scene.until(fact, expected, timeout or patience(self.scene), *programs)
 
@@ -150,46 +213,31 @@ class Cluster:
 
     def elects(self, above: int) -> bool:
         """Tell whether a server comes to lead in a term above this one."""
-        with contextlib.suppress(Failed):
-            return bool(self.leader(above=above))
-        return False
+        return bool(wait(lambda: self._latest(self.others(), above), timeout=patience(self.scene)))
 
     def settled_leader(self) -> tuple[int, int]:
         """Return (id, term) of the leader, if possible after all have answered its heartbeats."""
-        self.leader()
+        if not self.reigns():
+            with self.scene.essential():
+                self.leader()
         begun = time.perf_counter()
 
         def is_heard() -> bool:
             latest = self._latest(self.others(), -1)
             beats = [it for it in self.sent(APPEND, begun) if (it.sender, it.term) == latest]
             heard = Counter(it.receiver for it in beats if it.call.replies)
-            return bool(latest) and all(heard[i] >= 3 for i in self.others(latest[0]))
+            return latest is not None and all(heard[i] >= 2 for i in self.others(latest[0]))
 
-        with contextlib.suppress(Failed):  # other tests judge heartbeats
-            self.until(is_heard, "heartbeats", 2)
+        wait(is_heard, timeout=2, every=0.02)
         return self.leader()
 
-    def contest(self, leader: int, term: int) -> None:
-        """Make both followers ask their leader for its vote in the same term."""
-        one, other = self.others(leader)
-        self.cut(one, [other])
-        self.cut(other, [one])
-        self.cut(leader, [one, other])
-
-        def both_stand() -> bool:
-            return {i for t, i in self.elections() if t > term} >= {one, other}
-
-        with contextlib.suppress(Failed):  # other tests judge the timer
-            self.until(both_stand, "two candidates", 2)
-
     def check_safety(self) -> None:
-        """Raise Unsafe if two servers have led in one term."""
-        beats = Counter((beat.term, beat.sender, beat.receiver) for beat in self.sent(APPEND))
-        reigns = {(term, i) for (term, i, _), count in beats.items() if count > STRAY}
-        reigns |= self.printed("leader") & self.elections()
+        """Raise Unsafe if two servers have printed that they lead one term.
+
+        The invariants judge the calls, but servers that ignore config.conf show nothing else.
+        """
+        reigns = set() if self.relayed else self.printed("leader") & self.elections()
         for (term, one), (next_term, other) in itertools.pairwise(sorted(reigns)):
             if term == next_term:
-                seen = f"two leaders in term {term}: the servers {[one, other]}"
-                for i in (one, other) if self.relayed else ():
-                    seen += f"\npeers that voted for server {i}: {self.voters(term, i) or 'none'}"
+                seen = f"two leaders in term {term}: the servers {one} and {other}"
                 raise Unsafe("one leader in a term at the most", seen, f"server {other}")

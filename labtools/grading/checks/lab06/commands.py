@@ -2,10 +2,9 @@
 
 import re
 
-from labtools.author import Failed, GrpcRelay, Scene, check, require
+from labtools.author import HOST, Failed, GrpcRelay, Scene, check, require
 from labtools.grading.checks.lab06.client import SEPARATORS, Client, Played, start_client
 from labtools.grading.checks.lab06.peers import ME, Lone, yes
-from labtools.grading.checks.lab06.server import HOST
 
 
 @check(

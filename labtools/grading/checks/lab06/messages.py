@@ -8,7 +8,7 @@ from google.protobuf import message_factory
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from google.protobuf.message import Message
 
-from labtools.grading.harness.protos import UNSIGNED
+from labtools.grading.checks.layouts import UNSIGNED
 
 Slot = tuple[Message, FieldDescriptor]  # a field, and the message that holds it
 
@@ -64,6 +64,22 @@ def agrees(reply: Message | None) -> bool:
     """Tell whether the result in a reply is True."""
     if reply is None:
         return False
-    texts = (str(getattr(holder, field.name)) for holder, field in _slots(reply))
-    flags = [text == "True" for text in texts if text in ("True", "False")]
-    return flags[0] if flags else numbers(reply)[1:2] == [1]
+    result = stated_result(reply)
+    return numbers(reply)[1:2] == [1] if result is None else result
+
+
+# An invariant must not guess, so these return None where a message could mean something else.
+
+
+def stated_result(reply: Message | None) -> bool | None:
+    """Return the result in a reply, if it is a truth value."""
+    texts = (str(getattr(holder, field.name)) for holder, field in _slots(reply)) if reply else ()
+    return next((text == "True" for text in texts if text in ("True", "False")), None)
+
+
+def stated_term(message: Message | None) -> int | None:
+    """Return the first number of a message, if the name of its field says that it is a term."""
+    for holder, field in _places(message)[:1] if message else ():
+        if "term" in field.name.lower() and (text := str(getattr(holder, field.name))).isdecimal():
+            return int(text)
+    return None

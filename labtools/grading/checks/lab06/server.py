@@ -1,6 +1,7 @@
 """Labs 6 and 6b: one server under test, its config.conf, and calls to it."""
 
 import contextlib
+import copy
 import re
 import threading
 from collections.abc import Sequence
@@ -10,15 +11,13 @@ import grpc
 from google.protobuf.descriptor import MethodDescriptor
 from google.protobuf.message import Message
 
-from labtools.author import Caller, Failed, Scene, require
+from labtools.author import GRADER, HOST, Caller, Failed, Scene, await_server, require
+from labtools.grading.checks.lab06.habits import SERVER, Habits
 from labtools.grading.checks.lab06.messages import build, numbers
-from labtools.grading.harness.grpc_relay import await_server
-from labtools.grading.harness.protos import fill, flat, show, status_of, unfold
+from labtools.grading.checks.layouts import fill, flat, show, status_of, unfold
 
-HOST = "127.0.0.1"
 HEARTBEAT = 0.050  # s
 SHORTEST, LONGEST = 0.150, 0.300  # s, of an election timeout
-ELECTION_TIME = 8.0  # s; the mean is 0.3 s, but some servers first wait for all to be started
 CALL_TIME = 3.0  # s
 RPCS = {  # by the task's name: what a submission's name for it contains
     "RequestVote": "vote",
@@ -38,16 +37,25 @@ def described(scene: Scene, name: str) -> MethodDescriptor:
     return method
 
 
+def offered(scene: Scene) -> dict[MethodDescriptor, str]:
+    """Return the task's names for those of RPCS that the submission has."""
+    names = {}
+    for name in RPCS:
+        with contextlib.suppress(Failed):  # only a test that needs an RPC fails without it
+            names[described(scene, name)] = name
+    return names
+
+
 def choose_ports(scene: Scene, count: int) -> list[int]:
     """Return ports for a config.conf; for servers that ignore the file, their own."""
-    if first := scene.learned.get("fixed_port"):
+    if first := scene.known(Habits).fixed_port:
         return list(range(first, first + count))
     return [scene.new_port() for _ in range(count)]
 
 
 def patience(scene: Scene) -> float:
     """Return the seconds to wait for an election; the gate has seen how soon they begin."""
-    return float(scene.learned.get("patience", ELECTION_TIME))
+    return scene.known(Habits).patience
 
 
 def configure(scene: Scene, folder: Path, ports: Sequence[int]) -> None:
@@ -65,22 +73,30 @@ class Server:
     """A server in a copy of the submission, whose config.conf has these ports."""
 
     def __init__(self, scene: Scene, number: int, ports: Sequence[int]) -> None:
-        if why := scene.learned.get("no_server"):
-            raise Failed("a server that listens on its port of config.conf", why, certain=True)
+        with scene.essential():
+            why = scene.known(Habits).no_server
+            require(not why, "a server that listens on its port of config.conf", why, certain=True)
         self.scene, self.id, self.ports = scene, number, ports
         self.port, self.lane = ports[number], f"server {number}"
         folder = scene.copy_folder(f"copy{len(scene.programs)}")
         configure(scene, folder, ports)
-        words = scene.learned.get("arguments", "{id}").format(id=number).split()
-        self.program = scene.start("server", *words, lane=self.lane, folder=folder)
+        self.program = SERVER.start(scene, id=number, lane=self.lane, folder=folder)
         self.program.title = self.lane
         self.caller = Caller(f"{HOST}:{self.port}", scene, self.lane)
         scene.callback(self.caller.close)
 
+    def called_by(self, lane: str) -> "Server":
+        """Return the same server, with calls that come from another lane."""
+        other = copy.copy(self)
+        other.caller = Caller(f"{HOST}:{self.port}", self.scene, self.lane, lane)
+        self.scene.callback(other.caller.close)
+        return other
+
     def wait(self) -> set[int]:
         """Wait until it listens; return the ports."""
         expected = f"{self.lane} listens on port {self.port}"
-        return await_server(self.program, self.port, expected)
+        with self.scene.essential():
+            return await_server(self.program, self.port, expected)
 
     def states(self) -> list[tuple[str, int]]:
         """Return each (state, term) that it has printed."""
@@ -93,9 +109,14 @@ class Server:
             request = build(method.input_type, *map(int, values))
         else:
             request = fill(method.input_type, values)
-        self.scene.note_step(f"call {name}({show(request)}) at {self.lane}")
+        if self.caller.sender == GRADER:  # concurrent clients are one step together
+            self.scene.note_step(f"call {name}({show(request)}) at {self.lane}")
+        return self.send(name, request, timeout)
+
+    def send(self, name: str, request: Message, timeout: float = CALL_TIME) -> Message:
+        """Return the reply to a request; raise Failed if there is none."""
         try:
-            reply: Message = self.caller.send(method, request, timeout)
+            reply: Message = self.caller.send(described(self.scene, name), request, timeout)
         except grpc.RpcError as error:
             seen = f"{status_of(error)}\n{self.program.tail()}"
             certain = error.code() == grpc.StatusCode.UNIMPLEMENTED
@@ -124,7 +145,7 @@ class Server:
             reply = self.attempt(name, 0, (self.id + 1) % len(self.ports))
             if reply is not None and any(numbers(reply)[:1]):
                 return numbers(reply)[0]
-            if reply is not None and not numbers(reply):  # another test wants a term there
+            if reply is not None and not numbers(reply):
                 printed = self.states()
         return max((term for _, term in printed), default=0)
 

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from labtools.author import pass_time
 from labtools.grading.checks.lab06.peers import Lone
-from labtools.grading.checks.lab06.server import HEARTBEAT, VOTE
+from labtools.grading.checks.lab06.server import APPEND, HEARTBEAT, VOTE
 
 TICK = time.get_clock_info("monotonic").resolution  # of the server's clock: 16 ms on Windows
 JITTER = 0.015 + TICK  # s by which two measurements of one timeout may differ
@@ -34,7 +34,7 @@ def measure(lone: Lone) -> float:
     """Return its timeout; a busy machine makes it longer, never shorter."""
     term = lone.follow()
     begun = time.perf_counter()
-    lone.heartbeat(term)
+    lone.attempt(APPEND, term, 0)
     return lone.election(above=term).call.began - begun
 
 
@@ -77,7 +77,7 @@ def shrinks(lone: Lone) -> list[float]:
     silence, term, has_waited = 0.235, lone.follow(), False
     for _ in range(30):
         begun = time.perf_counter()
-        lone.heartbeat(term)
+        lone.attempt(APPEND, term, 0)
         pass_time(silence)
         if asked := lone.sent(VOTE, above=term):
             span = asked[0].call.began - begun

@@ -2,14 +2,13 @@
 
 import copy
 
-import grpc
 from google.protobuf.message import Message
 
-from labtools.author import Failed, Scene, pass_time, require
+from labtools.author import Scene, require
 from labtools.grading.checks.lab06.messages import agrees, numbers, renumber
-from labtools.grading.checks.lab06.server import APPEND, described
-from labtools.grading.checks.lab06b.store import Store, pair
-from labtools.grading.harness.protos import show, status_of
+from labtools.grading.checks.lab06.server import APPEND
+from labtools.grading.checks.lab06b.store import Store
+from labtools.grading.checks.layouts import show
 
 TERM, PREVIOUS_TERM, COMMIT = 0, 3, 4  # places among the numbers of an AppendEntries
 
@@ -18,17 +17,11 @@ class Replay:
     """A follower that has two entries, and has not been told that they are committed."""
 
     def __init__(self, scene: Scene) -> None:
-        self.scene, store = scene, Store(scene)
-        self.keys = []
-        for _ in range(2):
-            key, value = store.set(*pair(scene))
-            self.keys.append(key)
-            store.spread(key, value)  # so that each entry travels alone
-        pass_time(0.15)  # and a heartbeat comes last
-        store.await_entry(self.keys[-1])
+        self.scene, store = scene, Store.small(scene)
+        self.keys = [store.begin()[0], store.begin()[0]]  # so that each entry travels alone
+        store.await_heartbeat(self.keys[-1])
         cluster, follower = store.cluster, store.followers[0]
         calls = cluster.link(store.leader, follower).calls
-        self.method = described(scene, APPEND)
         beats = [it for it in cluster.sent(APPEND) if it.receiver == follower]
         accepted = sorted((it.call for it in beats if agrees(it.call.reply)), key=lambda c: c.began)
         self.requests = [call.requests[0] for call in accepted]
@@ -47,7 +40,4 @@ class Replay:
         changes = {TERM: self._term, COMMIT: numbers(self.requests[0])[COMMIT], **(changes or {})}
         request = copy.deepcopy(request)
         renumber(request, changes)
-        try:
-            return agrees(self.server.caller.send(self.method, request))
-        except grpc.RpcError as error:
-            raise Failed("an answer to AppendEntries", status_of(error), self.server.lane) from None
+        return agrees(self.server.send(APPEND, request))

@@ -2,16 +2,25 @@
 
 import contextlib
 import string
-import time
-from collections.abc import Callable
+from collections.abc import Iterable, Iterator
 
-from labtools.author import Failed, Scene, pass_time, require
-from labtools.grading.checks.lab06.cluster import Cluster, Sent
+from labtools.author import Call, Failed, Scene, require, wait
+from labtools.grading.checks.lab06.cluster import Cluster
+from labtools.grading.checks.lab06.habits import Habits
 from labtools.grading.checks.lab06.messages import agrees
-from labtools.grading.checks.lab06.server import APPEND, VOTE, Server, described
-from labtools.grading.harness.protos import flat, show, unfold
+from labtools.grading.checks.lab06.runs import Sent, runs
+from labtools.grading.checks.lab06.server import APPEND, HEARTBEAT, VOTE, Server, described
+from labtools.grading.checks.lab06b.logs import Logs
+from labtools.grading.checks.layouts import flat, show, unfold
 
 APPLY_TIME = 3.0  # s
+BY_INDEX = (
+    "RequestVote compares the last index first. That is accepted, but it can elect a leader"
+    " that lacks committed entries: Raft compares the last term first (section 5.4.1)."
+)
+# A check that changes the leader and repairs a log cannot pass without what these are about.
+CHANGE_OF_LEADER = "leader_is_elected_and_replaced", "majority_is_enough", "lagging_log_is_repaired"
+Pair = tuple[str, int | str]
 
 
 def pair(scene: Scene) -> tuple[str, int]:
@@ -29,35 +38,30 @@ def value_at(server: Server, key: str) -> str | None:
     return next((str(v) for v in values if not isinstance(v, bool) and v and v != "None"), None)
 
 
+def carries(call: Call, key: str) -> bool:
+    """Tell whether a request has a key."""
+    return any(key.encode() in request.SerializeToString() for request in call.requests)
+
+
 class NoSuccessor(Failed):
     """The servers that are left elect no leader."""
-
-
-def five_if_needed(test: Callable[[Scene, int], None]) -> Callable[[Scene], None]:
-    """Run a test with three servers, or with five if two of three elect no leader.
-
-    So a majority that is too large costs only the test of elections.
-    """
-
-    def run(scene: Scene) -> None:
-        try:
-            test(scene, 3)
-        except NoSuccessor:
-            for program in scene.programs:
-                program.stop()
-            test(scene, 5)
-
-    run.__name__, run.__doc__, run.__module__ = test.__name__, test.__doc__, test.__module__
-    return run
 
 
 class Store:
     """A cluster that has elected its leader."""
 
     def __init__(self, scene: Scene, size: int = 3) -> None:
-        described(scene, "SetVal")
+        with scene.essential():
+            described(scene, "SetVal")
         self.scene, self.cluster = scene, Cluster(scene, size)
         self.follow_the_leader()
+
+    @classmethod
+    def small(cls, scene: Scene) -> "Store":
+        """Return a leader with one follower, which starts sooner; two if the size is built in."""
+        return cls(scene, 3 if scene.known(Habits).fixed_port else 2)
+
+    # Leaders
 
     def follow_the_leader(self) -> None:
         self.leader, self.term = self.cluster.settled_leader()
@@ -66,36 +70,17 @@ class Store:
     def await_successor(self) -> None:
         """Wait until one of the followers leads."""
         try:
-            self.leader, self.term = self.cluster.leader(self.followers, above=self.term)
+            leader, self.term = self.cluster.leader(self.followers, above=self.term)
         except Failed as failure:
             raise NoSuccessor(failure.expected, failure.seen) from None
+        self.leader, self.followers = leader, [i for i in self.followers if i != leader]
 
-    def set(self, key: str, value: int | str, at: int | None = None) -> tuple[str, int | str]:
-        """Set a value, by default at the leader; return the pair."""
-        for _ in range(3):
-            server = self.cluster.servers[self.leader if at is None else at]
-            reply = server.call("SetVal", key, value, timeout=5)
-            if agrees(reply) or all(term <= self.term for term, _ in self.cluster.elections()):
-                break
-            self.follow_the_leader()  # a stall of the machine has caused an election
-        require(agrees(reply), f"SetVal at {server.lane} returns True", show(reply) or "nothing")
-        return key, value
-
-    def set_and_read(self, key: str, value: int | str, at: int | None = None) -> str:
-        """Set a value, and wait until the leader has applied it; return the key."""
-        self.set(key, value, at)
-        self.expect([self.leader], key, value)
-        return key
-
-    def expect(self, ids: list[int], key: str, value: int | str) -> None:
-        """Wait until these servers have applied a value."""
-        deadline = time.perf_counter() + APPLY_TIME
-        for server in (self.cluster.servers[i] for i in ids):
-            while value_at(server, key) != str(value):
-                if time.perf_counter() > deadline:
-                    expected = f"GetVal({key}) at {server.lane} returns True and {value!s:.40}"
-                    raise Failed(expected, show(server.call("GetVal", key)), server.lane)
-                pass_time(0.05)
+    def elect(self, candidate: int, voter: int) -> None:
+        """Make a server the leader whose log is as new as the voter's; see Cluster.favour."""
+        term = self.cluster.favour(candidate, [voter])
+        expected = f"server {voter} votes for server {candidate}, whose log is as new as its own"
+        require(term, expected, "it refuses")
+        self.leader, self.term, self.followers = candidate, term or 0, [voter]
 
     def check_leads(self, since: float) -> None:
         """Raise Failed if the leader had been deposed by then: its refusals prove nothing."""
@@ -106,15 +91,59 @@ class Store:
                 1,
             )
 
-    def spread(self, key: str, value: int | str) -> None:
-        """Give a value time to reach all servers. Other tests judge a True that comes too soon."""
-        with contextlib.suppress(Failed):
-            self.expect(self.cluster.others(), key, value)
+    def bar(self, candidate: int) -> None:
+        """Keep a server from being elected, whatever the others think of its log.
+
+        Its requests still arrive: some leaders notice a peer again only after a new election.
+        """
+        vote, lane = described(self.scene, VOTE), f"server {candidate}"
+        self.scene.network.lose(
+            lambda call: call.sender == lane and call.method is vote,
+            f"the votes for {lane} are lost",
+            replies=True,
+        )
+
+    # Writes
+
+    def begin(self) -> Pair:
+        """Make a first write, without which a check has seen nothing, and let it spread."""
+        with self.scene.essential():
+            key, value = self.set(*pair(self.scene))
+            self.await_entry(key)
+        self.spread(key, value)
+        return key, value
+
+    def set(self, key: str, value: int | str, at: int | None = None) -> Pair:
+        """Set a value, by default at the leader; return the pair."""
+        for _ in range(3):
+            server = self.cluster.servers[self.leader if at is None else at]
+            reply = server.call("SetVal", key, value, timeout=5)
+            if agrees(reply) or all(term <= self.term for term, _ in self.cluster.elections()):
+                break
+            # A stall of the machine may have caused an election.
+            among = [self.leader, *self.followers]
+            self.leader, self.term = self.cluster.leader(among)
+            self.followers = [i for i in among if i != self.leader]
+        require(agrees(reply), f"SetVal at {server.lane} returns True", show(reply) or "nothing")
+        return key, value
+
+    def set_and_read(self, key: str, value: int | str, at: int | None = None) -> str:
+        """Set a value, and wait until the leader has applied it; return the key."""
+        self.set(key, value, at)
+        self.expect([self.leader], key, value)
+        return key
+
+    def propose(self, count: int = 1) -> list[Pair]:
+        """Make new writes at the leader; wait only until it sends them, if it does that soon."""
+        pairs: list[Pair] = [pair(self.scene) for _ in range(count)]
+        for each in pairs:
+            self.cluster.servers[self.leader].launch("SetVal", *each)
+        wait(lambda: all(self.carriers(key) for key, _ in pairs), timeout=1.5 * HEARTBEAT)
+        return pairs
 
     def carriers(self, key: str) -> list[Sent]:
         """Return the AppendEntries that have carried a key."""
-        beats = self.cluster.sent(APPEND)
-        return [it for it in beats if key.encode() in it.call.requests[0].SerializeToString()]
+        return [it for it in self.cluster.sent(APPEND) if carries(it.call, key)]
 
     def await_entry(self, *keys: str) -> None:
         """Wait until an entry for one of these keys is seen on its way to a follower."""
@@ -123,14 +152,61 @@ class Store:
         expected = f"AppendEntries carries an entry for {keys[0]}"
         self.cluster.until(lambda: any(is_seen(key) for key in keys), expected, APPLY_TIME)
 
-    def bar(self, candidate: int) -> None:
-        """Keep a server from being elected, whatever the others think of its log.
+    def await_heartbeat(self, key: str) -> None:
+        """Give the leader time for an accepted request to a follower after the last with a key."""
 
-        Its requests still arrive: some leaders notice a peer again only after a new election.
+        def is_past() -> bool:
+            beats = [it for it in self.cluster.sent(APPEND) if it.receiver == self.followers[0]]
+            taken = [it.call for it in beats if agrees(it.call.reply)]
+            return bool(taken) and not carries(taken[-1], key)
+
+        wait(is_past, timeout=6 * HEARTBEAT)
+
+    # Reads
+
+    def _has(self, i: int, key: str, value: int | str, timeout: float) -> bool:
+        server = self.cluster.servers[i]
+        return bool(wait(lambda: value_at(server, key) == str(value), timeout=timeout, every=0.03))
+
+    def expect(
+        self, ids: list[int], key: str, value: int | str, timeout: float = APPLY_TIME
+    ) -> None:
+        """Wait until these servers have applied a value."""
+        for server in (self.cluster.servers[i] for i in ids):
+            if not self._has(server.id, key, value, timeout):
+                expected = f"GetVal({key}) at {server.lane} returns True and {value!s:.40}"
+                raise Failed(expected, show(server.call("GetVal", key)), server.lane)
+
+    def spread(self, key: str, value: int | str) -> None:
+        """Give a value time to reach all servers, as the set-up of other steps."""
+        all(self._has(i, key, value, APPLY_TIME) for i in self.cluster.others())
+
+    def audit(self, kept: Iterable[Pair] = (), others: Iterable[str] = ()) -> None:
+        """Check that all servers have the kept pairs, and agree on the other keys.
+
+        A new write comes first. A server that shows it has applied all that came before, and a
+        leader commits older entries only with one of its own term.
         """
-        vote = described(self.scene, VOTE)
-        self.scene.note_step(f"lose the votes for server {candidate}")
-        self.scene.trace.fault(f"server {candidate}", "the votes for it are lost")
-        for (sender, _), link in self.cluster.links.items():
-            if sender == candidate:
-                link.loses_reply = lambda call: call.method is vote
+        wanted = {key: str(value) for key, value in kept}
+        keys, last = [*wanted, *others], self.set(*pair(self.scene))
+        stores = {}
+        for i, server in self.cluster.servers.items():
+            self.expect([i], *last, timeout=2 * APPLY_TIME)  # its log may need a long repair
+            stores[server.lane] = {key: value_at(server, key) for key in keys}
+            value_at(server, last[0])  # shows the invariants that it could still answer
+        agreed = stores[f"server {self.leader}"] | wanted
+        for lane, found in stores.items():
+            for key, value in agreed.items():
+                why = "which was acknowledged" if key in wanted else "as the leader does"
+                expected = f"GetVal({key}) at {lane} returns {value}, {why}"
+                require(found[key] == value, expected, found[key])
+
+    @contextlib.contextmanager
+    def accepting_votes_by_index(self) -> Iterator[None]:
+        """Turn a failure into the task's remark if such votes have elected an outdated log."""
+        try:
+            yield
+        except Failed:
+            if not any(Logs(run).end < run.end for run in runs(self.scene.history)):
+                raise
+            self.scene.remark(BY_INDEX)
