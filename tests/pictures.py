@@ -1,6 +1,6 @@
-"""Draw the pictures of the READMEs: make pictures
+"""Draw the pictures of the READMEs and docs: make pictures
 
-Each shows the live page of a lab, with real processes behind it and a fault or two.
+Each shows the live page of a lab or a report, with real processes behind it and a fault or two.
 """
 
 import base64
@@ -13,8 +13,10 @@ from collections.abc import Callable
 from pathlib import Path
 
 from labtools.catalog import ROOT
+from labtools.grading import check
 from labtools.processes import spawning
 from labtools.waiting import pass_time, wait_until
+from tests.grading.zoo.specimens import plant, read
 from tests.lab05.page import Page
 from tests.lab05.ring import Ring
 from tests.lab06.cluster import Cluster
@@ -72,6 +74,16 @@ def raft(spawn, folder: Path, browser) -> bytes:
     return clip(browser, "main .panel")
 
 
+def cause(spawn, folder: Path, browser) -> bytes:
+    """Return the report on a Chord whose requests go round in a loop."""
+    [bug] = (row for row in read("bugs", [5]) if row["bug"] == "an interval does not wrap")
+    page = folder / "report.html"
+    check.main(["5", str(plant(bug, folder)), "--only", bug["test"], "--report", str(page)])
+    look(browser, WIDTH)
+    browser.get(page.as_uri())
+    return clip(browser, ".test[open]")
+
+
 # --- Smaller files: a palette instead of 24 bits for each pixel ---
 
 
@@ -123,7 +135,11 @@ def unfiltered(data: bytes, width: int, height: int, size: int) -> list[list[tup
     return rows
 
 
-PICTURES: dict[str, Callable] = {"lab05_chord/watch.png": chord, "lab06_raft/watch.png": raft}
+PICTURES: dict[str, Callable] = {
+    "lab05_chord/watch.png": chord,
+    "lab06_raft/watch.png": raft,
+    "docs/cause.png": cause,
+}
 
 
 def main() -> int:

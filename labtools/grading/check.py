@@ -187,7 +187,7 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("--only", action="append", default=[], metavar="NAME", help="this check; may be repeated")
     add("-x", "--exitfirst", action="store_true", help="stop at a failure; old ones run first")
     add("--repeat", type=command.parse_count, metavar="N", help="new seeds, until one fails")
-    add("-v", "--verbose", action="store_true", help="explain every failure, not the first few")
+    add("-v", "--verbose", action="store_true", help="explain every failure, with all steps")
     add("--list", action="store_true", help="list the checks, and run none")
     forms = "write FILE.html, with a diagram of each failure, or FILE.md; may be repeated"
     add("--report", type=parse_report, action="append", default=[], metavar="FILE", help=forms)

@@ -3,6 +3,7 @@
 import re
 import shlex
 import sys
+from dataclasses import replace
 from itertools import combinations
 from xml.etree import ElementTree
 
@@ -40,6 +41,14 @@ def test_of_much_evidence_a_text_has_both_ends():
     trace = [Event(0, "fact", "server", f"step {n}.", marked=True) for n in range(100)]
     text = reports.explain(result("acks", "failed", trace=trace))
     assert "step 0." in text and "(88 more)" in text and text.endswith("step 99.")
+
+
+def test_many_steps_do_not_hide_the_cause():
+    steps = [f"call {n}." for n in range(80)]
+    shown, bare = replace(routing_loop(), tried=steps), result("acks", "failed", tried=steps)
+    assert "call 0." not in reports.terminal(lab(shown), 3)
+    assert re.search(r"(?s)24 -> 16.*RpcError.*call 40\.", reports.terminal(lab(shown)))
+    assert re.search(r"call 5\.\s+\(68 more.*\s+75\. call", reports.terminal(lab(bare), 3))
 
 
 def test_the_rounds_of_a_loop_share_their_arrows():

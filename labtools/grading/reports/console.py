@@ -66,7 +66,7 @@ def terminal(lab: LabResult, most: int | None = None, command: str = "") -> str:
     """Return the closing report of one lab. The points and the next step come last.
 
     Args:
-        most: explain at most so many failures, the largest cause first.
+        most: explain at most so many failures, and briefly, the largest cause first.
         command: how the commands that repeat a failure begin, if with more than the lab.
     """
     fault = f"No test was run:\n{indent(lab.fault, '    ')}"
@@ -96,7 +96,7 @@ def _details(lab: LabResult, most: int | None, command: str) -> list[str]:
     for alike in due[:most]:
         if most and "\n".join(blocks).count("\n") > _ENOUGH:
             break
-        test, text = alike[0].test, words.explain_once(alike)
+        test, text = alike[0].test, words.explain_once(alike, brief=bool(most))
         if again := words.to_repeat(lab, alike[0], command):
             text += f"\nRepeat it:\n  {again}"
         blocks.append(f"{test.name} ({test.test})\n{indent(text, '    ')}")

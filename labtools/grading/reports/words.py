@@ -21,7 +21,7 @@ STATUS = {
     "unjudged": "could not be judged",
     "teacher": "run by the teacher",
 }
-_MAX_EVENTS = 12  # of the evidence, in a text
+_END = 6  # lines that a text has from each end of a long list
 # Control characters but tab and newline, marks that reorder text, and what XML forbids.
 UNPRINTABLE = re.compile(
     r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]"
@@ -116,18 +116,34 @@ def requirement(result: Result) -> str:
     return f"{test.sentence} ({test.requirement})" if test.requirement else test.sentence
 
 
-def explain(result: Result) -> str:
-    """Return what was tried, expected and seen in a test."""
+def explain(result: Result, brief: bool = False) -> str:
+    """Return what was tried, expected and seen in a test. Evidence stands before the details.
+
+    Args:
+        brief: list only the first and the last steps, and none beside evidence.
+    """
     lines = [f"Assignment: {requirement(result)}"]
-    if result.status in LOST:
-        lines += ["What the check did:"] * bool(result.tried)
-        lines += [f"  {i}. {step}" for i, step in enumerate(result.tried, 1)]
-        lines += [f"Expected: {result.expected}", f"Seen: {seen(result)}", *_evidence(result)]
-        lines += [f"It was tried {result.tries} times."] * (result.tries > 1)
-    else:
+    if result.status not in LOST:
         why = f": {result.seen}" if result.status == "unjudged" else ""
-        lines.append(f"Result: {status(result)}{why}")
+        return plain("\n".join([*lines, f"Result: {status(result)}{why}"]))
+    steps = [f"  {i}. {step}" for i, step in enumerate(result.tried, 1)]
+    steps = _ends(steps, "  ({} more; --verbose lists them)") if brief else steps
+    steps = ["What the check did:", *steps] if steps else []
+    expected, (first, *rest) = f"Expected: {result.expected}", seen(result).split("\n")
+    if evidence := list(_evidence(result)):
+        lines += [expected, f"Seen: {first}", *evidence]
+        lines += [f"Also seen: {rest[0]}", *rest[1:]] if rest else []
+        lines += [] if brief else steps
+    else:
+        lines += [*steps, expected, f"Seen: {first}", *rest]
+    lines += [f"It was tried {result.tries} times."] * (result.tries > 1)
     return plain("\n".join(lines))
+
+
+def _ends(lines: list[str], between: str) -> list[str]:
+    """Return a list, or the ends of a long one. `between` is a format for the number left out."""
+    left = len(lines) - 2 * _END
+    return [*lines[:_END], between.format(left), *lines[-_END:]] if left > 1 else lines
 
 
 def _evidence(result: Result) -> Iterator[str]:
@@ -136,10 +152,8 @@ def _evidence(result: Result) -> Iterator[str]:
         yield picture.caption
         yield from (f"  {line}" for line in picture.lines())
     if lines := [_event(event) for event in result.trace if event.marked]:
-        half, left = _MAX_EVENTS // 2, len(lines) - _MAX_EVENTS
-        if left > 1:
-            lines[half:-half] = [f"{'':10}({left} more)"]
-        yield from ("The events that show it:", *lines)
+        yield "The events that show it:"
+        yield from _ends(lines, " " * 10 + "({} more)")
 
 
 def _event(event: Event) -> str:
@@ -195,10 +209,10 @@ def to_explain(lab: LabResult) -> list[list[Result]]:
     return list(alike.values())
 
 
-def explain_once(alike: list[Result]) -> str:
+def explain_once(alike: list[Result], brief: bool = False) -> str:
     """Return the explanation for one group of `to_explain`."""
     others = f"\nThe same gap stops {counted(len(alike) - 1, 'more test')}."
-    return explain(alike[0]) + others * (len(alike) > 1)
+    return explain(alike[0], brief) + others * (len(alike) > 1)
 
 
 def first_step(lab: LabResult) -> str:
