@@ -28,6 +28,11 @@ def label(lab: LabId) -> str:
     return "6b" if lab == REPLICATION else str(lab)
 
 
+def slug(lab: LabId) -> str:
+    """Return the name of a lab in a file's or column's name: "lab6b", or a teacher's word."""
+    return lab if isinstance(lab, str) else f"lab{label(lab)}"
+
+
 def order(lab: LabId) -> tuple[bool, str]:
     """Return a key that sorts our labs by number, and a teacher's after them by name."""
     return isinstance(lab, str), str(lab)

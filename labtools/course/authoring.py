@@ -20,7 +20,7 @@ from labtools.grading import command, known, reports, submissions
 from labtools.grading.files import Unusable, work_files
 from labtools.grading.grade import Grader, Options
 from labtools.grading.machine import Machine
-from labtools.grading.results import LOST, LabResult, Test
+from labtools.grading.results import LOST, LabResult, Test, gaps_due
 
 _EXAMPLE = PACKAGE / "course" / "example"
 _SOLVED = 9  # the highest milestone that a gap can have
@@ -42,11 +42,14 @@ def _new(folder: Path) -> int:
 
 def _check(args: argparse.Namespace) -> int:
     lab = known.load(args.folder)
-    starter(lab.id)  # a mistake in the marks shows before any program runs
+    files = starter(lab.id)  # a mistake in the marks shows before any program runs
     lab.bundle()
     options = command.read_options(args, [lab.id])
     tests = options.tests(lab.id)
     milestones = sorted({test.milestone for test in tests} - {0})
+    gaps = set(map(int, re.findall(r"TODO milestone (\d)", "".join(files.values()))))
+    if unchecked := gaps - set(milestones) if milestones else None:
+        raise Unusable(f"milestone {min(unchecked)} has a gap but no check: is a @check missing?")
     with command.installed(args.packages) as options.site, command.this_machine(args) as machine:
 
         def stage(solved: int) -> LabResult:
@@ -62,11 +65,31 @@ def _check(args: argparse.Namespace) -> int:
                 machine.stop("the run was interrupted")
     faults = 0
     for claim, holds, shown in _claims(results, milestones):
-        print(f"{'ok' if holds else 'FAIL':5}{claim}")
+        print(f"{'ok' if holds else 'FAIL':5}{'' if holds else 'not shown that '}{claim}")
         if not holds and not faults:  # the others often have the same cause
             print(indent(reports.terminal(shown), "     "), end="\n\n")
+            if any(
+                gap > r.test.milestone > 0 for r in shown.results for gap in gaps_due(r.seen, 0)
+            ):
+                print("     A later gap is in the way: end it with `# End. Starter: pass`.\n")
         faults += not holds
+    for cause, points in _excusable(lab).items():
+        excuse = f"can excuse {reports.number(points)} points"
+        print(f"note {cause} {excuse}: see that a program that does nothing gets none")
     return int(faults > 0)
+
+
+def _excusable(lab: known.KnownLab) -> dict[str, float]:
+    """Return the points that a failure of each first cause can excuse, directly or not."""
+
+    def causes(name: str) -> set[str]:
+        return {root for by in lab.checks[name].excused_by for root in causes(by) or {by}}
+
+    found: dict[str, float] = {}
+    for name, check in lab.checks.items():
+        for cause in causes(name):
+            found[cause] = found.get(cause, 0) + check.points
+    return found
 
 
 def _graded(

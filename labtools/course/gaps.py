@@ -21,17 +21,17 @@ def solved(source: str, upto: float = float("inf")) -> str:
     """Return a source without its marks, and with a gap for each milestone after `upto`."""
     lines: list[str] = []
     open_gaps: list[tuple[re.Match[str], int]] = []
-    for line in source.splitlines():
+    for number, line in enumerate(source.splitlines(), 1):
         if begin := BEGIN.fullmatch(line.rstrip()):
             open_gaps.append((begin, len(lines)))
         elif end := END.fullmatch(line.rstrip()):
             if not open_gaps:
-                raise ValueError("an `# End.` has no `# Milestone K: ...` before it")
+                raise ValueError(f"line {number}: `# End.` has no `# Milestone K: ...` before it")
             begin, first = open_gaps.pop()
             if int(begin["milestone"]) > upto:
                 lines[first:] = gap(begin, end["stand_in"])
         elif _MISSPELLED.search(line):  # to pass it on would give the solution away
-            raise ValueError(f"expected `# Milestone K: text` or `# End.` alone: {line.strip()}")
+            raise ValueError(f"line {number}: expected `# Milestone K: text` or `# End.` alone")
         else:
             lines.append(line)
     if open_gaps:

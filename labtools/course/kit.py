@@ -10,7 +10,7 @@ from pathlib import Path
 import jinja2
 
 from labtools.arguments import Parser
-from labtools.catalog import PACKAGE, REQUIRED, ROOT, LabId, label, order
+from labtools.catalog import PACKAGE, REQUIRED, ROOT, LabId, label, order, slug
 from labtools.course import rubric
 from labtools.course.files import Files, write_missing, write_zip
 from labtools.course.starter import starter, with_checks
@@ -57,14 +57,17 @@ def for_students(labs: list[LabId], tests: list[Test]) -> Files:
     for lab in labs:
         own = starter(lab)
         own["TASK.md"] = task_for_kit(own["TASK.md"], [test for test in visible if test.lab == lab])
-        files |= {f"{_folder_of(label(lab))}/{name}": text for name, text in own.items()}
+        files |= {f"{slug(lab)}/{name}": text for name, text in own.items()}
         titles[label(lab)] = own["TASK.md"].partition("\n")[0].removeprefix("# ")
     checked = [label(lab) for lab in labs if any(test.lab == lab for test in visible)]
     if not checked:
         raise Unusable("the rubric hides every check, so students could check nothing")
+    folders = {label(lab): slug(lab) for lab in labs}
     by_teacher = [(label(test.lab), test.name) for test in visible if test.reference]
     return files | {
-        "README.md": render("README.md", titles=titles, first=checked[0], by_teacher=by_teacher),
+        "README.md": render(
+            "README.md", titles=titles, first=checked[0], folders=folders, by_teacher=by_teacher
+        ),
         ".github/workflows/check.yml": render("check.yml", labs=checked),
         ".gitignore": render("gitignore"),
     }
@@ -82,12 +85,8 @@ def for_gradescope(labs: list[LabId], tests: list[Test]) -> Files:
     return grader(tests) | {n: render(n, labs=chosen) for n in ("setup.sh", "run_autograder")}
 
 
-def _folder_of(lab: str) -> str:
-    return f"lab{lab}" if lab[0].isdigit() else lab
-
-
 def render(name: str, **values: object) -> str:
-    return TEMPLATES.get_template(f"{name}.j2").render(values, folder_of=_folder_of)
+    return TEMPLATES.get_template(f"{name}.j2").render(values)
 
 
 def write(args: argparse.Namespace) -> str:

@@ -48,9 +48,10 @@ def judge(job: Job) -> Outcome:
             return observe(scene, job)
     except Exception as error:
         seen = f"a fault of the grader or of its machine: {error!r}"
-        if job.source and job.source in traceback.format_exc():
+        if job.source and (not isinstance(error, OSError) or job.source in traceback.format_exc()):
             shown = known.explain(error, Path(job.source)).replace(job.source + os.sep, "")
             seen = f"an error in the lab's checks, for the teacher to mend:\n{shown}"
+            return Outcome("unjudged", seen=seen)
         return Outcome("unjudged", seen=seen, error=traceback.format_exc())
 
 
@@ -80,7 +81,7 @@ def observe(scene: Scene, job: Job) -> Outcome:
         outcome.trace = outcome.trace or scene.trace.events()
     if outcome.status in LOST:
         is_late = delays.matter([p.pid for p in scene.programs if p.running])
-        outcome.delayed = is_late and not any(map(_has_own_error, scene.programs))
+        outcome.delayed &= is_late and not any(map(_has_own_error, scene.programs))
         seen = with_causes(scene, outcome.seen)
         if "_pb2" in seen and (complaint := job.findings.protos.get("complaint")):
             seen += f"\nprotoc says: {complaint.strip()}"
@@ -121,10 +122,12 @@ def _has_own_error(program: Program) -> bool:
     return bool(lines) and not program.stopped and not _OF_LOAD.search("\n".join(lines[-6:]))
 
 
-def verdict(scene: Scene, test: Callable[[Scene], None] | None) -> Outcome:
+def verdict(scene: Scene, test: Callable[[Scene], object] | None) -> Outcome:
     try:
-        if test:
-            test(scene)
+        if test and test(scene) is not None:
+            raise TypeError("a check returns nothing; it fails through expect() or require()")
+        if unknown := scene.network.lanes - scene.trace.lanes:
+            raise ValueError(f"a fault of the network names the unknown lane {min(unknown)!r}")
     except Unobservable as why:
         return Outcome("unjudged", seen=f"cannot be observed: {why}", certain=True)
     except Failed as failure:
@@ -152,6 +155,7 @@ def _outcome_of(scene: Scene, failure: Failed) -> Outcome:
         failure.seen,
         trace=trace,
         certain=is_unsafe or failure.certain,
+        delayed=failure.may_be_late,  # `observe` then asks whether the machine was busy
         excusable=failure.excusable,
         picture=pictures.as_json(failure.picture),
     )

@@ -223,7 +223,7 @@ def _validate(lab: Lab, found: dict[str, Check], is_ours: bool) -> None:
         raise Unusable(f"name the lab by a word in lower case, such as counter, not {lab.name!r}")
     lines = lab.programs.values() if isinstance(lab.programs, dict) else ()
     if not lines or not all(re.match(r"\S+\.py( |$)", str(line)) for line in lines):
-        raise Unusable('expected programs such as {"server": "server.py PORT"}')
+        raise Unusable('each program begins with its script, as in {"server": "server.py PORT"}')
     if not found:
         raise Unusable("it has no function with @check(...)")
     for check in found.values():

@@ -14,11 +14,11 @@ from labtools.course.starter import starter
 from labtools.grading import known
 from labtools.grading.files import Unusable
 from labtools.grading.grade import Options
-from labtools.grading.submissions import pack
+from labtools.grading.submissions import find, pack
 from tests.tools.commands import labs, python, score
 
 PAGE = (ROOT / "docs/authoring.md").read_text("utf-8")
-FILES = dict(re.findall(r"(?ms)^`counter/(\S+)`[^\n]*\n\n```\w+\n(.*?)^```", PAGE))
+FILES = dict(re.findall(r"(?ms)^`counter/(\S+)`.*?\n\n```\w+\n(.*?)^```", PAGE))
 SECRET = "self.total += request.n"
 
 
@@ -58,7 +58,7 @@ def test_author_check_names_a_milestone_that_tests_nothing(counter):
     done = labs("author", "check", counter)
     assert done.returncode == 1 and "ok   the solution passes every check: 100" in done.stdout
     assert re.findall("(?m)^FAIL (.*)", done.stdout) == [
-        "milestone 2 fails before its gaps are filled"
+        "not shown that milestone 2 fails before its gaps are filled"
     ]
 
 
@@ -139,6 +139,23 @@ def test_a_dask_worker_gets_the_lab_with_its_task(counter, tmp_path):
     assert result.score == 50 and SECRET not in str(sent)
 
 
+def test_author_check_names_a_gap_without_a_check(counter, capsys):
+    change(counter / "checks.py", '@check(points=20, requirement="R2", milestone=2)', "")
+    assert main(["author", "check", str(counter)]) == 2
+    assert "milestone 2 has a gap but no check" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("name, files", [("counter", []), ("week 2", ["counter.proto"])])
+def test_of_two_folders_with_a_server_the_name_or_a_given_file_tells(
+    counter, tmp_path, name, files
+):
+    work = dict.fromkeys([f"{name}/{file}" for file in ["server.py", *files]], "import grpc")
+    write_missing(work | {"a/server.py": "import socket"}, tmp_path / "ann")
+    known.load(counter)
+    found = find(tmp_path / "ann")["counter"]
+    assert (found.folder.name, found.notes) == (name, [])
+
+
 def test_its_rubric_is_written_and_read(counter, tmp_path, capsys):
     rubric = str(tmp_path / "rubric.json")
     assert main(["rubric", rubric, "--labs", str(counter)]) == 0
@@ -160,6 +177,7 @@ def test_a_given_file_of_any_kind_is_handed_out_whole(counter, tmp_path):
         ("checks.py", "lab = ", "", "one `lab = Lab"),
         ("checks.py", "=add_is_counted", '="add"', "excused by add, which is no check"),
         ("checks.py", "=add_is_counted", '="concurrent_adds_all_count"', "excuse each other"),
+        ("checks.py", '(points=20, requirement="R2", milestone=2)', "", r"as in @check\(points"),
         ("checks.py", "points=50", "points=-1", "points must be"),
         ("checks.py", "server.py PORT", "main.py PORT", "main.py is neither in"),
         ("checks.py", "\nlab = ", "from .solution import notes\nlab = ", "no kit may have"),

@@ -71,8 +71,8 @@ class Check:
 
 
 def check(
-    *,
-    points: float,
+    *bare: object,
+    points: float | None = None,
     requirement: str = "",
     milestone: int = 0,
     name: str = "",
@@ -93,6 +93,8 @@ def check(
         outcome: the harm that a violation does, such as "a corrupt file". The lab then gets at
             most CAP % of its points.
     """
+    if bare:
+        raise TypeError("write its arguments with their names, as in @check(points=10)")
     if not isinstance(points, int | float) or not points >= 0:
         raise ValueError(f"points must be a number from 0 on, not {points!r}")
     if not isinstance(milestone, int) or not 0 <= milestone <= 9:

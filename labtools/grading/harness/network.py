@@ -79,6 +79,7 @@ class Network:
         self._tell = tell
         self._lock = threading.RLock()
         self._rules: list[_Rule] = []
+        self.lanes: set[str] = set()  # that faults have named
         # Each direction of a link has its own dice, so traffic on the others does not shift them.
         self._dice = functools.cache(lambda *link: random.Random(f"{seed} {link}"))
 
@@ -98,6 +99,7 @@ class Network:
 
     def cut(self, one: str, other: str) -> Fault:
         """Lose all that goes between two lanes."""
+        self.lanes |= {one, other}
 
         def is_between(message: Record) -> bool:
             return {message.sender, message.receiver} == {one, other}
@@ -106,6 +108,7 @@ class Network:
 
     def isolate(self, lane: str) -> Fault:
         """Lose all that goes to or from a lane."""
+        self.lanes.add(lane)
 
         def touches(message: Record) -> bool:
             return lane in (message.sender, message.receiver)
@@ -125,6 +128,8 @@ class Network:
         Args:
             delay: the most seconds by which a message or its duplicate is late.
         """
+        if not (0 <= loss <= 1 and 0 <= duplicate <= 1):
+            raise ValueError("loss and duplicate are probabilities, from 0 to 1")
 
         def by_chance(fault: Fault, fate: Fate, dice: random.Random) -> None:
             fate.lost |= dice.random() < loss

@@ -84,9 +84,9 @@ class Scene(contextlib.ExitStack):
 
     # What the report says
 
-    def note_step(self, step: str) -> None:
-        """Remember a step for the report."""
-        if not self.tried or self.tried[-1] != step:
+    def note_step(self, step: str, each_time: bool = False) -> None:
+        """Remember a step for the report; by default only once, if it is repeated at once."""
+        if each_time or not self.tried or self.tried[-1] != step:
             self.tried.append(step)
 
     def remark(self, text: str) -> None:

@@ -64,7 +64,7 @@ class TcpPeer:
         self._socket.close()
 
     def _step(self, step: str, message: str) -> None:
-        self._scene.note_step(f"{self.lane} {step}")
+        self._scene.note_step(f"{self.lane} {step}", each_time=True)
         self._scene.trace.message(self.lane, self.program.lane, message)
 
     def _read(self) -> bool:

@@ -33,6 +33,7 @@ class Trace:
         self._first: list[Event] = []
         self._last: deque[Event] = deque(maxlen=LAST)
         self._count = 0
+        self.lanes: set[str] = set()  # that have an event
         self._names: dict[str, str] = {}
 
     def message(self, sender: str, receiver: str, text: str, lost: bool = False) -> Event:
@@ -49,6 +50,7 @@ class Trace:
             events = self._first if self._count < FIRST else self._last
             events.append(Event(self._now(), kind, lane, text[:MAX_TEXT], receiver, lost))
             self._count += 1
+            self.lanes |= {lane, receiver}
             return events[-1]
 
     def _now(self) -> float:
@@ -89,5 +91,7 @@ class Trace:
 
 def show_bytes(data: bytes) -> str:
     """Return a message as reports have it: as text, or else in hexadecimal."""
+    if isinstance(data, str):
+        raise TypeError(f"a message is bytes, not text: write {data.encode()!r}")
     text = data[:80].decode("latin-1")
     return repr(text)[1:-1] if data.isascii() and text.strip().isprintable() else data[:24].hex(" ")

@@ -94,7 +94,7 @@ class UdpPeer:
 
     def send(self, data: bytes) -> None:
         """Send one datagram, as a step of the report."""
-        self._scene.note_step(f"send `{self._show(data)}`")
+        self._scene.note_step(f"send `{self._show(data)}`", each_time=True)
         self.post(data)
 
     def post(self, data: bytes, lost: bool = False) -> None:

@@ -16,6 +16,7 @@ class Failed(Exception):
     """
 
     excusable = True  # see Scene.essential
+    may_be_late = True  # a busy machine could be the cause
 
     def __init__(
         self,
@@ -52,4 +53,7 @@ def require(fact: object, expected: str, seen: object, certain: bool = False) ->
 
 def expect(seen: object, wanted: object, what: str = "") -> None:
     """Raise Failed unless two values are equal. `what` names the value in the report."""
-    require(seen == wanted, f"{what} is {wanted!r}" if what else repr(wanted), repr(seen))
+    if seen != wanted:
+        failed = Failed(f"{what}: {wanted!r}" if what else repr(wanted), repr(seen))
+        failed.may_be_late = False  # an answer has come, and is wrong
+        raise failed

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator
 from typing import Any
 from xml.etree import ElementTree as xml
 
-from labtools.catalog import LabId, label
+from labtools.catalog import LabId, label, slug
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Mark, Sheet, are_final, labs_in_order, labs_of, rounded
 from labtools.grading.reports.words import number, plain
@@ -101,19 +101,19 @@ def summary(sheets: list[Sheet]) -> Table:
     labs = labs_of(sheets)
     from_lms = any(sheet.submission.students for sheet in sheets)
     has_late = any(map(_late, sheets))
-    heads = ["submission", *(f"lab{label(lab)}" for lab in labs), "points", "most", "unjudged"]
+    heads = ["submission", *(slug(lab) for lab in labs), "points", "most", "unjudged"]
     yield heads + ["name", "id"] * from_lms + ["late"] * has_late
     for sheet in sheets:
         submission, marks = sheet.submission, sheet.marks
         points = [number(marks[lab].score) if lab in marks else "" for lab in labs]
-        unjudged = " ".join(f"lab{label(lab)}" for lab in marks if not marks[lab].judged)
+        unjudged = " ".join(slug(lab) for lab in marks if not marks[lab].judged)
         row = [submission.name, *points, number(sheet.score), number(sheet.most), unjudged]
         yield row + [submission.title, submission.ids] * from_lms + [_late(sheet)] * has_late
 
 
 def _late(sheet: Sheet) -> str:
     receipts = sheet.submission.receipts
-    return " ".join(f"lab{label(lab)}" for lab in receipts if receipts[lab].late)
+    return " ".join(slug(lab) for lab in receipts if receipts[lab].late)
 
 
 def gradebook(sheets: list[Sheet], labs: list[LabId] | None = None) -> Table:

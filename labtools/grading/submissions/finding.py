@@ -329,10 +329,17 @@ class _Folder:
         if not (number in labs or (self.is_starter and lab.signs) or by_names):
             return None
         telling = re.search(lab.telling, text, re.I) if lab.telling else None
+        given = {name for name in known.get(number).given if name.endswith((".py", ".proto"))}
         reasons = [
-            (5, number in labs or self.is_starter, "what the source says"),
+            (5, number in labs or (self.is_starter and lab.signs), "what the source says"),
             (3, named, "the number in the folder's name" if lab_in_name(self.name) else "TASK.md"),
-            (2, re.search(lab.topic, self.name.lower()), "a word in the folder's name"),
+            # Without signs in the source, the folder's name and the given files tell more.
+            (3, given and given <= self.sources.keys(), "the files that were given"),
+            (
+                2 if lab.signs else 5,
+                re.search(lab.topic, self.name.lower()),
+                "a word in the folder's name",
+            ),
             (2, exact, "the names of the programs"),
             (8, telling, f"its {telling and telling[0].lower()}"),
         ]

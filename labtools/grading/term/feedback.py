@@ -11,7 +11,7 @@ import tarfile
 import zipfile
 from collections import defaultdict
 
-from labtools.catalog import LabId, label
+from labtools.catalog import LabId, slug
 from labtools.grading.files import portable
 from labtools.grading.reports.marks import Sheet
 from labtools.grading.reports.pages import render
@@ -38,7 +38,7 @@ def feedback_zip(sheets: list[Sheet], labs: list[LabId]) -> bytes | None:
 def _for_moodle(sheet: Sheet, receipt: Receipt) -> str:
     # Moodle splits the name at underscores, and skips one that begins with a dot or a tilde.
     student = portable(sheet.submission.title).replace("_", " ").lstrip(".~")[:50]
-    labs = "-".join(f"lab{label(lab)}" for lab in sheet.marks)
+    labs = "-".join(slug(lab) for lab in sheet.marks)
     return f"{student}_{receipt.id}_assignsubmission_file_{labs}-report.html"
 
 

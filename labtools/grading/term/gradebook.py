@@ -3,7 +3,7 @@
 import re
 from dataclasses import dataclass, field
 
-from labtools.catalog import LabId, label
+from labtools.catalog import LabId, label, slug
 from labtools.grading.reports.formats import moodle_date
 from labtools.grading.reports.marks import Mark, are_final
 from labtools.grading.reports.review import some
@@ -148,7 +148,7 @@ def _plain(rows: list[tuple[Line, Account]], labs: list[LabId], filled: Filled) 
     if any(late):
         column = header.index("Late") if "Late" in header else append("Late")
         for (line, _), own in zip(rows, late, strict=True):
-            line.cells[column] = " ".join(f"lab{label(lab)}" for lab in own)
+            line.cells[column] = " ".join(slug(lab) for lab in own)
 
 
 def _columns(header: list[str], candidates: list[int], lab: LabId) -> list[int]:

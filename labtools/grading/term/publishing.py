@@ -5,7 +5,7 @@ from collections import Counter, defaultdict
 from pathlib import Path
 from urllib.parse import quote
 
-from labtools.catalog import label
+from labtools.catalog import label, slug
 from labtools.grading import reports
 from labtools.grading.earlier import GRADER, NEW_WORK, OVERRIDE, RUBRIC, hashed
 from labtools.grading.reports import formats
@@ -82,7 +82,7 @@ def _export(term: Term, run: Run, sheets: list[Sheet], overview: Overview) -> No
         if unknown := sorted({one.name for one, lab in due if not one.current[lab].receipt.id}):
             overview.notices.append(f"gradebook.csv leaves out {some(unknown)}: no id is known")
     for lab in term.labs:
-        path = term.out / "gradebooks" / f"lab{label(lab)}.csv"
+        path = term.out / "gradebooks" / f"{slug(lab)}.csv"
         _write_or_remove(path, of_labs.get(lab), overview)
 
 

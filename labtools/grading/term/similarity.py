@@ -62,7 +62,7 @@ def compare(term: Term, lab: LabId, is_due: bool) -> list[Match]:
     A lab that is not due in this run keeps its last comparison.
     """
     may_compare = is_due and is_available()
-    page = term.out / FOLDER / f"lab{catalog.label(lab)}.html"
+    page = term.out / FOLDER / f"{catalog.slug(lab)}.html"
     works = {one.name: (one, one.current[lab]) for one in term if lab in one.current}
     state = sorted((name, work.sources, work.receipt.group) for name, (_, work) in works.items())
     key = hashed(state, _RUN, _SHARE, _LEAST)
