@@ -96,7 +96,6 @@ def _lead_with_stale_knowledge(
     )
     wait(lambda: held.caught, timeout=2 * HEARTBEAT)
     if not (term := cluster.favour(rival, [voter])):
-        store.elect(one, voter)
         return []
     store.leader, store.term = rival, term
     _replicate(store, [one, voter], pairs)
