@@ -89,7 +89,6 @@ def test_a_case_leaves_the_review_list_when_the_teacher_has_decided(tmp_path):
             ),
             "5 tests fail in the same way: port 0",
         ),
-        (lab(result("acks", "passed"), version=1), "older version"),
         (lab(result("acks", "passed"), notes=["would fit as well"]), "would fit as well"),
         (lab(result("acks", "passed")), "Needs review: nothing"),
     ],

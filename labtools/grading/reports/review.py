@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from labtools.catalog import LabId, label
+from labtools.catalog import LabId, label, order
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Entry, Mark, Sheet
 from labtools.grading.reports.packages import NO_MODULE, lacking
-from labtools.grading.results import BUSY, LOST, PASSED, VERSION, LabResult, Test
+from labtools.grading.results import BUSY, LOST, PASSED, LabResult, Test
 from labtools.grading.submissions.finding import NO_PROGRAM
 
 MANY = 5  # tests with one cause, which may be a habit that the checks do not know
@@ -109,7 +109,6 @@ def _reasons(mark: Mark) -> list[str]:
         lab.found: NO_PROGRAM in lab.found,
         f"passed only when repeated: {unsteady}": bool(unsteady),
         f"failed on a busy machine; delete its folder in OUT to grade again: {busy}": bool(busy),
-        "graded by an older version of the grader": lab.version < VERSION,
     }
     return [reason for reason, holds in reasons.items() if holds] + excess + lab.notes
 
@@ -148,6 +147,6 @@ def failure_rates(sheets: list[Sheet]) -> dict[LabId, list[Rate]]:
             rate.ran += 1
             rate.failed += result.status in LOST
     by_lab = defaultdict(list)
-    for rate in sorted(rates.values(), key=lambda rate: (rate.test.lab, -rate.percent)):
+    for rate in sorted(rates.values(), key=lambda rate: (order(rate.test.lab), -rate.percent)):
         by_lab[rate.test.lab].append(rate)
     return by_lab

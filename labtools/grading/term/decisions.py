@@ -50,8 +50,10 @@ def tie(
                 current.override = _override(tied[-1], lab, options.tests(lab))
             elif is_edited:
                 current.override = _override(tied[-1], lab, _tests_of(current))
-            if is_edited and tied[-1] and (last := account.last_mark(lab)):
-                last.answered = True
+            if is_edited and tied[-1]:
+                current.is_explained = bool(current.like)
+                if last := account.last_mark(lab):
+                    last.answered = True
             for work, of_work in zip(works, tied, strict=True):
                 work.rows, work.rows_file = [row.cells for row in of_work], source
 

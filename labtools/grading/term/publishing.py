@@ -9,9 +9,10 @@ from labtools.catalog import label, slug
 from labtools.grading import reports
 from labtools.grading.earlier import GRADER, NEW_WORK, OVERRIDE, RUBRIC, hashed
 from labtools.grading.reports import formats
-from labtools.grading.reports.marks import Sheet
+from labtools.grading.reports.marks import Sheet, labs_in_order
 from labtools.grading.reports.review import Overview, Reason, some
 from labtools.grading.reports.words import counted
+from labtools.grading.results import VERSION
 from labtools.grading.submissions import Overrides
 from labtools.grading.submissions.exports import CANVAS, MOODLE
 from labtools.grading.term import decisions, gradebook, similarity
@@ -107,6 +108,11 @@ def _notices(term: Term) -> list[str]:
                 f"The marks of lab {label(lab)} come from different rubrics: "
                 "grade each of its downloads with the same one"
             )
+    if older := labs_in_order(work.lab for work in works if work.result.version < VERSION):
+        notices.append(
+            f"Lab {', '.join(map(label, older))} has marks of an older version of the grader: "
+            "they count until you give their download again"
+        )
     namesakes = defaultdict(list)
     for account in term:
         if account.lms == MOODLE and not account.student.email:
@@ -136,7 +142,13 @@ def _compare(term: Term, run: Run, overview: Overview) -> None:
         overview.facts.append("similarity is not checked: it needs the extra `similarity`")
     for lab in term.labs:
         for match in similarity.compare(term, lab, lab in run.due):
-            if (account := term.accounts.get(match.name)) and not account.mark(lab).is_reviewed:
+            account = term.accounts.get(match.name)
+            if not account or not (work := account.current.get(lab)):
+                continue  # the teacher has removed the student since the comparison
+            if work.like != match.other:
+                work.like, work.is_explained = match.other, False
+                term.save(account)
+            if not work.is_explained:
                 text = f"Lab {label(lab)}: {match.percent} % like {match.other}"
                 link = quote(f"{similarity.FOLDER}/lab{label(lab)}.html") + f"#{match.anchor}"
                 overview.reasons[match.name].append(Reason(text, link))

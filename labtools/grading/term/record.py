@@ -44,6 +44,8 @@ class Work:
     rows: list[dict[str, str]] = field(default_factory=list)  # of the overrides, for this work
     rows_file: str = ""  # where they stand; empty for OUT/overrides.csv
     override: Override = field(default_factory=Override)  # what they say
+    like: str = ""  # the work that the teacher has been told it resembles
+    is_explained: bool = False  # the teacher has written an override since
     adopted: bool = False  # it comes from an OUT without a record
 
     @property
@@ -128,7 +130,7 @@ class Term(contextlib.ExitStack):
         self.accounts: dict[str, Account] = {}
         self.damaged: list[Path] = []
         self.to_regrade: set[str] = set()  # the students whose folders the teacher has deleted
-        self._dropped: set[str] = set()
+        self._dropped: dict[str, Account | None] = {}
         self._is_locked = False
 
     def __enter__(self) -> "Term":
@@ -160,8 +162,7 @@ class Term(contextlib.ExitStack):
 
     def drop(self, name: str) -> None:
         """Let the next save remove a folder and its account, whose content others have taken."""
-        self.accounts.pop(name, None)
-        self._dropped.add(name)
+        self._dropped[name] = self.accounts.pop(name, None)
 
     def roster(self) -> Roster:
         return Roster({name: self.accounts[name].as_submission() for name in sorted(self.accounts)})
@@ -181,17 +182,23 @@ class Term(contextlib.ExitStack):
         while self.damaged and not accounts:
             path = self.damaged.pop()
             path.replace(path.with_name(f"{path.stem}.{time.time_ns()}.damaged"))
+        # A dropped account must be on the disk until all that take it over are there.
+        for account in filter(None, self._dropped.values()):
+            self._write(account)
         for account in accounts or self:
             account.enter_marks()
-            text = json.dumps({"format": FORMAT, **asdict(account)})
-            reports.write(self.folder / f"{account.name}.json", text, durable=True)
+            self._write(account)
         while self._dropped and not accounts:
-            name = self._dropped.pop()
+            name, _ = self._dropped.popitem()
             for file in "report.html", "report.md", "results.json":
                 (self.out / name / file).unlink(missing_ok=True)
             with contextlib.suppress(OSError):  # the teacher has put a file there
                 (self.out / name).rmdir()
             (self.folder / f"{name}.json").unlink(missing_ok=True)
+
+    def _write(self, account: Account) -> None:
+        text = json.dumps({"format": FORMAT, **asdict(account)})
+        reports.write(self.folder / f"{account.name}.json", text, durable=True)
 
     def _lock(self) -> None:
         if self._is_locked:

@@ -50,6 +50,7 @@ class _Text:
     sources: Sources
     prints: dict[str, Any]  # copydetect's, by file
     runs: set[int]
+    given: set[str]  # the starter's lines
 
 
 def is_available() -> bool:
@@ -124,7 +125,7 @@ class _Reader:
     def read(self, name: str, title: str, sources: Sources, upload: str) -> _Text:
         prints = {file: _fingerprint(self._own(text)) for file, text in sources.items()}
         runs = {run for each in prints.values() for run in each.hashes} - self._runs
-        return _Text(name, title, upload, sources, prints, runs)
+        return _Text(name, title, upload, sources, prints, runs, self._lines)
 
     def _own(self, text: str) -> str:
         """Return a source in which the starter's lines are comments."""
@@ -177,6 +178,7 @@ def _marked(text: _Text, shared: set[int]) -> dict[str, list[tuple[str, bool]]]:
         numbers = _lines_at(prints, covered)
         if numbers:
             lines = text.sources[file].splitlines()
+            numbers -= {number for number, line in enumerate(lines) if line.strip() in text.given}
             files[file] = [(line, number in numbers) for number, line in enumerate(lines)]
     return files
 

@@ -6,6 +6,7 @@ import io
 import itertools
 import os
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
@@ -25,6 +26,10 @@ class ReadingMachine(ScriptedMachine):
         outcome = super().run(job, rank, alone, owner)
         _, named, rest = Path(job.folder, "server.py").read_text().partition(f"# {job.test}:")
         return Outcome("failed", seen=rest.split("\n")[0], certain=True) if named else outcome
+
+
+class Killed(BaseException):
+    pass
 
 
 class Teacher:
@@ -52,6 +57,24 @@ class Teacher:
         ended, said = grading.main(list(map(str, words))), self._capsys.readouterr().err
         assert ended == status, said
         return said
+
+    def killed_at_each_write(self, subs):
+        """Yield after each run that has gone on from one that had ended at its next write."""
+        files = {
+            p.relative_to(self.out): p.read_bytes() for p in self.out.rglob("*") if p.is_file()
+        }
+        for writes in itertools.count():
+            self.out = put(self.folder / f"out{writes}", files)
+            effects = [mock.DEFAULT] * writes + [Killed] * 100
+            with (
+                mock.patch("os.replace", wraps=os.replace, side_effect=effects),
+                contextlib.suppress(Killed),
+            ):
+                self.grade(subs)
+                assert writes > 5
+                return
+            self.grade(subs)
+            yield
 
     @property
     def graded(self):

@@ -45,6 +45,7 @@ def test_format_2_keeps_its_marks_ids_and_overrides_while_the_term_goes_on(teach
         ["2", "", "", "", "90", "100"],
     ]
     assert "Changed marks: none" in teacher.section("changes")
+    assert "Lab 1 has marks of an older version" in teacher.section("review")
     said = teacher.grade("week1.zip")
     assert "ann_1: Lab 1: changed from 100 to 60 (grader)" in said and "older" not in said
     assert teacher.marks()["bob_2"] == ["90", "100"]
@@ -60,15 +61,15 @@ def test_an_override_of_format_2_stays_only_if_the_work_is_the_same(teacher):
     assert list(teacher.marks().values()) == [["40"], ["60"]]
 
 
-def test_a_gradescope_group_of_format_2_becomes_its_members(teacher):
+def test_a_gradescope_group_of_format_2_becomes_its_members_also_if_the_run_is_killed(teacher):
     people = "".join(f"  - :name: {name}\n    :sid: {n}\n" for n, name in enumerate("AB", 1))
     metadata = {"submission_metadata.yml": f"submission_7:\n  :submitters:\n{people}"}
-    teacher.download("week1.zip", metadata, work("submission_7/"))
-    teacher.decide("A,1,40", columns="points")
+    teacher.download("week1.zip", metadata, work("submission_7/", 1, 40))
+    teacher.decide("A,1,,-5", columns="points,adjust")
     grade_in_format_2(teacher, "week1.zip")
-    teacher.grade("week1.zip")
-    assert teacher.marks() == {"A": ["40"], "B": ["40"]}
-    assert "Changed marks: none" in teacher.section("changes")
+    for _ in teacher.killed_at_each_write("week1.zip"):
+        assert teacher.marks() == {"A": ["35"], "B": ["35"]}
+        assert teacher.section("changes").count("<td>95</td>") == 2
 
 
 @pytest.mark.linux

@@ -57,6 +57,7 @@ def test_a_disguised_copy_of_our_solution_is_shown_beside_it_and_keeps_its_point
 
 def test_a_late_copy_is_found_and_the_starter_alone_makes_no_likeness(teacher):
     put(teacher.folder / "subs", own_work("ann", "lab03_zmq") | own_work("bob", "lab06_raft"))
+    teacher.decide("bob,1,,,Well done")
     teacher.grade("subs")
     assert likenesses(teacher) == {}
     put(teacher.folder / "late", disguised(own_work("cy", "lab06_raft")))

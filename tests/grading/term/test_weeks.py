@@ -10,7 +10,7 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.grading import earlier
 from labtools.grading.jobs import Outcome
-from tests.grading.samples import put
+from tests.grading.samples import lab, put, result, write_reports
 from tests.grading.term.works import RUBRIC, canvas, moodle, work
 
 
@@ -208,36 +208,13 @@ def test_a_lab_that_the_rubric_lacks_is_named_and_has_no_column(teacher):
     assert teacher.table()[0] == ["Name", "SID", "Email", "Lab 2", "Total"]
 
 
-class Killed(BaseException):
-    pass
-
-
 @pytest.mark.slow
-def test_a_run_that_ends_before_any_of_its_writes_loses_no_mark(week1, monkeypatch):
+def test_a_run_that_is_killed_at_any_write_loses_no_mark(week1):
     week1.download("late.zip", canvas("ann_1", 12, 1, 40), canvas("cy_3", 13))
-    files = {p.relative_to(week1.out): p.read_bytes() for p in week1.out.rglob("*") if p.is_file()}
-    replace = os.replace
-    for writes in range(100):
-        week1.out, left = put(week1.folder / f"out{writes}", files), [None] * writes
-
-        def dying(*paths, left=left):
-            if not left:
-                raise Killed
-            left.pop()
-            replace(*paths)
-
-        with monkeypatch.context() as patch:
-            patch.setattr(os, "replace", dying)
-            try:
-                week1.grade("late.zip")
-                break
-            except Killed:
-                pass
-        week1.grade("late.zip")
+    for _ in week1.killed_at_each_write("late.zip"):
         assert week1.marks() == {"ann_1": ["40"], "bob_2": ["60"], "cy_3": ["100"]}
         assert "changed from 100 to 40 (new work)" in week1.section("review")
         assert "Changed marks: 1" in week1.section("changes")
-    assert 10 < writes < 99
 
 
 @pytest.mark.slow
@@ -250,3 +227,16 @@ def test_a_second_run_on_the_same_out_is_refused(week1):
     with subprocess.Popen([sys.executable, "-c", hold, week1.out], cwd=ROOT, **pipes) as other:
         other.stdout.readline()
         assert "another run is writing" in week1.grade("week1.zip", status=2)
+
+
+def test_a_teacher_s_own_lab_stays_in_the_term_beside_ours(teacher):
+    counter = lab(result("adds", "passed"))
+    counter.lab = counter.results[0].test.lab = "counter"
+    write_reports(teacher.out, {"ann": [counter]})
+    teacher.decide("ann,counter,,-3")
+    put(teacher.folder, work("subs/ann/"))
+    teacher.grade("subs")
+    assert teacher.table() == [
+        ["Name", "SID", "Email", "Lab 1", "Lab counter", "Total"],
+        ["ann", "", "", "100", "7", "107"],
+    ]
