@@ -19,7 +19,7 @@ _MOVED = {
     "checks.lab01.played_server",
     "checks.lab02": "checks.lab02.checks",
     "checks.lab02_peers": "checks.lab02.peers",
-    "checks.lab03": "checks.lab03.checks",
+    "checks.lab03": "checks.lab03.workers checks.lab03.broker checks.lab03.habits",
     "checks.lab03_peers": "checks.lab03.peers",
     "checks.lab03_systems": "checks.lab03.systems",
     "checks.lab04": "checks.lab04.checks",

@@ -4,7 +4,9 @@ import contextlib
 import socket
 import threading
 import time
+from dataclasses import dataclass
 
+from labtools.grading.harness.history import Record
 from labtools.grading.harness.program import HOST
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.trace import show_bytes
@@ -12,15 +14,25 @@ from labtools.grading.harness.trace import show_bytes
 UP, DOWN = "up", "down"
 
 
+@dataclass(eq=False)
+class Segment(Record):
+    """A piece of a TCP stream, as one read has returned it: part of a message, or several."""
+
+    data: bytes
+    connection: int = 1  # of its relay, counted from 1
+
+
 class Recorder:
-    """Relays connections to a server and records each piece of data.
+    """Relays connections to a server and puts each piece of data into the history.
 
     Args:
         cut_after: the request after which it closes the connection and its port; 0 for never.
         delay: seconds for which it holds each piece from the server.
     """
 
-    def __init__(self, scene: Scene, server_port: int, cut_after: int = 0, delay: float = 0.0):
+    def __init__(
+        self, scene: Scene, server_port: int, cut_after: int = 0, delay: float = 0.0
+    ) -> None:
         self.pieces: list[tuple[str, bytes]] = []
         self.connections = 0
         self.lanes: tuple[str, ...] = "client", "server"  # in the diagram; () to draw nothing
@@ -38,12 +50,19 @@ class Recorder:
         with contextlib.suppress(OSError):
             while True:
                 near, _ = self._listener.accept()
-                far = socket.create_connection((HOST, self._server_port), 5)
+                try:
+                    far = socket.create_connection((HOST, self._server_port), 5)
+                except OSError:  # the server may listen when the client tries again
+                    near.close()
+                    continue
                 self.connections += 1
                 for way in ((near, far, UP), (far, near, DOWN)):
-                    threading.Thread(target=self._pump, args=way, daemon=True).start()
+                    arguments = *way, self.connections
+                    threading.Thread(target=self._pump, args=arguments, daemon=True).start()
 
-    def _pump(self, source: socket.socket, target: socket.socket, direction: str) -> None:
+    def _pump(
+        self, source: socket.socket, target: socket.socket, direction: str, connection: int
+    ) -> None:
         with contextlib.suppress(OSError):
             source.settimeout(None)
             while data := source.recv(65536):
@@ -54,13 +73,19 @@ class Recorder:
                     break
                 else:
                     time.sleep(self._delay)
-                self.pieces.append((direction, data))
-                if self.lanes:
-                    lanes = self.lanes if direction == UP else self.lanes[::-1]
-                    self._scene.trace.message(*lanes, show_bytes(data))
+                self._record(direction, Segment(data, connection))
                 target.sendall(data)
         with contextlib.suppress(OSError):
             target.shutdown(socket.SHUT_WR)
+
+    def _record(self, direction: str, segment: Segment) -> None:
+        lanes = self.lanes or ("client", "server")
+        segment.sender, segment.receiver = lanes if direction == UP else lanes[::-1]
+        if self.lanes:
+            text = show_bytes(segment.data)
+            segment.events.append(self._scene.trace.message(segment.sender, segment.receiver, text))
+        self._scene.history.add(segment)
+        self.pieces.append((direction, segment.data))
 
     def _is_due(self) -> bool:
         return bool(self._cut_after) and len(self.exchanges()) >= self._cut_after

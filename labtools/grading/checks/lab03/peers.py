@@ -1,19 +1,18 @@
-"""Lab 3: each program alone, with the judge at the other end of all its sockets.
+"""Lab 3: each program alone, with the grader at the other end of all its sockets.
 
-A PUB socket drops what it sends before a subscription has arrived. The judge publishes on XPUB
+A PUB socket drops what it sends before a subscription has arrived. The grader publishes on XPUB
 sockets, which show the subscriptions, so no verdict depends on that race.
 """
 
 import re
 import socket
 import time
+from dataclasses import dataclass, field
 
 import zmq
 
 from labtools.author import GRADER, HOST, Program, Scene, wait, wait_for
-from labtools.grading.checks.habits import Role
-from labtools.grading.harness import patience
-from labtools.grading.harness.ports import TCP_LISTEN, counts
+from labtools.grading.checks.habits import TCP_LISTEN, Role, counts
 
 FORMS = "{0} {1}", "{1} {0}", "{host}:{0} {host}:{1}", "{host} {0} {1}", ""
 SERVER_FORMS = (
@@ -28,12 +27,25 @@ GCD = Role("gcd", FORMS, (5557, 5558))
 SOCKETS = "client_inputs", "client_outputs", "worker_inputs", "worker_outputs"
 # What makes a client look for answers. Some skip an empty line, or end at it.
 NUDGE, NUDGE_ANSWER = "isprime 2", "2 is prime"
-JOIN_TIME = 0.1  # s from a handshake until the judge's own subscription has arrived
+JOIN_TIME = 0.1  # s from a handshake until the grader's own subscription has arrived
 POLL_TIME = 4.0  # s for which a program may wait on one socket before it looks at the other
+_BUSY_TIME = 2.0  # s for which a client may wait for answers before it reads the next line
+
+
+@dataclass
+class Habits:
+    """What the gate has seen of the four programs."""
+
+    server_listens: bool = False
+    unbound: list[str] = field(default_factory=list)  # sockets that the server has not bound
+    # By role, the socket that it binds where it should connect, or the reverse.
+    reverses: dict[str, str] = field(default_factory=dict)
+    confirmation: str = "ok"  # the server's reply to a line, with "{}" for that line
+    together: list[str] = field(default_factory=list)  # roles that work with their own partners
 
 
 class End:
-    """One socket of the judge; it records what it sends and gets."""
+    """One socket of the grader; it records what it sends and gets."""
 
     program: Program
 
@@ -53,7 +65,7 @@ class End:
     def attach(self, role: Role, port: int = 0) -> int:
         """Bind or connect, whichever the program at the other end does not; return the port."""
         port = port or self.scene.new_port()
-        self.is_reversed = self.name == self.scene.learned.get(f"{role.name} reverses")
+        self.is_reversed = self.name == self.scene.known(Habits).reverses.get(role.name)
         attach = self.sock.connect if (role is SERVER) != self.is_reversed else self.sock.bind
         attach(f"tcp://{HOST}:{port}")
         return port
@@ -70,7 +82,7 @@ class End:
         self.scene.trace.message(GRADER, self.program.lane, f"{self.name}: {text}")
         self.sock.send(text.encode("latin-1"))
 
-    def await_subscription(self, idle: float = patience.IDLE_TIME) -> None:
+    def await_subscription(self, idle: float = 2.0) -> None:
         """Raise Failed unless the program subscribes to anything."""
         if not self._is_subscribed:
             expected = f"{self.program.title} subscribes to {self.name} with a SUB socket"
@@ -97,7 +109,7 @@ class End:
 
 
 class Worker:
-    """A worker of the submission, with the judge as its server."""
+    """A worker of the submission, with the grader as its server."""
 
     def __init__(self, scene: Scene, role: Role) -> None:
         self.inputs = End(scene, zmq.XPUB, "worker_inputs")
@@ -126,7 +138,7 @@ class Worker:
 
 
 class Server:
-    """The submission's server, with the judge as a client and as the workers."""
+    """The submission's server, with the grader as a client and as the workers."""
 
     def __init__(self, scene: Scene) -> None:
         self.scene = scene
@@ -134,8 +146,8 @@ class Server:
         self.program = SERVER.listen(scene, *self.ports)
         bound = counts(socket.SOCK_STREAM, TCP_LISTEN)
         self.unbound = [name for name, p in zip(SOCKETS, self.ports, strict=True) if not bound[p]]
-        scene.learned.setdefault("unbound", self.unbound)
-        scene.learned["server listens"] = True
+        if not (habits := scene.known(Habits)).server_listens:
+            habits.server_listens, habits.unbound = True, self.unbound
         self.client_inputs = self._connect(0, zmq.REQ, "client_inputs", "REP")
         self.client_outputs = self._connect(1, zmq.SUB, "client_outputs", "PUB")
 
@@ -169,7 +181,7 @@ class Server:
 
 
 class Client:
-    """The submission's client, with the judge as its server."""
+    """The submission's client, with the grader as its server."""
 
     def __init__(self, scene: Scene) -> None:
         self.scene = scene
@@ -181,7 +193,7 @@ class Client:
     def _confirm(self) -> list[str]:
         """Return the client's next line, if any, and reply as its own server would."""
         if lines := self.inputs.take():
-            self.inputs.send(self.scene.learned.get("confirmation", "ok").replace("{}", lines[0]))
+            self.inputs.send(self.scene.known(Habits).confirmation.replace("{}", lines[0]))
             if lines[0].strip() == NUDGE:
                 self.outputs.send(NUDGE_ANSWER)
         return [line.strip() for line in lines]
@@ -217,7 +229,9 @@ class Screen:
     def find(self, pattern: str) -> re.Match[str] | None:
         """Return the first match so far; without one, type the line now and then."""
         match = re.search(pattern, self.client.out[self.begin :])
-        if not match and time.monotonic() > self.pressed + self.pause:
+        late = time.monotonic() - self.pressed - self.pause
+        # Lines pile up in a client that is still busy with one, but not every system shows that.
+        if not match and late > 0 and (self.client.awaits_input() or late > _BUSY_TIME):
             self.client.type(self.line)
             self.pressed, self.pause = time.monotonic(), self.pause * 1.3
         return match

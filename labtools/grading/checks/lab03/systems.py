@@ -1,11 +1,10 @@
-"""Lab 3: two ways to ask a submission, which give the tests the same verbs."""
+"""Lab 3: two ways to ask a submission, which give the checks the same verbs."""
 
 import math
 import re
-import time
 from collections.abc import Sequence
 
-from labtools.author import Program, Scene, TcpRelay, wait_for
+from labtools.author import Program, Scene, TcpRelay, pass_time, wait_for
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import Role
 from labtools.grading.checks.lab03.peers import (
@@ -15,13 +14,14 @@ from labtools.grading.checks.lab03.peers import (
     PRIME,
     SERVER,
     Client,
+    Habits,
     Screen,
     Server,
     Worker,
 )
 
 WORKERS = {"isprime": PRIME, "gcd": GCD}
-JOIN_TIME = 0.5  # s from a connection until a subscription has arrived, which the judge cannot see
+JOIN_TIME = 0.5  # s from a connection until a subscription has arrived, which the grader cannot see
 
 
 def right_answer(command: str) -> str:
@@ -32,6 +32,14 @@ def right_answer(command: str) -> str:
     return f"gcd for {' '.join(numbers)} is {math.gcd(*map(int, numbers))}"
 
 
+def some_command(scene: Scene, worker: Role) -> str:
+    """Return an ordinary command for a worker."""
+    if worker is PRIME:
+        return f"isprime {primes.easy(scene.random, 2)[0]}"
+    factor = scene.random.randint(2, 30)
+    return "gcd {} {}".format(*(factor * k for k in scene.random.sample([3, 4, 5, 7, 11, 13], 2)))
+
+
 def any_answer(command: str) -> str:
     """Return a pattern for the line with an answer to a command, right or wrong."""
     numbers = r"[^\n\d]+".join(re.findall(r"\d+", command))
@@ -40,7 +48,7 @@ def any_answer(command: str) -> str:
 
 
 class Bench:
-    """Some programs of the submission. The judge carries their messages and plays the others."""
+    """Some programs of the submission. The grader carries their messages and plays the others."""
 
     def __init__(self, scene: Scene, roles: Sequence[Role], workers_last: bool = False) -> None:
         self.scene = scene
@@ -49,7 +57,7 @@ class Bench:
         if self.server:
             if workers_last:
                 scene.note_step("connect the workers 1 s after the client")
-                time.sleep(1)
+                pass_time(1)
             self.server.connect_workers()
         self.workers = {word: Worker(scene, r) for word, r in WORKERS.items() if r in roles}
 
@@ -65,7 +73,8 @@ class Bench:
             self.server.worker_inputs.expect(command)
             self.server.worker_outputs.send(answer)
             self.server.client_outputs.expect(answer)
-            self.scene.learned["confirmation"] = self.server.confirmation().replace(command, "{}")
+            confirmation = self.server.confirmation()
+            self.scene.known(Habits).confirmation = confirmation.replace(command, "{}")
         for each in self.clients if everywhere else self.clients[client : client + 1]:
             each.show(answer)
         return answer
@@ -80,7 +89,7 @@ class Bench:
 
 
 class Together:
-    """The programs connected to each other, for those that agree on other sockets or messages."""
+    """The programs connected to each other, whichever sockets and messages they agree on."""
 
     def __init__(self, scene: Scene, roles: Sequence[Role], workers_last: bool = False) -> None:
         self.scene = scene
@@ -97,7 +106,7 @@ class Together:
         programs = list(map(self._join, clients + workers if workers_last else workers + clients))
         self.clients = [program for program in programs if program.role == "client"]
         self.workers = [program for program in programs if program.role != "client"]
-        time.sleep(JOIN_TIME)
+        pass_time(JOIN_TIME)
 
     def _join(self, role: Role) -> Program:
         relays = self.relays[:2] if role is CLIENT else self.relays[2:]
@@ -107,10 +116,10 @@ class Together:
         wait_for(lambda: sum(r.connections for r in relays) > before, expected, program)
         return program
 
-    def ask(self, command: str, client: int = 0, everywhere: bool = False) -> str:
-        """Type a command; return the line with its answer."""
+    def ask(self, command: str, client: int = 0, everywhere: bool = False, nudge: str = "") -> str:
+        """Type a command, and `nudge` while the answer is due; return the line with the answer."""
         asking = self.clients[client]
-        screens = [Screen(each, pause=0.8) for each in (self.clients if everywhere else [asking])]
+        screens = [Screen(each, nudge, 0.8) for each in (self.clients if everywhere else [asking])]
         self.scene.note_step(f"type in the {asking.lane}: {command}")
         asking.type(command)
         return [self._answer(screen, command) for screen in screens][0]
@@ -129,13 +138,13 @@ class Together:
 
 def working(scene: Scene, *roles: Role) -> list[Role]:
     """Return those of the roles that the gate has seen at work; all, if it has seen none."""
-    together = scene.learned.get("together", [])
+    together = scene.known(Habits).together
     return [role for role in roles if role.works(scene) or role.name in together] or list(roles)
 
 
 def system(scene: Scene, *roles: Role, workers_last: bool = False) -> Bench | Together:
-    """Start the programs that a test is about: alone, unless they need their own partners."""
-    together = scene.learned.get("together", [])
+    """Start the programs that a check is about: alone, unless they need their own partners."""
+    together = scene.known(Habits).together
     if all(r.works(scene) for r in roles) or not all(r.name in together for r in roles):
         return Bench(scene, roles, workers_last)
     if PRIME not in roles and GCD not in roles:

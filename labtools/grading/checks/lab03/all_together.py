@@ -1,0 +1,89 @@
+"""The check of the submission's own programs together, where the grader only types and reads."""
+
+import contextlib
+import functools
+import re
+
+from labtools.author import Program, Scene, check, failure, wait
+from labtools.grading.checks import primes
+from labtools.grading.checks.habits import Role
+from labtools.grading.checks.lab03.peers import CLIENT, GCD, NUDGE, POLL_TIME, PRIME, SERVER
+from labtools.grading.checks.lab03.systems import Together, any_answer, working
+
+_EACH = 3  # commands of each client at the same time
+_UNHEARD = 5  # commands of one client, while nothing is typed in the other
+
+
+def _commands(scene: Scene, workers: list[Role], count: int) -> list[str]:
+    """Return commands whose answers differ, some with zero or a negative number."""
+    commands = []
+    for k, n in enumerate(primes.easy(scene.random, count)):
+        pair = [f"0 {n}", f"-{n} 18", f"{n} -12", f"{n} 0"][k // len(workers) % 4]
+        commands.append(f"isprime {n}" if workers[k % len(workers)] is PRIME else f"gcd {pair}")
+    return scene.random.sample(commands, count)
+
+
+def _joined(scene: Scene, workers: list[Role]) -> Together:
+    """Start all programs. Only now is a command typed again: a slow joiner may miss the first."""
+    # Programs that work alone, and not together, differ from the task in a way that costs there.
+    is_seen = all(role.works(scene) for role in (SERVER, CLIENT, *workers))
+    with contextlib.nullcontext() if is_seen else scene.essential():
+        programs = Together(scene, [CLIENT, CLIENT, *workers])
+        for client, worker in enumerate([workers[0], workers[-1]]):
+            command = f"isprime {5 + 2 * client}" if worker is PRIME else f"gcd 4 {6 + client}"
+            programs.ask(command, client, nudge=command)
+    return programs
+
+
+def _check_catches_up(programs: Together, client: Program, commands: list[str]) -> None:
+    """Type one line in a client; it must then print the answers that have been published."""
+    scene, others = programs.scene, (programs.server, *programs.workers)
+
+    def missing() -> list[str]:
+        return [command for command in commands if not re.search(any_answer(command), client.out)]
+
+    def has_all_after(lines: int) -> bool:
+        scene.note_step(f"type in the {client.lane}{f', {lines} times' * (lines > 1)}: {NUDGE}")
+        for _ in range(lines):
+            client.type(NUDGE)
+        return bool(wait(lambda: not missing(), client, *others, idle=POLL_TIME))
+
+    if not missing() or has_all_after(1):
+        return
+    expected = f"after a typed line, the {client.lane} prints all answers that have come"
+    seen = f"no answer to {', '.join(f'`{command}`' for command in missing())}"
+    if not has_all_after(3 * len(commands)):
+        raise failure(expected, seen, client, *others)
+    with scene.essential():  # no other check sees a client that only lags
+        raise failure(expected, f"{seen} until more lines were typed: it stays behind", client)
+
+
+@check(
+    points=6,
+    requirement="R8",
+    milestone=4,
+    name="The four programs together answer every command of two clients",
+    excused_by=(
+        *("isprime_is_answered", "not_prime_is_answered", "answers_have_the_given_words"),
+        *("gcd_is_answered", "gcd_takes_any_two_integers", "server_passes_messages_on"),
+        *("client_sends_and_prints", "every_client_gets_the_answer", "many_commands_in_a_row"),
+        *("server_works_with_the_reference", "client_works_with_the_reference"),
+    ),
+)
+def own_programs_answer_two_clients(scene: Scene) -> None:
+    """Together the programs answer every command of two clients. Each client prints all these
+    answers, at the latest when its next line is typed.
+    """
+    workers = working(scene, PRIME, GCD)
+    programs = _joined(scene, workers)
+    commands = _commands(scene, workers, 2 * _EACH + _UNHEARD)
+
+    def ask_all(client: int, own: list[str]) -> None:
+        for command in own:
+            programs.ask(command, client, nudge=NUDGE)
+
+    halves = commands[:_EACH], commands[_EACH : 2 * _EACH]
+    scene.concurrently(*(functools.partial(ask_all, k, own) for k, own in enumerate(halves)))
+    ask_all(0, commands[2 * _EACH :])
+    for client in reversed(programs.clients):
+        _check_catches_up(programs, client, commands)

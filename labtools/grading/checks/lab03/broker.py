@@ -1,0 +1,146 @@
+"""The checks of server and client, with the grader at the other end where it can be."""
+
+import functools
+
+from labtools.author import Scene, check
+from labtools.grading.checks.habits import CommandLines, check_command_lines
+from labtools.grading.checks.lab03.habits import (
+    ROLES,
+    agree_on_another_order,
+    check_alone,
+    check_together,
+    insist_on_who_binds,
+)
+from labtools.grading.checks.lab03.peers import CLIENT, GCD, PRIME, SERVER, Habits
+from labtools.grading.checks.lab03.systems import (
+    Bench,
+    Together,
+    some_command,
+    system,
+    working,
+)
+
+# Whoever carries a command must not judge its numbers.
+_UNUSUAL = "gcd 0 5", "gcd -12 18", "gcd 12 -18", "isprime 0"
+
+
+@check(points=5, requirement="R11", milestone=4, name="All programs take the task's arguments")
+def command_lines(scene: Scene) -> None:
+    """The arguments are ports, in the order client_inputs, client_outputs, worker_inputs,
+    worker_outputs. The server takes all four, the client the first two, and a worker the last
+    two.
+    """
+    if scene.known(Habits).together and not any(role.works(scene) for role in ROLES):
+        for role in ROLES:
+            del scene.known(CommandLines).forms[role.name]
+            del scene.known(CommandLines).fixed[role.name]
+        check_together(working(scene, PRIME, GCD)[0], scene)
+    elif not agree_on_another_order(scene):
+        check_command_lines(scene, {role: functools.partial(check_alone, role) for role in ROLES})
+
+
+def _ask_both(scene: Scene, programs: Bench | Together) -> None:
+    for worker in working(scene, PRIME, GCD) if isinstance(programs, Together) else (PRIME, GCD):
+        programs.ask(some_command(scene, worker))
+
+
+def _check_carries(scene: Scene, programs: Bench | Together) -> None:
+    _ask_both(scene, programs)
+    if isinstance(programs, Bench):  # where no worker of the submission has to answer them
+        for command in _UNUSUAL:
+            programs.ask(command)
+
+
+@check(points=10, requirement="R5", milestone=3, name="The server passes on lines and answers")
+def server_passes_messages_on(scene: Scene) -> None:
+    """The server confirms each line from client_inputs and publishes it unchanged on
+    worker_inputs. It publishes each message from worker_outputs unchanged on client_outputs.
+    """
+    _check_carries(scene, system(scene, SERVER))
+
+
+@check(
+    points=6,
+    requirement="R6",
+    milestone=3,
+    name="A command whose worker is not running does not block the next",
+)
+def a_line_without_a_worker_blocks_nothing(scene: Scene) -> None:
+    """The server does not depend on the workers: they may start after the clients, and a line
+    that none of them answers does not block the next.
+    """
+    programs = system(scene, SERVER)
+    if isinstance(programs, Together) and len(programs.workers) > 1:
+        programs.workers.pop().kill()
+    scene.note_step("gcd is not running")
+    for line in ("hello", some_command(scene, GCD)):
+        programs.tell(line)
+        programs.ask(some_command(scene, PRIME))
+
+
+@check(points=3, requirement="R6", milestone=3, name="Workers may connect after the client")
+def workers_may_come_last(scene: Scene) -> None:
+    """The server does not depend on the workers: they may start after the clients, and a line
+    that none of them answers does not block the next.
+    """
+    _ask_both(scene, system(scene, SERVER, workers_last=True))
+
+
+@check(points=8, requirement="R7", milestone=4, name="The client sends lines and prints answers")
+def client_sends_and_prints(scene: Scene) -> None:
+    """The client sends each typed line to client_inputs, and prints the messages from
+    client_outputs.
+    """
+    _check_carries(scene, system(scene, CLIENT))
+
+
+@check(points=5, requirement="R8", milestone=4, name="A second client prints the answer too")
+def every_client_gets_the_answer(scene: Scene) -> None:
+    """Several clients can be connected, and each prints the answers to all of them."""
+    programs = system(scene, CLIENT, CLIENT)
+    programs.ask(some_command(scene, working(scene, GCD, PRIME)[0]), everywhere=True)
+
+
+@check(
+    points=3,
+    requirement="R8",
+    milestone=4,
+    name="Two clients in turns have their commands answered",
+)
+def two_clients_ask_in_turns(scene: Scene) -> None:
+    """Several clients can be connected, and each prints the answers to all of them."""
+    programs = system(scene, CLIENT, CLIENT, *{*working(scene, SERVER, CLIENT)} - {CLIENT})
+    for k in range(4):
+        programs.ask(some_command(scene, working(scene, GCD, PRIME)[0]), client=k % 2)
+
+
+@check(points=4, requirement="R10", milestone=4, name="Twenty commands in a row are all answered")
+def many_commands_in_a_row(scene: Scene) -> None:
+    """The programs run until they are stopped, and answer any number of commands."""
+    insist_on_who_binds(scene)
+    programs = system(scene, *dict.fromkeys([SERVER, *working(scene, *ROLES)]))
+    for _ in range(10):
+        _ask_both(scene, programs)
+
+
+@check(points=2, requirement="R9", milestone=4, name="The client works with the grader's server")
+def client_works_with_the_reference(scene: Scene) -> None:
+    """The programs use the task's socket types and plain text, and only the server binds, so
+    they work with those of other authors.
+    """
+    insist_on_who_binds(scene)
+    check_alone(CLIENT, scene)
+
+
+@check(
+    points=2,
+    requirement="R9",
+    milestone=3,
+    name="The server works with the grader's client and workers",
+)
+def server_works_with_the_reference(scene: Scene) -> None:
+    """The programs use the task's socket types and plain text, and only the server binds, so
+    they work with those of other authors.
+    """
+    insist_on_who_binds(scene)
+    check_alone(SERVER, scene)
