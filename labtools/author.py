@@ -14,10 +14,11 @@ from labtools.grading.harness.pictures import Box, RingPicture, RowsPicture
 from labtools.grading.harness.program import HOST, Program
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.tcp import TcpPeer
-from labtools.grading.harness.trace import GRADER
+from labtools.grading.harness.trace import GRADER, show_bytes
 from labtools.grading.harness.udp import Datagram, UdpPeer, UdpRelay
 from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe, expect, require
 from labtools.grading.harness.wire import Recorder as TcpRelay
+from labtools.grading.harness.wire import Segment
 from labtools.waiting import pass_time
 
 __all__ = [
@@ -41,6 +42,7 @@ __all__ = [
     "expect",
     "failure",
     "require",
+    "show_bytes",
     # Peers and relays
     "Caller",
     "GrpcPeer",
@@ -59,6 +61,7 @@ __all__ = [
     "Record",
     "RingPicture",
     "RowsPicture",
+    "Segment",
     # Linearizability
     "FOREVER",
     "IMPOSSIBLE",

@@ -17,13 +17,14 @@ _MOVED = {
     "checks.lab01_dialects": "checks.lab01.habits",
     "checks.lab01_peers": "checks.lab01.peers checks.lab01.protocol checks.lab01.played_client "
     "checks.lab01.played_server",
-    "checks.lab02": "checks.lab02.checks",
-    "checks.lab02_peers": "checks.lab02.peers",
+    "checks.lab02": "checks.lab02.client checks.lab02.workers checks.lab02.habits",
+    "checks.lab02_peers": "checks.lab02.peers checks.lab02.habits",
     "checks.lab03": "checks.lab03.workers checks.lab03.broker checks.lab03.habits",
     "checks.lab03_peers": "checks.lab03.peers",
     "checks.lab03_systems": "checks.lab03.systems",
-    "checks.lab04": "checks.lab04.checks",
-    "checks.lab04_peers": "checks.lab04.peers",
+    "checks.lab04": "checks.lab04.client checks.lab04.server checks.lab04.several_clients "
+    "checks.lab04.habits",
+    "checks.lab04_peers": "checks.lab04.peers checks.lab04.messages checks.lab04.watched_client",
     "checks.launching": "checks.habits files retired",
     "checks.lab05": "checks.lab05.commands checks.lab05.fingers checks.lab05.keys"
     " checks.lab05.handoffs",

@@ -10,7 +10,7 @@ from labtools.grading.checks import primes
 from labtools.grading.checks.habits import FIXED_PORT
 from labtools.grading.checks.lab01.played_server import RawServer
 from labtools.grading.checks.lab01.protocol import DATA, START
-from labtools.grading.checks.lab02.checks import used_names
+from labtools.grading.checks.lab02.habits import used_names
 from labtools.grading.checks.lab02.peers import Dialect, results
 from labtools.grading.harness.protos import Services, fill, unfold
 from labtools.grading.judge import without_folders

@@ -49,6 +49,13 @@ def test_the_picture_marks_the_pieces_that_are_out_of_place():
     assert [(box.text, box.marked) for box in boxes] == [("1", False), ("1", True), ("?", True)]
 
 
+def test_the_evidence_is_the_messages_of_the_due_piece_and_of_the_one_in_its_place():
+    sent = [up(START), up(START), up(FIRST), up(FIRST), up(SECOND)]
+    saved = Saved(receiver="client", name="a", pieces=[b"ab", b"cd"], found=b"abab")
+    unsafe = invariants.acknowledged_files_are_whole(History([*sent, saved]))
+    assert unsafe.evidence == [*sent[2:], saved]
+
+
 @pytest.mark.parametrize(
     "rest, is_skipped",
     [

@@ -3,6 +3,7 @@
 That is a guess, so a teacher's lab, which can hand out its .proto, does not need it.
 """
 
+from labtools.grading.harness.grpc_relay import serve
 from labtools.grading.harness.protos import UNSIGNED, fill, flat, show, status_of, unfold
 
-__all__ = ["UNSIGNED", "fill", "flat", "show", "status_of", "unfold"]
+__all__ = ["UNSIGNED", "fill", "flat", "serve", "show", "status_of", "unfold"]

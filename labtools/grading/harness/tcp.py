@@ -55,6 +55,12 @@ class TcpPeer:
         """Tell whether the server ends the connection within this time."""
         return bool(wait(self._read, timeout=timeout))
 
+    def half_close(self) -> None:
+        """Tell the server that no more will be sent, and keep the connection open for replies."""
+        self._step("closes its sending side", "half-close")
+        with contextlib.suppress(OSError):  # the server has reset it
+            self._socket.shutdown(socket.SHUT_WR)
+
     def close(self, reset: bool = False) -> None:
         """End the connection, perhaps as a crashed client does."""
         self._step(*(("resets its connection", "reset") if reset else ("closes", "close")))

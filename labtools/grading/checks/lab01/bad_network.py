@@ -57,10 +57,12 @@ class Schedule:
         self.pieces: dict[int, bytes] = {}  # that the client has sent, by seqno
         network = scene.network
         self._held: Fault = network.hold(
-            lambda datagram: self._fate(datagram) == "hold", f"some datagrams of {lane} are late"
+            lambda datagram: self._fate(datagram) == "hold",
+            f"late datagrams to and from the {lane}",
         )
         network.lose(
-            lambda datagram: self._fate(datagram) == "lose", f"some datagrams of {lane} are lost"
+            lambda datagram: self._fate(datagram) == "lose",
+            f"lost datagrams to and from the {lane}",
         )
 
     def _fate(self, datagram: Datagram) -> str:

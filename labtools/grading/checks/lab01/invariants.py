@@ -66,7 +66,7 @@ def acknowledged_files_are_whole(history: History) -> Unsafe | None:
             f"{saved.name} has the {len(sent)} bytes of the file that was sent",
             f"it has {len(found)} bytes, of which the first {same} are right",
             saved.sender,
-            evidence=[*_duplicates(_sent_by(history, saved.receiver))[:3], saved],
+            evidence=[*_carriers(history, saved, same), saved],
             picture=_picture(saved),
         )
     return None
@@ -159,6 +159,20 @@ def _duplicates(datagrams: list[Datagram]) -> list[Datagram]:
     first: dict[bytes, Datagram] = {}
     arrived = (each for each in datagrams if not each.lost)
     return [each for each in arrived if first.setdefault(each.data, each) is not each]
+
+
+def _carriers(history: History, saved: Saved, right: int) -> list[Datagram]:
+    """Return the messages with the piece that is due after the right bytes, or that is there."""
+    pieces, begin = [], 0
+    for piece in saved.pieces:
+        if begin + len(piece) > right:
+            pieces.append(piece)
+            break
+        begin += len(piece)
+    pieces += [piece for piece in saved.pieces if piece and saved.found.startswith(piece, begin)]
+    sent = _sent_by(history, saved.receiver)
+    carriers = [each for each in sent if not each.lost and each.data.endswith(tuple(pieces))]
+    return (carriers or _duplicates(sent))[-5:]
 
 
 def _picture(saved: Saved) -> RowsPicture | None:

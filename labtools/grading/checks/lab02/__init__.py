@@ -2,7 +2,7 @@
 
 from labtools.author import Lab, Signs
 from labtools.grading.checks.habits import CLIENT_NAMES, SERVER_NAMES
-from labtools.grading.checks.lab02.checks import gate
+from labtools.grading.checks.lab02.habits import gate
 
 lab = Lab(
     "2",

@@ -1,30 +1,30 @@
-"""Lab 2: start server and client, read the client's results, and learn their messages."""
+"""Lab 2: start server and client, read the client's results, and ask as it does."""
 
 import contextlib
 import re
 import select
 import socket
 import struct
-import time
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import dataclass, field
 
 from labtools.author import (
     GRADER,
     HOST,
     Failed,
     Program,
+    Record,
     Scene,
     TcpRelay,
     Unobservable,
     failure,
-    require,
+    pass_time,
+    show_bytes,
     wait,
     wait_for,
 )
 from labtools.grading.checks import primes
-from labtools.grading.checks.habits import CLIENT_FORMS, SERVER_FORMS, Role, attempt, sources
-from labtools.grading.harness import patience
-from labtools.grading.harness.trace import show_bytes as show
+from labtools.grading.checks.habits import CLIENT_FORMS, SERVER_FORMS, Role, sources
+from labtools.grading.checks.lab02.invariants import Answer, Question
 
 PORT = 5555
 SERVER = Role("server", SERVER_FORMS, (PORT,))
@@ -46,13 +46,18 @@ def results(output: str, numbers: list[int] = primes.TWELVE) -> list[bool | None
         return found
     lines = [v for line in text.splitlines() if (v := primes.verdict(line)) is not None]
     tokens = [t.lower() in ("true", "1") for t in re.findall(r"\b(true|false|0|1)\b", text, re.I)]
-    listed = tokens if len(tokens) == 12 else max(lines, tokens, key=len)
-    return listed[-12:] if len(listed) >= 12 else found
+    listed: list[bool] = tokens if len(tokens) == 12 else max(lines, tokens, key=len)
+    return [*listed[-12:]] if len(listed) >= 12 else found
+
+
+def wrong_among(numbers: list[int], found: list[bool | None]) -> list[int]:
+    """Return the numbers whose verdict is wrong or missing."""
+    return [n for n, said in zip(numbers, found, strict=True) if said != primes.is_prime(n)]
 
 
 @dataclass
 class Dialect:
-    """The messages that a student has chosen. Bytes are kept as Latin-1 text, for JSON."""
+    """The messages that a student has chosen. Bytes are kept as Latin-1 text."""
 
     packing: str = ""  # a format of `struct`, or "" for decimal digits
     before: str = ""
@@ -74,14 +79,23 @@ class Dialect:
         return reply.decode("latin-1")
 
 
+@dataclass
+class Habits:
+    """What the gate has seen of the two programs."""
+
+    pair_works: bool = False
+    sends_one_message: bool = False  # with all twelve numbers
+    dialect: Dialect | None = None  # None: only the student's client can ask the server
+
+
 class Server:
     """The submission's server, running."""
 
-    def __init__(self, scene: Scene):
+    def __init__(self, scene: Scene) -> None:
         self.scene, self.port = scene, scene.new_port()
         self.program = SERVER.listen(scene, self.port)
-        learned = scene.learned.get("dialect")
-        self.dialect = Dialect(**learned) if learned else None
+        self.program.port = self.port
+        self.dialect = scene.known(Habits).dialect
 
     def connect(self, lane: str = f"{GRADER} as idle client") -> socket.socket:
         """Open a connection and send nothing."""
@@ -116,7 +130,7 @@ class Run:
         numbers: replace the task's twelve in its source, if they stand there.
     """
 
-    def __init__(self, server: Server, numbers: list[int], relay: TcpRelay | None = None):
+    def __init__(self, server: Server, numbers: list[int], relay: TcpRelay | None = None) -> None:
         scene = server.scene
         code = b"".join(path.read_bytes() for path in sources(scene.folder))
         can_change = sum(b"%d" % number in code for number in primes.TWELVE) > 6
@@ -134,7 +148,7 @@ class Run:
     def wait(self) -> None:
         """Wait until the client ends, or no more messages pass."""
         programs, count = (self.client, self.server.program), 0
-        busy = NUMBER_TIME if self.numbers == primes.TWELVE else patience.BUSY_TIME
+        busy = NUMBER_TIME if self.numbers == primes.TWELVE else 0.0  # or the usual time
 
         def goes_on() -> bool:
             return len(self.relay.pieces) > count or not self.client.running
@@ -162,7 +176,7 @@ class Run:
 class LearnedClient:
     """Asks the server for any number, with messages like those that its client has sent."""
 
-    def __init__(self, server: Server, dialect: Dialect, lane: str = f"{GRADER} as client"):
+    def __init__(self, server: Server, dialect: Dialect, lane: str = f"{GRADER} as client") -> None:
         self.server, self.dialect, self.lane = server, dialect, lane
         self.scene, self.program = server.scene, server.program
         self.answers = 0
@@ -173,21 +187,28 @@ class LearnedClient:
         return [known.get(shape, primes.verdict(shape)) for shape in self.shapes(numbers, pause)]
 
     def shapes(self, numbers: list[int], pause: float = 0.0) -> list[str]:
-        self.scene.note_step(f"connect, ask for {numbers}, and disconnect")
+        asked = numbers if len(numbers) <= 12 else f"{len(numbers)} numbers"
+        self.scene.note_step(f"connect, ask for {asked}, and disconnect")
         found = []
         for group in [[n] for n in numbers] if self.dialect.connects_anew else [numbers]:
             with self.server.connect(self.lane) as sock:
                 for number in group:
-                    self._send(sock, self.dialect.request(number))
+                    self._ask(sock, number)
                     found.append(self._receive(sock, number))
-                    time.sleep(pause)
+                    pass_time(pause)
                 if self.dialect.farewell:
                     self._send(sock, self.dialect.farewell.encode("latin-1"))
                     self._read(sock, 0.05)
         return found
 
-    def _send(self, sock: socket.socket, data: bytes) -> None:
-        self.scene.trace.message(self.lane, self.program.lane, show(data))
+    def _ask(self, sock: socket.socket, number: int) -> None:
+        question = self.scene.history.add(Question(number, sender=self.lane))
+        self._send(sock, self.dialect.request(number), question)
+
+    def _send(self, sock: socket.socket, data: bytes, record: Record | None = None) -> None:
+        event = self.scene.trace.message(self.lane, self.program.lane, show_bytes(data))
+        if record:
+            record.events.append(event)
         with contextlib.suppress(OSError):  # the missing answer shows it
             sock.sendall(data)
 
@@ -201,7 +222,7 @@ class LearnedClient:
     def _receive(self, sock: socket.socket, number: int) -> str:
         """Return a reply's shape: everything until it equals a known one, or until a pause."""
         wait(lambda: select.select([sock], [], [], 0.02)[0], self.program, idle=PAUSE_TIME)
-        reply = shape = b""
+        reply, shape = b"", ""
         while shape not in self.dialect.replies and len(reply) < 4096:
             if not (data := self._read(sock, 0.1)):
                 break
@@ -209,13 +230,21 @@ class LearnedClient:
             shape = self.dialect.shape(number, reply)
         if not reply:
             raise failure(f"an answer to {number}", "none", self.program)
-        self.scene.trace.message(self.program.lane, self.lane, show(reply))
+        answer = Answer(
+            number,
+            reply,
+            self.dialect.replies.get(shape),
+            sender=self.program.lane,
+            receiver=self.lane,
+        )
+        answer.events.append(self.scene.trace.message(answer.sender, self.lane, show_bytes(reply)))
+        self.scene.history.add(answer)
         self.answers += 1
         return shape
 
 
 def client_connects(scene: Scene, host: str = HOST) -> tuple[Program, socket.socket]:
-    """Start the client with the judge as its server; return it with its connection."""
+    """Start the client with the grader as its server; return it with its connection."""
     port = scene.new_port()
     with socket.create_server((host, port)) as listener:
         client = CLIENT.start(scene, port, host=host)
@@ -223,48 +252,3 @@ def client_connects(scene: Scene, host: str = HOST) -> tuple[Program, socket.soc
         wait_for(lambda: select.select([listener], [], [], 0)[0], expected, client, idle=3)
         scene.trace.message(client.lane, f"{GRADER} as server", "connect")
         return client, scene.enter_context(listener.accept()[0])
-
-
-def dialects_of(run: Run) -> list[Dialect]:
-    """Return the dialects that fit what the client has sent."""
-    requests = [up for up, _ in run.relay.exchanges()]
-    farewell = b"".join(requests[12:]).decode("latin-1")
-    found = []
-    for packing in ("", *PACKINGS):
-        first = Dialect(packing).number(run.numbers[0])
-        around = [part.decode("latin-1") for part in requests[0].split(first)]
-        if len(around) == 2 and len(requests) > 6:
-            dialect = Dialect(packing, *around, farewell, run.relay.connections > 6)
-            if all(dialect.request(n) == up for n, up in zip(run.numbers, requests, strict=False)):
-                found.append(dialect)
-    return found
-
-
-def learn_dialect(scene: Scene) -> None:
-    """Note how the judge can ask the server: as its client does, or else in a common way."""
-    candidates = [Dialect(after="\n"), Dialect(">q"), Dialect(">i")]
-
-    def watch(scene: Scene) -> None:
-        run = Run(Server(scene), primes.easy(scene.random, 12)).finish()
-        scene.learned["pair works"] = True
-        scene.learned["one message"] = len(run.relay.exchanges()) <= 6
-        candidates[:] = dialects_of(run)[:1]
-
-    def probe(scene: Scene) -> None:
-        dialect = candidates.pop(0)
-        client = LearnedClient(Server(scene), dialect)
-        try:
-            shapes = client.shapes([7, 8, 100_003, 100_000])
-        except Failed:
-            if client.answers == 1 and not dialect.connects_anew:  # one answer for a connection
-                candidates.insert(0, replace(dialect, connects_anew=True))
-            raise
-        fits = shapes[:2] == shapes[2:] and shapes[0] != shapes[1]
-        require(fits, "one reply for primes, and one for other numbers", shapes)
-        dialect.replies = {shapes[0]: True, shapes[1]: False}
-        scene.learned["dialect"] = asdict(dialect)
-
-    if CLIENT.works(scene):
-        attempt(scene, watch)
-    while candidates and (failed := attempt(scene, probe)) and not failed.certain:
-        pass

@@ -1,0 +1,165 @@
+"""The checks of the client, and of the verdicts."""
+
+import contextlib
+import re
+import select
+
+from labtools.author import (
+    GRADER,
+    Failed,
+    Program,
+    Scene,
+    TcpRelay,
+    check,
+    require,
+    show_bytes,
+    wait,
+    wait_for,
+)
+from labtools.grading.checks import primes
+from labtools.grading.checks.habits import OTHER_HOST, check_command_lines
+from labtools.grading.checks.lab02.peers import (
+    CLIENT,
+    SERVER,
+    Dialect,
+    Habits,
+    Run,
+    Server,
+    client_connects,
+    results,
+    wrong_among,
+)
+
+
+@check(points=5, requirement="R11", milestone=1, name="Both programs take the task's arguments")
+def command_lines(scene: Scene) -> None:
+    """The programs are started as server.py PORT and client.py HOST:PORT, with any port and
+    host.
+    """
+    trials = {SERVER: Server, CLIENT: lambda scene: client_connects(scene, OTHER_HOST)}
+    check_command_lines(scene, trials)
+
+
+@check(
+    points=16,
+    requirement="R2",
+    milestone=2,
+    name="The client prints the right result for each of the twelve numbers",
+)
+def client_prints_all_results(scene: Scene) -> None:
+    """The client prints the server's verdict on each of the twelve numbers, then ends."""
+    server = Server(scene)
+    run = Run(server, primes.TWELVE).finish()
+    wrong = wrong_among(primes.TWELVE, run.results())
+    if wrong or run.client.running:
+        seen = f"wrong or missing for {wrong}" if wrong else "the client does not end"
+        raise run.failure("the right result for each of the twelve numbers, then the end", seen)
+    replies = {down for _, down in run.relay.exchanges()[:12]}
+    if len(replies) == 1 and not scene.known(Habits).sends_one_message:
+        raise run.failure("the server decides", f"it always answers {show_bytes(replies.pop())}")
+    if server.dialect:
+        server.program.stop()
+        _check_results_are_the_servers(Server(scene), server.dialect)
+
+
+def _check_results_are_the_servers(server: Server, dialect: Dialect) -> None:
+    scene, prime = server.scene, primes.TWELVE[0]
+    relay = TcpRelay(scene, server.port, cut_after=2)
+    relay.replaced = dialect.number(prime), dialect.number(prime + 1)
+    scene.note_step(f"change {prime} to {prime + 1} on its way to the server")
+    scene.trace.fault(server.program.lane, f"gets {prime + 1} for {prime}")
+    run = Run(server, primes.TWELVE, relay)
+    wait(lambda: run.results()[0] is not None, run.client)
+    if run.results()[0] and relay.pieces and relay.replaced[1] in relay.pieces[0][1]:
+        raise run.failure("the client prints the server's verdict", "it prints its own")
+
+
+@check(
+    points=8, requirement="R1", milestone=2, name="A number is sent when the one before is answered"
+)
+def numbers_go_one_by_one(scene: Scene) -> None:
+    """The client sends its numbers over TCP one at a time, each after the answer to the one
+    before.
+    """
+    server = Server(scene)
+    relay = TcpRelay(scene, server.port, delay=0.03)  # a client that does not wait gets ahead
+    run = Run(server, primes.easy(scene.random, 12), relay).finish()
+    if (count := len(relay.exchanges())) < 10:  # a number or two too few is not the point here
+        expected = "each number is sent after the answer to the one before"
+        raise run.failure(expected, f"twelve numbers in {count} exchanges")
+
+
+def ask_others(scene: Scene, numbers: list[int]) -> None:
+    server = Server(scene)
+    if wrong := wrong_among(numbers, server.ask(numbers)):
+        expected = "; ".join(map(primes.sentence, wrong))
+        seen = f"another answer for {wrong}"
+        raise Failed(expected, seen, server.program.lane, certain=bool(server.dialect))
+
+
+@check(
+    points=9,
+    requirement="R4",
+    milestone=2,
+    name="The server is right about small numbers and squares of primes",
+)
+def other_numbers_are_right(scene: Scene) -> None:
+    """The server decides whether each number is prime, and sends the verdict back."""
+    ask_others(scene, primes.tricky(scene.random))
+
+
+@check(points=0, requirement="R5", milestone=2, name="1 is not prime")
+def one_is_not_prime(scene: Scene) -> None:
+    """The number 1 is not prime."""
+    ask_others(scene, [*primes.easy(scene.random, 11), 1])
+
+
+def _hang_up(scene: Scene) -> Program:
+    """Take the client's first message, and go away without an answer."""
+    client, sock = client_connects(scene)
+    expected = "the client sends a number"
+    with sock, contextlib.suppress(OSError):
+        wait_for(lambda: select.select([sock], [], [], 0)[0], expected, client)
+        require(data := sock.recv(4096), expected, client.tail())
+        scene.trace.message(client.lane, f"{GRADER} as server", show_bytes(data))
+    scene.note_step("close the connection without an answer")
+    scene.trace.fault(client.lane, "connection cut")
+    return client
+
+
+@check(points=5, requirement="R3", milestone=1, name="The client ends if there is no server")
+def client_ends_without_a_server(scene: Scene) -> None:
+    """The client ends if no server is there, or if the server goes away at any time. It prints
+    no verdict that it has not received.
+    """
+    if not scene.known(Habits).pair_works:
+        _hang_up(scene).stop()  # a client that does nothing ends too
+    client = CLIENT.start(scene, scene.new_port())
+    wait_for(lambda: client.ends(0), "the client ends: there is no server", client, idle=6)
+
+
+@check(points=5, requirement="R3", milestone=1, name="The client ends when the server goes away")
+def client_ends_when_the_server_goes(scene: Scene) -> None:
+    """The client ends if no server is there, or if the server goes away at any time. It prints
+    no verdict that it has not received.
+    """
+    if (habits := scene.known(Habits)).pair_works and not habits.sends_one_message:
+        server = Server(scene)
+        relay = TcpRelay(scene, server.port, cut_after=scene.random.randint(3, 5))
+        run = Run(server, primes.easy(scene.random, 12), relay)
+        scene.note_step("cut the connection after a few answers")
+        run.wait()
+        require(relay.is_cut, "the client asks for several numbers", run.client.tail())
+        client, numbers = run.client, run.numbers
+        unanswered = numbers[sum(bool(reply) for _, reply in relay.exchanges()) :]
+    else:
+        client, numbers, unanswered = _hang_up(scene), primes.TWELVE, primes.TWELVE
+    wait_for(lambda: client.ends(0), "the client ends when the server goes", client, idle=4)
+    # Most such clients take an empty read for "no", and end only when a later send fails.
+    invented = any(re.search(rf"\b{n} is not (a )?prime", client.out) for n in unanswered)
+    last = results(client.out, numbers)[-1]
+    require(
+        last is None and not invented,
+        "no result for a number that was never answered",
+        client.tail(),
+    )

@@ -1,0 +1,97 @@
+"""The gate of lab 2. The student chooses the messages, so it learns them from the client."""
+
+import ast
+import contextlib
+from dataclasses import replace
+from pathlib import Path
+
+from labtools.author import Failed, Scene, require
+from labtools.grading.checks import primes
+from labtools.grading.checks.habits import attempt, note_broken, sources
+from labtools.grading.checks.lab02.peers import (
+    CLIENT,
+    PACKINGS,
+    SERVER,
+    Dialect,
+    Habits,
+    LearnedClient,
+    Run,
+    Server,
+    client_connects,
+)
+
+
+def gate(scene: Scene) -> None:
+    """The server listens, or the client connects."""
+    of_server, of_client = SERVER.learn(scene, Server), CLIENT.learn(scene, client_connects)
+    if of_server and of_client:
+        raise of_server
+    if SERVER.works(scene):
+        learn_dialect(scene)
+    note_broken(scene, [SERVER, CLIENT])
+
+
+def dialects_of(run: Run) -> list[Dialect]:
+    """Return the dialects that fit what the client has sent."""
+    requests = [up for up, _ in run.relay.exchanges()]
+    farewell = b"".join(requests[12:]).decode("latin-1")
+    found = []
+    for packing in ("", *PACKINGS):
+        first = Dialect(packing).number(run.numbers[0])
+        around = [part.decode("latin-1") for part in requests[0].split(first)]
+        if len(around) == 2 and len(requests) > 6:
+            dialect = Dialect(packing, around[0], around[1], farewell, run.relay.connections > 6)
+            if all(dialect.request(n) == up for n, up in zip(run.numbers, requests, strict=False)):
+                found.append(dialect)
+    return found
+
+
+def learn_dialect(scene: Scene) -> None:
+    """Note how the grader can ask the server: as its client does, or else in a common way."""
+    habits = scene.known(Habits)
+    candidates = [Dialect(after="\n"), Dialect(">q"), Dialect(">i")]
+
+    def watch(scene: Scene) -> None:
+        run = Run(Server(scene), primes.easy(scene.random, 12)).finish()
+        habits.pair_works = True
+        habits.sends_one_message = len(run.relay.exchanges()) <= 6
+        candidates[:] = dialects_of(run)[:1]
+
+    def probe(scene: Scene) -> None:
+        dialect = candidates.pop(0)
+        client = LearnedClient(Server(scene), dialect)
+        try:
+            shapes = client.shapes([7, 8, 100_003, 100_000])
+        except Failed:
+            if client.answers == 1 and not dialect.connects_anew:  # one answer for a connection
+                candidates.insert(0, replace(dialect, connects_anew=True))
+            raise
+        fits = shapes[:2] == shapes[2:] and shapes[0] != shapes[1]
+        require(fits, "one reply for primes, and one for other numbers", shapes)
+        dialect.replies = {shapes[0]: True, shapes[1]: False}
+        habits.dialect = dialect
+
+    if CLIENT.works(scene):
+        attempt(scene, watch)
+    while candidates and (failed := attempt(scene, probe)) and not failed.certain:
+        pass
+
+
+def used_names(folder: Path) -> set[str]:
+    """Return the full names of what the programs import and also use, such as threading.Thread."""
+    names = set()
+    for path in sources(folder):
+        with contextlib.suppress(SyntaxError, ValueError, OSError):  # a draft beside the server
+            nodes = list(ast.walk(ast.parse(path.read_bytes())))
+            imported: dict[str, str] = {}
+            starred = []
+            for node in (n for n in nodes if isinstance(n, ast.Import | ast.ImportFrom)):
+                module = f"{node.module}." if isinstance(node, ast.ImportFrom) else ""
+                imported |= {a.asname or a.name: module + a.name for a in node.names}
+                starred += [module] * (node.names[0].name == "*")
+            for use in (n for n in nodes if isinstance(n, ast.Name | ast.Attribute)):
+                first, dot, rest = ast.unparse(use).partition(".")
+                unknown = [module + first for module in ("", *starred)]
+                origins = [imported[first]] if first in imported else unknown
+                names |= {origin + dot + rest for origin in origins}
+    return names

@@ -1,0 +1,50 @@
+"""What the record of any check of lab 2 can prove: an answer that belongs to another client."""
+
+import re
+from dataclasses import dataclass
+
+from labtools.author import History, Record, Unsafe, show_bytes
+
+MIXED = "answers that are mixed up between clients"
+_VERDICT = re.compile(rb"\D*(\d{4,}) is (?:not )?(?:a )?prime\D*")
+
+
+@dataclass(eq=False)
+class Question(Record):
+    """A number that a client of the grader has sent."""
+
+    number: int
+
+
+@dataclass(eq=False)
+class Answer(Record):
+    """The reply that followed a question. `verdict` is None unless it has a known form."""
+
+    number: int
+    reply: bytes
+    verdict: bool | None
+
+
+def answers_are_the_clients_own(history: History) -> Unsafe | None:
+    """No reply is about another client's number, and a number has one verdict for all clients."""
+    questions = history.of(Question)
+    first: dict[int, Answer] = {}
+    out_of_step = set()  # clients with a reply that may have left a rest for the next one
+    for answer in history.of(Answer):
+        client, shown = answer.receiver, show_bytes(answer.reply)
+        own = {each.number for each in questions if each.sender == client}
+        expected = f"the {client} gets the answer to its own number, {answer.number}"
+        for named in filter(None, map(_VERDICT.fullmatch, answer.reply.splitlines())):
+            asked = [each for each in questions if each.number == int(named[1])]
+            if asked and asked[-1].number not in own:
+                seen = f"`{show_bytes(named[0])}`, which the {asked[-1].sender} has asked for"
+                return Unsafe(expected, seen, answer.sender, evidence=[asked[-1], answer])
+        if answer.verdict is None:
+            out_of_step.add(client)
+        elif client not in out_of_step:
+            earlier = first.setdefault(answer.number, answer)
+            if earlier.verdict != answer.verdict and earlier.receiver != client:
+                other = f"the {earlier.receiver} got `{show_bytes(earlier.reply)}`"
+                seen = f"`{shown}`, but for the same number {other}"
+                return Unsafe(expected, seen, answer.sender, evidence=[earlier, answer])
+    return None

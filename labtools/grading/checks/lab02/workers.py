@@ -1,0 +1,218 @@
+"""The checks of the server's workers: several at once, none lost, all stopped."""
+
+import functools
+
+import psutil
+
+from labtools.author import (
+    GRADER,
+    Failed,
+    Program,
+    Scene,
+    TcpPeer,
+    Unobservable,
+    check,
+    failure,
+    require,
+    wait,
+)
+from labtools.grading.checks import primes
+from labtools.grading.checks.lab02 import invariants
+from labtools.grading.checks.lab02.habits import used_names
+from labtools.grading.checks.lab02.peers import (
+    STOP_TIME,
+    LearnedClient,
+    Run,
+    Server,
+)
+
+_MOST_VISITS = 33  # clients of one kind, which are enough for any usual pool
+# How a client leaves. Some ways begin with an answer, so that a worker is waiting for more.
+_RESETS, _RESETS_EARLY = "reset after an answer", "reset before the answer"
+_HALF_CLOSES, _GOES = "close the sending side after an answer", "close without a word"
+
+
+@check(
+    points=11,
+    requirement="R9",
+    milestone=3,
+    name="A client that says nothing does not block the next one",
+)
+def two_clients_at_the_same_time(scene: Scene) -> None:
+    """The server serves at least two clients at the same time."""
+    server = Server(scene)
+    scene.note_step("connect a client that says nothing and stays")
+    with server.connect():
+        server.program.ends(0.2)  # a worker takes it
+        server.check_serves()
+
+
+@check(
+    points=8,
+    requirement="R9",
+    milestone=3,
+    name="Two clients at the same time each get their own answers",
+    invariants=[invariants.answers_are_the_clients_own],
+    outcome=invariants.MIXED,
+)
+def two_working_clients(scene: Scene) -> None:
+    """The server serves at least two clients at the same time."""
+    server, numbers = Server(scene), primes.easy(scene.random, 60)
+    if not server.dialect:
+        scene.note_step("let two clients ask at the same time")
+        runs = [Run(server, numbers[:12]) for _ in range(2)]
+        if runs[0].finish().results() != runs[1].finish().results():
+            raise runs[0].failure("both get the same results", runs[1].client.tail())
+        return
+    # What it says to one client alone is the measure, so a wrong test of primes does not count.
+    alone = dict(zip(numbers, server.ask(numbers), strict=True))
+    clients = [LearnedClient(server, server.dialect, f"{GRADER} as client {k}") for k in (1, 2)]
+    scene.note_step("let two clients ask at the same time: first slowly, then at full speed")
+    for count, pauses in ((6, (0.02, 0.03)), (30, (0.0, 0.0))):
+        lists = numbers[:count], numbers[-count:]
+        asks = [functools.partial(clients[k].ask, lists[k], pauses[k]) for k in (0, 1)]
+        first, second = scene.concurrently(*asks)
+        said = dict(zip(lists[0] + lists[1], first + second, strict=True))
+        wrong = [n for n, verdict in said.items() if verdict is None or verdict != alone[n]]
+        require(not wrong, "each client gets the answers to its own numbers", f"others for {wrong}")
+
+
+def _threads(server: Program) -> int:
+    try:
+        return sum(process.num_threads() for process in server.processes())
+    except psutil.NoSuchProcess:
+        return 0
+    except (psutil.Error, OSError) as error:
+        raise Unobservable(f"this system does not show the server's threads: {error}") from error
+
+
+def _pool_size(server: Program, most: int) -> int:
+    """Return no fewer than the server has workers, within a limit."""
+    try:
+        return min(_threads(server) or 20, most)
+    except Unobservable:
+        return 20
+
+
+@check(
+    points=7,
+    requirement="R8",
+    milestone=3,
+    name="The server still serves clients after many have disconnected",
+)
+def workers_go_on_to_the_next_client(scene: Scene) -> None:
+    """A worker serves a connection until the client leaves, then takes the next from the queue."""
+    server = Server(scene)
+    server.check_serves()
+    count = _pool_size(server.program, most=64)
+    scene.note_step("let more clients come, one after the other, than the server has threads")
+    for _ in range(count + 1):
+        server.check_serves()
+
+
+def _visit(server: Server, way: str) -> None:
+    """Connect, and leave in this way. Each visit waits for some answer, so that none pile up."""
+    scene, dialect, (number,) = server.scene, server.dialect, primes.easy(server.scene.random, 1)
+    client = TcpPeer(scene, server.program, f"{GRADER} as leaving client")
+    is_answered = dialect and not dialect.connects_anew and way in (_RESETS, _HALF_CLOSES)
+    if dialect and (is_answered or way == _RESETS_EARLY):
+        client.send(dialect.request(number))
+    if is_answered:
+        client.receive(1)
+    if way == _HALF_CLOSES:
+        client.half_close()
+    else:
+        client.close(reset=way != _GOES)
+    if dialect and not is_answered:
+        server.ask([number])
+
+
+@check(
+    points=6,
+    requirement="R8",
+    milestone=3,
+    name="Clients that reset their connections or just go cost no worker",
+    excused_by=workers_go_on_to_the_next_client,
+)
+def lost_clients_cost_no_worker(scene: Scene) -> None:
+    """A worker takes the next connection from the queue however its client has left: with a
+    reset, with a half-close, or without a word.
+    """
+    with scene.essential():
+        server = Server(scene)
+        server.check_serves()
+    count = _pool_size(server.program, _MOST_VISITS)
+    for way in scene.random.sample([_RESETS, _RESETS_EARLY, _HALF_CLOSES, _GOES], 4):
+        try:
+            for _ in range(count):
+                _visit(server, way)
+            server.check_serves()
+        except Failed as failed:
+            failed.expected = f"the server goes on serving after clients that {way}"
+            raise
+
+
+@check(
+    points=5,
+    requirement="R6",
+    milestone=3,
+    name="There are several worker threads before a client comes",
+)
+def workers_stand_ready(scene: Scene) -> None:
+    """The main thread starts several worker threads before it accepts the first connection."""
+    server = Server(scene)
+    if server.program.running and not _threads(server.program):
+        raise Unobservable("this system does not show the server's threads")
+    if not wait(lambda: _threads(server.program) >= 3, server.program, idle=1):
+        seen = f"threads, with the main one: {_threads(server.program)}"
+        raise failure("several workers before the first client", seen, server.program)
+    server.check_serves()
+
+
+@check(
+    points=4,
+    requirement="R7",
+    milestone=3,
+    name="Thread and Queue come from threading and multiprocessing",
+)
+def thread_and_queue_are_the_assigned_ones(scene: Scene) -> None:
+    """The workers are threading.Thread objects. The main thread passes each connection and its
+    address to them through a multiprocessing.Queue.
+    """
+    scene.note_step("read what the programs import and use")
+    names = used_names(scene.folder)
+    for module, kinds in (
+        ("threading", ("Thread",)),
+        ("multiprocessing", ("Queue", "get_context", "Manager")),
+    ):
+        is_used = any(name.startswith(f"{module}.") and name.endswith(kinds) for name in names)
+        require(is_used, f"{kinds[0]} from {module}", "the source does not use it", certain=True)
+    Server(scene).check_serves()
+
+
+def _check_stops(server: Program, expected: str) -> None:
+    require(server.running, "the server runs until Ctrl-C", server.tail())
+    server.press_ctrl_c()
+    if not server.ends(STOP_TIME):
+        raise failure(f"{expected} within {STOP_TIME:g} s", "", server)
+
+
+@check(points=7, requirement="R10", milestone=4, name="Ctrl-C stops the server")
+def ctrl_c_stops_the_server(scene: Scene) -> None:
+    """Ctrl-C ends the server and all its workers, also while a client is connected."""
+    working = Server(scene)
+    working.check_serves()
+    working.program.stop()  # a new one has no worker that has missed the end of its client
+    _check_stops(Server(scene).program, "the server ends")
+
+
+@check(
+    points=4, requirement="R10", milestone=4, name="Ctrl-C stops the server with a client connected"
+)
+def ctrl_c_stops_the_workers(scene: Scene) -> None:
+    """Ctrl-C ends the server and all its workers, also while a client is connected."""
+    server = Server(scene)
+    server.check_serves()
+    scene.note_step("connect a client that says nothing and stays")
+    with server.connect():
+        _check_stops(server.program, "with a client connected, the server and its workers end")

@@ -1,0 +1,158 @@
+"""The checks of the client: what it sends, and whether it prints the replies, right or wrong."""
+
+import functools
+import re
+from collections.abc import Callable
+
+from labtools.author import Scene, check, wait, wait_for
+from labtools.grading.checks import primes
+from labtools.grading.checks.habits import OTHER_HOST, check_command_lines
+from labtools.grading.checks.lab04.habits import check_connects, working_client
+from labtools.grading.checks.lab04.messages import (
+    in_order,
+    method_of,
+    parts,
+    some_words,
+    texts,
+    values,
+    verdicts,
+)
+from labtools.grading.checks.lab04.peers import CLIENT, SERVER, Server
+from labtools.grading.checks.lab04.watched_client import Client
+
+
+@check(points=5, requirement="R10", milestone=1, name="Both programs take the task's arguments")
+def command_lines(scene: Scene) -> None:
+    """The programs are started as server.py PORT and client.py HOST:PORT, with any port and
+    host.
+    """
+    connects = functools.partial(check_connects, host=OTHER_HOST)
+    check_command_lines(scene, {SERVER: Server, CLIENT: connects})
+
+
+_GOES_ON = "client_takes_command_after_command"  # charges a client that ends after one
+
+
+def _expect(client: Client, fact: Callable[[], object], expected: str) -> None:
+    if not wait(fact, *client.programs):
+        raise client.failure(expected)
+
+
+def _reverse(client: Client, text: str) -> None:
+    client.command(f"reverse {text}")
+    answers = [answer.strip() for answer in texts(client.replies) if answer.strip()]
+    if text not in map(str.strip, client.arguments) and text[::-1] not in answers:
+        raise client.failure(f"the client sends the text {text!r}")
+    expected = "the client prints the server's reply"
+    _expect(client, lambda: any(answer in client.output for answer in answers), expected)
+
+
+def _split(client: Client, words: list[str]) -> None:
+    client.command(f"split {' '.join(words)}")
+    text, delimiter, *_ = *in_order(method_of(client.scene, "split"), client.arguments), "", ""
+    got = [part for part in parts(client.replies) if part]
+    if words not in (text.split(delimiter or None), got):
+        raise client.failure(f"the client sends {' '.join(words)!r}, and a blank as the delimiter")
+    patterns = ["(?s)" + ".*".join(word for part in got for word in re.findall(r"\w+", part))]
+    # A client can print the number only if the reply has one.
+    if counts := [str(value) for value in values(client.replies) if str(value).isdigit()]:
+        patterns.append(rf"\b({len(words)}|{counts[0]})\b")
+    expected = "the client prints the number of parts and the parts from the server's reply"
+    _expect(client, lambda: got and all(re.search(p, client.output) for p in patterns), expected)
+
+
+def _isprime(client: Client, numbers: list[int]) -> None:
+    def are_sent() -> bool:
+        sent = map(int, re.findall(r"\d+", str(values(client.requests))))
+        is_over = len(verdicts(client.replies)) >= len(numbers) or all(c.done for c in client.calls)
+        return [n for n in sent if n] == numbers and is_over
+
+    def are_printed() -> bool:
+        pieces = re.split(r"\\n|[\n,;]|(?<=prime) (?=\d)", client.output)
+        printed, got = map(primes.verdict, pieces), verdicts(client.replies)
+        return bool(got) and all(verdict in printed for verdict in got)  # in this order
+
+    client.command(f"isprime {' '.join(map(str, numbers))}")
+    _expect(client, are_sent, f"the client sends the numbers {numbers}")
+    _expect(client, are_printed, "the client prints each of the server's answers")
+
+
+@check(
+    points=8,
+    requirement="R6",
+    milestone=1,
+    name="The client has a text reversed",
+    excused_by=_GOES_ON,
+)
+def client_reverses(scene: Scene) -> None:
+    """For reverse TEXT, the client calls reverse with the rest of the line, unchanged, and
+    prints the reply.
+    """
+    with scene.essential():
+        client = Client(scene, "reverse")
+        _reverse(client, "hello there!")
+    _reverse(client, " ".join(some_words(scene, 3)))
+
+
+@check(
+    points=2,
+    requirement="R6",
+    milestone=1,
+    name="The text may have capitals, several blanks and the names of commands",
+)
+def client_sends_the_whole_text(scene: Scene) -> None:
+    """For reverse TEXT, the client calls reverse with the rest of the line, unchanged, and
+    prints the reply.
+    """
+    _reverse(Client(scene, "reverse"), "See  reverse split isprime exit 12 reverse")
+
+
+@check(
+    points=8,
+    requirement="R7",
+    milestone=2,
+    name="The client has a text split at its blanks",
+    excused_by=_GOES_ON,
+)
+def client_splits(scene: Scene) -> None:
+    """For split TEXT, the client calls split with a blank as the delimiter, and prints the
+    number of parts and the parts.
+    """
+    with scene.essential():
+        client = Client(scene, "split")
+        _split(client, ["hello", "there!"])
+    _split(client, some_words(scene, scene.random.randint(4, 7)))
+
+
+@check(
+    points=8,
+    requirement="R8",
+    milestone=3,
+    name="The client asks for several numbers in one command",
+    excused_by=_GOES_ON,
+)
+def client_asks_for_primes(scene: Scene) -> None:
+    """For isprime N1 N2 ..., the client sends all the numbers to isprime, and prints each
+    answer.
+    """
+    with scene.essential():
+        client = Client(scene, "isprime")
+        _isprime(client, [2, 10, 5555, 14567])
+    _isprime(client, primes.easy(scene.random, 7))
+
+
+@check(points=5, requirement="R9", milestone=4, name="exit ends the client")
+def client_exits(scene: Scene) -> None:
+    """The client takes one command after the other, until exit ends it."""
+    client = working_client(scene)[0].program
+    scene.note_step("type in the client: exit")
+    client.type("exit")
+    wait_for(lambda: client.ends(0), "exit ends the client", client, idle=3)
+
+
+@check(points=5, requirement="R9", milestone=4, name="The client takes one command after the other")
+def client_takes_command_after_command(scene: Scene) -> None:
+    """The client takes one command after the other, until exit ends it."""
+    client, line = working_client(scene)
+    for k in range(12):
+        client.command(f"{line}{k}")

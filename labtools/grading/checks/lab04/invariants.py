@@ -1,0 +1,40 @@
+"""What the record of any check of lab 4 can prove: a reply that belongs to another client."""
+
+import re
+
+from labtools.author import Call, History, Unsafe
+from labtools.grading.checks.lab04.messages import texts, values
+
+MIXED = "answers that are mixed up between clients"
+# No server comes upon one of the grader's random words by itself, forwards or backwards.
+_WORD = re.compile(r"w\d+[a-z]{4}z")
+_VERDICT = re.compile(r"\D*(\d{4,}) is (?:not )?(?:a )?prime\D*")
+
+
+def replies_are_the_clients_own(history: History) -> Unsafe | None:
+    """No reply has a word, or is about a number, that only another client has sent."""
+    calls = history.of(Call)
+    # Replies are read first, so the request of each is among those that are read next.
+    told = [(call, each) for call in calls for each in _subjects(texts(list(call.replies)))]
+    askers: dict[str, dict[str, Call]] = {}
+    for call in history.of(Call):
+        sent = " ".join(map(str, values(list(call.requests))))
+        for subject in _WORD.findall(sent) + re.findall(r"\d{4,}", sent):
+            askers.setdefault(subject, {})[call.sender] = call
+    for call, subject in told:
+        if subject in askers and call.sender not in askers[subject]:
+            other = next(iter(askers[subject].values()))
+            return Unsafe(
+                f"the {call.sender} gets replies to its own requests only",
+                f"a reply of {call.method.name} about {subject}, which the {other.sender} has sent",
+                call.receiver,
+                evidence=[other, call],
+            )
+    return None
+
+
+def _subjects(replies: list[str]) -> list[str]:
+    """Return the words and numbers that these texts are certainly about."""
+    lines = [line for text in replies for line in text.splitlines()]
+    numbers = [verdict[1] for verdict in map(_VERDICT.fullmatch, lines) if verdict]
+    return numbers + [word for line in lines for word in _WORD.findall(f"{line} {line[::-1]}")]
