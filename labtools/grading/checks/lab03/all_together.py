@@ -7,7 +7,7 @@ import re
 from labtools.author import Program, Scene, check, failure, wait
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import Role
-from labtools.grading.checks.lab03.peers import CLIENT, GCD, NUDGE, POLL_TIME, PRIME, SERVER
+from labtools.grading.checks.lab03.peers import CLIENT, GCD, NUDGE, POLL_TIME, PRIME, SERVER, Habits
 from labtools.grading.checks.lab03.systems import Together, any_answer, working
 
 _EACH = 3  # commands of each client at the same time
@@ -25,13 +25,10 @@ def _commands(scene: Scene, workers: list[Role], count: int) -> list[str]:
 
 def _joined(scene: Scene, workers: list[Role]) -> Together:
     """Start all programs. Only now is a command typed again: a slow joiner may miss the first."""
-    # Programs that work alone, and not together, differ from the task in a way that costs there.
-    is_seen = all(role.works(scene) for role in (SERVER, CLIENT, *workers))
-    with contextlib.nullcontext() if is_seen else scene.essential():
-        programs = Together(scene, [CLIENT, CLIENT, *workers])
-        for client, worker in enumerate([workers[0], workers[-1]]):
-            command = f"isprime {5 + 2 * client}" if worker is PRIME else f"gcd 4 {6 + client}"
-            programs.ask(command, client, nudge=command)
+    programs = Together(scene, [CLIENT, CLIENT, *workers])
+    for client, worker in enumerate([workers[0], workers[-1]]):
+        command = f"isprime {5 + 2 * client}" if worker is PRIME else f"gcd 4 {6 + client}"
+        programs.ask(command, client, nudge=command)
     return programs
 
 
@@ -58,6 +55,21 @@ def _check_catches_up(programs: Together, client: Program, commands: list[str]) 
         raise failure(expected, f"{seen} until more lines were typed: it stays behind", client)
 
 
+def _check_conversation(scene: Scene, workers: list[Role]) -> None:
+    programs = _joined(scene, workers)
+    commands = _commands(scene, workers, 2 * _EACH + _UNHEARD)
+
+    def ask_all(client: int, own: list[str]) -> None:
+        for command in own:
+            programs.ask(command, client, nudge=NUDGE)
+
+    halves = commands[:_EACH], commands[_EACH : 2 * _EACH]
+    scene.concurrently(*(functools.partial(ask_all, k, own) for k, own in enumerate(halves)))
+    ask_all(0, commands[2 * _EACH :])
+    for client in reversed(programs.clients):
+        _check_catches_up(programs, client, commands)
+
+
 @check(
     points=6,
     requirement="R8",
@@ -75,15 +87,8 @@ def own_programs_answer_two_clients(scene: Scene) -> None:
     answers, at the latest when its next line is typed.
     """
     workers = working(scene, PRIME, GCD)
-    programs = _joined(scene, workers)
-    commands = _commands(scene, workers, 2 * _EACH + _UNHEARD)
-
-    def ask_all(client: int, own: list[str]) -> None:
-        for command in own:
-            programs.ask(command, client, nudge=NUDGE)
-
-    halves = commands[:_EACH], commands[_EACH : 2 * _EACH]
-    scene.concurrently(*(functools.partial(ask_all, k, own) for k, own in enumerate(halves)))
-    ask_all(0, commands[2 * _EACH :])
-    for client in reversed(programs.clients):
-        _check_catches_up(programs, client, commands)
+    together = scene.known(Habits).together
+    is_seen = all(role.works(scene) or role.name in together for role in (SERVER, CLIENT, *workers))
+    # Nothing excuses programs that the gate has never seen at work.
+    with contextlib.nullcontext() if is_seen else scene.essential():
+        _check_conversation(scene, workers)
