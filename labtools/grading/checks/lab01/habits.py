@@ -94,9 +94,11 @@ def learn_server(scene: Scene) -> None:
         first, *rest = client.pieces()
         client.replies(0.05)  # a repeated ack
         client.dialect = client.dialect._replace(data_step=int(client.any_ack(first)[1]) - 1)
+        begun = time.monotonic()
         client.deliver(rest)
         reached.append((2, client.dialect))
         sent = time.monotonic()
+        habits.ack_time = (sent - begun) / len(rest)
         require(client.gets_saved(), "a saved file", "none")
         reached.append((3, client.dialect))
         habits.save_time = SAVE_TIME if time.monotonic() - sent > 0.4 else DISK_TIME

@@ -73,10 +73,11 @@ class RawClient(Peer, Upload):
 
     def _insist(self, message: bytes, acked: Callable[[], _Ack | None]) -> _Ack | None:
         """Retry a message. If that is in vain, let the history show whether the server was slow."""
+        timeout = min(_TIMEOUT + 4 * self.habits.ack_time, 0.5)
         for retry in range(1 + RETRIES):
             if retry:
                 self.send(message)
-            if ack := wait(acked, timeout=_TIMEOUT):
+            if ack := wait(acked, timeout=timeout):
                 return ack
         sequence = [self.start, *self._messages]
         following = sequence[sequence.index(message) + 1 :] if message in sequence else []

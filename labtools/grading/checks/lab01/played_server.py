@@ -19,6 +19,7 @@ from labtools.grading.checks.lab01.protocol import (
 
 RETRY_TIME = 6.0  # s for a retry, where another check is about the timeout
 PICTURE_HEADER, PICTURE_SIZE = b"P6 160 160 255\n", 160 * 160 * 3  # in the format PPM
+_MOST_IN_VAIN = 40  # datagrams in a row that bring nothing new; some clients retry for ever
 _Message = re.Match[bytes]
 
 
@@ -102,14 +103,15 @@ class RawServer(Peer):
     def serve(self) -> list[_Message]:
         """Do as the task's server does until the client ends; return the stored data messages."""
         self.scene.note_step("store the awaited data, and acknowledge it and each duplicate")
-        taken = [self.start]
+        taken, in_vain = [self.start], 0
         self.ack(self.start)
-        for _ in range(self.size):  # a bound for a client that never ends
+        while in_vain < _MOST_IN_VAIN and len(taken) <= self.size + 1:
             if not (datagram := wait(self.listen, self.program, idle=RETRY_TIME)):
                 break
-            data = DATA.fullmatch(datagram)
+            data, in_vain = DATA.fullmatch(datagram), in_vain + 1
             if data and int(data[1]) == int(taken[-1][1]) + 1:
                 taken.append(data)
+                in_vain = 0
             if not data or len(taken) > 1:
                 self.ack(taken[-1] if data else self.start)
         note_end(self.scene, self.program)

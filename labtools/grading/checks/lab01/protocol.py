@@ -36,6 +36,7 @@ class Habits:
     dialect: Dialect = Dialect()  # the server's
     buf_size: int = 0
     acks_a_file: bool = False
+    ack_time: float = 0.0  # s; some servers sleep between messages
     saved_as: str = ""  # the name of a saved file, with "{}" for the stem of the name that was sent
     save_time: float = SAVE_TIME
     only_saving_fails: bool = False  # it saves nothing, but has sessions, as no mere echo has
