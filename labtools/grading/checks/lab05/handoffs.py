@@ -79,6 +79,7 @@ def keys_move_to_a_node_that_joins(scene: Scene) -> None:
         keys_move_to_a_node_that_joins,
         "keys_move_from_a_node_that_leaves",
         "removed_key_is_gone",
+        *_BASICS,
         "ring_of_one_works",
     ],
     invariants=[removed_keys_stay_away],
@@ -94,7 +95,7 @@ def moved_key_leaves_no_copy(scene: Scene) -> None:
         ring.expect("save", key, first)
     removed: list[str] = []
     for _ in range(2):
-        node = ring.grow()
+        node = _grow_or_explain(ring)
         own = _keys_of(ring, node, keys)
         ring.await_keys(node, own)
         for key in keys:
@@ -108,6 +109,15 @@ def moved_key_leaves_no_copy(scene: Scene) -> None:
         ring.shrink(node)
         for key in keys + removed:
             ring.expect(ring.reading, key, ring.owner(key), success=key in keys)
+
+
+def _grow_or_explain(ring: Ring) -> Node:
+    """Add a node. If that fails even in a ring without keys, nothing excuses the failure."""
+    try:
+        return ring.grow()
+    except Failed:
+        Ring(ring.scene, 2)
+        raise
 
 
 @check(

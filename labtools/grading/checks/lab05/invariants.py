@@ -10,7 +10,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
-from labtools.author import FOREVER, IMPOSSIBLE, Call, History, Record, Unsafe, can_be_ordered
+from labtools.author import FOREVER, IMPOSSIBLE, Call, History, Unsafe, can_be_ordered
 from labtools.grading.checks.lab05.answers import text_of
 from labtools.grading.checks.lab05.records import Change, Operation
 
@@ -84,7 +84,8 @@ class WrongAnswer:
             expected = f"the key {operation.key} {state} after {self.change}"
         seen = f"{operation} returned {answer}, though {', and '.join(story)}"
         seen += "" if self.rivals else f"\n{operation.way()}"
-        before: list[Record | None] = [write, self.change, *self.rivals[:2]]
+        written = write.evidence[:2] if write else []
+        before = [*written, self.change, *self.rivals[:2]]
         evidence = [*filter(None, before), *operation.evidence]
         picture = operation.picture()
         return Unsafe(expected, seen, operation.receiver, evidence=evidence, picture=picture)

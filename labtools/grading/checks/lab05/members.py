@@ -15,7 +15,7 @@ from labtools.author import (
     require,
     wait,
 )
-from labtools.grading.checks.lab05.answers import Result, ids_in, ports_in, replied
+from labtools.grading.checks.lab05.answers import Result, ids_in, ports_in, replied, text_of
 from labtools.grading.checks.lab05.client import Client, call_past
 from labtools.grading.checks.lab05.links import Links
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY, Habits
@@ -221,13 +221,15 @@ class Members:
     def _record(self, node: Node, began: float, is_join: bool) -> None:
         # A handoff that gets no reply counts as a crash, and a busy machine can be its cause.
         late = "DEADLINE_EXCEEDED", "CANCELLED", "UNAVAILABLE"
-        self.is_orderly &= not any(
-            not call.done or call.error in late
-            for call in self.calls_between_nodes(began)
-            if is_join or call.sender == node.lane
-        )
+        calls = self.calls_between_nodes(began)
+        calls = [call for call in calls if is_join or call.sender == node.lane]
+        self.is_orderly &= not any(not call.done or call.error in late for call in calls)
         change = Change(is_join, node.id, began, time.perf_counter(), sender=node.lane)
         self.scene.record(change, f"{change}, and all nodes know")
+        if calls:  # the longest is most likely the handoff
+            change.events += max(
+                calls, key=lambda it: len(text_of(it.requests + it.replies))
+            ).events
 
     def calls_between_nodes(self, since: float) -> list[Call]:
         calls = self.scene.history.of(Call)

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from labtools.author import Call, Record, RingPicture
-from labtools.grading.checks.lab05.answers import is_about
+from labtools.grading.checks.lab05.answers import is_about, text_of
 
 
 @dataclass(frozen=True)
@@ -51,7 +51,6 @@ class Operation(Record):
         kind: "save", "remove", "find" or "get".
         text: what a save has sent, or all values of the reply to a get.
         success: None if there was no answer, or a False that a failed call may have caused.
-        named: the numbers in the answer, among which should be the owner's id.
         calls: all that nodes have made to each other meanwhile.
         is_certain: `success` was read from a field, and not guessed from words.
         is_steady: no node was joining or leaving, and each had learned of the last that did.
@@ -65,7 +64,6 @@ class Operation(Record):
     returned: float
     success: bool | None = None
     text: str = ""
-    named: list[int] = field(default_factory=list)
     calls: list[Call] = field(default_factory=list)
     is_certain: bool = True
     is_steady: bool = True
@@ -76,19 +74,33 @@ class Operation(Record):
         """The calls by which nodes have passed the request on."""
         return [call for call in self.calls if call.request and is_about(call.request, self.key)]
 
+    @cached_property
+    def _trail(self) -> list[Call]:
+        """The hops that follow each other, up to the first node that got the request twice.
+
+        Other clients may ask for the same key. In an iterative lookup, all hops leave one node.
+        """
+        own = [
+            hop for hop in self.hops if self.kind == "save" and self.text in text_of(hop.requests)
+        ]
+        trail: list[Call] = []
+        lanes = [self.receiver]
+        for hop in own or self.hops:
+            is_next_step = trail and hop.sender == lanes[0] and 0 < trail[-1].answered < hop.began
+            if len(set(lanes)) == len(lanes) and (hop.sender == lanes[-1] or is_next_step):
+                trail.append(hop)
+                lanes.append(hop.receiver)
+        return trail
+
     @property
     def route(self) -> list[int]:
-        """The nodes that got the request, up to the first that got it twice."""
-        route = [self.layout.lanes[self.receiver]]
-        for hop in self.hops:
-            route.append(self.layout.lanes[hop.receiver])
-            if route[-1] in route[:-1]:
-                break
-        return route
+        """The ids of the nodes that got the request, the one that the client asked first."""
+        lanes = [self.receiver, *(hop.receiver for hop in self._trail)]
+        return [self.layout.lanes[lane] for lane in lanes]
 
     @property
     def evidence(self) -> list[Record]:
-        return [self, *self.hops[: len(self.route) - 1]]
+        return [self, *self._trail]
 
     def picture(self) -> RingPicture:
         layout, k = self.layout, self.layout.key_id(self.key)

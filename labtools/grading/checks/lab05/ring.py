@@ -19,6 +19,18 @@ _TIMEOUT = 0.9  # s after which a False may mean that a node has given up on a c
 _TROUBLE = r"(?i)unavail|unreach|deadline|time.?out|timed out|connect|rpc|busy|ready|retry|again"
 
 
+def _may_have_failed(operation: Operation, result: Result) -> bool:
+    """Tell whether a False may stand for a call that has failed, and not for the key's state."""
+    words = re.sub(rf"\b[{_LETTERS}]{{8}}\b", "", result.wire)
+    if operation.returned - operation.called > _TIMEOUT or re.search(_TROUBLE, words):
+        return True
+    wait(lambda: all(call.done for call in operation.calls), timeout=_TIMEOUT)
+    return any(
+        any(event.lost for event in call.events) or not (call.returned or is_refusal(call))
+        for call in operation.calls
+    )
+
+
 class Ring(Members):
     """A registry, nodes and a client."""
 
@@ -27,7 +39,7 @@ class Ring(Members):
         self._saved: dict[int, str] = {}  # the latest key of each id
         self._asking: list[str] = []  # the keys of the operations under way
         self._began = 0.0  # the oldest of them
-        if count > 1:
+        if count:
             scene.network.lose(self._is_circling, "a request that goes in circles is dropped")
 
     def _is_circling(self, call: Call) -> bool:
@@ -121,7 +133,6 @@ class Ring(Members):
             called,
             returned,
             text=values[1] if command == "save" else result.wire,
-            named=result.ids,
             calls=[call for call in calls if {call.sender, call.receiver} <= {*layout.lanes}],
             is_certain=command in self.scene.known(Habits).direct and result.flag == result.success,
             is_steady=is_steady and all(each.program.running for each in self.nodes),
@@ -129,13 +140,8 @@ class Ring(Members):
             receiver=node.lane,
             events=result.call.events if result.call else [],
         )
-        is_troubled = (
-            any(not call.returned and not is_refusal(call) for call in calls if call.done)
-            or any(not hop.done for hop in operation.hops)
-            or returned - called > _TIMEOUT
-            or re.search(_TROUBLE, re.sub(r"\b[^\WaeiouAEIOU]{8}\b", "", result.wire))
-        )
-        operation.success = None if is_troubled and not result.success else result.success
+        is_doubtful = result.success is False and _may_have_failed(operation, result)
+        operation.success = None if is_doubtful else result.success
         return self.scene.history.add(operation), result
 
     def _carry_out(self, command: str, key: str, node: Node) -> tuple[Operation, Result]:
