@@ -71,7 +71,7 @@ JOIN, LEAVE = Change(True, 16, 2, 3), Change(False, 8, 2, 3)
         routed(24, 26, 2, 16, has_right_tables=False),
         routed(24, 26, 2, 16, took=1),  # a slow finger may have been taken for dead
         routed(24, 26),  # another hash function
-        [call(24, 2, 0, "", "127.0.0.1:13026"), *routed(24, 26, 16)],  # a peer has named node 26
+        [op("find", False, 0, calls=[call(24, 2, 0, "", "a:13026")]), *routed(24, 26, 16)],  # told
     ],
 )
 def test_what_proves_nothing_is_no_violation(records):

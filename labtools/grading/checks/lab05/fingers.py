@@ -4,7 +4,9 @@ import itertools
 import time
 from collections import Counter
 
-from labtools.author import Call, Failed, Scene, Unobservable, check, pass_time, require
+from labtools.author import Failed, Scene, Unobservable, check, pass_time, require
+from labtools.grading.checks.lab05.answers import has_key
+from labtools.grading.checks.lab05.records import Operation
 from labtools.grading.checks.lab05.ring import Ring
 from labtools.grading.checks.lab05.routes import requests_follow_fingers, wrong_hop
 
@@ -70,11 +72,15 @@ def lookup_takes_the_farthest_finger(scene: Scene) -> None:
         operation, result = ring.operate(command, ring.key_of(owner), node)
         if command == "save" and (not result.success or owner.id not in result.ids):
             raise ring.failure(operation, result, f"True, and node {owner.id}")
-        if wrong := wrong_hop(operation, scene.history.of(Call)):
+        if wrong := wrong_hop(operation, scene.history.of(Operation)):
             # Only the invariant can tell that no slow peer or old table was the cause.
             evidence, picture = wrong.evidence, wrong.picture
             raise Failed(wrong.expected, wrong.seen, wrong.lane, evidence=evidence, picture=picture)
         is_seen |= bool(operation.hops)
+        if not operation.hops and any(
+            has_key(call, operation.key) for call in node.polls(operation.called)
+        ):
+            raise ring.failure(operation, result, "a call to a finger, and none to the registry")
     if not is_seen:
         raise Unobservable(
             "requests reach their owners, but no call between nodes shows their keys"

@@ -4,19 +4,24 @@ They judge only operations in a steady ring with right tables, so a table that i
 fault of the registry, breaks neither.
 """
 
+import math
 from collections.abc import Iterator
 
 from labtools.author import Call, History, Unsafe
 from labtools.grading.checks.lab05.answers import ports_in
-from labtools.grading.checks.lab05.records import Layout, Operation
+from labtools.grading.checks.lab05.records import Change, Layout, Operation
 
 # A node may take a slow peer for dead, and go round it for a while. These times can only acquit.
 _SLOW, _AVOIDED = 0.25, 1.0  # s
 
 
 def no_request_loops(history: History) -> Unsafe | None:
-    """No request passes from one node to another while that same hop waits for its reply."""
-    operations = history.of(Operation)
+    """No request passes from one node to another while that same hop waits for its reply.
+
+    A loop after a join or a leave may be the fault of that, and fails the check that has made it.
+    """
+    changed = min((change.began for change in history.of(Change)), default=math.inf)
+    operations = [operation for operation in history.of(Operation) if operation.called < changed]
     for operation in operations:
         is_judged = operation.is_steady and operation.has_right_tables
         if is_judged and _has_loop(operation.hops) and _is_alone(operation, operations):
@@ -62,7 +67,7 @@ def _is_alone(operation: Operation, operations: list[Operation]) -> bool:
 
 def requests_follow_fingers(history: History) -> Unsafe | None:
     """Each hop goes to the farthest finger that does not pass the key's id."""
-    operations, calls = history.of(Operation), history.of(Call)
+    operations = history.of(Operation)
     troubled = [op for op in operations if op.returned - op.called > _SLOW or _has_failed_call(op)]
     for operation in operations:
         is_calm = not any(
@@ -70,7 +75,7 @@ def requests_follow_fingers(history: History) -> Unsafe | None:
             for other in troubled
         )
         is_judged = is_calm and operation.is_steady and operation.has_right_tables
-        if is_judged and (found := wrong_hop(operation, calls)):
+        if is_judged and (found := wrong_hop(operation, operations)):
             return found
     return None
 
@@ -79,7 +84,7 @@ def _has_failed_call(operation: Operation) -> bool:
     return any(not hop.returned for hop in operation.hops)
 
 
-def wrong_hop(operation: Operation, calls: list[Call]) -> Unsafe | None:
+def wrong_hop(operation: Operation, operations: list[Operation]) -> Unsafe | None:
     """Return the first hop of an operation that breaks the rule of the fingers.
 
     A request that has missed its owner says nothing: its key may have been given another id. And a
@@ -92,7 +97,7 @@ def wrong_hop(operation: Operation, calls: list[Call]) -> Unsafe | None:
     for hop in hops:
         sender, receiver = layout.lanes[hop.sender], layout.lanes[hop.receiver]
         right = next_hops(layout, sender, owner)
-        if right and receiver not in right and receiver not in _told(layout, hop, calls):
+        if right and receiver not in right and receiver not in _told(layout, hop, operations):
             k = layout.key_id(operation.key)
             best = right[-1] if k == owner else right[0]
             fingers = sorted(layout.fingers(sender), key=lambda it: layout.distance(sender, it))
@@ -110,8 +115,8 @@ def next_hops(layout: Layout, node: int, owner: int) -> list[int]:
     return before[-1:] + [owner] * (owner in fingers)
 
 
-def _told(layout: Layout, hop: Call, calls: list[Call]) -> Iterator[int]:
-    """Yield the nodes whose addresses other nodes had given to the sender of a hop."""
-    for call in calls:
-        if call.sender == hop.sender and call.receiver in layout.lanes and _ended(call, hop.began):
+def _told(layout: Layout, hop: Call, operations: list[Operation]) -> Iterator[int]:
+    """Yield the nodes whose addresses other nodes had given to a hop's sender in a lookup."""
+    for call in (call for operation in operations for call in operation.calls):
+        if call.sender == hop.sender and _ended(call, hop.began):
             yield from (layout.ports[port] for port in ports_in(call.replies) & {*layout.ports})
