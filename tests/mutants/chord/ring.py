@@ -272,7 +272,7 @@ MUTANTS = [
     Mutant(
         "a get has as little time for a long text in each attempt",
         LOOKUP,
-        "timeout = OPERATION_TIMEOUT",
+        "timeout = max(timeout, OPERATION_TIMEOUT)",
         "pass",
     ),
     Mutant(

@@ -3,6 +3,7 @@
 from tests.mutants import Mutant
 
 CLIENT = "lab06_raft/client.py"
+FORMAT = "lab06_raft/data_format.py"
 NODE = "lab06_raft/node.py"
 PEERS = "lab06_raft/peers.py"
 SERVER = "lab06_raft/server.py"
@@ -110,6 +111,6 @@ MUTANTS = [
         "            if index <= self.log.snapshot_index or self.log.holds(index, term):\n",
     ),
     Mutant(
-        "inconsistent pages are loaded", STORAGE, '.fetchall() != [("ok",)]:', ".fetchall() == []:"
+        "inconsistent pages are loaded", FORMAT, '.fetchall() != [("ok",)]:', ".fetchall() == []:"
     ),
 ]

@@ -39,14 +39,14 @@ MUTANTS = [
     Mutant(
         "saves that SQLite ignores are not missed",
         DIR,
-        "if noted.isdigit() and int(noted) > saves:",
+        "if noted_saves(path) > saves:",
         "if False:",
     ),
     Mutant(
         "only several missing saves are missed",
         DIR,
-        "int(noted) > saves:",
-        "int(noted) > saves + 1:",
+        "noted_saves(path) > saves:",
+        "noted_saves(path) > saves + 1:",
     ),
     Mutant(
         "a save is no transaction",
