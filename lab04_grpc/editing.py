@@ -49,16 +49,24 @@ def set_up(
 def is_editing() -> bool:
     """Tell whether a line is being edited: readline then turns the terminal's own editing off."""
     try:
-        return not (AVAILABLE and termios.tcgetattr(0)[3] & termios.ICANON)
+        is_plain = AVAILABLE and termios.tcgetattr(0)[3] & termios.ICANON
     except termios.error:  # the window has been closed
+        return False
+    return not is_plain and not is_in_background()  # there the mode is that of the user's shell
+
+
+def is_in_background() -> bool:
+    """Tell whether another job has the terminal."""
+    try:
+        return AVAILABLE and os.tcgetpgrp(0) != os.getpgrp()
+    except OSError:  # the window has been closed, or has no jobs
         return False
 
 
 def wait_for_foreground() -> None:
     """Wait while this process is a background job: the terminal would stop it, even for `kill`."""
-    with contextlib.suppress(OSError):  # the window has been closed, or has no jobs
-        while AVAILABLE and os.tcgetpgrp(0) != os.getpgrp():
-            time.sleep(FOREGROUND_POLL)
+    while is_in_background():
+        time.sleep(FOREGROUND_POLL)
 
 
 def is_libedit() -> bool:

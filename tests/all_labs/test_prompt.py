@@ -11,6 +11,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from labtools.waiting import wait_until
+from tests.support.harness import load
 
 CLIENT = """
 import sys
@@ -80,3 +81,13 @@ def test_a_prompt_comes_back_from_the_background_and_can_be_ended_there(spawn, s
     send_to_background()
     client.send_signal(signal.SIGTERM)
     bash.expect("goodbye")
+
+
+@pytest.mark.parametrize("in_background", [False, True])
+def test_a_job_in_the_background_does_not_take_the_shells_editing_for_its_own(
+    monkeypatch, in_background
+):
+    """Else lab 3's client would draw its prompt over that of the shell."""
+    monkeypatch.setattr(termios, "tcgetattr", lambda fd: [0] * 7)
+    monkeypatch.setattr(os, "tcgetpgrp", lambda fd: os.getpgrp() + in_background)
+    assert load(ROOT / "lab03_zmq/editing.py").is_editing() != in_background
