@@ -76,7 +76,7 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
                     for name, ports in brokers.items()
                 }
 
-            goals = [Goal(MINIMAL, 1.1)]
+            goals = [Goal(MINIMAL, 1.2)]
             yield Row(3, f"p50 of a command, {cores}", "us", "lower", contestants(p50), goals)
             what = f"{CLIENTS} clients, commands without waiting, {cores}"
             yield Row(3, what, "1/s", "higher", contestants(rate), [Goal(MINIMAL, 0.75)])

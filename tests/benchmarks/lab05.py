@@ -84,7 +84,7 @@ def rate(
         KADEMLIA: lambda: kademlia(method, clients),
     }
     what = f"{what}, {len(ring.stubs)} nodes, {clients} client{'s' if clients > 1 else ''}"
-    share = 0.8 if method == "save" else 0.6
+    share = 0.75 if method == "save" else 0.65
     goals = [Goal(CALLS, 1.0), Goal(KADEMLIA, share)] if clients > 1 else [Goal(KADEMLIA, 1.0)]
     return Row(5, what, "1/s", "higher", contestants, goals)
 

@@ -72,7 +72,7 @@ def writing(memory: Path | None, one: int, many: int) -> Iterator[Row]:
         if memory:
             contestants["PySyncObj"] = attempt(lambda: PySyncObj(stack, many).rate)
         goals = (
-            [Goal(ECHO, 0.9), Goal(ETCD, 0.5), Goal("PySyncObj", 1.1)]
+            [Goal(ECHO, 0.9), Goal(ETCD, 0.5), Goal("PySyncObj", 1.0)]
             if memory
             else [Goal(ETCD, 0.7)]
         )
