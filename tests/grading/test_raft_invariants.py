@@ -8,7 +8,7 @@ from google.protobuf import message_factory
 from labtools.author import Call, History
 from labtools.catalog import PLAIN
 from labtools.grading.checks.lab06 import invariants as elections
-from labtools.grading.checks.lab06.runs import Formed, Restarted
+from labtools.grading.checks.lab06.runs import Formed, Killed, Restarted
 from labtools.grading.checks.lab06b import invariants as log
 from labtools.grading.harness.protos import Services
 
@@ -180,11 +180,14 @@ def test_true_and_a_value_need_a_majority_and_the_picture_shows_who_has_the_entr
     assert [[box.marked for box in row] for row in rows.values()] == [[0, 1], [0], [0]]
 
 
-def test_an_entry_that_is_under_way_may_have_arrived(led):
+@pytest.mark.parametrize("is_dead", [False, True])
+def test_an_entry_without_a_reply_may_have_arrived_if_its_receiver_runs(led, is_dead):
+    if is_dead:
+        led.history.add(Killed(next(led.clock), sender="server 1"))
     asked = led.ask(0, B)
     led.append(0, 1, 1, (1, 1), [(1, B)], success=None).delivered = next(led.clock)
     led.confirm(asked)
-    assert led.broken() == set()
+    assert led.broken() == ({"acknowledged_by_majority"} if is_dead else set())
 
 
 def test_true_for_an_entry_that_was_replaced(led):

@@ -14,7 +14,7 @@ from typing import TypeVar
 from labtools.author import Call, Fault, GrpcRelay, Scene, Unobservable, Unsafe, wait
 from labtools.grading.checks.lab06.habits import Habits
 from labtools.grading.checks.lab06.messages import agrees
-from labtools.grading.checks.lab06.runs import Formed, Restarted, Sent, number_of, sent
+from labtools.grading.checks.lab06.runs import Formed, Killed, Restarted, Sent, number_of, sent
 from labtools.grading.checks.lab06.server import (
     APPEND,
     VOTE,
@@ -66,7 +66,10 @@ class Cluster:
     def kill(self, *ids: int) -> None:
         for i in ids:
             self.scene.note_step(f"kill server {i}")
-            self.servers.pop(i).program.kill()
+            program = self.servers.pop(i).program
+            program.kill()
+            if program.ends(1):
+                self.scene.history.add(Killed(sender=program.lane))
 
     def others(self, *ids: int) -> list[int]:
         """Return the ids of all running servers except these."""

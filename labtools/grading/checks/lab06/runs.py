@@ -37,6 +37,13 @@ class Restarted(Record):
     time: float = field(default_factory=time.perf_counter)
 
 
+@dataclass(eq=False)
+class Killed(Record):
+    """The server in the lane `sender` has ended, so no later call reaches it."""
+
+    time: float = field(default_factory=time.perf_counter)
+
+
 class Sent(NamedTuple):
     """A request from one server to another. The grader may play either."""
 
@@ -78,8 +85,10 @@ def _read(call: Call) -> Sent | None:
     return Sent(sender, number_of(call.receiver), found[0], call)
 
 
-def _as_of(call: Call, end: float) -> Call:
-    """Return a call without a reply that has come after the end, or may yet come."""
+def _as_of(call: Call, end: float, deaths: dict[str, float]) -> Call:
+    """Return a call without a reply from after the end, and as lost if its receiver was gone."""
+    if not call.answered and call.delivered > deaths.get(call.receiver, end):
+        return replace(call, replies=[], delivered=0.0, answered=0.0, returned=0.0)
     if 0 < call.answered < end or (call.done and not call.answered):
         return call
     return replace(call, replies=[], answered=0.0, returned=0.0)
@@ -88,9 +97,11 @@ def _as_of(call: Call, end: float) -> Call:
 class Run:
     """The calls in one cluster, up to the time `end`."""
 
-    def __init__(self, formed: Formed, calls: list[Call], end: float) -> None:
+    def __init__(self, formed: Formed, history: History, end: float) -> None:
         self.size, self.majority, self.names = formed.size, formed.size // 2 + 1, formed.names
-        self.calls = [_as_of(call, end) for call in calls if formed.time <= call.began < end]
+        deaths = {it.sender: it.time for it in history.of(Killed) if formed.time < it.time < end}
+        calls = (call for call in history.of(Call) if formed.time <= call.began < end)
+        self.calls = [_as_of(call, end, deaths) for call in calls]
         self.end = end
         between = [call for call in self.calls if self.names.get(call.method) in (VOTE, APPEND)]
         self.is_readable = all(_read(call) for call in between if is_student(call.sender))
@@ -122,10 +133,10 @@ class Run:
 def runs(history: History) -> list[Run]:
     """Return the runs whose messages can be read with certainty."""
     now = time.perf_counter()  # the servers run on, and a later reply may rest on later calls
-    calls, clusters = history.of(Call), history.of(Formed)
+    clusters = history.of(Formed)
     starts = [it.time for it in clusters] + [it.time for it in history.of(Restarted)]
     ends = [min((it for it in starts if it > each.time), default=now) for each in clusters]
-    found = [Run(formed, calls, end) for formed, end in zip(clusters, ends, strict=True)]
+    found = [Run(formed, history, end) for formed, end in zip(clusters, ends, strict=True)]
     return [run for run in found if run.is_readable]
 
 

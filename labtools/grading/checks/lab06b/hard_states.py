@@ -13,6 +13,7 @@ from labtools.grading.checks.lab06.server import APPEND, HEARTBEAT, VOTE, Server
 from labtools.grading.checks.lab06b.invariants import (
     DIVERGENCE,
     LOSS,
+    check_commits,
     committed_in_its_term,
     logs_match,
 )
@@ -54,6 +55,7 @@ def earlier_terms_are_not_counted(scene: Scene) -> None:
     for key, _ in old:
         value_at(cluster.servers[one], key)
     last = _lead_with_stale_knowledge(store, voter, rival, newer)
+    check_commits(scene.history)
     cluster.heal()
     with store.accepting_votes_by_index():
         store.follow_the_leader()

@@ -113,6 +113,12 @@ def acknowledged_by_majority(logs: Logs) -> Iterator[Unsafe]:
             yield _too_early(logs, claim, "SetVal returns True only when a majority has its entry")
 
 
+def check_commits(history: History) -> None:
+    """Raise what those two find, for a check whose own rule is what brings it about."""
+    if violation := applied_by_majority(history) or acknowledged_by_majority(history):
+        raise violation
+
+
 @_of_logs
 def replaced_entries_are_gone(logs: Logs) -> Iterator[Unsafe]:
     """What a later leader commits does not commit the entries that only a deposed one has."""

@@ -63,7 +63,7 @@ def conflicting_entries_are_replaced(scene: Scene) -> None:
         found = value_at(cluster.servers[old], key)
         require(not found, f"server {old} has dropped its entry for {key}", found)
         expected = f"SetVal({key}) does not return True: its entry was replaced"
-        require(not any(map(agrees, reply)), expected, "True", certain=True)
+        require(not any(map(agrees, reply)), expected, "True")
 
 
 @check(

@@ -10,6 +10,7 @@ from labtools.grading.checks.lab06b.invariants import (
     LOSS,
     acknowledged_by_majority,
     applied_by_majority,
+    check_commits,
     one_order,
 )
 from labtools.grading.checks.lab06b.store import (
@@ -114,12 +115,11 @@ def followers_apply_in_order(scene: Scene) -> None:
     store = Store(scene)
     keys = [pair(scene)[0] for _ in range(2)]
     latest = dict(store.set(key, pair(scene)[1]) for key in keys * 2)
-    store.await_entry(*keys)
-    for key, value in latest.items():
-        store.expect(store.cluster.others(), key, value)
+    with scene.essential():
+        store.await_entry(*keys)
     store.audit(latest.items(), [_commit_together(store)] if store.cluster.relayed else [])
     store.cluster.kill(store.leader, store.followers[0])
-    store.expect(store.followers[1:], key, value)  # from its own state
+    store.expect(store.followers[1:], keys[0], latest[keys[0]])  # from its own state
 
 
 def _commit_together(store: Store) -> str:
@@ -187,9 +187,7 @@ def reply_counts_only_for_what_was_sent(scene: Scene) -> None:
     store.cluster.link(store.leader, store.followers[0])
     for _ in range(3):  # on a busy machine, the leader may give the held calls up too soon
         _reply_after_the_next_entry(store)
-        for invariant in (applied_by_majority, acknowledged_by_majority):
-            if violation := invariant(scene.history):
-                raise violation
+        check_commits(scene.history)
         store.follow_the_leader()
 
 
