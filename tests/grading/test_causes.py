@@ -13,6 +13,7 @@ from labtools.grading import reports
 from labtools.grading.harness.trace import Event
 from labtools.grading.reports import console, words
 from labtools.grading.reports.pictures import layout
+from labtools.grading.results import as_json, from_json
 from tests.grading.failures import logs, ring, routing_loop, worth
 from tests.grading.samples import lab, result, write_reports
 from tests.grading.test_reports import student_texts
@@ -49,6 +50,16 @@ def test_many_steps_do_not_hide_the_cause():
     assert "call 0." not in reports.terminal(lab(shown), 3)
     assert re.search(r"(?s)24 -> 16.*RpcError.*call 40\.", reports.terminal(lab(shown)))
     assert re.search(r"call 5\.\s+\(68 more.*\s+75\. call", reports.terminal(lab(bare), 3))
+
+
+def test_a_stored_result_without_marks_is_drawn_unfolded():
+    stored = as_json([lab(routing_loop())])
+    [row] = stored["labs"][0]["results"]
+    del row["picture"], row["witness"], row["excused_by"]
+    for event in row["trace"]:
+        del event["marked"]
+    page = reports.html("a", from_json(stored)).partition("<body>")[2]
+    assert "Kazan" in page and "The whole run" not in page
 
 
 def test_the_rounds_of_a_loop_share_their_arrows():

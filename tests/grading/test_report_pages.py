@@ -88,4 +88,4 @@ def test_on_a_phone_the_cause_is_in_view_and_the_whole_run_opens(browser, tmp_pa
     element(browser, ".whole summary").click()
     assert element(browser, ".whole .blamed").is_displayed()
     element(browser, ".test:not([open]) > summary").click()
-    assert element(browser, ".box.marked").is_displayed() and fits_the_window(browser)
+    assert 0 < element(browser, ".box.marked").rect["x"] < 300 and fits_the_window(browser)

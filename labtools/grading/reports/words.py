@@ -87,6 +87,12 @@ def seen(result: Result) -> str:
     return re.sub(r"\A(b?''|\[\]|\{\}|set\(\)|\s*\Z)(?=\n|\Z)", "nothing", result.seen)
 
 
+def seen_apart(result: Result) -> tuple[str, str]:
+    """Return what was seen in the check's own words, and the output of programs that follows."""
+    parts = re.split(r"\n(?=.*:\n\s)", seen(result), maxsplit=1)
+    return parts[0], "".join(parts[1:])
+
+
 def cause(text: str) -> str:
     """Return one line for a long observation: its last exception, or else its two ends."""
     if errors := re.findall(
@@ -129,13 +135,13 @@ def explain(result: Result, brief: bool = False) -> str:
     steps = [f"  {i}. {step}" for i, step in enumerate(result.tried, 1)]
     steps = _ends(steps, "  ({} more; --verbose lists them)") if brief else steps
     steps = ["What the check did:", *steps] if steps else []
-    expected, (first, *rest) = f"Expected: {result.expected}", seen(result).split("\n")
+    expected = f"Expected: {result.expected}"
     if evidence := list(_evidence(result)):
-        lines += [expected, f"Seen: {first}", *evidence]
-        lines += [f"Also seen: {rest[0]}", *rest[1:]] if rest else []
-        lines += [] if brief else steps
+        finding, output = seen_apart(result)
+        lines += [expected, "Seen: " + finding.replace("\n", "\n  "), *evidence]
+        lines += [output] * bool(output) + ([] if brief else steps)
     else:
-        lines += [*steps, expected, f"Seen: {first}", *rest]
+        lines += [*steps, expected, f"Seen: {seen(result)}"]
     lines += [f"It was tried {result.tries} times."] * (result.tries > 1)
     return plain("\n".join(lines))
 
@@ -159,7 +165,8 @@ def _evidence(result: Result) -> Iterator[str]:
 def _event(event: Event) -> str:
     lanes = f"{event.lane} -> {event.receiver}" if event.receiver else event.lane
     verb = f" {event.kind}" if event.kind in ("typed", "printed") else ""
-    return f"{event.time:6.2f} s  {lanes}{verb}: {shorten(event.text)}{' (lost)' * event.lost}"
+    text = " ".join(event.text.splitlines()) + " (lost)" * event.lost
+    return f"{event.time:6.2f} s  {lanes}{verb}: {text}"
 
 
 def remarks(lab: LabResult) -> list[str]:
