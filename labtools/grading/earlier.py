@@ -1,4 +1,8 @@
-"""What a result depends on, and the results that earlier runs have left in OUT."""
+"""What a result depends on, and the results that earlier runs have left in OUT.
+
+`labs grade` compares each lab's `basis` with the term's record. `fingerprint`, `Earlier.holds` and
+`note_changes` serve programs that were written for version 1.1.0.
+"""
 
 import functools
 import hashlib

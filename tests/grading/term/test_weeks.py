@@ -240,3 +240,11 @@ def test_a_teacher_s_own_lab_stays_in_the_term_beside_ours(teacher):
         ["Name", "SID", "Email", "Lab 1", "Lab counter", "Total"],
         ["ann", "", "", "100", "7", "107"],
     ]
+
+
+def test_a_damaged_file_in_a_download_leaves_only_its_student_unjudged(teacher):
+    clash = {"Ann_1_assignsubmission_file/server.py/notes.txt": ""}
+    teacher.download("week1.zip", moodle("Ann_1"), clash, moodle("Bob_2"))
+    teacher.grade("week1.zip", status=2)
+    assert [row[1:3] for row in teacher.table()[1:]] == [["Ann", ""], ["Bob", "100"]]
+    assert "notes.txt cannot be unpacked" in teacher.section("review")
