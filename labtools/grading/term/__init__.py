@@ -3,6 +3,7 @@
 record       students, their works by lab, and every mark with its date and its reasons
 older        takes the results of earlier releases into the record
 class_lists  reads the LMS's list of the class; students finds a submission's students
-intake       enters a download's works; decisions ties the overrides to works
+downloads    looks into the submissions; intake enters their works
+decisions    ties the overrides to works
 publishing   writes the pages, with gradebook, feedback and similarity
 """
