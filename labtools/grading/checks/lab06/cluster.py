@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from typing import TypeVar
 
-from labtools.author import Call, Fault, GrpcRelay, Scene, Unobservable, Unsafe, wait
+from labtools.author import Call, Failed, Fault, GrpcRelay, Scene, Unobservable, Unsafe, wait
 from labtools.grading.checks.lab06.habits import Habits
 from labtools.grading.checks.lab06.messages import agrees
 from labtools.grading.checks.lab06.runs import Formed, Killed, Restarted, Sent, number_of, sent
@@ -26,6 +26,11 @@ from labtools.grading.checks.lab06.server import (
 )
 
 _T = TypeVar("_T")
+_ELECTIONS = 5  # for a favoured candidate, whose votes a busy machine can make late
+
+
+def _refusers(asked: list[Sent]) -> set[int]:
+    return {it.receiver for it in asked if it.call.returned and not agrees(it.call.reply)}
 
 
 class Cluster:
@@ -146,22 +151,35 @@ class Cluster:
             lambda it: it.sender == candidate and it.receiver in voters and it.call.method is vote,
             f"only RequestVote of server {candidate} arrives, at the servers {voters}",
         )
-        # The others stand too. A request with a term far ahead of theirs gives this one the lead.
+        for _ in range(_ELECTIONS):
+            asked = self._stand_ahead(candidate, voters)
+            if beats := self._own(APPEND, candidate, asked[0].term - 1):
+                return beats[0].term
+            # A voter that has stood in that term itself has said nothing about the logs.
+            is_contested = any(self._own(VOTE, voter, asked[0].term - 1) for voter in voters)
+            if not is_contested and _refusers(asked) >= set(voters):
+                return None
+        seen = f"it has not in {_ELECTIONS} elections"
+        raise Failed(f"server {candidate} gets an answer to RequestVote, and acts on it", seen)
+
+    def _own(self, name: str, sender: int, above: int) -> list[Sent]:
+        return [it for it in self.sent(name) if it.sender == sender and it.term > above]
+
+    def _stand_ahead(self, candidate: int, voters: list[int]) -> list[Sent]:
+        """Put a server's term far ahead of the others; return the requests of its next election."""
         ahead, server = max(it.term for it in self.sent(VOTE)) + 20, self.servers[candidate]
         self.until(
             lambda: server.attempt(VOTE, ahead, voters[0]) is not None,  # it may be suspended
             f"{server.lane} answers RequestVote",
         )
 
-        def own(name: str) -> list[Sent]:
-            return [it for it in self.sent(name) if it.sender == candidate and it.term > ahead]
+        def ended() -> list[Sent]:
+            asked = self._own(VOTE, candidate, ahead)
+            first = [it for it in asked if it.term == asked[0].term]
+            is_over = len(first) < len(asked) or _refusers(first) >= set(voters)
+            return first if is_over or self._own(APPEND, candidate, ahead) else []
 
-        def is_refused() -> bool:
-            answered = (it for it in own(VOTE) if it.call.returned)
-            return {it.receiver for it in answered if not agrees(it.call.reply)} >= set(voters)
-
-        self.until(lambda: own(APPEND) or is_refused(), f"server {candidate} stands for election")
-        return next((beat.term for beat in own(APPEND)), None)
+        return self.until(ended, f"{server.lane} stands for election")
 
     # What has happened
 

@@ -201,6 +201,7 @@ class Lone:
         self, name: str, term: int, sender: int, timeout: float = CALL_TIME
     ) -> Message | None:
         """Return the reply to a call, or None if there is none."""
+        self._highest = max(self._highest, term)
         return self.server.attempt(name, term, sender, *self._log(name), timeout=timeout)
 
     def call(self, name: str, term: int, sender: int, timeout: float = CALL_TIME) -> Answer:

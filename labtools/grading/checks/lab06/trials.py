@@ -36,15 +36,16 @@ def ask_a_candidate_for_its_vote(lone: Lone) -> None:
         refuses(term, "as a candidate")
         return term
 
-    term = stands()
-    lone.attempt(APPEND, term, 2)
-    refuses(term, "after a heartbeat of that term")
     for _ in range(3):
         term = stands()
         pass_time(LONGEST - HEARTBEAT / 2)
         refuses(term, "after it has lost the election")
         if not lone.sent(VOTE, above=term):  # or it has refused because that term was over
             break
+    lone.follow()
+    term = stands()
+    lone.attempt(APPEND, term, 2)
+    refuses(term, "after a heartbeat of that term")
 
 
 def send_an_old_term(lone: Lone) -> tuple[int, dict[str, int | None]]:

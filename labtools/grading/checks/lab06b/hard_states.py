@@ -110,7 +110,7 @@ def _lead_with_stale_knowledge(
     before = len(held.caught)  # some look for a majority only when a reply of this term comes
     wait(lambda: held.caught[before:], timeout=1.5 * HEARTBEAT)
     replies = cluster.servers[one].launch("SetVal", key, value)
-    wait(lambda: store.carriers(key), timeout=HEARTBEAT / 2)
+    wait(lambda: store.carriers(key), timeout=3 * HEARTBEAT)
     held.lift()
     wait(lambda: replies, timeout=HEARTBEAT)
     value_at(cluster.servers[one], key)

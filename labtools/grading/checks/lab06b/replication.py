@@ -202,7 +202,7 @@ def _reply_after_the_next_entry(store: Store) -> None:
     wait(lambda: held.caught, timeout=6 * HEARTBEAT)
     wait(lambda: held.caught[1:], timeout=1.5 * HEARTBEAT)  # some have one call at a time
     replies = leader.launch("SetVal", *second)
-    wait(lambda: store.carriers(second[0]), timeout=HEARTBEAT)
+    wait(lambda: store.carriers(second[0]), timeout=2 * HEARTBEAT)
     held.lift()
     wait(lambda: replies, timeout=HEARTBEAT / 2)
     value_at(leader, second[0])

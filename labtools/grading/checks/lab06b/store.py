@@ -67,6 +67,11 @@ class Store:
         self.leader, self.term = self.cluster.settled_leader()
         self.followers = self.cluster.others(self.leader)
 
+    def _find_leader(self, among: list[int]) -> None:
+        """Look again which of these servers leads: a stall of the machine can cause an election."""
+        self.leader, self.term = self.cluster.leader(among)
+        self.followers = [i for i in among if i != self.leader]
+
     def await_successor(self) -> None:
         """Wait until one of the followers leads."""
         try:
@@ -111,6 +116,7 @@ class Store:
             key, value = self.set(*pair(self.scene))
             self.await_entry(key)
         self.spread(key, value)
+        self._find_leader(self.cluster.others())
         return key, value
 
     def set(self, key: str, value: int | str, at: int | None = None) -> Pair:
@@ -120,10 +126,7 @@ class Store:
             reply = server.call("SetVal", key, value, timeout=5)
             if agrees(reply) or all(term <= self.term for term, _ in self.cluster.elections()):
                 break
-            # A stall of the machine may have caused an election.
-            among = [self.leader, *self.followers]
-            self.leader, self.term = self.cluster.leader(among)
-            self.followers = [i for i in among if i != self.leader]
+            self._find_leader([self.leader, *self.followers])
         require(agrees(reply), f"SetVal at {server.lane} returns True", show(reply) or "nothing")
         return key, value
 
@@ -138,7 +141,7 @@ class Store:
         pairs: list[Pair] = [pair(self.scene) for _ in range(count)]
         for each in pairs:
             self.cluster.servers[self.leader].launch("SetVal", *each)
-        wait(lambda: all(self.carriers(key) for key, _ in pairs), timeout=1.5 * HEARTBEAT)
+        wait(lambda: all(self.carriers(key) for key, _ in pairs), timeout=3 * HEARTBEAT)
         return pairs
 
     def carriers(self, key: str) -> list[Sent]:
