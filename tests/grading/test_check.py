@@ -167,7 +167,7 @@ def test_a_rubric_without_a_row_for_duplicate_fingers_charges_them_with_the_tabl
     folder = plant({"lab": 5, "edits": [edit]}, tmp_path)
     command = "labtools", "check", 5, folder, "--only", "finger_tables_are_right"
     older = python(*command, "--rubric", "tests/grading/rubric.json")
-    assert "Expected: the fingers of node" in older.stdout
+    assert "lists each finger once" in older.stdout
     assert (older.returncode, python(*command).returncode) == (1, 0)
 
 

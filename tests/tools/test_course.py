@@ -45,7 +45,7 @@ def test_an_untouched_starter_is_judged_and_told_where_to_begin(tmp_path, lab):
     done = labs("check", label(lab), tmp_path)
     assert done.returncode == 1, done.stdout
     assert score(done)[0] <= 15
-    assert re.search("First thing to do: .*milestone 1", done.stdout)
+    assert re.search(r"(?s)First thing to do: .*milestone\s+1", done.stdout)
 
 
 @pytest.mark.slow
