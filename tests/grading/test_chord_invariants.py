@@ -122,6 +122,11 @@ def test_a_loop_is_named_and_drawn_with_its_calls():
     assert found.evidence == [operation, *hops[:3]]
 
 
+def test_a_retry_is_not_shown_as_a_loop():
+    hops = [call(24, 16, time, KEY) for time in (1, 2)]
+    assert op("find", None, 0, at=24, calls=hops).route == [24, 16]
+
+
 def swap(number):
     return {13001: 14001}.get(number, number)
 

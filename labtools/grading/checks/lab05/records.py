@@ -87,7 +87,9 @@ class Operation(Record):
         lanes = [self.receiver]
         for hop in own or self.hops:
             is_next_step = trail and hop.sender == lanes[0] and 0 < trail[-1].answered < hop.began
-            if len(set(lanes)) == len(lanes) and (hop.sender == lanes[-1] or is_next_step):
+            is_new = hop.receiver not in lanes  # to ask a node again is a retry, and no loop
+            follows = hop.sender == lanes[-1] or (is_next_step and is_new)
+            if follows and len(set(lanes)) == len(lanes):
                 trail.append(hop)
                 lanes.append(hop.receiver)
         return trail
