@@ -11,6 +11,7 @@ from labtools.grading.checks.lab06.server import (
     APPEND,
     LONGEST,
     VOTE,
+    described,
     patience,
 )
 from labtools.grading.checks.layouts import show
@@ -90,6 +91,11 @@ def new_leader_after_a_suspension(scene: Scene) -> None:
     wakes = time.perf_counter() + period
     cluster.servers[old].suspend(period)
     cluster.leader(cluster.others(old), above=term, timeout=period)
+    # On a busy machine a chance election would depose it, whatever it makes of the heartbeats.
+    vote, lane = described(scene, VOTE), f"server {old}"
+    scene.network.lose(
+        lambda call: call.receiver == lane and call.method is vote, f"RequestVote to {lane} is lost"
+    )
     pass_time(max(0, wakes - time.perf_counter()))
 
     def has_given_up() -> bool:

@@ -156,7 +156,7 @@ class Cluster:
             if beats := self._own(APPEND, candidate, asked[0].term - 1):
                 return beats[0].term
             # A voter that has stood in that term itself has said nothing about the logs.
-            is_contested = any(self._own(VOTE, voter, asked[0].term - 1) for voter in voters)
+            is_contested = any((asked[0].term, voter) in self.elections() for voter in voters)
             if not is_contested and _refusers(asked) >= set(voters):
                 return None
         seen = f"it has not in {_ELECTIONS} elections"

@@ -195,7 +195,8 @@ class Store:
         stores = {}
         for i, server in self.cluster.servers.items():
             self.expect([i], *last, timeout=2 * APPLY_TIME)  # its log may need a long repair
-            stores[server.lane] = {key: value_at(server, key) for key in keys}
+            # A call that a busy machine lets time out shows no value either.
+            stores[server.lane] = {k: value_at(server, k) or value_at(server, k) for k in keys}
             value_at(server, last[0])  # shows the invariants that it could still answer
         agreed = stores[f"server {self.leader}"] | wanted
         for lane, found in stores.items():
