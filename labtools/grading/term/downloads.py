@@ -156,14 +156,12 @@ def _read(found: Found) -> Files:
             digest.update(ascii((name, submissions.digest(path))).encode())
         is_source = path.suffix == ".py" and "_pb2" not in path.name and path.parent in homes
         if is_source and len(sources) < _MAX_SOURCES and path.stat().st_size <= MAX_SOURCE:
-            data = path.read_bytes()
-            sources[name] = data.decode(encoding_of(data), "replace")
+            sources[name] = source_of(path)
     is_starter = any(UNTOUCHED in sources.get(script, "") for script in found.scripts.values())
     content = STARTER if is_starter else PROGRAMS
-    return Files(
-        content,
-        digest.hexdigest(),
-        sources,
-        seed_of(found),
-        bool(found.others),
-    )
+    return Files(content, digest.hexdigest(), sources, seed_of(found), bool(found.others))
+
+
+def source_of(path: Path) -> str:
+    data = path.read_bytes()
+    return data.decode(encoding_of(data), "replace")

@@ -150,5 +150,5 @@ def _compare(term: Term, run: Run, overview: Overview) -> None:
                 term.save(account)
             if not work.is_explained:
                 text = f"Lab {label(lab)}: {match.percent} % like {match.other}"
-                link = quote(f"{similarity.FOLDER}/lab{label(lab)}.html") + f"#{match.anchor}"
+                link = quote(f"{similarity.FOLDER}/{slug(lab)}.html") + f"#{match.anchor}"
                 overview.reasons[match.name].append(Reason(text, link))

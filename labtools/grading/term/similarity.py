@@ -1,8 +1,8 @@
 """Find works that resemble each other or this project's solutions. It never changes a mark.
 
 copydetect reduces a source to its tokens without names, strings and comments, and hashes each run
-of them. Two works are alike if they share most of these runs. The starter's lines and runs are
-left out, and between students also the runs that most of a large class has.
+of them. Two works are alike if they share most of these runs. The starter's runs are left out, and
+between students also the runs that most of a large class has.
 """
 
 import importlib.util
@@ -20,6 +20,7 @@ from labtools.course import gaps
 from labtools.grading import known, reports
 from labtools.grading.earlier import hashed
 from labtools.grading.reports.pages import render
+from labtools.grading.term.downloads import source_of
 from labtools.grading.term.record import Term
 
 FOLDER = "similarity"
@@ -50,7 +51,6 @@ class _Text:
     sources: Sources
     prints: dict[str, Any]  # copydetect's, by file
     runs: set[int]
-    given: set[str]  # the starter's lines
 
 
 def is_available() -> bool:
@@ -66,7 +66,8 @@ def compare(term: Term, lab: LabId, is_due: bool) -> list[Match]:
     page = term.out / FOLDER / f"{catalog.slug(lab)}.html"
     works = {one.name: (one, one.current[lab]) for one in term if lab in one.current}
     state = sorted((name, work.sources, work.receipt.group) for name, (_, work) in works.items())
-    key = hashed(state, _RUN, _SHARE, _LEAST)
+    ours, starter = _solutions(lab, page.with_suffix("")) if may_compare else ({}, {})
+    key = hashed(state, ours, starter, _RUN, _SHARE, _LEAST)
     try:
         stored = json.loads(page.with_suffix(".json").read_bytes())
         if page.is_file() and (stored["key"] == key or not may_compare):
@@ -75,19 +76,20 @@ def compare(term: Term, lab: LabId, is_due: bool) -> list[Match]:
         pass  # it is compared again
     if not may_compare:
         return []
-    ours, starter = _solutions(lab)
-    reader = _Reader(starter)
+    # Runs, unlike lines, stay the same when a student renames things or formats the code anew.
+    given = _read("", "", starter, "", set()).runs
     texts = [
-        reader.read(name, one.student.name, work.sources, work.receipt.name + work.upload)
+        _read(name, one.student.name, work.sources, work.receipt.name + work.upload, given)
         for name, (one, work) in sorted(works.items())
     ]
-    pairs = _pairs(texts, [reader.read(title, title, ours[title], title) for title in ours])
+    pairs = _pairs(texts, [_read(title, title, ours[title], title, given) for title in ours])
+    lines = {line.strip() for text in starter.values() for line in text.splitlines()}
     matches = []
     shown: dict[frozenset[str], tuple[str, int, list[object]]] = {}
     for text, other, shared, percent in pairs:
         both = frozenset((text.upload, other.upload))
         if both not in shown:
-            sides: list[object] = [(side.title, _marked(side, shared)) for side in (text, other)]
+            sides: list[object] = [(s.title, _marked(s, shared, lines)) for s in (text, other)]
             shown[both] = f"pair{len(shown) + 1}", percent, sides
         matches.append(Match(text.name, other.title, percent, shown[both][0]))
     reports.write(page, render("similarity.html", lab=lab, pairs=list(shown.values())))
@@ -96,8 +98,12 @@ def compare(term: Term, lab: LabId, is_due: bool) -> list[Match]:
     return matches
 
 
-def _solutions(lab: LabId) -> tuple[dict[str, Sources], Sources]:
-    """Return this project's solutions of a lab by title, and its starter. A kit has neither."""
+def _solutions(lab: LabId, others: Path) -> tuple[dict[str, Sources], Sources]:
+    """Return a lab's known solutions by title, and its starter. A kit has neither.
+
+    Args:
+        others: the folder in which the teacher may keep more solutions, each in a folder.
+    """
     name = catalog.label(lab)
     own = known.get(lab).folder
     marked = _sources_in(own / "solution" if own else catalog.PLAIN / f"lab{name}")
@@ -105,36 +111,21 @@ def _solutions(lab: LabId) -> tuple[dict[str, Sources], Sources]:
     ours = {title: {file: gaps.solved(text) for file, text in marked.items()}}
     for folder in () if own else catalog.ROOT.glob(f"lab0{name[0]}_*"):
         ours["the full solution"] = _sources_in(folder)
+    for folder in sorted(others.glob("*")):
+        ours[f"the solution {folder.name}"] = _sources_in(folder)
     starter = {file: gaps.solved(text, 0) for file, text in marked.items()}
     return ours, starter | (_sources_in(own / "given") if own else {})
 
 
 def _sources_in(folder: Path) -> Sources:
     paths = (path for path in sorted(folder.glob("*.py")) if "_pb2" not in path.name)
-    return {path.name: path.read_text("utf-8") for path in paths}
+    return {path.name: source_of(path) for path in paths}
 
 
-class _Reader:
-    """Takes the fingerprints of sources, without the starter."""
-
-    def __init__(self, starter: Sources) -> None:
-        self._lines = {line.strip() for text in starter.values() for line in text.splitlines()}
-        # A student may rename things in the starter's lines, which leaves their runs as they are.
-        self._runs = {run for text in starter.values() for run in _fingerprint(text).hashes}
-
-    def read(self, name: str, title: str, sources: Sources, upload: str) -> _Text:
-        prints = {file: _fingerprint(self._own(text)) for file, text in sources.items()}
-        runs = {run for each in prints.values() for run in each.hashes} - self._runs
-        return _Text(name, title, upload, sources, prints, runs, self._lines)
-
-    def _own(self, text: str) -> str:
-        """Return a source in which the starter's lines are comments."""
-        lines = text.splitlines()
-        # A line with quotes may begin or end a docstring of the student's.
-        is_given = [line.strip() in self._lines and line.count('"""') != 1 for line in lines]
-        return "\n".join(
-            "#" if given else line for line, given in zip(lines, is_given, strict=True)
-        )
+def _read(name: str, title: str, sources: Sources, upload: str, given: set[int]) -> _Text:
+    prints = {file: _fingerprint(text) for file, text in sources.items()}
+    runs = {run for each in prints.values() for run in each.hashes} - given
+    return _Text(name, title, upload, sources, prints, runs)
 
 
 def _fingerprint(source: str) -> Any:
@@ -169,7 +160,7 @@ def _closest(
     return best
 
 
-def _marked(text: _Text, shared: set[int]) -> dict[str, list[tuple[str, bool]]]:
+def _marked(text: _Text, shared: set[int], given: set[str]) -> dict[str, list[tuple[str, bool]]]:
     """Return the lines of each file that has shared runs, each with whether it is in one."""
     files = {}
     for file, prints in text.prints.items():
@@ -178,7 +169,7 @@ def _marked(text: _Text, shared: set[int]) -> dict[str, list[tuple[str, bool]]]:
         numbers = _lines_at(prints, covered)
         if numbers:
             lines = text.sources[file].splitlines()
-            numbers -= {number for number, line in enumerate(lines) if line.strip() in text.given}
+            numbers -= {number for number, line in enumerate(lines) if line.strip() in given}
             files[file] = [(line, number in numbers) for number, line in enumerate(lines)]
     return files
 
