@@ -1,6 +1,7 @@
 """Fill the marks into the LMS's own file. A cell for which there is no mark stays as it is."""
 
 import re
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from labtools.catalog import LabId, label, slug
@@ -39,7 +40,7 @@ def fill(term: Term, class_list: ClassList, due: list[LabId], allowed: list[LabI
         for lab in term.labs:
             _canvas(class_list, rows, lab, lab in due, filled)
     else:
-        _plain(rows, term.labs, filled)
+        _plain(rows, term.labs, due, filled)
     listed = {account.name for _, account in rows}
     absent = [one for one in term if one.name not in listed and _marks(one, due)]
     if absent:
@@ -89,10 +90,9 @@ def _moodle(
             own = most | {mark.lab.lab: mark.lab.most for mark in marks}
             score = sum(mark.score for mark in marks)
             points = min(maximum, _scaled(score, sum(own[lab] for lab in labs), maximum))
-            if len(labs) == 1 and _is_foreign(line.cells[sheet.grade], account, labs[0], maximum):
-                filled.doubts.append(_replaces(line, sheet.grade, labs[0], points))
+            ours = {min(maximum, each) for each in _ever_given(account, labs, own, maximum)}
+            _put(line, sheet.grade, points, ours, _named(labs), filled)
             dates = [entry.date for entry in account.history if entry.lab in labs]
-            line.cells[sheet.grade] = number(points)
             line.cells[sheet.modified] = moodle_date(max([sheet.path.stat().st_mtime, *dates]))
 
 
@@ -115,22 +115,16 @@ def _canvas(
     if is_due and not possible:
         filled.doubts.append(f'"{header[column]}" has no Points Possible, so nothing is scaled')
     for line, account in rows:
-        if not _marks(account, [lab]) or line.cells[column].strip().upper() in _NOT_OURS:
-            continue
-        mark = account.mark(lab)
-        maximum = possible or mark.lab.most
-        points = _scaled(mark.score, mark.lab.most, maximum)
-        scaling = _scaling(mark.lab.most, maximum)
-        if _is_foreign(line.cells[column], account, lab, maximum):
-            entry = account.last_mark(lab)
-            if not is_due and entry and entry.listed:
-                continue  # the teacher has changed an earlier week's mark in Canvas
-            filled.doubts.append(_replaces(line, column, lab, points))
-        line.cells[column] = number(points)
+        if _marks(account, [lab]) and line.cells[column].strip().upper() not in _NOT_OURS:
+            most = account.mark(lab).lab.most
+            scaling = _scaling(most, possible or most)
+            _put_lab(line, column, account, lab, possible, is_due, filled)
     filled.facts.append(f'"{header[column]}" is lab {label(lab)}{scaling}')
 
 
-def _plain(rows: list[tuple[Line, Account]], labs: list[LabId], filled: Filled) -> None:
+def _plain(
+    rows: list[tuple[Line, Account]], labs: list[LabId], due: list[LabId], filled: Filled
+) -> None:
     header = filled.table[0]
 
     def append(title: str) -> int:
@@ -138,17 +132,24 @@ def _plain(rows: list[tuple[Line, Account]], labs: list[LabId], filled: Filled) 
             row.append(title if row is header else "")
         return len(header) - 1
 
+    def has_marks(column: int) -> bool:
+        """Tell whether a column is for marks, unlike one called "Lab 2 partner"."""
+        cells = [cell for line, _ in rows if (cell := line.cells[column].strip())]
+        return not cells or any(number_in(cell) is not None for cell in cells)
+
     for lab in labs:
-        columns = _columns(header, list(range(len(header))), lab)
+        columns = _columns(header, list(filter(has_marks, range(len(header)))), lab)
         column = columns[0] if len(columns) == 1 else append(f"Lab {label(lab)}")
         for line, account in rows:
-            for mark in _marks(account, [lab]):
-                line.cells[column] = number(mark.score)
+            if _marks(account, [lab]):
+                _put_lab(line, column, account, lab, None, lab in due, filled)
     late = [[lab for lab, work in one.current.items() if work.receipt.late] for _, one in rows]
     if any(late):
         column = header.index("Late") if "Late" in header else append("Late")
+        if {word for line, _ in rows for word in line.cells[column].split()} - {*map(slug, labs)}:
+            column = append("Late labs")  # the other has the teacher's own notes
         for (line, _), own in zip(rows, late, strict=True):
-            line.cells[column] = " ".join(slug(lab) for lab in own)
+            line.cells[column] = " ".join(map(slug, own))
 
 
 def _columns(header: list[str], candidates: list[int], lab: LabId) -> list[int]:
@@ -162,17 +163,51 @@ def _columns(header: list[str], candidates: list[int], lab: LabId) -> list[int]:
     return exact or [i for i in titles if re.search(within, titles[i], re.I)]
 
 
-def _is_foreign(cell: str, account: Account, lab: LabId, maximum: float) -> bool:
-    """Tell whether a cell has a mark that this grader never gave the student."""
-    ours = {_scaled(e.points, e.most, maximum) for e in account.history if e.lab == lab}
-    return bool(cell.strip()) and number_in(cell) not in ours
+def _put_lab(
+    line: Line,
+    column: int,
+    account: Account,
+    lab: LabId,
+    maximum: float | None,
+    is_due: bool,
+    filled: Filled,
+) -> None:
+    """Fill in the cell of one lab, scaled to the column's maximum if it has one."""
+    mark, cell = account.mark(lab), line.cells[column].strip()
+    points = _scaled(mark.score, mark.lab.most, maximum or mark.lab.most)
+    entries = [entry for entry in account.history if entry.lab == lab]
+    ours = {_scaled(entry.points, entry.most, maximum or entry.most) for entry in entries}
+    if cell and not is_due and entries and entries[-1].listed:
+        if number_in(cell) not in ours:
+            return  # the teacher has changed an earlier week's mark
+        # The teacher may have gone back to an earlier mark of ours, or not imported the last.
+        if number_in(cell) != points:
+            filled.doubts.append(
+                f"{line.student.name} has the earlier mark {cell} in {_named([lab])}: "
+                f"the import replaces it by {number(points)}"
+            )
+    _put(line, column, points, ours, _named([lab]), filled)
 
 
-def _replaces(line: Line, column: int, lab: LabId, points: float) -> str:
-    return (
-        f"{line.student.name} has {line.cells[column].strip()} in lab {label(lab)}, which is not "
-        f"from this grader: the import replaces it by {number(points)}"
-    )
+def _put(line: Line, column: int, points: float, ours: set[float], of: str, filled: Filled) -> None:
+    """Fill in a cell, and name its mark if that is none of those that this grader has given."""
+    cell = line.cells[column].strip()
+    if cell and number_in(cell) not in {points, *ours}:
+        filled.doubts.append(
+            f"{line.student.name} has {cell} in {of}, which is not from this grader: "
+            f"the import replaces it by {number(points)}"
+        )
+    line.cells[column] = number(points)
+
+
+def _ever_given(
+    account: Account, labs: list[LabId], most: dict[LabId, float], maximum: float
+) -> Iterator[float]:
+    """Yield each sum of some labs that a student has had, scaled to an assignment's maximum."""
+    points = dict.fromkeys(labs, 0.0)
+    for entry in (entry for entry in account.history if entry.lab in labs):
+        points[entry.lab], most = entry.points, most | {entry.lab: entry.most}
+        yield _scaled(sum(points.values()), sum(most[lab] for lab in labs), maximum)
 
 
 def _scaled(points: float, most: float, maximum: float) -> float:

@@ -142,8 +142,7 @@ class Directory:
         if self._list and lms and self._list.lms == lms:
             fitting = [line for line in self._lines if line.student.id == student.id]
             if lms == MOODLE:  # a group can have the id of a participant
-                name = _letters(student.name)
-                fitting = [line for line in fitting if _letters(line.student.name) in name]
+                fitting = [line for line in fitting if _is_named(line, student.name)]
         else:
             words = student.email, student.id * (lms == GRADESCOPE), student.name
             found = (self._called.get(_letters(word)) for word in words if word)
@@ -214,6 +213,15 @@ def _words(line: Line) -> set[str]:
     names = student.name, " ".join(reversed(parts))
     words = *names, *line.keys, student.email, student.email.partition("@")[0]
     return set(map(_letters, words)) - {""}
+
+
+def _is_named(line: Line, name: str) -> bool:
+    """Tell whether a name in Moodle's download is that of a row in its worksheet."""
+    listed = line.student.name
+    # Excel's plain "CSV" has "?" for a letter outside its code page, which we can only guess.
+    shapes = {re.sub(r"[^ -~]", "?", each) for each in (listed, name)}
+    is_garbled = len(shapes) == 1 and bool(re.search(r"[?A-Za-z]", listed))
+    return is_garbled or (_letters(listed) != "" and _letters(listed) in _letters(name))
 
 
 def _letters(name: str) -> str:

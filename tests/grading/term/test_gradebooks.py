@@ -203,7 +203,7 @@ def test_a_class_list_s_ids_never_stand_in_for_canvas_s(teacher):
         ("Name,ID\nAnn,1\nBob,1", "the id 1 is in two rows"),
         ("Name;ID\nAnn;1,23457E+11", "Excel has shortened an id"),
         (worksheet(11).replace('"20,00"', "gut"), "use points, not a scale"),
-        (worksheet(11).encode("cp1252"), "CSV UTF-8"),
+        ("Name\nЯн\nЯна\n".encode() + b"\xff", "CSV UTF-8"),
     ],
 )
 def test_an_unclear_roster_is_refused_with_the_cause(tmp_path, text, complaint):
