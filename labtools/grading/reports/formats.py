@@ -58,6 +58,8 @@ def _entries(mark: Mark) -> Iterator[dict[str, Any]]:
         output = words.explain(shown.get(test.test, result))
         entry = _entry(f"{title}: {test.name}", result.score, test.points, passed, output)
         yield entry | {"visibility": test.visibility}
+    if lab.capped_by and (lost := rounded(lab.score - sum(r.score for r in lab.results))):
+        yield _entry(f"{title}: capped", lost, 0, False, "")
     if change := rounded(mark.score - lab.score):
         yield _entry(f"{title}: changed by the teacher", change, 0, change > 0, "")
 

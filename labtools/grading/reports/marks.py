@@ -40,10 +40,12 @@ class Mark:
     @property
     def judged(self) -> bool:
         """Whether the grader or the teacher has decided on every test, and on missing packages."""
-        if self.lacking and not self.is_reviewed:
+        if WHOLE_LAB in self.override.points:
+            return True
+        if self.lacking and not self.override.findings:
             return False
         undecided = {r.test.test for r in self.lab.results if r.status == "unjudged"}
-        return WHOLE_LAB in self.override.points or undecided <= self.override.points.keys()
+        return undecided <= self.override.points.keys()
 
     @property
     def state(self) -> str:

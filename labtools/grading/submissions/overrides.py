@@ -23,6 +23,12 @@ class Override:
     adjust: float = 0  # added to the lab's points
     commands: dict[str, list[str]] = field(default_factory=dict)  # by role
     comments: list[tuple[str, str]] = field(default_factory=list)  # (test or WHOLE_LAB, text)
+    about_adjust: list[str] = field(default_factory=list)  # the comments beside an adjustment
+
+    @property
+    def findings(self) -> set[str]:
+        """The comments on the whole lab, but for those like "A day late" that explain `adjust`."""
+        return {text for test, text in self.comments if test == WHOLE_LAB} - {*self.about_adjust}
 
 
 @dataclass
@@ -89,6 +95,8 @@ def apply_row(row: tables.Row, override: Override, lab: LabId, tests: list[Test]
     override.adjust += tables.parse_number(row.get("adjust", "0"), "adjust")
     if "comment" in row:
         override.comments.append((subject, row["comment"]))
+        if "adjust" in row:
+            override.about_adjust.append(row["comment"])
 
 
 def _points(text: str, most: float) -> float:

@@ -46,14 +46,15 @@ def tie(
             works = account.works_on(lab)
             tied = _assign(own, works, seen)
             is_edited = [row.cells for row in tied[-1]] != current.rows
+            findings = current.override.findings
             if current in due:
                 current.override = _override(tied[-1], lab, options.tests(lab))
             elif is_edited:
                 current.override = _override(tied[-1], lab, _tests_of(current))
-            if is_edited and tied[-1]:
-                current.is_explained = bool(current.like)
-                if last := account.last_mark(lab):
-                    last.answered = True
+            if current.like and current.override.findings - findings:
+                current.is_explained = True
+            if is_edited and tied[-1] and (last := account.last_mark(lab)):
+                last.answered = True
             for work, of_work in zip(works, tied, strict=True):
                 work.rows, work.rows_file = [row.cells for row in of_work], source
 

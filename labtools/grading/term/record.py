@@ -45,7 +45,7 @@ class Work:
     rows_file: str = ""  # where they stand; empty for OUT/overrides.csv
     override: Override = field(default_factory=Override)  # what they say
     like: str = ""  # the work that the teacher has been told it resembles
-    is_explained: bool = False  # the teacher has written an override since
+    is_explained: bool = False  # the teacher has written a comment on the lab since
     adopted: bool = False  # it comes from an OUT without a record
 
     @property
