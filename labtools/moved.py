@@ -49,6 +49,7 @@ _MOVED = {
     "checks.protos": "harness.protos harness.calls",
     "checks.wire": "harness.wire show=harness.trace:show_bytes",
     "checks": "retired",
+    "earlier": "retired",
     "grade": "scoring",
     "judge": "retired",
     "output": "harness.output",

@@ -1,7 +1,7 @@
 """What a result depends on, and the results that earlier runs have left in OUT.
 
-`labs grade` compares each lab's `basis` with the term's record. `fingerprint`, `Earlier.holds` and
-`note_changes` serve programs that were written for version 1.1.0.
+`labs grade` compares each lab's `basis` with the term's record. `Earlier.holds` serves
+programs that were written for version 1.1.0.
 """
 
 import functools
@@ -48,11 +48,6 @@ def edition() -> str:
     sources = sorted(path for folder in folders for path in folder.rglob("*.py"))
     text = "".join(path.read_text(encoding="utf-8") for path in sources)
     return f"{VERSION}-{hashlib.sha256(text.encode()).hexdigest()[:8]}"
-
-
-def fingerprint(path: Path, options: Options, packages: list[str]) -> str:
-    """Return a hash of all that a submission's results depend on."""
-    return hashed(digest(path), [basis(lab, options, packages) for lab in options.labs])
 
 
 def basis(lab: LabId, options: Options, packages: list[str]) -> Basis:
@@ -118,10 +113,3 @@ def keep_older(out: Path, older: dict[str, Earlier]) -> Path:
             copy.parent.mkdir(parents=True, exist_ok=True)
             Path(shutil.copy2(file, kept / ".partial")).replace(copy)
     return kept
-
-
-def note_changes(results: list[LabResult], earlier: Earlier) -> None:
-    """Tell the teacher where an older grader's mark, which may be released, differs."""
-    for new, old in zip(results, earlier.results, strict=True):
-        if old.version < VERSION and old.judged and new.score != old.score:
-            new.notes.append(f"version {old.version} of the grader gave {old.score:g} points")

@@ -5,14 +5,19 @@ import importlib
 import re
 import socket
 from collections.abc import Callable
+from pathlib import Path
 from types import ModuleType
 from typing import TypeVar
 
 from labtools.catalog import label
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY
 from labtools.grading.checks.lab06b.store import NoSuccessor
+from labtools.grading.earlier import Earlier, basis, hashed
+from labtools.grading.files import digest
+from labtools.grading.grade import Options
 from labtools.grading.harness.scene import Scene
 from labtools.grading.jobs import Job
+from labtools.grading.results import VERSION, LabResult
 
 _T = TypeVar("_T")
 
@@ -54,3 +59,15 @@ def five_if_needed(test: Callable[[Scene, int], None]) -> Callable[[Scene], None
             test(scene, 5)
 
     return run
+
+
+def fingerprint(path: Path, options: Options, packages: list[str]) -> str:
+    """Return a hash of all that a submission's results depend on."""
+    return hashed(digest(path), [basis(lab, options, packages) for lab in options.labs])
+
+
+def note_changes(results: list[LabResult], earlier: Earlier) -> None:
+    """Tell the teacher where an older grader's mark, which may be released, differs."""
+    for new, old in zip(results, earlier.results, strict=True):
+        if old.version < VERSION and old.judged and new.score != old.score:
+            new.notes.append(f"version {old.version} of the grader gave {old.score:g} points")

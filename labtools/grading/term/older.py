@@ -13,13 +13,7 @@ from labtools.grading.reports.marks import Entry, rounded
 from labtools.grading.results import VERSION, LabResult
 from labtools.grading.submissions import Student, Submission, exports
 from labtools.grading.submissions.exports import GRADESCOPE, Receipt
-from labtools.grading.term.record import (
-    NOTHING,
-    PROGRAMS,
-    Account,
-    Term,
-    Work,
-)
+from labtools.grading.term.record import NOTHING, PROGRAMS, Account, Term, Work
 from labtools.grading.term.students import Directory
 
 
