@@ -42,18 +42,18 @@ class KnownLab:
     folder: Path | None = None  # of a teacher's lab
     modules: tuple[Path, ...] = ()  # that its checks have imported
 
-    @property
+    @functools.cached_property
     def given(self) -> dict[str, Path]:
         """The files that students get, and that replace their copies, by relative name."""
         top = self.folder / "given" if self.folder else None
         return {p.relative_to(top).as_posix(): p for p in work_files(top)} if top else {}
 
-    @property
+    @functools.cached_property
     def scripts(self) -> dict[str, str]:
         """The file that the task names for each role."""
         return {role: line.split()[0] for role, line in self.lab.programs.items()}
 
-    @property
+    @functools.cached_property
     def signs(self) -> Signs:
         """What tells it in a submission, which need not have the programs that are given."""
         given = self.given
@@ -61,7 +61,7 @@ class KnownLab:
         roles: dict[str, tuple[str, ...]] = {r: (Path(n).stem.lower(), r) for r, n in own.items()}
         return self.lab.signs or Signs(roles, re.escape(self.lab.name), ())
 
-    @property
+    @functools.cached_property
     def packages(self) -> list[str]:
         """The packages that its programs may use beside the usual ones."""
         path = self.folder / "requirements.txt" if self.folder else None

@@ -168,7 +168,8 @@ def test_a_rubric_without_a_row_for_duplicate_fingers_charges_them_with_the_tabl
     command = "labtools", "check", 5, folder, "--only", "finger_tables_are_right"
     older = python(*command, "--rubric", "tests/grading/rubric.json")
     assert "lists each finger once" in older.stdout
-    assert (older.returncode, python(*command).returncode) == (1, 0)
+    today = python(*command, "--only", "fingers_are_listed_once")
+    assert older.returncode == 1 and "excused by fingers_are_listed_once" in today.stdout
 
 
 @pytest.mark.slow
