@@ -7,6 +7,7 @@ from pathlib import Path
 from labtools.catalog import label
 from labtools.grading import submissions
 from labtools.grading.grade import Options, unjudged
+from labtools.grading.reports.marks import labs_in_order
 from labtools.grading.submissions import Unusable
 from labtools.grading.term import decisions, downloads
 from labtools.grading.term.downloads import HandIn
@@ -35,6 +36,8 @@ def take_in(
     has_commands = any(work.override.commands for one in hand_ins for _, work in one.works)
     if not run.due or not (has_commands or any(one.files or one.fault for one in hand_ins)):
         why = next((f" ({one.fault})" for one in hand_ins if one.fault), "")
+        if others := labs_in_order(lab for one in hand_ins for lab in one.others):
+            why += f" to grade: --labs or the rubric leaves out lab {', '.join(map(label, others))}"
         raise Unusable(f"no submission in {subs} holds a lab{why}")
     _add_notices(term, run, hand_ins, options)
     run.strays = [name for name in roster.strays if not _is_own_file(name, run, map_file)]

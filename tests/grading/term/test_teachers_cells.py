@@ -104,3 +104,9 @@ def test_a_penalty_s_comment_does_not_accept_the_points_of_a_lab_that_lacks_a_pa
     teacher.decide("ann_1,1,,-10,A day late", "ann_1,1,,,The task forbids sympy")
     teacher.grade("week1.zip")
     assert teacher.table()[1][5:] == ["30"]
+
+
+def test_a_download_of_a_lab_that_the_rubric_lacks_is_refused_with_that_cause(teacher):
+    teacher.write("rubric.csv", "lab,test,points\n1,start_is_acked,90\n")
+    teacher.download("week2.zip", canvas("ann_1", 20, 2))
+    assert "the rubric leaves out lab 2" in teacher.grade("week2.zip", status=2)
