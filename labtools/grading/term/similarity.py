@@ -62,9 +62,9 @@ def compare(term: Term, lab: LabId, is_due: bool) -> list[Match]:
 
     A lab that is not due in this run keeps its last comparison.
     """
-    may_compare = is_due and is_available()
     page = term.out / FOLDER / f"{catalog.slug(lab)}.html"
     works = {one.name: (one, one.current[lab]) for one in term if lab in one.current}
+    may_compare = is_due and is_available() and any(work.sources for _, work in works.values())
     state = sorted((name, work.sources, work.receipt.group) for name, (_, work) in works.items())
     ours, starter = _solutions(lab, page.with_suffix("")) if may_compare else ({}, {})
     key = hashed(state, ours, starter, _RUN, _SHARE, _LEAST)
