@@ -10,7 +10,8 @@ import sqlite3
 from pathlib import Path
 from typing import NamedTuple
 
-from data_format import EMPTY, Owner, StorageError, connect, format_of, in_words
+import data_format
+from data_format import EMPTY, FORMAT, Owner, StorageError, connect, format_of, in_words
 
 UNNUMBERED = "raft.sqlite3"
 
@@ -32,6 +33,7 @@ def find(directory: Path, owner: Owner) -> tuple[Path, str | None]:
     node_id = owner[0]
     numbered, unnumbered = directory / f"raft-{node_id}.sqlite3", directory / UNNUMBERED
     if numbered.exists():
+        _set_aside_foreign_log(numbered)
         if unnumbered.exists() and _owner_of(unnumbered)[0] == node_id:
             return _choose(numbered, unnumbered)
         return numbered, None
@@ -72,6 +74,38 @@ def check_saves(path: Path, saves: int) -> None:
     """Raise StorageError if a database that holds so many saves once had more."""
     if noted_saves(path) > saves:
         raise StorageError("it is damaged: the latest saves are missing")
+
+
+def _set_aside_foreign_log(path: Path) -> None:
+    """Rename a killed server's write-ahead log if a backup of format 1 has replaced its database.
+
+    Nothing ties such a log to its database: SQLite would write its pages into the backup.
+    """
+    log = Path(f"{path}-wal")
+    if not (noted_saves(path) and log.exists() and log.stat().st_size):
+        return
+    # "immutable" reads the database alone. "ro" reads the log too, but does not merge the two.
+    if _is_whole(path, "immutable=1", formats=[1]):
+        is_foreign = not _is_whole(path, "mode=ro", formats=[1, FORMAT])
+        Path(f"{path}-shm").unlink(missing_ok=True)  # a reader leaves this index of the log behind
+        if is_foreign:
+            log.replace(f"{log}.old")
+
+
+def _is_whole(path: Path, option: str, formats: list[int]) -> bool:
+    """Tell whether a file, opened with this option, has one of these formats and no damage."""
+    uri = f"{path.resolve().as_uri()}?{option}"
+    try:
+        with in_words(path), contextlib.closing(sqlite3.connect(uri, timeout=0.5, uri=True)) as db:
+            if (version := format_of(db)) not in formats:
+                return False
+            check = data_format.read_format_1 if version == 1 else data_format.check_pages
+            check(db)
+            return True
+    except StorageError as error:
+        if not str(error).startswith("it is damaged"):
+            raise
+        return False
 
 
 def _owner_of(path: Path) -> Owner:

@@ -162,14 +162,20 @@ def _create_tables(
 
 def _migrate_format_1(db: sqlite3.Connection, owner: Owner, saves: int) -> None:
     """All entries stay in the log: only the next leader can tell which are committed."""
+    term, voted_for, rows = read_format_1(db)
+    _create_tables(db, owner, term, voted_for, len(rows), saves)
+    write_entries(db, rows)
+
+
+def read_format_1(db: sqlite3.Connection) -> tuple[int, int | None, list[tuple]]:
+    """Return the term, the vote and the log's rows; raise StorageError if they are damaged."""
     ((term, voted_for),) = db.execute("SELECT current_term, voted_for FROM state")
     rows = db.execute("SELECT position, term, key, value, 0, 0 FROM log").fetchall()
     # There are no checksums, and the write-ahead log of a later format may lie over this file.
     check_pages(db)
     if not isinstance(voted_for, int | None) or not all(isinstance(row[3], str) for row in rows):
         raise StorageError("it is damaged: it has rows of another format")
-    _create_tables(db, owner, term, voted_for, len(rows), saves)
-    write_entries(db, rows)
+    return term, voted_for, rows
 
 
 def _migrate_format_2(db: sqlite3.Connection) -> None:

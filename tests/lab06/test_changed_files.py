@@ -43,12 +43,25 @@ def test_a_migrated_file_without_its_write_ahead_log_does_not_pass_for_a_backup(
         opened(killed)
 
 
-def test_a_backup_under_the_write_ahead_log_of_a_later_format_is_refused(killed, tmp_path):
+def test_a_backup_under_the_write_ahead_log_of_a_later_format_is_migrated(killed, tmp_path):
     backup = unpack("format1", tmp_path / "backup") / "raft-0.sqlite3"
     execute(backup, "PRAGMA wal_checkpoint")
     shutil.copy(backup, killed)
-    with pytest.raises(StorageError, match="^it is damaged"):
-        opened(killed)
+    log = (killed / "raft-0.sqlite3-wal").read_bytes()
+    assert opened(killed) == (*whole("format1")[:2], RESTORED)
+    assert opened(killed) == whole("format1")
+    assert (killed / "raft-0.sqlite3-wal.old").read_bytes() == log
+
+
+def test_a_write_ahead_log_that_holds_the_migration_stays(tmp_path, monkeypatch):
+    """The previous release left the database in format 1 until that log was full."""
+    execute(unpack("format1", tmp_path / "data") / "raft-0.sqlite3", "PRAGMA wal_checkpoint")
+    monkeypatch.setattr(Disk, "checkpoint", lambda self: None)
+    with closing(Disk(tmp_path / "data", 0, MEMBERS)) as disk:
+        save_one(disk)
+        killed = shutil.copytree(tmp_path / "data", tmp_path / "killed")
+    assert opened(killed) == ((100, 1), whole("format1")[1] | {"later": "x"}, None)
+    assert not list(killed.glob("*.old")) and not list(killed.glob("*-shm"))
 
 
 def test_a_stopped_server_has_all_in_its_database_and_an_empty_write_ahead_log(start, tmp_path):
