@@ -1,7 +1,7 @@
 """Talk to the registry or to any node of a Chord ring: python3 Client.py
 
 Commands: connect <ip:port>, get_info, info, keys, save <"key"> <text>, remove <key>, find <key>,
-get <key>, help, exit. A key with spaces stands in quotes.
+get <key>, help, exit. In save, a key with spaces stands in quotes.
 """
 
 import argparse
@@ -145,6 +145,8 @@ class Client(shell.Shell):
     def ask(self, method: str, text: str, done: str = "is saved in"):
         """Call a method that takes nothing but a key, and print the result."""
         key, rest = split_key(text)
+        if key and text.startswith(key):  # without quotes, all of the line is the key
+            key, rest = text.strip(), ""
         if not key or rest:
             return self.fail(f'{method} needs one key: {method} "some key"')
         if node := self.need_node():

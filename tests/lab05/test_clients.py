@@ -124,8 +124,17 @@ def test_keys_are_any_text_but_none(lone_ring):
     assert len(answers) == 5 and "needs a key" in answers[3] and "needs one key" in answers[4]
 
 
+def test_only_save_needs_quotes_around_a_key_with_blanks(lone_ring):
+    lines = ['save "old town" a "fine" place', "find old town", "get old town", "remove old town"]
+    assert lone_ring.ask(*lines, at=lone_ring.nodes[0]) == [
+        *["True, old town is saved in node 24"] * 3,
+        'a "fine" place',
+        "True, old town is removed from node 24",
+    ]
+
+
 def test_a_line_of_the_wrong_form_gets_one_that_shows_the_right_one(lone_ring):
-    lines = ["save 'Nizhny Novgorod' x", 'save "Kazan x', "save Kazan", "find Some Key", "get 'a'"]
+    lines = ["save 'Nizhny Novgorod' x", 'save "Kazan x', "save Kazan", 'find "a" b', "get 'a'"]
     saving = 'save needs a key and a text: save "some key" some text'
     assert lone_ring.ask(*lines, at=lone_ring.nodes[0]) == [
         *[saving] * 3,
