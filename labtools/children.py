@@ -19,7 +19,7 @@ _PROBE_INTERVAL = 0.1  # s between two attempts to connect to a student's script
 READY = re.compile(rb"Registry listens|assigned node_id|The server starts|Open http")
 Command = tuple[str, str, list]  # a name, a script and its arguments
 _START_TIMEOUT = 10.0  # s for a student's script to listen; then the next one starts anyway
-_END_TIMEOUT = 5.0  # s for it to end after Ctrl-C; then it is killed
+_END_TIMEOUT = 10.0  # s for it to end after Ctrl-C, as lab 5's task allows; then it is killed
 
 
 class Work(NamedTuple):
