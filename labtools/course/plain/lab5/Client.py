@@ -33,7 +33,7 @@ class Client:
         # End.
 
     def run(self, command: str, rest: str) -> None:
-        if command == "connect":
+        if command == "connect" and rest:
             self.connect(rest)
         elif command == "get_info" and self.registry:
             # Milestone 1: print a line for each node of the ring (R8).
