@@ -6,7 +6,7 @@ which calls are lost, held back or delivered again.
 
 from labtools.author import Scene, check, require, wait
 from labtools.grading.checks.lab06.cluster import Cluster
-from labtools.grading.checks.lab06.messages import agrees, numbers
+from labtools.grading.checks.lab06.messages import agrees, numbers, stated_term
 from labtools.grading.checks.lab06.peers import Lone
 from labtools.grading.checks.lab06.server import APPEND, VOTE
 from labtools.grading.checks.lab06b.invariants import (
@@ -195,25 +195,37 @@ def follower_compares_the_previous_term(scene: Scene) -> None:
     requirement="R9",
     milestone=3,
     name="A repeated request deletes no later entry",
+    excused_by="followers_apply_in_order",
     invariants=[confirmed_entries_stay],
     outcome=LOSS,
 )
 def repeated_request_deletes_nothing(scene: Scene) -> None:
-    """A follower keeps entries that do not conflict."""
+    """A follower keeps entries that do not conflict, and appends none twice."""
     store = Store.small(scene)
-    keys = store.begin()[0], store.begin()[0]
-    store.await_heartbeat(keys[1])
+    key = store.begin()[0]
+    store.await_heartbeat(key)
+    second = store.set(key, pair(scene)[1])
+    store.spread(*second)
+    store.await_heartbeat(key)
     link = store.cluster.link(store.leader, store.followers[0])
     beats = [it.call for it in store.cluster.sent(APPEND) if it.receiver == store.followers[0]]
     taken = [call for call in beats if agrees(call.reply)]
     require(taken, "AppendEntries succeeds", "it never does")
-    first = next((call for call in taken if carries(call, keys[0])), taken[0])
+    first = next((call for call in taken if carries(call, key)), taken[0])
     follower = store.cluster.servers[store.followers[0]].called_by(link.sender)
     for old, what in ((first, "request with the first entry"), (taken[0], "first heartbeat")):
         scene.note_step(f"deliver the {what} once more, and then the latest heartbeat")
-        follower.send(APPEND, old.requests[0])
+        own = stated_term(follower.send(APPEND, old.requests[0]))
+        # After an election the request is refused for its term, which shows nothing.
+        is_current = own is None or own <= numbers(old.requests[0])[0]
+        require(is_current, "the leader stays while no call is lost", f"an election for term {own}")
         reply = follower.send(APPEND, taken[-1].requests[0])
         require(agrees(reply), "True: it still has the second entry", show(reply))
+    # If it has appended the first entry again, the next commit applies that in place of the third.
+    third = store.set(*pair(scene))
+    store.await_heartbeat(third[0])
+    for each in (second, third):
+        store.expect(store.followers[:1], *each)
 
 
 @check(

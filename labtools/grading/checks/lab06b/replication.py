@@ -33,7 +33,9 @@ from labtools.grading.checks.layouts import show
 def no_commit_without_a_majority(scene: Scene) -> None:
     """No server applies an entry that no majority has."""
     store = Store(scene, 4)
-    key = store.set_and_read(*pair(scene))
+    key, old = pair(scene)
+    store.set_and_read(key, old)
+    store.spread(key, old)  # or a late commit of the old value could cover the new one
     store.cluster.kill(*store.followers[1:])
     new, begun = pair(scene)[1], time.perf_counter()
     store.cluster.servers[store.leader].launch("SetVal", key, new)
@@ -42,7 +44,9 @@ def no_commit_without_a_majority(scene: Scene) -> None:
         for server in store.cluster.servers.values():
             expected = f"{server.lane} does not apply a value that only two of four servers have"
             require(value_at(server, key) != str(new), expected, f"{key} is {new}", certain=True)
-    store.check_leads(begun)
+    # A leader that was deposed before the follower took the entry has shown nothing.
+    is_taken = any(agrees(it.call.reply) for it in store.carriers(key) if it.call.began > begun)
+    store.check_leads(begun if is_taken else time.perf_counter())
 
 
 @check(
