@@ -79,12 +79,11 @@ def test_a_crash_at_the_start_is_shown_and_ends_all(start, tmp_path):
 
 @pytest.mark.parametrize("again", [True, pytest.param(False, marks=pytest.mark.slow)])
 def test_a_script_that_ignores_ctrl_c_is_killed_with_its_children(start, tmp_path, again):
-    stubborn = "import os, signal\nfor n in 2, 15: signal.signal(n, lambda *_: print('no'))\n"
+    stubborn = "import os, signal\nfor n in 2, 15: signal.signal(n, signal.SIG_IGN)\n"
     write_missing({"server.py": f"{stubborn}os.system('sleep 60 &'){LISTENS}"}, tmp_path)
     cluster = start("cluster", tmp_path, "-n", 1, "--port", free_port())
     cluster.expect("hello")
     cluster.interrupt()
-    cluster.expect(r"\| no$")
     if again:
         wait_until(lambda: cluster.interrupt() or "is killed" in cluster.out, "a Ctrl-C to count")
     cluster.wait()  # `sleep` would keep the pipe, and so the launcher, open
