@@ -169,7 +169,7 @@ def test_a_rubric_without_a_row_for_duplicate_fingers_charges_them_with_the_tabl
     older = python(*command, "--rubric", "tests/grading/rubric.json")
     assert "lists each finger once" in older.stdout
     today = python(*command, "--only", "fingers_are_listed_once")
-    assert older.returncode == 1 and "excused by fingers_are_listed_once" in today.stdout
+    assert older.returncode == 1 and "the cause of 1 excused test" in " ".join(today.stdout.split())
 
 
 @pytest.mark.slow
