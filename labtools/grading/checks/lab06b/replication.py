@@ -14,6 +14,7 @@ from labtools.grading.checks.lab06b.invariants import (
     one_order,
 )
 from labtools.grading.checks.lab06b.store import (
+    APPLY_TIME,
     Store,
     carries,
     pair,
@@ -121,7 +122,8 @@ def followers_apply_in_order(scene: Scene) -> None:
     latest = dict(store.set(key, pair(scene)[1]) for key in keys * 2)
     with scene.essential():
         store.await_entry(*keys)
-    store.audit(latest.items(), [_commit_together(store)] if store.cluster.relayed else [])
+    # A stall of the machine can split a batch, so there are two.
+    store.audit(latest.items(), [_commit_together(store) for _ in keys if store.cluster.relayed])
     store.cluster.kill(store.leader, store.followers[0])
     store.expect(store.followers[1:], keys[0], latest[keys[0]])  # from its own state
 
@@ -130,16 +132,18 @@ def _commit_together(store: Store) -> str:
     """Write a key three times, and let the leader hear of no copy until all are sent; return it."""
     scene, key = store.scene, pair(store.scene)[0]
     values = [pair(scene)[1] for _ in range(3)]
-    what = f"the replies to entries for {key} are lost"
-    unheard = scene.network.lose(lambda call: carries(call, key), what, replies=True)
-    for value in values:
-        store.cluster.servers[store.leader].launch("SetVal", key, value)
 
-    def has_all(call: Call) -> bool:
-        return sum(request.SerializeToString().count(key.encode()) for request in call.requests) > 2
+    def is_partial(call: Call) -> bool:
+        count = sum(request.SerializeToString().count(key.encode()) for request in call.requests)
+        return 0 < count < len(values)
 
-    wait(lambda: any(map(has_all, unheard.caught)), timeout=6 * HEARTBEAT)
+    what = f"replies are lost until a request has all entries for {key}"
+    unheard = scene.network.lose(is_partial, what, replies=True)
+    replies = [store.cluster.servers[store.leader].launch("SetVal", key, it) for it in values]
+    wait(lambda: all(replies), timeout=10 * HEARTBEAT)  # a leader may send one entry at a time
     unheard.lift()
+    # Only a write that has returned is known to come before the next one.
+    wait(lambda: all(replies), timeout=APPLY_TIME)
     return key
 
 
