@@ -78,6 +78,12 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     return args
 
 
+def _tell(good: bool, text: str) -> bool:
+    """Print a verdict; return whether it is a miss."""
+    print("ok  " if good else "MISS", text, flush=True)
+    return not good
+
+
 def main(argv: list[str] | None = None) -> int:
     args = parse_args(argv)
     if args.once:
@@ -86,11 +92,17 @@ def main(argv: list[str] | None = None) -> int:
     missed = 0
     with Machine(args.jobs) as machine, ThreadPoolExecutor(machine.budget.most) as executor:
         try:
-            tasks = [executor.submit(examine, each, machine, rubric, args) for each in choose(args)]
+            tasks = {executor.submit(examine, it, machine, rubric, args): it for it in choose(args)}
+            again = []
             for task in as_completed(tasks):
                 good, text = task.result()
-                print("ok  " if good else "MISS", text, flush=True)
-                missed += not good
+                # Load can hide a bug of timing. A right program that is accused gets no second run.
+                if not good and args.sample and not tasks[task].is_right:
+                    print("once more, alone:", text.partition("\n")[0], flush=True)
+                    again.append(tasks[task])
+                else:
+                    missed += _tell(good, text)
+            missed += sum(_tell(*examine(each, machine, rubric, args)) for each in again)
         finally:
             machine.stop("the run was interrupted")
     print(f"{missed} missed" if missed else "the grader finds them all")

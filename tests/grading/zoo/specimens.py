@@ -74,6 +74,11 @@ class Specimen:
     def lab(self) -> int:
         return self.row["lab"]
 
+    @property
+    def is_right(self) -> bool:
+        """Whether it is a right program, as far as its row goes."""
+        return "tests" in self.row or self.row.get("expect") == "all points"
+
     def failing(self) -> set[str]:
         """Return the tests that must fail."""
         fails = "test" in self.row and self.row.get("expect") != "named test passes"
@@ -99,8 +104,7 @@ class Specimen:
         if lab.fault and ("at_most" not in row or not lab.judged):
             yield "the gate failed"
             return
-        is_right = "tests" in row or row.get("expect") == "all points"
-        good = set(PASSED) - {"excused"} if is_right else PASSED
+        good = set(PASSED) - {"excused"} if self.is_right else PASSED
         wanted = dict.fromkeys(self.passing(set(status)), good)
         wanted |= dict.fromkeys(self.failing(), LOST)
         for test in sorted(status if is_partial else wanted.keys() | status.keys()):
@@ -113,7 +117,7 @@ class Specimen:
         if row.get("capped", bool(lab.capped_by)) != bool(lab.capped_by):
             yield "a cap" if lab.capped_by else "no cap"
         remarks = [*lab.remarks, *(text for result in lab.results for text in result.remarks)]
-        yield from (text for text in remarks if is_right and "breaks the rule of" in text)
+        yield from (text for text in remarks if self.is_right and "breaks the rule of" in text)
         if "remark" in row and not any(re.search(row["remark"], text) for text in remarks):
             yield f"no remark matches {row['remark']!r}"
 
