@@ -1,4 +1,4 @@
-"""All goals of one run as one table and one chart, as docs/performance.md shows them."""
+"""All goals of one run as one table and one chart."""
 
 import importlib.util
 from pathlib import Path
