@@ -5,13 +5,14 @@ The plain and full solutions must have all points. specimens.py describes the ot
 
 import argparse
 import random
+import subprocess
 import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import replace
 from pathlib import Path
 
-from labtools.catalog import REPLICATION, REQUIRED, label, parse_lab
+from labtools.catalog import REPLICATION, REQUIRED, ROOT, label, parse_lab
 from labtools.grading import grade, reports, submissions
 from labtools.grading.machine import Machine
 from labtools.grading.reports.words import status
@@ -57,6 +58,15 @@ def choose(args: argparse.Namespace) -> list[Specimen]:
     return [replace(each, seed=args.seed + k) for k in range(args.seeds) for each in found]
 
 
+def _seed_of_commit() -> int:
+    """Return a seed that each commit changes; outside a git clone, a random one."""
+    command = ["git", "rev-parse", "HEAD"]
+    try:
+        return int(subprocess.check_output(command, cwd=ROOT, stderr=subprocess.DEVNULL)[:7], 16)
+    except (OSError, subprocess.CalledProcessError):
+        return random.randrange(16**7)
+
+
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.grading.zoo", description=__doc__)
     add = parser.add_argument
@@ -65,7 +75,7 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("-v", "--verbose", action="store_true", help="print each report")
     add("--whole", action="store_true", help="run all tests, not only those that a row names")
     add("--once", action="store_true", help="do not repeat a failed test")
-    add("--seed", type=int, default=1)
+    add("--seed", type=int, help="default: 1, or with --sample a number from the commit")
     add("--seeds", type=int, default=1, metavar="N", help="run each with so many seeds")
     add("--only", action="append", metavar="TEST", help="this test, and the one that must fail")
     add("--sample", type=int, metavar="N", help="only so many programs, drawn by the seed")
@@ -73,6 +83,8 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("--jobs", type=int, help="most tests at a time")
     add("--bugs", action="store_true", help="leave the solutions out")
     args = parser.parse_args(argv)
+    if args.seed is None:
+        args.seed = _seed_of_commit() if args.sample else 1
     if not choose(args):
         parser.error("no title has these words")
     return args
@@ -86,6 +98,8 @@ def _tell(good: bool, text: str) -> bool:
 
 def main(argv: list[str] | None = None) -> int:
     args = parse_args(argv)
+    if args.sample:
+        print(f"seed {args.seed}: add --seed {args.seed} to repeat this sample", flush=True)
     if args.once:
         grade.TRIES = 1
     rubric = submissions.read_rubric(submissions.DEFAULT_RUBRIC)
