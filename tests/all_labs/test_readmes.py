@@ -33,6 +33,7 @@ ABOUT_USERS_FILES = {
 }
 PORT = re.compile(r"(?<![\d.])(?:12300|5\d{3}|5000\d)(?!\d)")
 START = re.compile(r"(?<!\S)\$ python3 ")
+COMMAND_LINE = r"python3 (\S+\.py)((?: [^\s`#&|()]+)*)"
 VARIABLE = [  # parts of an escaped line that differ each time, and patterns for them
     (re.escape("('127\\.0\\.0\\.1',") + r"\\ \d+", r"('127\.0\.0\.1',\\ \\d+"),
     (r"\d+\\\.\d+(?=\\ (?:s|MB/s))", r"[\\d.]+"),
@@ -41,8 +42,15 @@ VARIABLE = [  # parts of an escaped line that differ each time, and patterns for
 ]
 
 
-def name(path: Path) -> str:
-    return str(path.relative_to(ROOT))
+def found_in_readmes(expression: str) -> list[tuple[str, ...]]:
+    """Return the page and the groups of each match; fail if there is none to check."""
+    found = {
+        (path.relative_to(ROOT).as_posix(), *match.groups())
+        for path in READMES
+        for match in re.finditer(expression, path.read_text(), re.MULTILINE)
+    }
+    assert found, f"no page matches {expression}"
+    return sorted(found)
 
 
 def blocks(path: Path) -> list[str]:
@@ -115,7 +123,9 @@ def play_client(lines: list[str], spawn, folder: Path) -> None:
 def check_kinds_of_lines(terminals: list[list[str]], servers: list) -> None:
     """Compare the lines without their numbers and order: each election goes another way."""
     kinds = {re.sub(r"\d+", "#", line) for server in servers for line in server.lines}
-    for line in (line for lines in terminals for line in lines[1:]):
+    shown = [line for lines in terminals for line in lines[1:]]
+    assert shown
+    for line in shown:
         assert re.sub(r"\d+", "#", line) in kinds, line
 
 
@@ -148,28 +158,28 @@ def test_the_session_prints_what_the_readme_says(spawn, tmp_path, lab):
     play(session, spawn, folder)
 
 
-@pytest.mark.parametrize("path", READMES, ids=name)
-def test_every_command_line_in_a_readme_is_one_that_its_script_takes(path, tmp_path, monkeypatch):
+@pytest.mark.parametrize("page, script, text", found_in_readmes(COMMAND_LINE))
+def test_a_command_line_in_a_readme_is_one_that_its_script_takes(
+    page, script, text, tmp_path, monkeypatch
+):
     monkeypatch.chdir(tmp_path)
-    for script, text in re.findall(r"python3 (\S+\.py)((?: [^\s`#&|()]+)*)", path.read_text()):
-        file = next(file for file in (path.parent / script, ROOT / script) if file.exists())
-        arguments = shlex.split(text)
-        if "." in "".join(arguments[1:2]):  # a file to send
-            (tmp_path / arguments[1]).touch()
-        module = load(file)
-        if hasattr(module, "parse_args"):
-            module.parse_args(arguments)
-        else:
-            module.worker.parse_args(arguments, "")
+    file = next(file for file in ((ROOT / page).parent / script, ROOT / script) if file.exists())
+    arguments = shlex.split(text)
+    if "." in "".join(arguments[1:2]):  # a file to send
+        (tmp_path / arguments[1]).touch()
+    module = load(file)
+    if hasattr(module, "parse_args"):
+        module.parse_args(arguments)
+    else:
+        module.worker.parse_args(arguments, "")
 
 
 WORD = r"(?:[a-z-]+|[A-Z_]+=(?:\"[^\"]*\"|[^\s`]+))"
 
 
 def test_every_make_target_in_a_readme_is_there():
-    text = "\n".join(path.read_text() for path in READMES)
-    commands = re.findall(rf"(?:^    |`)make ({WORD}(?: {WORD})*)", text, re.M)
-    words = dict.fromkeys(word for command in commands for word in shlex.split(command))
+    commands = found_in_readmes(rf"(?:^    |`)make ({WORD}(?: {WORD})*)")
+    words = dict.fromkeys(word for _, command in commands for word in shlex.split(command))
     made = subprocess.run(["make", "--dry-run", *words], cwd=ROOT, capture_output=True, text=True)
     assert made.returncode == 0, made.stderr
 
@@ -185,20 +195,23 @@ def test_every_test_that_make_test_short_names_is_there():
         assert f"def {test}" in files[0].read_text(), test
 
 
-@pytest.mark.parametrize("path", READMES, ids=name)
-def test_every_file_and_link_in_a_readme_is_there(path):
-    text = path.read_text()
-    for link, anchor in re.findall(r"\]\((?!\w+://)([^)#]*)#?([^)]*)\)", text):
-        target = path.parent / link if link else path
-        assert target.exists(), link
+def test_every_link_in_a_readme_leads_to_a_file_and_a_heading():
+    for page, link, anchor in found_in_readmes(r"\]\((?!\w+://)([^)#]*)#?([^)]*)\)"):
+        target = (ROOT / page).parent / link if link else ROOT / page
+        assert target.exists(), f"{page}: {link}"
         if anchor:
             headings = re.findall("^#+ (.*)", target.read_text().lower(), re.M)
-            assert anchor in [re.sub(r"[^\w -]", "", each).replace(" ", "-") for each in headings]
-    homes = [ROOT / "tests", *ROOT.glob("lab*")] if path.parent.name == "docs" else [path.parent]
-    places = [ROOT, *homes, *(each for home in homes for each in home.iterdir())]
-    for file in re.findall(r"`([\w./]+\.(?:py|md|proto|conf|json|txt))`", text):
+            anchors = [re.sub(r"[^\w -]", "", each).replace(" ", "-") for each in headings]
+            assert anchor in anchors, f"{page}: {link}#{anchor}"
+
+
+def test_every_file_in_a_readme_is_there():
+    for page, file in found_in_readmes(r"`([\w./]+\.(?:py|md|proto|conf|json|txt))`"):
+        path = ROOT / page
+        homes = [ROOT / "tests", *ROOT.glob("lab*")] if page.startswith("docs") else [path.parent]
+        places = [ROOT, *homes, *(each for home in homes for each in home.iterdir())]
         if path.name not in ABOUT_USERS_FILES or file.startswith(("tests/", "labtools/")):
-            assert any((place / file).exists() for place in places), file
+            assert any((place / file).exists() for place in places), f"{page}: {file}"
 
 
 @pytest.mark.parametrize("lab", LABS)
