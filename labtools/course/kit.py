@@ -21,6 +21,7 @@ from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
 
 GRADER = (
     "*.py",
+    "compat/**/*.py",
     "course/__init__.py",
     "course/gaps.py",
     "grading/**/*.py",

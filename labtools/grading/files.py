@@ -4,7 +4,6 @@ import codecs
 import hashlib
 import os
 import re
-import shutil
 import unicodedata
 import zlib
 from collections.abc import Iterator
@@ -14,7 +13,6 @@ IGNORED = {  # folders that have no work of a student
     *(".git", ".idea", ".venv", "venv", "site-packages"),
     *("node_modules", "__pycache__", "__MACOSX"),
 }
-NOT_COPIED = shutil.ignore_patterns(*IGNORED)
 LITTER = {"Thumbs.db", "desktop.ini", "__MACOSX"}  # what file managers leave
 MAX_NAME = 240  # bytes; file systems allow 255, and the grader adds endings such as "-unpacked"
 

@@ -10,6 +10,7 @@ from labtools import author
 from labtools.catalog import PACKAGE
 
 CHECKS = "labtools.grading.checks"
+COMPAT = "labtools.compat"
 
 
 def imports():
@@ -51,8 +52,13 @@ def test_our_code_uses_no_module_by_an_earlier_name():
 
 def test_only_the_list_of_known_labs_imports_a_lab():
     users = {module for module, names in IMPORTS.items() for name in names if CHECKS in name}
-    outside = {module for module in users if not module.startswith(CHECKS)}
-    assert outside <= {"labtools.grading.known", "labtools.grading.retired"}
+    outside = {module for module in users if not module.startswith((CHECKS, COMPAT))}
+    assert outside <= {"labtools.grading.known"}
+
+
+def test_no_live_code_needs_what_is_kept_for_earlier_releases():
+    users = {module for module, names in IMPORTS.items() for name in names if COMPAT in name}
+    assert {module for module in users if not module.startswith(COMPAT)} == {"labtools"}
 
 
 def test_our_labs_import_only_the_module_for_authors():

@@ -3,17 +3,19 @@
 import functools
 import importlib
 import re
+import shutil
 import socket
 from collections.abc import Callable
 from pathlib import Path
 from types import ModuleType
 from typing import TypeVar
 
-from labtools.catalog import label
+from labtools.catalog import REPLICATION, label
+from labtools.grading.checks.habits import CLIENT_NAMES, SERVER_NAMES
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY
 from labtools.grading.checks.lab06b.store import NoSuccessor
 from labtools.grading.earlier import Earlier, basis, hashed
-from labtools.grading.files import digest
+from labtools.grading.files import IGNORED, digest
 from labtools.grading.grade import Options
 from labtools.grading.harness.scene import Scene
 from labtools.grading.jobs import Job
@@ -23,6 +25,15 @@ _T = TypeVar("_T")
 
 TERM = re.compile(r"term[a-z_]*[ :=]*(\d+)", re.I)
 ELECTION = re.compile(r"vote|am (a|the) leader", re.I)
+NOT_COPIED = shutil.ignore_patterns(*IGNORED)
+FIRST_WITH_PROTO = 4  # lab
+CLIENT, SERVER = {"client": CLIENT_NAMES}, {"server": SERVER_NAMES}
+NEEDED = {5: ("registry", "node")}  # the programs that a lab's folder needs, if not a server
+RAFT = {6, REPLICATION}
+FORMS = {
+    "registry": [form.replace("{0}", "{port}") for form in REGISTRY.forms],
+    "node": [form.replace("{0}", "{registry}") for form in NODE.forms],
+}
 
 
 def module_name(lab: int) -> str:
@@ -42,8 +53,7 @@ def new_port(scene: Scene, kind: socket.SocketKind = socket.SOCK_STREAM) -> int:
 
 def forms(scene: Scene, role: str) -> list[str]:
     """Return the common command lines of lab 5's registry or node."""
-    program, port = (NODE, "{registry}") if role == "node" else (REGISTRY, "{port}")
-    return [form.replace("{0}", port) for form in program.forms]
+    return list(FORMS[role])
 
 
 def five_if_needed(test: Callable[[Scene, int], None]) -> Callable[[Scene], None]:

@@ -1,0 +1,5 @@
+"""What only programs written against an earlier release need. Today's code uses none of it.
+
+moved      the table of old module paths and names, and the import hook that follows it
+retired    single functions and constants that have no other user
+"""

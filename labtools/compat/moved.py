@@ -1,0 +1,166 @@
+"""Keep the modules and names of earlier releases importable, wherever they are defined today."""
+
+import importlib
+import operator
+import sys
+from collections.abc import Callable, Sequence
+from importlib.machinery import ModuleSpec, PathFinder
+from types import ModuleType
+from typing import Any, cast
+
+# For each module or package below labtools that is gone or has lost names: the modules that have
+# its names now, of which the first one counts. `old=module:new` is a single name, and `new` may
+# have dots. A module on the right may have a row too, so a second move needs only one more row.
+_MOVED = {
+    "grading.checks": "compat.retired",
+    "grading.checks.grpc_relay": "grading.harness.grpc_relay",
+    "grading.checks.lab01": "grading.checks.lab01.server grading.checks.lab01.sessions"
+    " grading.checks.lab01.client grading.checks.lab01.habits",
+    "grading.checks.lab01_client": "grading.checks.lab01.client",
+    "grading.checks.lab01_dialects": "grading.checks.lab01.habits",
+    "grading.checks.lab01_peers": "grading.checks.lab01.peers grading.checks.lab01.protocol"
+    " grading.checks.lab01.played_client grading.checks.lab01.played_server",
+    "grading.checks.lab02": "grading.checks.lab02.client grading.checks.lab02.workers"
+    " grading.checks.lab02.habits",
+    "grading.checks.lab02_peers": "grading.checks.lab02.peers grading.checks.lab02.habits",
+    "grading.checks.lab03": "grading.checks.lab03.workers grading.checks.lab03.broker"
+    " grading.checks.lab03.habits",
+    "grading.checks.lab03_peers": "grading.checks.lab03.peers",
+    "grading.checks.lab03_systems": "grading.checks.lab03.systems",
+    "grading.checks.lab04": "grading.checks.lab04.client grading.checks.lab04.server"
+    " grading.checks.lab04.several_clients grading.checks.lab04.habits",
+    "grading.checks.lab04_peers": "grading.checks.lab04.peers grading.checks.lab04.messages"
+    " grading.checks.lab04.watched_client",
+    "grading.checks.lab05": "grading.checks.lab05.commands grading.checks.lab05.fingers"
+    " grading.checks.lab05.keys grading.checks.lab05.handoffs",
+    "grading.checks.lab05_client": "grading.checks.lab05.client grading.checks.lab05.answers"
+    " grading.checks.lab05.programs RPCS=grading.checks.lab05.client:_RPCS",
+    "grading.checks.lab05_registry": "grading.checks.lab05.registry"
+    " EXAMPLE_IDS=grading.checks.lab05.registry:_EXAMPLE_IDS",
+    "grading.checks.lab05_ring": "grading.checks.lab05.ring grading.checks.lab05.members"
+    " grading.checks.lab05.programs compat.retired"
+    " JOIN_TIME=grading.checks.lab05.members:_JOIN_TIME"
+    " POLL_TIME=grading.checks.lab05.members:_POLL_TIME",
+    "grading.checks.lab06": "grading.checks.lab06.follower grading.checks.lab06.candidate"
+    " grading.checks.lab06.leader grading.checks.lab06.elections grading.checks.lab06.asking"
+    " grading.checks.lab06.commands",
+    "grading.checks.lab06_client": "grading.checks.lab06.client",
+    "grading.checks.lab06_cluster": "grading.checks.lab06.cluster"
+    " STRAY=grading.checks.lab06.runs:STRAY",
+    "grading.checks.lab06_commands": "grading.checks.lab06.commands",
+    "grading.checks.lab06_gate": "grading.checks.lab06.gate grading.checks.lab06.habits"
+    " FORMS=grading.checks.lab06.habits:SERVER.forms"
+    " OPTIONS=grading.checks.lab06.habits:SERVER.options",
+    "grading.checks.lab06_messages": "grading.checks.lab06.messages",
+    "grading.checks.lab06_peers": "grading.checks.lab06.peers",
+    "grading.checks.lab06_server": "grading.checks.lab06.server grading.checks.lab06.habits",
+    "grading.checks.lab06_timer": "grading.checks.lab06.timer",
+    "grading.checks.lab06b": "grading.checks.lab06b.elections grading.checks.lab06b.replication"
+    " grading.checks.lab06b.repair grading.checks.lab06b.users",
+    "grading.checks.lab06b_replay": "grading.checks.lab06b.replay",
+    "grading.checks.lab06b_store": "grading.checks.lab06b.store compat.retired",
+    "grading.checks.launching": "grading.checks.habits grading.files compat.retired",
+    "grading.checks.patience": "grading.harness.patience expect=grading.harness.patience:wait_for",
+    "grading.checks.protos": "grading.harness.protos grading.harness.calls",
+    "grading.checks.wire": "grading.harness.wire show=grading.harness.trace:show_bytes",
+    "grading.earlier": "compat.retired",
+    "grading.files": "compat.retired",
+    "grading.grade": "grading.scoring",
+    "grading.judge": "compat.retired",
+    "grading.output": "grading.harness.output",
+    "grading.ports": "grading.harness.ports",
+    "grading.program": "grading.harness.program",
+    "grading.reports.diagram": "compat.retired",
+    "grading.reports.review": "grading.reports.packages",
+    "grading.results": "GATE=grading.jobs:GATE",
+    "grading.retired": "compat.retired",
+    "grading.scene": "grading.harness.scene grading.harness.verdicts"
+    " check=grading.harness.verdicts:require",
+    "grading.submissions.commands": "grading.harness.commands",
+    "grading.submissions.files": "grading.files",
+    "grading.submissions.finding": "Lab=grading.harness.lab:Signs compat.retired",
+    "grading.trace": "grading.harness.trace",
+    "grading.verdicts": "grading.harness.verdicts check=grading.harness.verdicts:require",
+    "launcher": "READY=children:READY",
+    "moved": "compat.moved",
+}
+_TOP = "labtools."
+
+
+def install() -> None:
+    """Let `import` use the table."""
+    sys.meta_path.insert(0, _Finder())
+
+
+def _has_row(module: str) -> bool:
+    return module.startswith(_TOP) and module.removeprefix(_TOP) in _MOVED
+
+
+class _Finder:
+    def find_spec(
+        self, name: str, path: Sequence[str] | None, target: ModuleType | None = None
+    ) -> ModuleSpec | None:
+        if not _has_row(name):
+            return None
+        is_package = any((_TOP + old).startswith(f"{name}.") for old in _MOVED)
+        spec = PathFinder.find_spec(name, path) or ModuleSpec(name, None, is_package=is_package)
+        spec.loader = cast(Any, _Loader(spec.loader))  # importlib.abc is slow to import
+        return spec
+
+
+class _Loader:
+    """Runs a module, if it is still there, and lets it look up the names that it lacks."""
+
+    def __init__(self, real: Any) -> None:
+        self._real = real
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._real, name)  # such as get_code, which `python -m` calls
+
+    def create_module(self, spec: ModuleSpec) -> None:
+        """Let Python make an ordinary module."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        if self._real:
+            self._real.exec_module(module)
+        vars(module)["__getattr__"] = _lookup(module)
+
+
+def _places(module: str) -> tuple[list[str], dict[str, str]]:
+    """Return the modules and the single names in a module's row, and in the rows of those."""
+    homes = [module]
+    single: dict[str, str] = {}
+    for home in homes:  # the list grows meanwhile
+        for place in _MOVED.get(home, "").split():
+            old, is_single, new = place.partition("=")
+            if is_single:
+                single.setdefault(old, new)
+            elif place not in homes:
+                homes.append(place)
+    return homes, single
+
+
+def _names_in(home: str) -> dict[str, Any]:
+    return vars(importlib.import_module(_TOP + home))
+
+
+def _lookup(module: ModuleType) -> Callable[[str], Any]:
+    homes, single = _places(module.__name__.removeprefix(_TOP))
+
+    def is_submodule(name: str) -> bool:
+        path = vars(module).get("__path__", [])
+        return _has_row(f"{module.__name__}.{name}") or bool(PathFinder.find_spec(name, path))
+
+    def find(name: str) -> Any:
+        if name in single:
+            home, _, new = single[name].partition(":")
+            return operator.attrgetter(new)(importlib.import_module(_TOP + home))
+        if name == "__all__":  # for `import *`
+            return [*single, *(key for home in homes for key in _names_in(home) if key[0] != "_")]
+        # `from package import module` asks here before it imports the module.
+        for home in homes if not name.startswith("__") and not is_submodule(name) else ():
+            if name in (names := _names_in(home)):
+                return names[name]
+        raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
+
+    return find

@@ -1,0 +1,36 @@
+"""The table of moved names serves any module of labtools, in every way of importing."""
+
+import importlib
+
+import pytest
+
+from labtools.compat import moved
+from tests.tools.commands import python
+
+ROWS = {
+    "gone": "waiting",
+    "gone.inner": "gone.other",
+    "gone.other": "ports gone.inner KIND=catalog:ROOT.name",
+    "streams": "ports",
+}
+PROGRAMS = {
+    "a module of a package that is gone": "from labtools.gone import other; other.free_port",
+    "a name of a package that is gone": "from labtools.gone import wait_until",
+    "a name that has moved twice": "from labtools.gone.inner import free_port, KIND",
+    "rows that name each other": "import labtools.gone.inner as m; assert not hasattr(m, 'no')",
+    "all names of a module that is gone": "from labtools.gone.inner import *; free_port, KIND",
+    "all names of a module that has lost some": "from labtools.streams import *; free_port, os",
+    "the table's own earlier place": "from labtools import moved; moved.install()",
+}
+
+
+@pytest.mark.parametrize("program", PROGRAMS.values(), ids=PROGRAMS)
+def test_a_row_serves(program):
+    done = python("-c", f"from labtools.compat.moved import _MOVED; _MOVED |= {ROWS}\n{program}")
+    assert done.returncode == 0, done.stderr
+
+
+def test_every_row_leads_to_modules_and_names_that_are_there():
+    for old in moved._MOVED:
+        module = importlib.import_module(f"labtools.{old}")
+        assert all(hasattr(module, name) for name in module.__all__), old
