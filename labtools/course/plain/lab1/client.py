@@ -28,6 +28,8 @@ def send(sock: socket.socket, server: Address, message: bytes, seqno: int) -> li
                 ack = [field.strip() for field in sock.recv(1024).split(b"|")]
                 if ack[:2] == [b"a", b"%d" % (seqno + 1)]:
                     return ack
+    if message.startswith(b"s"):  # The wire has no message for a refusal.
+        sys.exit("The server is down or refuses the file. Is NAME in ASCII, without a folder?")
     sys.exit("The server does not answer")
     # End.
 

@@ -15,6 +15,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
+HOST = "127.0.0.1"  # Only this machine can reach the server; "0.0.0.0" lets every other one in.
 BUF_SIZE = 1024  # bytes in a datagram, at most
 ABANDON_AFTER = 3.0  # s of silence in an unfinished session
 KEEP_FINISHED = 1.0  # s, in case the last ack is lost
@@ -98,7 +99,7 @@ def serve(sock: socket.socket) -> None:
 
 def main() -> None:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock, suppress(KeyboardInterrupt):
-        sock.bind(("", int(sys.argv[1])))
+        sock.bind((HOST, int(sys.argv[1])))
         sock.settimeout(0.1)  # Sessions must also end while no datagram comes.
         print(f"Listening on port {sock.getsockname()[1]}")
         serve(sock)

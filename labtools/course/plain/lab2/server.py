@@ -13,6 +13,7 @@ from multiprocessing import Queue
 from queue import Empty
 from threading import Event, Thread
 
+HOST = "127.0.0.1"  # Only this machine can reach the server; "0.0.0.0" lets every other one in.
 WORKERS = 4
 TIMEOUT = 0.2  # s for each wait
 
@@ -57,7 +58,7 @@ def work(connections: Queue, stopping: Event) -> None:
 
 
 def main() -> None:
-    listener = socket.create_server(("", int(sys.argv[1])))
+    listener = socket.create_server((HOST, int(sys.argv[1])))
     listener.settimeout(TIMEOUT)  # On Windows, Ctrl-C does not interrupt an endless wait.
     stopping = Event()
     # Milestone 3: make the queue, and start the workers (R6, R7).
@@ -66,19 +67,22 @@ def main() -> None:
     for worker in workers:
         worker.start()
     # End. Starter: pass
-    with listener, suppress(KeyboardInterrupt):
-        print(f"Listening on port {listener.getsockname()[1]}")
-        while True:
-            with suppress(TimeoutError, ConnectionError):
-                # Milestone 3: pass the connection and its address to the workers instead (R7).
-                connections.put(listener.accept())
-                # End. Starter: serve(listener.accept()[0], stopping)
-    print("Shutting down")
-    # Milestone 4: tell the workers to stop, and wait until they have (R10).
-    stopping.set()
-    for worker in workers:
-        worker.join()
-    # End. Starter: pass
+    try:
+        with listener, suppress(KeyboardInterrupt):
+            print(f"Listening on port {listener.getsockname()[1]}")
+            while True:
+                with suppress(TimeoutError, ConnectionError):
+                    # Milestone 3: pass the connection and its address to the workers instead (R7).
+                    connections.put(listener.accept())
+                    # End. Starter: serve(listener.accept()[0], stopping)
+    finally:  # After an error too, because the workers would keep the process alive.
+        print("Shutting down")
+        # Milestone 4: tell the workers to stop, and wait until they have (R10).
+        stopping.set()
+        connections.cancel_join_thread()  # The exit must not wait for a reader of a full queue.
+        for worker in workers:
+            worker.join()
+        # End. Starter: pass
 
 
 if __name__ == "__main__":

@@ -1,0 +1,60 @@
+"""The plain labs 1 and 2: where their servers listen, how they stop, and what a client reports."""
+
+import socket
+from contextlib import ExitStack
+
+import pytest
+
+from labtools.catalog import PLAIN
+from labtools.course.files import write_missing
+from labtools.course.starter import starter
+from tests.support.plain import UNBUFFERED
+
+# The server of lab 2 keeps a descriptor for each client that waits.
+DESCRIPTORS = "import resource; resource.setrlimit(resource.RLIMIT_NOFILE, ({0}, {0}))"
+
+
+def port_of(server):
+    return int(server.expect(r"Listening on .*?(\d+)$")[1])
+
+
+@pytest.mark.linux
+@pytest.mark.parametrize("upto", [0, 9], ids=["starter", "solution"])
+@pytest.mark.parametrize("lab, kind", [(1, socket.SOCK_DGRAM), (2, socket.SOCK_STREAM)])
+def test_a_server_leaves_its_port_free_on_other_addresses(spawn, tmp_path, lab, kind, upto):
+    write_missing(starter(lab, upto), tmp_path)
+    port = port_of(spawn(tmp_path / "server.py", 0, cwd=tmp_path, env=UNBUFFERED))
+    with socket.socket(type=kind) as other:
+        other.bind(("127.0.0.2", port))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["фото.jpg", "photos/a.jpg"])
+def test_the_client_of_lab_1_tells_which_names_a_server_may_refuse(spawn, tmp_path, name):
+    (tmp_path / "file").write_text("data")
+    port = port_of(spawn("lab01_udp/server.py", 0, cwd=tmp_path))
+    client = spawn(PLAIN / "lab1/client.py", f"127.0.0.1:{port}", "file", name, cwd=tmp_path)
+    assert client.wait() == 1
+    assert "refuses the file" in client.err and "ASCII, without a folder" in client.err
+
+
+@pytest.mark.linux
+def test_ctrl_c_ends_lab_2_while_500_clients_wait(spawn):
+    server = spawn(PLAIN / "lab2/server.py", 0, env=UNBUFFERED)
+    address = "127.0.0.1", port_of(server)
+    with ExitStack() as clients:
+        for _ in range(500):
+            clients.enter_context(socket.create_connection(address))
+        server.interrupt()
+        assert (server.wait(), server.err) == (0, "")
+
+
+@pytest.mark.linux
+def test_lab_2_ends_with_its_workers_when_it_has_no_descriptor_left(spawn_after):
+    server = spawn_after(DESCRIPTORS.format(64), PLAIN / "lab2/server.py", 0, env=UNBUFFERED)
+    address = "127.0.0.1", port_of(server)
+    with ExitStack() as clients:
+        with pytest.raises(ConnectionError):
+            while True:
+                clients.enter_context(socket.create_connection(address))
+        assert server.wait() == 1 and "Too many open files" in server.err
