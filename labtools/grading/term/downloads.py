@@ -15,6 +15,7 @@ from labtools.grading.reports.marks import Mark
 from labtools.grading.results import LabResult
 from labtools.grading.submissions import Found, Roster, Submission, Unusable
 from labtools.grading.submissions.finding import MAX_SOURCE, UNTOUCHED
+from labtools.grading.term.comparable import python_files
 from labtools.grading.term.record import NOTHING, PROGRAMS, STARTER, Account, Term, Work
 from labtools.grading.term.students import Directory, Members
 
@@ -139,27 +140,33 @@ def _look_into(hand_in: HandIn, labs: list[LabId]) -> None:
             top = submissions.unpack(hand_in.submission.path, Path(scratch)).folder.resolve()
             mapped = {lab: path for lab, path in hand_in.mapped.items() if (top / path).is_dir()}
             found = submissions.find(top, mapped)
-            hand_in.files = {lab: _read(found[lab]) for lab in labs if lab in found}
+            places = [each.folder for each in found.values()]
+            hand_in.files = {lab: _read(found[lab], places) for lab in labs if lab in found}
             hand_in.others = [lab for lab in found if lab not in labs]
         except (Unusable, OSError) as error:
             hand_in.fault = str(error)
 
 
-def _read(found: Found) -> Files:
+def _read(found: Found, lab_folders: list[Path]) -> Files:
     digest = hashlib.sha256()
-    sources: dict[str, str] = {}
-    homes = {(found.folder / script).parent for script in found.scripts.values()}
     for path in work_files(found.folder):
         name = path.relative_to(found.folder).as_posix()
         # An archive has been unpacked beside itself, and its bytes differ each time it is packed.
         if not path.with_name(f"{path.name}-unpacked").is_dir():
             digest.update(ascii((name, submissions.digest(path))).encode())
-        is_source = path.suffix == ".py" and "_pb2" not in path.name and path.parent in homes
-        if is_source and len(sources) < _MAX_SOURCES and path.stat().st_size <= MAX_SOURCE:
-            sources[name] = source_of(path)
+    sources = _sources(found, lab_folders)
     is_starter = any(UNTOUCHED in sources.get(script, "") for script in found.scripts.values())
     content = STARTER if is_starter else PROGRAMS
     return Files(content, digest.hexdigest(), sources, seed_of(found), bool(found.others))
+
+
+def _sources(found: Found, lab_folders: list[Path]) -> dict[str, str]:
+    """Return a lab's sources by name. Of too many, those beside its programs come first."""
+    homes = {(found.folder / script).parent for script in found.scripts.values()}
+    paths = python_files(found.folder, set(lab_folders) - homes)
+    paths = [path for path in paths if path.stat().st_size <= MAX_SOURCE]
+    paths.sort(key=lambda path: path.parent not in homes)
+    return {p.relative_to(found.folder).as_posix(): source_of(p) for p in paths[:_MAX_SOURCES]}
 
 
 def source_of(path: Path) -> str:

@@ -141,12 +141,14 @@ def _compare(term: Term, run: Run, overview: Overview) -> None:
     if not similarity.is_available():
         overview.facts.append("similarity is not checked: it needs the extra `similarity`")
     for lab in term.labs:
-        for match in similarity.compare(term, lab, lab in run.due):
+        matches = similarity.compare(term, lab, lab in run.due)
+        for match in matches:
             account = term.accounts.get(match.name)
             if not account or not (work := account.current.get(lab)):
                 continue  # the teacher has removed the student since the comparison
-            if work.like != match.other:
-                work.like, work.is_explained = match.other, False
+            like = " and ".join(sorted(each.other for each in matches if each.name == match.name))
+            if work.like != like:
+                work.like, work.is_explained = like, False
                 term.save(account)
             if not work.is_explained:
                 text = f"Lab {label(lab)}: {match.percent} % like {match.other}"

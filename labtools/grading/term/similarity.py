@@ -1,8 +1,8 @@
 """Find works that resemble each other or this project's solutions. It never changes a mark.
 
 copydetect reduces a source to its tokens without names, strings and comments, and hashes each run
-of them. Two works are alike if they share most of these runs. The starter's runs are left out, and
-between students also the runs that most of a large class has.
+of them. Two works are alike if they share most of these runs. Annotations, docstrings and the
+starter's runs are left out, and between students also the runs that most of a large class has.
 """
 
 import importlib.util
@@ -20,6 +20,7 @@ from labtools.course import gaps
 from labtools.grading import known, reports
 from labtools.grading.earlier import hashed
 from labtools.grading.reports.pages import render
+from labtools.grading.term.comparable import bare_code, lines_of, python_files
 from labtools.grading.term.downloads import source_of
 from labtools.grading.term.record import Term
 
@@ -28,12 +29,13 @@ _RUN = 25  # characters of reduced source, which is about two lines
 _SHARE = 0.6  # of the runs of the smaller work
 _LEAST = 150  # shared runs; below that, two right solutions may well be the same
 _LARGE_CLASS = 20
+_METHOD = 2  # A stored comparison is made again when this number changes.
 Sources = dict[str, str]
 
 
 @dataclass
 class Match:
-    """A student's work and the one that it resembles most."""
+    """A student's work and the solution, or the other student's, that it resembles most."""
 
     name: str
     other: str  # a student's folder, or which of our solutions
@@ -67,7 +69,7 @@ def compare(term: Term, lab: LabId, is_due: bool) -> list[Match]:
     may_compare = is_due and is_available() and any(work.sources for _, work in works.values())
     state = sorted((name, work.sources, work.receipt.group) for name, (_, work) in works.items())
     ours, starter = _solutions(lab, page.with_suffix("")) if may_compare else ({}, {})
-    key = hashed(state, ours, starter, _RUN, _SHARE, _LEAST)
+    key = hashed(state, ours, starter, _RUN, _SHARE, _LEAST, _METHOD)
     try:
         stored = json.loads(page.with_suffix(".json").read_bytes())
         if page.is_file() and (stored["key"] == key or not may_compare):
@@ -118,8 +120,7 @@ def _solutions(lab: LabId, others: Path) -> tuple[dict[str, Sources], Sources]:
 
 
 def _sources_in(folder: Path) -> Sources:
-    paths = (path for path in sorted(folder.glob("*.py")) if "_pb2" not in path.name)
-    return {path.name: source_of(path) for path in paths}
+    return {path.relative_to(folder).as_posix(): source_of(path) for path in python_files(folder)}
 
 
 def _read(name: str, title: str, sources: Sources, upload: str, given: set[int]) -> _Text:
@@ -131,11 +132,12 @@ def _read(name: str, title: str, sources: Sources, upload: str, given: set[int])
 def _fingerprint(source: str) -> Any:
     from copydetect import CodeFingerprint  # an optional extra, which takes a second to import
 
-    return CodeFingerprint("source.py", _RUN, 1, language="python", fp=io.StringIO(source))
+    code = io.StringIO(bare_code(source))
+    return CodeFingerprint("source.py", _RUN, 1, language="python", fp=code)
 
 
 def _pairs(texts: list[_Text], ours: list[_Text]) -> list[tuple[_Text, _Text, set[int], int]]:
-    """Return each work that is like another, with that other, the shared runs and their share."""
+    """Return each work with its closest solution and classmate, the shared runs and their share."""
     distinct = list({text.upload: text for text in texts if text.runs}.values())
     counts = Counter(itertools.chain.from_iterable(text.runs for text in distinct))
     common = {run for run in counts if counts[run] > max(len(distinct), _LARGE_CLASS) / 2}
@@ -143,20 +145,23 @@ def _pairs(texts: list[_Text], ours: list[_Text]) -> list[tuple[_Text, _Text, se
     pairs = []
     for text in texts:
         others = [(one, rare[one.upload]) for one in distinct if one.upload != text.upload]
-        match = _closest(text.runs, [(one, one.runs) for one in ours])
-        if match := match or _closest(rare[text.upload], others):
-            pairs.append((text, *match))
+        solution = _closest(text.runs, [(one, one.runs) for one in ours])
+        classmate = _closest(rare[text.upload], others)
+        pairs += [(text, *match) for match in (solution, classmate) if match]
     return sorted(pairs, key=lambda pair: -pair[3])
 
 
 def _closest(
     runs: set[int], others: list[tuple[_Text, set[int]]]
 ) -> tuple[_Text, set[int], int] | None:
-    best = None
+    best, most = None, 0.0
     for other, its in others:
-        if len(shared := runs & its) >= max(_LEAST, _SHARE * min(len(runs), len(its))):
-            percent = 100 * len(shared) // min(len(runs), len(its))
-            best = best if best and best[2] >= percent else (other, shared, percent)
+        shared, smaller = runs & its, min(len(runs), len(its))
+        if len(shared) < max(_LEAST, _SHARE * smaller):
+            continue
+        # By the share of the smaller one, a fragment would be as close as a whole copy.
+        if (overlap := len(shared) / len(runs | its)) > most:
+            best, most = (other, shared, 100 * len(shared) // smaller), overlap
     return best
 
 
@@ -168,7 +173,7 @@ def _marked(text: _Text, shared: set[int], given: set[str]) -> dict[str, list[tu
         covered = {place for start in starts for place in range(start, start + _RUN)}
         numbers = _lines_at(prints, covered)
         if numbers:
-            lines = text.sources[file].splitlines()
+            lines = lines_of(text.sources[file])
             numbers -= {number for number, line in enumerate(lines) if line.strip() in given}
             files[file] = [(line, number in numbers) for number, line in enumerate(lines)]
     return files
@@ -182,5 +187,7 @@ def _lines_at(prints: Any, places: set[int]) -> set[int]:
     # Each pair says how many characters were removed before a token that was reduced.
     offsets = prints.offsets
     after = offsets[:, 0].searchsorted(sorted(places)).clip(0, len(offsets) - 1)
-    positions = (place + offsets[i, 1] for place, i in zip(sorted(places), after, strict=True))
+    # For the name of a class, copydetect notes its length instead of the total so far.
+    removed = list(itertools.accumulate(offsets[:, 1], max))
+    positions = (place + removed[i] for place, i in zip(sorted(places), after, strict=True))
     return {skipped + line_of[min(position, len(line_of) - 1)] for position in positions}

@@ -95,14 +95,94 @@ def renamed(source):
 def test_a_renamed_copy_of_each_solution_is_found_but_no_renamed_starter(teacher, lab):
     plain, [full] = PLAIN / f"lab{label(lab)}", ROOT.glob(f"lab0{label(lab)[0]}_*")
     works = {"ann": (plain, 9), "bob": (full, 9), "cy": (plain, 0)}
-    term = Term(teacher.out)
+    sources = {}
     for name, (folder, upto) in works.items():
         texts = {path.name: path.read_text("utf-8") for path in folder.glob("*.py")}
-        sources = {file: renamed(gaps.solved(texts[file], upto)) for file in texts}
+        sources[name] = {file: renamed(gaps.solved(texts[file], upto)) for file in texts}
+    found = compared(teacher, lab, **sources)
+    assert found.keys() == {("ann", "the plain solution"), ("bob", "the full solution")}
+
+
+def plain(lab):
+    paths = (PLAIN / f"lab{label(lab)}").glob("*.py")
+    return {path.name: gaps.solved(path.read_text("utf-8")) for path in paths}
+
+
+def compared(teacher, lab, **works):
+    """Return the percent of each match among these sources, by its two names."""
+    term = Term(teacher.out)
+    for name, sources in works.items():
         work = Work(Receipt(), LabResult(lab, ""), upload=name, sources=sources)
         term.open_account(name, Student(name), "").works.append(work)
-    found = {match.name: match.other for match in similarity.compare(term, lab, True)}
-    assert found == {"ann": "the plain solution", "bob": "the full solution"}
+    return {(each.name, each.other): each.percent for each in similarity.compare(term, lab, True)}
+
+
+def test_two_copies_of_our_solution_are_also_paired_until_the_teacher_comments(teacher):
+    put(teacher.folder / "subs", lab_files(1, "ann/") | lab_files(1, "bob/"))
+    teacher.grade("subs")
+    found = re.findall(r"100 % like ([\w ]+)", teacher.section("review"))
+    assert sorted(found) == ["ann", "bob", "the plain solution", "the plain solution"]
+    teacher.decide("bob,1,,,Explained")
+    teacher.grade("subs")
+    assert list(likenesses(teacher)) == ["ann"]
+
+
+def test_equal_submissions_are_paired_though_a_third_has_a_part_of_them(teacher):
+    part, rest = ((ROOT / "lab06_raft" / name).read_text("utf-8") for name in ("log.py", "raft.py"))
+    whole = {"a.py": part, "b.py": rest}
+    found = compared(teacher, 1, ann={"a.py": part}, bob=whole, cy=whole)
+    assert {("bob", "cy"), ("cy", "bob")} <= found.keys()
+
+
+@pytest.mark.parametrize(
+    "path, is_compared",
+    [("core/tcp.py", True), ("a/b/c.py", True), ("env/bin/tool.py", False), ("lab4/x.py", False)],
+)
+def test_subfolders_are_compared_but_for_environments_and_other_labs(teacher, path, is_compared):
+    files = own_work("ann", "lab03_zmq") | lab_files(4, "ann/lab4/") | {"ann/env/pyvenv.cfg": ""}
+    files |= {"ann/own.py": "", f"ann/{path}": "".join(plain(1).values())}
+    put(teacher.folder / "subs", files | own_work("bob", "lab06_raft"))
+    teacher.grade("subs", "--labs", "1")
+    assert likenesses(teacher) == ({"ann": "the plain solution"} if is_compared else {})
+
+
+class WithoutNotes(ast.NodeTransformer):
+    """Removes annotations and docstrings."""
+
+    def visit(self, node):
+        node = self.generic_visit(node)
+        if isinstance(node, ast.AnnAssign) and node.value:
+            return ast.Assign([node.target], node.value, lineno=0)
+        if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef):
+            node.body = node.body[bool(ast.get_docstring(node)) :] or [ast.Pass()]
+        node.returns = None
+        if isinstance(node, ast.arg):
+            node.annotation = None
+        return node
+
+
+@pytest.mark.parametrize("lab", [*REQUIRED, REPLICATION])
+def test_annotations_and_docstrings_make_no_difference(teacher, lab):
+    bare = {n: ast.unparse(WithoutNotes().visit(ast.parse(text))) for n, text in plain(lab).items()}
+    rewritten = {name: ast.unparse(ast.parse(text)) for name, text in plain(lab).items()}
+    found = compared(teacher, lab, ann=bare, bob=rewritten)
+    assert found["ann", "bob"] == 100
+    assert found["ann", "the plain solution"] == found["bob", "the plain solution"]
+
+
+@pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
+@pytest.mark.parametrize("head", ["", "\n\n", "# é\f\u2028 #\n", "def broken(:\n"])
+def test_exactly_the_copied_lines_are_marked(teacher, end, head):
+    copied = ["class Copied:", *(f"    a = b[{n}] + c({n}, {n} * d)" for n in range(20))]
+
+    def source(own):
+        lines = [f"{own}({own})  # line {n}" for n in range(60)]
+        return {"a.py": "\n".join([head, *lines, *copied, *lines]).replace("\n", end), "b.py": ""}
+
+    compared(teacher, 1, ann=source("1"), bob=source("not 2"))
+    page = (teacher.out / "similarity/lab1.html").read_text("utf-8")
+    marked = re.findall("<mark>(.*)</mark>", page)
+    assert [line for line in marked if "line 59" not in line] == copied * 2
 
 
 def test_a_solution_that_the_teacher_adds_is_compared_too(teacher):

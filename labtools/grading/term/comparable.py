@@ -1,0 +1,69 @@
+"""What the similarity report compares: which files of a folder, and which parts of their code."""
+
+import ast
+import re
+import warnings
+from collections.abc import Collection, Iterator
+from pathlib import Path
+
+from labtools.grading.files import is_litter, work_files
+
+_BEFORE_ANNOTATION = re.compile(rb"(?::|->)\s*\Z")
+
+
+def python_files(folder: Path, other_labs: Collection[Path] = ()) -> list[Path]:
+    """Return the Python files that an author has written in a lab's folder, at any depth."""
+    paths = work_files(folder)
+    foreign = {path.parent for path in paths if path.name == "pyvenv.cfg"}.union(other_labs)
+
+    def is_own(path: Path) -> bool:
+        name = path.relative_to(folder)
+        places = (folder / parent for parent in name.parents[:-1])
+        return foreign.isdisjoint(places) and not any(map(is_litter, name.parts))
+
+    return [p for p in paths if p.suffix == ".py" and "_pb2" not in p.name and is_own(p)]
+
+
+def lines_of(source: str) -> list[str]:
+    """Return the lines as Python counts them; `splitlines` would also break at a form feed."""
+    return re.split(r"\r\n?|\n", source.rstrip("\r\n"))
+
+
+def bare_code(source: str) -> str:
+    """Return a source with blanks for its annotations and docstrings, and each line in its place.
+
+    A source that Python cannot parse keeps them.
+    """
+    lines = lines_of(source)
+    text = "\n".join(lines)
+    try:
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore")  # A student's wrong escapes are not the teacher's.
+            tree = ast.parse(text)
+    except (SyntaxError, ValueError, RecursionError, MemoryError):
+        return text
+    code, starts = bytearray(text.encode()), [0]  # The columns of `ast` count bytes.
+    for line in lines:
+        starts.append(starts[-1] + len(line.encode()) + 1)
+    for node in _without_effect(tree):
+        line_start = starts[node.lineno - 1]
+        first = line_start + node.col_offset
+        end = starts[(node.end_lineno or node.lineno) - 1] + (node.end_col_offset or 0)
+        sign = _BEFORE_ANNOTATION.search(code, line_start, first)
+        if sign and isinstance(node, ast.expr):
+            first = sign.start()
+        code[first:end] = re.sub(rb"[^\n]", b" ", code[first:end])
+    return code.decode()
+
+
+def _without_effect(tree: ast.Module) -> Iterator[ast.expr | ast.stmt]:
+    """Yield the annotations, and the statements that are only a constant such as a docstring."""
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
+            yield node
+        elif isinstance(node, ast.AnnAssign):
+            yield node.annotation if node.value else node
+        elif isinstance(node, ast.arg) and node.annotation:
+            yield node.annotation
+        elif isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and node.returns:
+            yield node.returns
