@@ -94,6 +94,8 @@ def main(argv: list[str] | None = None) -> int:
 
 # Not used here: programs written against version 1.0.0 import these names from this module.
 parse_address, parse_port, say = cli.parse_address, cli.parse_port, cli.show
+READ_SIZE = MAX_REPLY
+STOP_SIGNALS = tuple(sorted(cli.STOP_SIGNALS))
 
 if __name__ == "__main__":
     sys.exit(main())

@@ -314,3 +314,9 @@ class Member:
         """Carry an operation out, or name the next node, see lookup.py."""
         self.place.check_ring(operation.ring)
         return await self.lookup.route(operation)
+
+
+# Not used here: programs written against version 1.0.0 import these names from this module.
+from lookup import OPERATION_TIMEOUT, RETRY_INTERVALS  # noqa: E402, F401
+
+RETRY_PAUSE = RETRY_INTERVALS

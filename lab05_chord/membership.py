@@ -291,3 +291,6 @@ class Membership:
 
 # Not used here: programs written against earlier versions import these names from this module.
 from failure_detector import LATE_TIMEOUT, LONGEST_TICK  # noqa: E402, F401
+from member import RECONNECT_INTERVAL as NODE_RETRY  # noqa: E402, F401
+
+GRACE, WAIT_LIMIT = messages.LISTEN_TIMEOUT, QUEUE_TIMEOUT

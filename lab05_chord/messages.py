@@ -214,6 +214,7 @@ _ELSEWHERE = {
     **dict.fromkeys(["Layout", "layouts", "value_of", "protobuf", "services"], "codec"),
     **dict.fromkeys(["to_columns", "to_records", "to_message", "from_message"], "codec"),
 }
+EPOCH = VERSIONS_PER_EPOCH  # its name in version 1.0.0
 
 
 def __getattr__(name: str) -> Any:

@@ -284,7 +284,12 @@ def _release(future: asyncio.Future) -> None:
 
 
 # Not used here: programs written against version 1.0.0 import these names from this module.
-from peers import Peer  # noqa: E402, F401
+from parts import APPEND_TIMEOUT  # noqa: E402
+from peers import LARGE_OPTIONS, VOTE_TIMEOUT, Peer, messages, services  # noqa: E402, F401
 from protocol import Place  # noqa: E402, F401
+from waiting import COMMIT_TIMEOUT, GATHER_INTERVAL, READ_TIMEOUT  # noqa: E402
 
 View = Announced
+APPEND_DEADLINE, VOTE_DEADLINE, READ_DEADLINE = APPEND_TIMEOUT, VOTE_TIMEOUT, READ_TIMEOUT
+COMMIT_DEADLINE = FORWARD_DEADLINE = COMMIT_TIMEOUT
+GATHER, STALL, PEER_OPTIONS = GATHER_INTERVAL, STALL_TIMEOUT, LARGE_OPTIONS

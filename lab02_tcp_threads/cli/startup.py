@@ -19,6 +19,7 @@ if sys.platform != "win32":
 
 OLDEST_PYTHON = (3, 10)
 PACKAGES = {"zmq": "pyzmq", "grpc": "grpcio", "grpc_tools": "grpcio-tools", "google": "protobuf"}
+MAX_OPEN_FILES = 10_000  # one for each client
 _usual_excepthook = sys.excepthook
 
 
@@ -76,7 +77,7 @@ def configure(file: object, errors: str) -> None:
             file.reconfigure(encoding=encoding, errors=errors, line_buffering=True)
 
 
-def allow_open_files(count: int = 10_000) -> None:
+def allow_open_files(count: int = MAX_OPEN_FILES) -> None:
     """Raise the limit of open files, one for each client, to `count` or to a lower hard limit."""
     if sys.platform != "win32":  # which has no such limit for sockets
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)

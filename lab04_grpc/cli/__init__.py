@@ -25,7 +25,15 @@ from .arguments import (
 )
 from .logs import LONGEST_LOG_LINE, add_verbose, log, report_crash, start_log
 from .printing import complain, output, report_ready, report_unwritten, say, script, show, write
-from .startup import OLDEST_PYTHON, PACKAGES, allow_open_files, check_requirements, explain, start
+from .startup import (
+    MAX_OPEN_FILES,
+    OLDEST_PYTHON,
+    PACKAGES,
+    allow_open_files,
+    check_requirements,
+    explain,
+    start,
+)
 from .stopping import (
     STOP_SIGNALS,
     end_on_signal,
