@@ -44,8 +44,3 @@ def parse_lab(text: str) -> int:
         if label(lab) == text.strip().lstrip("0").lower():
             return lab
     raise argparse.ArgumentTypeError(f"expected a lab from 1 to 6, or 6b, not {text!r}")
-
-
-def parse_labs(text: str) -> list[int]:
-    """Return the labs of a list such as "1,3,6b", in order."""
-    return sorted({parse_lab(word) for word in text.split(",")})

@@ -12,6 +12,7 @@ from typing import Any, cast
 # its names now, of which the first one counts. `old=module:new` is a single name, and `new` may
 # have dots. A module on the right may have a row too, so a second move needs only one more row.
 _MOVED = {
+    "catalog": "parse_labs=compat.retired:parse_labs",
     "grading.checks": "compat.retired",
     "grading.checks.grpc_relay": "grading.harness.grpc_relay",
     "grading.checks.lab01": "grading.checks.lab01.server grading.checks.lab01.sessions"
@@ -64,7 +65,7 @@ _MOVED = {
     "grading.checks.protos": "grading.harness.protos grading.harness.calls",
     "grading.checks.wire": "grading.harness.wire show=grading.harness.trace:show_bytes",
     "grading.earlier": "compat.retired",
-    "grading.files": "compat.retired",
+    "grading.files": "NOT_COPIED=compat.retired:NOT_COPIED",
     "grading.grade": "grading.scoring",
     "grading.judge": "compat.retired",
     "grading.output": "grading.harness.output",

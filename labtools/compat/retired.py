@@ -10,7 +10,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import TypeVar
 
-from labtools.catalog import REPLICATION, label
+from labtools.catalog import REPLICATION, label, parse_lab
 from labtools.grading.checks.habits import CLIENT_NAMES, SERVER_NAMES
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY
 from labtools.grading.checks.lab06b.store import NoSuccessor
@@ -34,6 +34,11 @@ FORMS = {
     "registry": [form.replace("{0}", "{port}") for form in REGISTRY.forms],
     "node": [form.replace("{0}", "{registry}") for form in NODE.forms],
 }
+
+
+def parse_labs(text: str) -> list[int]:
+    """Return the labs of a list such as "1,3,6b", in order."""
+    return sorted({parse_lab(word) for word in text.split(",")})
 
 
 def module_name(lab: int) -> str:
