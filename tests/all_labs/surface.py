@@ -6,6 +6,7 @@ It runs as a process of its own, because two releases have modules of the same n
 """
 
 import argparse
+import ast
 import contextlib
 import functools
 import importlib
@@ -33,17 +34,44 @@ def parameters(thing):
 def modules_in(folder):
     if folder.name != "labtools":
         return [each.name for each in pkgutil.iter_modules([str(folder)])]
+    version = getattr(importlib.import_module("labtools"), "__version__", "1.1.0")
+    if tuple(map(int, version.split("."))) >= (1, 3):
+        return ["labtools.author"]  # the older names are compared with the older releases
     return ["labtools", *(each.name for each in pkgutil.walk_packages([str(folder)], "labtools."))]
 
 
+def assigned(node):
+    """Yield the names that a module assigns, also under `if` and `try`."""
+    if isinstance(node, ast.Assign | ast.AnnAssign):
+        for target in node.targets if isinstance(node, ast.Assign) else [node.target]:
+            names = (each for each in ast.walk(target) if isinstance(each, ast.Name))
+            yield from (name.id for name in names if isinstance(name.ctx, ast.Store))
+    elif not isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
+        for child in ast.iter_child_nodes(node):
+            yield from assigned(child)
+
+
+def fields(thing):
+    """Return the fields of a dataclass; one without a default is no attribute of the class."""
+    return getattr(thing, "__dataclass_fields__", {})
+
+
 def own_names(module):
-    """Yield "module:name" for its public functions and classes, and "module:class.member"."""
-    for name, thing in inspect.getmembers(module, callable):
-        is_own = getattr(thing, "__module__", "") == module.__name__
-        if (is_own or name in getattr(module, "__all__", ())) and not name.startswith("_"):
+    """Yield "module:name" for its public functions, classes and constants, and their members."""
+    source = ast.parse(Path(module.__file__).read_bytes())
+    exported = vars(module).get("__all__", ())
+    offered = {*assigned(source), *exported}
+    for name, thing in inspect.getmembers(module):
+        is_defined = callable(thing) and getattr(thing, "__module__", "") == module.__name__
+        if (is_defined or name in offered) and not name.startswith("_"):
             yield f"{module.__name__}:{name}"
-            members = vars(thing) if inspect.isclass(thing) else ()
-            yield from (f"{module.__name__}:{name}.{key}" for key in members if key[0] != "_")
+            if inspect.isclass(thing) and (is_defined or name in exported):
+                members = vars(thing) | fields(thing)
+                yield from (f"{module.__name__}:{name}.{key}" for key in members if key[0] != "_")
+
+
+def member(thing, name):
+    return fields(thing)[name] if name in fields(thing) else getattr(thing, name)
 
 
 def look_up(names):
@@ -53,7 +81,7 @@ def look_up(names):
         module, _, path = name.partition(":")
         with contextlib.suppress(ImportError, AttributeError):
             steps = path.split(".") if path else ()
-            found[name] = functools.reduce(getattr, steps, importlib.import_module(module))
+            found[name] = functools.reduce(member, steps, importlib.import_module(module))
     return found
 
 

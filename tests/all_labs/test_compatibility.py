@@ -10,11 +10,13 @@ from pathlib import Path
 
 import pytest
 
+from labtools import __version__, author
 from labtools.catalog import LABS, ROOT
 from labtools.ports import free_port
 from tests.support.releases import unpacked
 
-RELEASES = {"a784c89": "1.0.0", "cab5e79": "1.0.1", "fd99408": "1.1.0"}
+RELEASES = {"a784c89": "1.0.0", "cab5e79": "1.0.1", "fd99408": "1.1.0", "6aaaec8": "1.2.0"}
+SURFACE = Path(__file__).with_name("surface.py")
 PAGE = (ROOT / "docs/compatibility.md").read_text("utf-8")
 
 
@@ -41,10 +43,9 @@ def takes_every_call(old, new):
 
 def lost_since(release, folder):
     """Return what a release's lab folder or labtools offered, and today's does not."""
-    script = Path(__file__).with_name("surface.py")
-    offered = python(script, unpacked(release) / folder)
+    offered = python(SURFACE, unpacked(release) / folder)
     old = json.loads(offered)
-    new = json.loads(python(script, ROOT / folder, "--again", stdin=offered))
+    new = json.loads(python(SURFACE, ROOT / folder, "--again", stdin=offered))
     assert old["flags"] and old["names"]
     lost = [each for kind in old for each in old[kind] if each not in new[kind]]
     return lost + [
@@ -78,11 +79,24 @@ def test_a_lab_keeps_its_names_flags_and_wire_but_for_what_the_page_lists(lab, r
 
 def test_the_page_gives_each_release_its_number():
     assert all(f"| {number} | {commit}" in PAGE for commit, number in RELEASES.items())
+    assert f"| {__version__} | this tree |" in PAGE
 
 
-def test_labtools_keeps_its_commands_flags_modules_and_names():
-    lost = lost_since("fd99408", "labtools")
+@pytest.mark.parametrize("release", list(RELEASES)[2:])  # the first two had no labtools
+def test_labtools_keeps_its_commands_flags_modules_and_names(release):
+    lost = lost_since(release, "labtools")
     assert not lost, "\n".join(lost)
+
+
+def test_this_release_promises_only_the_names_for_authors():
+    names = json.loads(python(SURFACE, ROOT / "labtools"))["names"]
+    promised = {re.match(r"[\w.]+:\w+", name)[0] for name in names}
+    assert promised == {f"labtools.author:{name}" for name in author.__all__}
+
+
+def test_constants_and_fields_without_a_default_are_compared_too():
+    names = json.loads(python(SURFACE, unpacked("6aaaec8") / "labtools"))["names"]
+    assert {"labtools.launcher:PAGES", "labtools.author:Lab.name"} <= names.keys()
 
 
 @pytest.mark.parametrize("release", RELEASES)

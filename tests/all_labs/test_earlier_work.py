@@ -1,37 +1,89 @@
-"""What students and teachers made with the course of release fd99408 keeps its marks."""
+"""What students and teachers made with the course of an earlier release keeps its marks."""
 
 import json
 import shutil
 
 import pytest
 
+from labtools.catalog import label
+from labtools.grading.submissions import read_rubric
+from tests.grading.samples import put
+from tests.grading.term.works import RUBRIC, canvas
 from tests.support.releases import unpacked
-from tests.tools.commands import labs, score
+from tests.tools.commands import labs, python, score
 
 pytestmark = pytest.mark.slow
-RELEASE = "fd99408"
+RELEASES = V1_1, V1_2 = "fd99408", "6aaaec8"
+# `labs grade` on the machine of that tree's own tests, on which every check passes.
+SCRIPTED = """
+import contextlib, sys
+from labtools.grading import __main__ as grading, command
+from tests.grading.scripted import ScriptedMachine
+command.this_machine = lambda args: contextlib.nullcontext(ScriptedMachine())
+sys.exit(grading.main())
+"""
 
 
-def plain(lab):
-    return unpacked(RELEASE) / f"labtools/course/plain/lab{lab}"
+def plain(release, lab):
+    return unpacked(release) / f"labtools/course/plain/lab{lab}"
 
 
+def rubric_of(release, folder):
+    assert labs("rubric", folder / "rubric.json", cwd=unpacked(release)).returncode == 0
+    return folder / "rubric.json"
+
+
+def scores(out):
+    return {p.parent.name: json.loads(p.read_bytes())["score"] for p in out.glob("*/results.json")}
+
+
+@pytest.mark.parametrize("release", RELEASES)
 @pytest.mark.parametrize("lab", ["1", "2", "3", "4", "5", "6", "6b"])
-def test_a_plain_solution_has_all_points_of_its_first_milestone(lab):
-    rubric = unpacked(RELEASE) / "labtools/grading/rubric"
-    done = labs("check", lab, plain(lab), "--rubric", rubric, "--milestone", 1)
+def test_a_plain_solution_has_all_points_of_its_first_milestone(lab, release, tmp_path):
+    folder = unpacked(release) / "labtools/grading/rubric"  # 1.2.0 has no such folder
+    rubric = folder if release == V1_1 else rubric_of(release, tmp_path)
+    done = labs("check", lab, plain(release, lab), "--rubric", rubric, "--milestone", 1)
     points, most = score(done)
     assert done.returncode == 0 and points == most > 0, done.stdout
 
 
-def test_work_in_a_kit_gets_the_same_mark_from_the_kit_and_from_today_s_grader(tmp_path):
-    kit, old = tmp_path / "class/ann", unpacked(RELEASE)
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_rubric_keeps_each_of_its_checks_with_its_points(release, tmp_path):
+    path = rubric_of(release, tmp_path)
+    written = {(str(r["lab"]), r["test"]): r["points"] for r in json.loads(path.read_bytes())}
+    assert {(label(row.lab), row.test): row.points for row in read_rubric(path)} == written
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_work_in_a_kit_gets_the_same_mark_from_the_kit_and_from_today_s_grader(release, tmp_path):
+    kit, old = tmp_path / "class/ann", unpacked(release)
     rows = [{"lab": 4, "test": f"{side}_reverses", "points": 3} for side in ("server", "client")]
     (tmp_path / "short.json").write_text(json.dumps(rows))
     assert labs("kit", kit, "--rubric", tmp_path / "short.json", cwd=old).returncode == 0
-    shutil.copytree(plain(4), kit / "lab4", dirs_exist_ok=True)
+    shutil.copytree(plain(release, 4), kit / "lab4", dirs_exist_ok=True)
     assert score(labs("check", 4, "lab4", cwd=kit)) == (6, 6)
     rubric = kit / "labtools/grading/rubric/rubric.json"
     done = labs("grade", kit.parent, tmp_path / "out", "--labs", 4, "--rubric", rubric)
     assert done.returncode == 0, done.stderr
-    assert json.loads((tmp_path / "out/ann/results.json").read_bytes())["score"] == 6
+    assert scores(tmp_path / "out") == {"ann": 6}
+
+
+def test_a_teacher_s_lab_is_still_sound(tmp_path):
+    assert labs("author", "new", tmp_path / "mylab", cwd=unpacked(V1_2)).returncode == 0
+    done = labs("author", "check", tmp_path / "mylab")
+    assert done.returncode == 0 and "passes every check: 100" in done.stdout, done.stdout
+
+
+def test_a_term_goes_on_with_the_marks_and_overrides_of_its_record(tmp_path):
+    def grade(week, **where):
+        words = tmp_path / week, tmp_path / "out", "--rubric", tmp_path / "rubric.csv"
+        done = python("-c", SCRIPTED, *words, **where)
+        assert done.returncode == 0, done.stderr
+        return scores(tmp_path / "out")
+
+    put(tmp_path / "week1", canvas("ann_1", 10) | canvas("bob_2", 11))
+    put(tmp_path / "week2", canvas("ann_1", 20, 2))
+    overrides = "submission,lab,adjust,comment\nbob,1,-10,Late\n"
+    put(tmp_path, {"rubric.csv": RUBRIC, "out/overrides.csv": overrides})
+    assert grade("week1", cwd=unpacked(V1_2)) == {"ann_1": 100, "bob_2": 90}
+    assert grade("week2") == grade("week1") == {"ann_1": 200, "bob_2": 90}
