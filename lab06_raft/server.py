@@ -55,7 +55,7 @@ async def serve(args: argparse.Namespace, printer: Printer) -> None:
 
 
 async def look_after(disk: Disk, saver: ThreadPoolExecutor, printer: Printer) -> None:
-    """End the process when its files are gone, even if it has nothing to save.
+    """End the process when its files are gone or overwritten, even if it has nothing to save.
 
     At a stop, empty the write-ahead log: it would spoil a backup that is copied over the database.
     """

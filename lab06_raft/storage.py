@@ -6,6 +6,9 @@ write-ahead log from the first damaged commit on, or if the file is missing. So 
 numbered, and after each one a small file beside the database gets its number: the database may have
 a later one, but never an earlier one.
 
+SQLite does not notice when another program writes to its files, as `cp` does with a backup. So
+check_files() compares them with what this server has left there, before and after each save.
+
 data_dir.py finds the file, and data_format.py has its tables.
 """
 
@@ -24,16 +27,21 @@ from state_machine import MAX_SESSIONS
 
 logger = logging.getLogger(__name__)
 
-PRAGMAS = """
+_WAL_SIZE = 820_000  # bytes of the write-ahead log, about 200 pages, at which a checkpoint is due
+PRAGMAS = f"""
     PRAGMA journal_mode = WAL;           -- one write to the disk per transaction
     PRAGMA synchronous = FULL;           -- COMMIT returns when the disk has it,
     PRAGMA fullfsync = ON;               -- on macOS too
-    PRAGMA wal_autocheckpoint = 200;     -- pages of 4 KB: what the second file holds at most
-    PRAGMA journal_size_limit = 1000000;
+    PRAGMA wal_autocheckpoint = 0;       -- save() makes them, so that a commit writes only one file
+    PRAGMA journal_size_limit = {_WAL_SIZE};
     PRAGMA temp_store = MEMORY;          -- not in TMPDIR, which may be small
 """
 NUMBER_SIZE = 20  # digits of the number of a save
 MAX_PARAMETERS = 999  # of a statement, before SQLite 3.32
+
+
+def _replaced(path: Path) -> StorageError:
+    return StorageError(f"{path} was deleted, moved or replaced while the server ran")
 
 
 class Memory:
@@ -62,6 +70,11 @@ class Disk:
         directory.mkdir(parents=True, exist_ok=True)
         owner = (node_id, " ".join(map(str, sorted(members))))
         self.path, self.warning = data_dir.find(directory, owner)
+        # On Unix, SQLite follows a link and keeps its write-ahead log beside the real file.
+        is_link = self.path.is_symlink() and os.name != "nt"
+        self._wal = Path(f"{self.path.resolve() if is_link else self.path}-wal")
+        self._left: dict[Path, os.stat_result] = {}  # each file after this server's last write
+        self._noted = b""  # what this server has last written to the counter
         with in_words(self.path), contextlib.ExitStack() as files:
             self.db = files.enter_context(contextlib.closing(data_format.connect(self.path)))
             version = data_format.format_of(self.db)
@@ -72,8 +85,7 @@ class Disk:
             counter = data_dir.counter_of(self.path)
             counter.touch()
             self._counter = files.enter_context(counter.open("r+b", buffering=0))
-            needed = filter(Path.exists, (self.path, Path(f"{self.path}-wal")))
-            self._opened = {path: path.stat() for path in needed}
+            self._left = {path: path.stat() for path in (self.path, self._wal)}
             self._files = files.pop_all()
 
     def close(self) -> None:
@@ -81,14 +93,30 @@ class Disk:
 
     def checkpoint(self) -> None:
         """Move the write-ahead log into the database; if that fails, it stays valid as it is."""
+        with contextlib.suppress(OSError, StorageError):
+            self.check_files()
+            self._checkpoint("TRUNCATE", self.path, self._wal)
+
+    def _checkpoint(self, mode: str, *written: Path) -> None:
         with contextlib.suppress(sqlite3.Error):
-            self.db.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+            self.db.execute(f"PRAGMA wal_checkpoint({mode})")
+        self._check_files(*written)
 
     def check_files(self) -> None:
-        """Raise StorageError if a restart would not find the files: writes to them still work."""
-        for path, opened in self._opened.items():
-            if not (path.exists() and os.path.samestat(path.stat(), opened)):
-                raise StorageError(f"{path} was deleted, moved or replaced while the server ran")
+        """Raise StorageError if a restart would not find what is saved: writes still work."""
+        self._check_files()
+
+    def _check_files(self, *written: Path) -> None:
+        """Check the files, and note size and time of those that this server has just written."""
+        for path, left in self._left.items():
+            try:
+                now = path.stat()
+            except (FileNotFoundError, NotADirectoryError):
+                raise _replaced(path) from None
+            is_untouched = (now.st_size, now.st_mtime_ns) == (left.st_size, left.st_mtime_ns)
+            if not (os.path.samestat(now, left) and (is_untouched or path in written)):
+                raise _replaced(path)
+            self._left[path] = now
 
     # At the start
 
@@ -172,13 +200,14 @@ class Disk:
         """Write a change to the disk; a crash meanwhile leaves all of it there or nothing.
 
         Raises sqlite3.Error if it cannot be written, StorageError if committed entries would go or
-        if the files are gone.
+        if the files are gone or overwritten.
         """
         if unsaved.installed and not unsaved.installed.index:
             raise StorageError(
                 "a majority has forgotten what is committed here; start it with --data-dir, too"
             )
         owner, (index, term, last_index, total, saves) = self._state[:2], self._state[4:]
+        self.check_files()
         self.db.execute("BEGIN")
         if unsaved.installed:
             for table in ("log", "snapshot", "session"):
@@ -195,11 +224,24 @@ class Disk:
         changed = unsaved.current_term, unsaved.voted_for, index, term, last_index, total, saves + 1
         data_format.write_state(self.db, (*owner, *changed))
         self.db.execute("COMMIT")
-        self.check_files()
+        self._check_files(self._wal)
         self._state = *owner, *changed
+        self._note_save(saves + 1)
+        if self._left[self._wal].st_size > _WAL_SIZE:
+            self._checkpoint("PASSIVE", self.path)
+
+    def _note_save(self, number: int) -> None:
+        """Write the number of a save to the counter; raise StorageError if that has changed.
+
+        Only the counter reveals a `cp -p` during a commit, if the backup has the same database.
+        """
         with contextlib.suppress(OSError):
             self._counter.seek(0)
-            self._counter.write(b"%0*d" % (NUMBER_SIZE, saves + 1))
+            if self._counter.read(len(self._noted)) != self._noted:
+                raise _replaced(data_dir.counter_of(self.path))
+            text = b"%0*d" % (NUMBER_SIZE, number)
+            self._counter.seek(0)
+            self._noted = text[: self._counter.write(text)]
 
     def _write_log(self, first: int, entries: Iterable[Entry]) -> None:
         self.db.execute("DELETE FROM log WHERE position >= ?", (first,))

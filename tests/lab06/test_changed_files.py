@@ -1,5 +1,6 @@
 """Lab 6, the disk: files that are restored, deleted or replaced, and a TMPDIR without room."""
 
+import os
 import shutil
 import subprocess
 import sys
@@ -83,6 +84,79 @@ def test_no_save_succeeds_in_a_file_that_a_restart_would_not_find(name, replaced
             shutil.copy(moved, tmp_path / name)
         with pytest.raises(StorageError, match=f"{name} was deleted, moved or replaced"):
             save_one(disk)
+
+
+def contents(directory):
+    return {path.name: path.read_bytes() for path in directory.iterdir()}
+
+
+@pytest.fixture
+def backed_up(tmp_path):
+    """An open Disk in data/, and in backup/ its files as they were one save earlier."""
+    with closing(Disk(tmp_path / "data", 0, MEMBERS)) as disk:
+        save_one(disk)
+        disk.checkpoint()
+        shutil.copytree(tmp_path / "data", tmp_path / "backup")
+        save_one(disk)
+        yield disk
+
+
+@pytest.mark.parametrize("copy", [shutil.copy, shutil.copy2], ids=["cp", "cp -p"])
+def test_neither_a_save_nor_a_stop_writes_into_a_backup_that_was_copied_in(
+    backed_up, tmp_path, copy
+):
+    shutil.copytree(tmp_path / "backup", tmp_path / "data", copy_function=copy, dirs_exist_ok=True)
+    with pytest.raises(StorageError, match="was deleted, moved or replaced"):
+        backed_up.save(unsaved(101, 1, 3, []))
+    backed_up.checkpoint()
+    assert contents(tmp_path / "data") == contents(tmp_path / "backup")
+
+
+@pytest.mark.parametrize("pattern", ["*", "*.sqlite3"], ids=["all files", "an older database"])
+def test_a_save_fails_if_a_backup_is_copied_in_while_it_runs(backed_up, tmp_path, pattern):
+    def restore(statement):
+        if statement == "COMMIT":
+            for path in (tmp_path / "backup").glob(pattern):
+                shutil.copy2(path, tmp_path / "data")
+
+    if pattern != "*":
+        os.utime(tmp_path / "backup/raft-0.sqlite3", (0, 0))
+    backed_up.db.set_trace_callback(restore)
+    with pytest.raises(StorageError, match="was deleted, moved or replaced"):
+        backed_up.save(unsaved(101, 1, 3, []))
+
+
+def test_a_server_goes_on_when_its_files_are_read_linked_or_given_other_rights(backed_up, tmp_path):
+    for name in contents(tmp_path / "data"):
+        (tmp_path / "data" / name).chmod(0o600)
+        os.link(tmp_path / "data" / name, tmp_path / name)
+    save_one(backed_up)
+
+
+def test_a_database_may_be_a_link_to_another_folder(tmp_path):
+    Disk(tmp_path / "other", 0, MEMBERS).close()
+    (tmp_path / "raft-0.sqlite3").symlink_to(tmp_path / "other/raft-0.sqlite3")
+    with closing(Disk(tmp_path, 0, MEMBERS)) as disk:
+        save_one(disk)
+
+
+def test_the_write_ahead_log_stays_below_a_megabyte(backed_up, tmp_path):
+    for index in range(3, 100):
+        backed_up.save(unsaved(100, 1, index, [Entry(100, "key", "x" * 30_000)]))
+        assert (tmp_path / "data/raft-0.sqlite3-wal").stat().st_size < 1_000_000
+
+
+def test_a_server_ends_when_a_backup_is_copied_over_its_directory(start, tmp_path):
+    cluster = start(1, "--data-dir", tmp_path / "data")
+    cluster.write("a", "1")
+    shutil.copytree(tmp_path / "data", tmp_path / "backup")
+    cluster.write("b", "2")
+    shutil.copytree(tmp_path / "backup", tmp_path / "data", dirs_exist_ok=True)
+    assert cluster.servers[0].wait() == 1
+    (line,) = cluster.servers[0].err.splitlines()
+    assert line.startswith("server.py: cannot save: ") and "replaced" in line
+    with closing(Disk(tmp_path / "data", 0, [0])) as disk:
+        assert [entry.key for entry in disk.load().log if entry.key] == ["a"]
 
 
 def test_an_idle_server_ends_with_one_line_when_its_directory_is_deleted(start, tmp_path):
