@@ -7,6 +7,7 @@ import os
 import socket
 import stat
 import struct
+import sys
 from typing import BinaryIO
 
 # --- Sockets ---
@@ -27,6 +28,7 @@ def set_receive_timeout(sock: socket.socket, seconds: float) -> None:
 
 READ_FLAGS = os.O_RDONLY | os.O_NONBLOCK  # some files in /proc wait for data
 FolderHandle = int  # a file descriptor: it follows a folder that is renamed
+_ACCESS_LIST = "system.posix_acl_access"  # the extended attribute in which Linux keeps it
 
 
 def open_folder(path: str) -> FolderHandle:
@@ -57,13 +59,45 @@ def file_at(folder: FolderHandle, name: str) -> os.stat_result | None:
     return status if stat.S_ISREG(status.st_mode) else None
 
 
-def copy_access(old: os.stat_result, fd: int) -> None:
-    """Give a file the permissions, group and owner of the one that it replaces, where allowed."""
+def access_list_at(folder: FolderHandle, name: str) -> bytes | None:
+    """Return the POSIX access list of a file: empty if it has none, None if that is unknown."""
+    if sys.platform != "linux":
+        return b""
+    try:  # getxattr() takes no dir_fd, and the server may not be allowed to open the file.
+        return os.getxattr(f"/proc/self/fd/{folder}/{name}", _ACCESS_LIST)
+    except OSError as error:
+        return b"" if error.errno in (errno.ENODATA, errno.ENOTSUP) else None
+
+
+def _set_access_list(fd: int, access_list: bytes) -> bool:
+    """Replace the access list that a file has inherited from its folder; tell whether it worked."""
+    if sys.platform != "linux":
+        return True
+    try:
+        if access_list:
+            os.setxattr(fd, _ACCESS_LIST, access_list)
+        else:
+            os.removexattr(fd, _ACCESS_LIST)
+    except OSError as error:
+        return not access_list and error.errno in (errno.ENODATA, errno.ENOTSUP)
+    return True
+
+
+def copy_access(old: os.stat_result, fd: int, access_list: bytes | None = b"") -> None:
+    """Give a file the permissions, access list, group and owner of the one that it replaces.
+
+    Where the server may not set one of them, the file gets fewer rights, never more.
+    """
     mode = old.st_mode & 0o777  # without set-user-id: the content is another one
     try:
         os.fchown(fd, -1, old.st_gid)
-    except OSError:
-        mode &= ~stat.S_IRWXG  # these rights were meant for another group
+    except OSError:  # Users move between group and others, so each class gets what both had.
+        both = (mode >> 3) & mode & stat.S_IRWXO
+        mode = (mode & stat.S_IRWXU) | (both << 3) | both
+        if access_list:
+            access_list = None  # Its entry for the file's group was meant for another group.
+    if access_list is None or not _set_access_list(fd, access_list):
+        mode &= stat.S_IRWXU  # Without its list, the mode does not tell which users had access.
     with contextlib.suppress(OSError):  # this file system has no permissions
         os.fchmod(fd, mode)
     with contextlib.suppress(OSError):  # only root may give a file away

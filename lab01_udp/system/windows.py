@@ -67,7 +67,11 @@ def file_at(folder: FolderHandle, name: str) -> os.stat_result | None:
     return os.stat(path) if os.path.isfile(path) else None
 
 
-def copy_access(old: os.stat_result, fd: int) -> None:
+def access_list_at(folder: FolderHandle, name: str) -> bytes | None:
+    return None
+
+
+def copy_access(old: os.stat_result, fd: int, access_list: bytes | None = b"") -> None:
     pass  # a new file inherits the access list of its folder, and Python cannot set another
 
 
