@@ -15,9 +15,10 @@ from typing import Any, TypeVar, cast
 import cli
 from chord import View
 from codec import from_message, protobuf, to_message
-from messages import LEASE_TIMEOUT, Refused, Unreachable, WrongRing
+from lookup import OPERATION_TIMEOUT
+from messages import LEASE_TIMEOUT, Kind, Operation, Refused, Unreachable, WrongRing
 from rpc import SERVER_OPTIONS, bind, grpc, is_refused
-from transfer import slow_link_time
+from transfer import LARGE_REPLY_TIMEOUT, slow_link_time
 from wire import ANY_LENGTH, BULK_OPTIONS, Channel, Channels, is_bulk, is_one_large_value
 
 # An RPC takes several turns of the event loop, and asyncio.sleep(0) would give it only one.
@@ -95,8 +96,8 @@ class AsyncioHost:
         channel.calls += 1
         try:
             send, message = getattr(stub, method), to_message(request)
-            if is_one_large_value(request):
-                call = send(message, timeout=timeout + slow_link_time(message.ByteSize()))
+            if extra := _extra_time(request, message, timeout):
+                call = send(message, timeout=timeout + extra)
                 reply = await self._while_peer_answers(call, channel, request.ring, timeout)
             else:
                 reply = await send(message, timeout=timeout)
@@ -143,6 +144,17 @@ class AsyncioHost:
             await registry.get_chord_info(protobuf.Empty(), timeout=timeout, wait_for_ready=True)
         except grpc.RpcError:
             raise Unreachable(address) from None
+
+
+def _extra_time(request: object, message: Any, timeout: float) -> float:
+    """Return the seconds that a call may outlast its timeout, as long as the peer answers.
+
+    A get has them only when lookup.py repeats it with the long timeout. Its first attempt must
+    end soon, because that is how a dead connection is found and replaced.
+    """
+    if isinstance(request, Operation) and request.kind == Kind.GET and timeout >= OPERATION_TIMEOUT:
+        return LARGE_REPLY_TIMEOUT
+    return slow_link_time(message.ByteSize()) if is_one_large_value(request) else 0.0
 
 
 async def will_be_refused(address: str) -> bool:

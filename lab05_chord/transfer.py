@@ -38,6 +38,7 @@ FETCHED = 5_000  # keys asked for in one message; fewer if they are long
 SLICE = 5_000  # keys gone through before others may run
 TRANSFER_RATE = 5_000_000  # characters/s that a node takes, at the least
 SLOW_RATE = 12_500  # bytes/s of a slow link: 100 kbit/s
+LARGE_REPLY_TIMEOUT = 50_000_000 / SLOW_RATE  # s for a reply of unknown size, if the peer answers
 
 
 def transfer_time(*texts: str | None) -> float:

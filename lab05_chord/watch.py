@@ -8,11 +8,13 @@ import argparse
 import itertools
 import sys
 import threading
+from functools import partial
 
 import cli
 import web
 from chord import Node, View, between, closest_preceding_finger, key_id, next_hop
 from codec import protobuf, services
+from large_replies import call_while_answering
 from rpc import grpc, insist, open_channel
 from watching import Watcher
 from wire import ANY_LENGTH
@@ -150,10 +152,12 @@ class Actions:
         walk = Walk(self.watcher.view(), key)
         walk.go(node)
         request = (protobuf.SaveRequest if text else protobuf.KeyRequest)(key=key, **text)
-        with open_channel(node.address, ANY_LENGTH) as channel:
+        with open_channel(node.address, ANY_LENGTH) as channel, open_channel(node.address) as probe:
+            call = getattr(services.NodeServiceStub(channel), method)
+            if method == "get":
+                call = partial(call_while_answering, call, probe=probe)
             try:
-                stub = services.NodeServiceStub(channel)
-                reply = insist(getattr(stub, method), request, OPERATION_TIMEOUT)
+                reply = insist(call, request, OPERATION_TIMEOUT)
             except grpc.RpcError as error:
                 reply = protobuf.Result(message=describe(error, node))
         if reply.path:
