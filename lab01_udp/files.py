@@ -15,7 +15,8 @@ from collections.abc import Callable
 
 import system
 
-UNFINISHED = re.compile(r"\.upload-[0-9a-f]{64}")  # the name of an unfinished file
+TEMPORARY = ".upload-"  # how the name of an unfinished file begins
+UNFINISHED = re.compile(re.escape(TEMPORARY) + "[0-9a-f]{64}")  # the whole name
 WRITE_BUFFER = 64 << 10  # bytes written at a time: the page cache takes aligned blocks faster
 WRITE_BACK_EVERY = 1 << 20  # bytes
 FIRST_LIMIT = 2 << 20  # bytes of all uploads together that may be unsynced; Pace adapts it
@@ -69,7 +70,7 @@ class FileUpload:
         self._size = self._synced = 0  # bytes written, bytes on disk
         self._unwritten = bytearray()
         self._next_write_back = MIN_LIMIT  # the size at which it is due
-        self._temporary = f".upload-{secrets.token_hex(32)}"
+        self._temporary = TEMPORARY + secrets.token_hex(32)
         mode = 0o600 if system.file_at(folder, filename) else 0o666  # that file may be private
         fd = system.create_locked(folder, self._temporary, mode)
         self._file = open(fd, "wb", buffering=0)  # noqa: SIM115
@@ -109,7 +110,8 @@ class FileUpload:
     def save(self) -> None:
         self._write_block()  # the rest
         if old := system.file_at(self._folder, self._name):
-            system.copy_access(old, self._file.fileno())
+            access_list = system.access_list_at(self._folder, self._name)
+            system.copy_access(old, self._file.fileno(), access_list)
         self._sync()
         system.rename(self._folder, self._file, self._temporary, self._name)
         self._pace.uploads -= 1

@@ -13,6 +13,7 @@ import cli
 import rpc
 import shell
 from codec import protobuf, services
+from large_replies import call_while_answering
 from rpc import grpc
 from transfer import slow_link_time, transfer_time
 from wire import ANY_LENGTH
@@ -43,7 +44,7 @@ class Client(shell.Shell):
     def __init__(self, terminal: bool):
         super().__init__(terminal)
         self.address = ""
-        self.channel = self.registry = self.node = None
+        self.channel = self.probe = self.registry = self.node = None
 
     def obey(self, line: str) -> bool:
         try:
@@ -65,6 +66,9 @@ class Client(shell.Shell):
             ask = self.registry.get_chord_info if self.registry else self.node.get_finger_table
             try:
                 rpc.insist(ask, protobuf.Empty(), CONNECT_TIMEOUT)
+                if self.probe:  # It connects now, so that what cuts one connection cuts both.
+                    ask = services.NodeServiceStub(self.probe).get_finger_table
+                    rpc.insist(ask, protobuf.Empty(), CONNECT_TIMEOUT)
                 return self.show(f"Connected to {name}")
             except grpc.RpcError as error:
                 if error.code() != grpc.StatusCode.UNIMPLEMENTED:
@@ -73,19 +77,20 @@ class Client(shell.Shell):
         self.fail(f"There is no registry or node at {address}")
 
     def open(self, address: str, is_registry: bool) -> None:
-        """Take a new channel, and close the old one."""
+        """Take new channels, and close the old ones."""
         self.close()
         self.address, self.channel = address, rpc.open_channel(address, ANY_LENGTH)
         if is_registry:
             self.registry = services.RegistryServiceStub(self.channel)
         else:
             self.node = services.NodeServiceStub(self.channel)
+            self.probe = rpc.open_channel(address)
 
     def close(self) -> None:
-        if self.channel:
-            self.channel.close()
+        for channel in filter(None, (self.channel, self.probe)):
+            channel.close()
         self.address, self.channel = "", None
-        self.registry = self.node = None
+        self.probe = self.registry = self.node = None
 
     def do_get_info(self, text: str) -> None:
         if self.registry:
@@ -118,7 +123,7 @@ class Client(shell.Shell):
         """List the keys that this node owns."""
         if node := self.need_node():
             request = protobuf.Inspection(with_keys=True)
-            for key in node.inspect(request, timeout=CALL_TIMEOUT).keys:
+            for key in call_while_answering(node.inspect, request, CALL_TIMEOUT, self.probe).keys:
                 self.show(cli.printable(key))
 
     def do_save(self, text: str) -> None:
@@ -150,7 +155,11 @@ class Client(shell.Shell):
         if not key or rest:
             return self.fail(f'{method} needs one key: {method} "some key"')
         if node := self.need_node():
-            reply = getattr(node, method)(protobuf.KeyRequest(key=key), timeout=CALL_TIMEOUT)
+            request = protobuf.KeyRequest(key=key)
+            if method == "get":
+                reply = call_while_answering(node.get, request, CALL_TIMEOUT, self.probe)
+            else:
+                reply = getattr(node, method)(request, timeout=CALL_TIMEOUT)
             self.tell(reply, key, done)
             return reply
 
@@ -216,6 +225,9 @@ def main(argv: list[str] | None = None) -> int:
     with shell.console() as terminal, closing(Client(terminal)) as client:
         return client.run(args.commands)
 
+
+# Not used here: programs written against version 1.0.0 import this name from this module.
+COMMANDS = f"commands: {', '.join(Client.commands)}, help, exit"
 
 if __name__ == "__main__":
     sys.exit(main())
