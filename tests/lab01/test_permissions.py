@@ -1,13 +1,17 @@
 """Lab 1: an upload that replaces a file opens it to no further user."""
 
+import errno
 import os
 import stat
+import struct
 from unittest import mock
 
 import pytest
 
 from labtools.catalog import ROOT
 from tests.support.harness import load
+
+ACCESS, DEFAULT = "system.posix_acl_access", "system.posix_acl_default"
 
 
 def mode_of(path):
@@ -47,8 +51,71 @@ def test_a_replaced_file_keeps_its_owner_and_group(old):
     assert (old.stat().st_uid, old.stat().st_gid) == (1, 2)
 
 
-def test_the_rights_of_a_group_do_not_pass_to_another_one(old, monkeypatch):
-    old.chmod(0o660)
+@pytest.fixture
+def in_another_group(monkeypatch):
+    """The server is not in the group of the old file, and may not give the new one to it."""
     monkeypatch.setattr(os, "fchown", mock.Mock(side_effect=PermissionError))
+
+
+@pytest.mark.parametrize(
+    "before, after",
+    [(0o660, 0o600), (0o644, 0o644), (0o664, 0o644), (0o604, 0o600), (0o755, 0o755)],
+    ids=oct,
+)
+def test_in_another_group_all_get_what_both_group_and_others_had(
+    old, in_another_group, before, after
+):
+    old.chmod(before)
+    upload_to(old).save()
+    assert mode_of(old) == after
+
+
+def set_access_list(path, kind=ACCESS, *, user_1, group=0, others=0):
+    """Give user 1 rights of its own, as setfacl does; return the list as Linux stores it."""
+    rows = [(1, 6, -1), (2, user_1, 1), (4, group, -1), (16, user_1 | group, -1), (32, others, -1)]
+    stored = struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *row) for row in rows)
+    try:
+        os.setxattr(path, kind, stored)
+    except OSError as error:
+        pytest.skip(f"this file system has no access lists: {error}")
+    return stored
+
+
+@pytest.mark.linux
+def test_a_replaced_file_keeps_its_access_list(old):
+    stored = set_access_list(old, user_1=6)
+    upload_to(old).save()
+    assert os.getxattr(old, ACCESS) == stored
+
+
+@pytest.mark.linux
+def test_a_replaced_file_does_not_inherit_the_access_list_of_its_folder(old):
+    old.chmod(0o640)
+    set_access_list(old.parent, DEFAULT, user_1=6)
+    upload_to(old).save()
+    assert (mode_of(old), ACCESS in os.listxattr(old)) == (0o640, False)
+
+
+@pytest.mark.linux
+def test_in_another_group_a_file_with_an_access_list_becomes_private(old, in_another_group):
+    set_access_list(old, user_1=0, group=4, others=4)
     upload_to(old).save()
     assert mode_of(old) == 0o600
+
+
+@pytest.mark.linux
+@pytest.mark.parametrize("call", ["getxattr", "setxattr"])
+def test_a_file_whose_access_list_cannot_be_copied_becomes_private(old, monkeypatch, call):
+    set_access_list(old, user_1=6)
+    monkeypatch.setattr(os, call, mock.Mock(side_effect=OSError(errno.EIO, "")))
+    upload_to(old).save()
+    assert (old.read_text(), mode_of(old)) == ("new", 0o600)
+
+
+@pytest.mark.linux
+def test_permissions_are_kept_on_a_file_system_without_access_lists(old, monkeypatch):
+    old.chmod(0o664)
+    for call in ("getxattr", "setxattr", "removexattr"):
+        monkeypatch.setattr(os, call, mock.Mock(side_effect=OSError(errno.ENOTSUP, "")))
+    upload_to(old).save()
+    assert mode_of(old) == 0o664

@@ -85,3 +85,52 @@ def test_a_large_call_ends_and_gives_up_its_connection_if_the_peer_is_silent(loo
             loop.call(relay.port, "replicate", COPIES, 0.1)
         relay.release(old_connections=False)
         assert loop.call(relay.port, "replicate", COPIES).accepted
+
+
+class Owner(Replica):
+    """A node whose replies are large."""
+
+    outcome = messages.Outcome(messages.Status.DONE, True, chord.Node(16, "host:16"), LARGE)
+    route = runtime.handler(lambda self, request: self.outcome)
+
+    async def get_finger_table(self, request, context):
+        return wire.protobuf.FingerTable()
+
+    async def get(self, request, context):
+        return wire.protobuf.Result(success=True, text=LARGE)
+
+    async def inspect(self, request, context):
+        return wire.protobuf.NodeState(keys=[LARGE])
+
+
+def test_a_repeated_get_outlasts_its_timeout_while_the_owner_answers(loop, monkeypatch):
+    monkeypatch.setattr(runtime, "OPERATION_TIMEOUT", 0.2)
+    get = operation(messages.Kind.GET)
+    with TcpRelay(loop.serve(Owner()), rate=2 * MBIT) as relay:
+        with pytest.raises(messages.Unreachable):  # The first may be on a dead connection.
+            loop.call(relay.port, "route", get, 0.1)
+        assert loop.call(relay.port, "route", get, 0.2).text == LARGE
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["get Kazan", "keys"])
+def test_the_client_waits_for_a_large_reply_on_a_slow_link(spawn, loop, command):
+    with TcpRelay(loop.serve(Owner()), rate=len(LARGE) / 12) as relay:
+        client = spawn(
+            "lab05_chord/Client.py", "-c", f"connect 127.0.0.1:{relay.port}", "-c", command
+        )
+        assert (client.wait(60), client.lines[-1]) == (0, LARGE)
+
+
+@pytest.mark.slow
+def test_the_client_gives_up_a_get_on_connections_that_a_tunnel_has_forgotten(spawn, loop):
+    with TcpRelay(loop.serve(Owner())) as relay:
+        client = spawn("lab05_chord/Client.py")
+        client.send(f"connect 127.0.0.1:{relay.port}")
+        client.expect("Connected to Node")
+        relay.hold()
+        relay.release(old_connections=False)
+        client.send("get Kazan")
+        client.expect("does not answer")
+        client.send("get Kazan")
+        client.expect("True, Kazan")
