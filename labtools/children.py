@@ -25,8 +25,9 @@ _END_TIMEOUT = 10.0  # s for it to end after Ctrl-C, as lab 5's task allows; the
 class Work(NamedTuple):
     """Where a student's scripts run, and the port of each by its name."""
 
-    cwd: Path
+    cwd: Path | None  # None: each in its own folder
     ports: dict[str, int]
+    environment: dict[str, str] | None = None  # None: the launcher's
 
 
 class Child:
@@ -79,13 +80,15 @@ class StudentChild(Child):
     """A student's script: it may print anything or nothing, and may ignore Ctrl-C."""
 
     def __init__(self, command: Command, events: queue.SimpleQueue, work: Work) -> None:
-        self._cwd = work.cwd
+        self._cwd = work.cwd or Path(command[1]).parent
+        self._environment = work.environment or dict(os.environ)
         super().__init__(command, events)
         threading.Thread(target=self._probe, args=[work.ports[self.name]], daemon=True).start()
 
     def _start(self, command_line: list, **options: Any) -> subprocess.Popen:
         # Into a pipe, print() would hold lines back, and on Windows refuse most characters.
-        environment = os.environ | {"PYTHONUNBUFFERED": "1", "PYTHONIOENCODING": "utf-8"}
+        environment = self._environment | {"PYTHONUNBUFFERED": "1", "PYTHONIOENCODING": "utf-8"}
+        options["stdin"] = subprocess.PIPE  # A server may wait in input() until it is ended.
         return subprocess.Popen(command_line, cwd=self._cwd, env=environment, **options)
 
     def _has_printed(self, line: bytes) -> None:

@@ -1,38 +1,96 @@
-"""What the launcher needs of a student's lab folder: scripts, stubs and the servers' ports."""
+"""What the launcher needs of a student's lab folder: scripts, stubs and the servers' ports.
 
+The grader's own code finds the scripts and makes the stubs, so both accept the same folders.
+"""
+
+import os
 import re
-import subprocess
+import shutil
 import sys
+import tempfile
 from pathlib import Path
+
+from labtools.grading import judge, known
+from labtools.grading.files import Unusable, work_files
+from labtools.grading.harness.scene import Scene
+from labtools.grading.jobs import Findings, Job
+from labtools.grading.sandbox.plain import Sandbox
+from labtools.grading.submissions import Found, find_lab
+
+_AS_IN_A_CHECK = "PYTHONPATH", "PYTHONUNBUFFERED", "PYTHONUTF8"
+_STUB = re.compile(r"(.+)_pb2(?:_grpc)?\.py")
 
 
 class NotRunnable(Exception):
     """The folder's programs cannot be started; the text says why."""
 
 
-def script(folder: Path, name: str) -> Path:
-    """Return the folder's script of this name, in whatever case it is written."""
-    if not folder.is_dir():
-        raise NotRunnable(f"there is no folder {folder}")
-    alike = [path for path in folder.iterdir() if path.name.lower() == name.lower()]
-    if not alike:
-        raise NotRunnable(f"{folder} has no {name}")
-    return min(alike, key=lambda path: (path.name != name, path)).absolute()
+class _OwnPython(Sandbox):
+    """Runs programs as a check does, but with the user's packages and variables."""
+
+    def __init__(self, job: Job) -> None:
+        super().__init__(job)
+        # gRPC would send the calls to 127.0.0.1 through a proxy too.
+        own = {key: text for key, text in os.environ.items() if not key.lower().endswith("_proxy")}
+        self.environment = own | {name: self.environment[name] for name in _AS_IN_A_CHECK}
+
+    def command(self, cwd: Path) -> list[str]:
+        return [sys.executable]
 
 
-def compile_protos(folder: Path) -> list[str]:
-    """Run protoc as the tasks do, where imported stubs are missing or old; return those .protos."""
-    sources = b"\n".join(path.read_bytes() for path in folder.glob("*.py") if not _is_stub(path))
-    stale = [
-        proto.name
-        for proto in sorted(folder.glob("*.proto"))
-        if _is_imported(proto, sources) and _is_stale(proto)
-    ]
-    protoc = [sys.executable, "-m", "grpc_tools.protoc", "-I.", "--python_out=."]
-    for name in stale:
-        if subprocess.run([*protoc, "--grpc_python_out=.", name], cwd=folder).returncode:
-            raise NotRunnable(f"protoc cannot compile {folder / name}")
-    return stale
+def find(folder: Path, lab: int, *roles: str) -> Found:
+    """Return the lab in a folder, which must have a script for each of these roles."""
+    try:
+        found = find_lab(folder, lab)
+    except Unusable as error:
+        raise NotRunnable(str(error)) from None
+    for role in roles:
+        if role not in found.scripts:
+            raise NotRunnable(f"{folder} has no {known.get(lab).scripts[role]}")
+    return found
+
+
+def scene_of(folder: Path, scripts: dict[str, str], spare: Path) -> Scene:
+    """Return a scene with a new copy of the folder below `spare`."""
+    home, site = tempfile.mkdtemp(dir=spare), os.getenv("PYTHONPATH", "")
+    job = Job("", "launch", str(folder), scripts, site=site, home=home)
+    return Scene(_OwnPython(job), job)
+
+
+def compile_protos(folder: Path, scripts: dict[str, str] | None = None) -> list[str]:
+    """Write the imported stubs that are missing or differ from new ones; return their .protos.
+
+    Args:
+        scripts: by role, relative to the folder. Each gets the stubs beside it.
+    """
+    findings, written = Findings(), set()
+    with tempfile.TemporaryDirectory() as spare:
+        scene = scene_of(folder, scripts or {}, Path(spare))
+        judge.compile_protos(scene, findings)
+        for stub, stem in _imported_stubs(scene.folder).items():
+            own = folder / stub.relative_to(scene.folder)
+            if not own.is_file() or own.read_bytes() != stub.read_bytes():
+                shutil.copyfile(stub, own)
+                written.add(f"{stem}.proto")
+        for proto in scene.folder.rglob("*.proto"):
+            is_refused = f"{proto.name}:" in findings.protos["complaint"]
+            if is_refused and f"{proto.stem}_pb2".encode() in code_of(scene.folder):
+                said = findings.protos["complaint"].replace(f"{scene.folder}{os.sep}", "")
+                raise NotRunnable(f"protoc cannot compile {proto.name}:\n{said.strip()}")
+    return sorted(written)
+
+
+def code_of(folder: Path) -> bytes:
+    """Return all that the student has written in Python."""
+    paths = (path for path in work_files(folder) if not _STUB.fullmatch(path.name))
+    return b"\n".join(path.read_bytes() for path in paths if path.suffix == ".py")
+
+
+def configuration(found: Found) -> Path | None:
+    """Return the config.conf that is closest to the server, in whatever case it is written."""
+    usual = (found.folder / found.scripts["server"]).with_name("config.conf")
+    paths = [path for path in work_files(found.folder) if path.name.lower() == usual.name]
+    return min(paths, key=lambda path: (path.parent != usual.parent, path != usual), default=None)
 
 
 def server_ports(config: Path) -> dict[int, int]:
@@ -48,16 +106,15 @@ def server_ports(config: Path) -> dict[int, int]:
     return ports
 
 
-def _is_stub(path: Path) -> bool:
-    return path.stem.endswith(("_pb2", "_pb2_grpc"))
+def _imported_stubs(folder: Path) -> dict[Path, str]:
+    """Return the stubs that a script or another .proto names, each with its .proto's stem.
 
-
-def _is_imported(proto: Path, sources: bytes) -> bool:
-    """Tell whether a script imports the stubs; one that compiles the .proto itself needs none."""
-    module = re.escape(f"{proto.stem}_pb2").encode()
-    return bool(re.search(rb"(?m)^(import|from) .*\b" + module, sources))
-
-
-def _is_stale(proto: Path) -> bool:
-    stubs = (proto.with_name(f"{proto.stem}{end}.py") for end in ("_pb2", "_pb2_grpc"))
-    return any(not stub.exists() or stub.stat().st_mtime < proto.stat().st_mtime for stub in stubs)
+    A script that compiles the .proto itself needs none.
+    """
+    code = code_of(folder) + b"".join(path.read_bytes() for path in folder.rglob("*.proto"))
+    stems = {path: name[1] for path in work_files(folder) if (name := _STUB.fullmatch(path.name))}
+    return {
+        path: stem
+        for path, stem in stems.items()
+        if re.search(rb'\b%b(_pb2|\.proto";)' % re.escape(stem.encode()), code)
+    }

@@ -18,11 +18,10 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from labtools import lab_folder, system
+from labtools import system
 from labtools.arguments import Parser
 from labtools.catalog import ROOT
 from labtools.children import Child, Command, StudentChild, Work, show
-from labtools.ports import listens
 
 SIGNAL_INTERVAL = 0.1  # s between two chances for a signal handler to run
 LARGEST_M = 32  # bits of an id in the ring
@@ -146,35 +145,20 @@ def commands(args: argparse.Namespace, folder: Path) -> list[Command]:
     ]
 
 
-def _student_commands(args: argparse.Namespace, spare: Path) -> tuple[list[Command], Work]:
-    """Return the commands for a student's folder, and compile its stubs.
+def _run_folder(args: argparse.Namespace, spare: Path) -> int:
+    """Run a student's scripts; `spare` takes the copies of their folder."""
+    from labtools import lab_folder, rehearsal  # The full solutions need none of the grader.
 
-    A cluster has the folder's config.conf, unless -n or --port ask for one of its own in `spare`.
-    """
-    folder, first = args.folder, args.port or DEFAULT_PORTS[args.what]
-    cwd = folder
-    if args.what == "ring":
-        found = [
-            (name, str(lab_folder.script(folder, Path(script).name)), arguments)
-            for name, script, arguments in ring(first, args.n, args.m)
-        ]
-        ports = {name: first + place for place, (name, *_) in enumerate(found)}
-    else:
-        script = str(lab_folder.script(folder, "server.py"))
-        if args.is_sized or not (folder / "config.conf").exists():
-            cwd = spare
-            cluster(first, args.n, spare / "config.conf")
-            show("all", f"the servers run in {spare}, with a config.conf of their own")
-        by_id = lab_folder.server_ports(cwd / "config.conf")
-        found = [(f"server {n}", script, [n]) for n in by_id]
-        ports = {f"server {n}": port for n, port in by_id.items()}
-    # By default gRPC would share a taken port, and each client would reach either program.
-    if taken := [port for port in ports.values() if listens(port)]:
-        raise lab_folder.NotRunnable(f"port {taken[0]} is taken: end that program, or give --port")
-    for proto in lab_folder.compile_protos(folder):
-        show("all", f"compiled {folder / proto}")
-    show("all", f"ports: {', '.join(map(str, ports.values()))}")
-    return found, Work(cwd, ports)
+    port = args.port or DEFAULT_PORTS[args.what]
+    try:
+        if args.what == "ring":
+            found, work = rehearsal.ring(args.folder, spare, port, args.n, args.m)
+        else:
+            found, work = rehearsal.cluster(args.folder, spare, port, args.n, args.is_sized)
+    except (lab_folder.NotRunnable, OSError) as error:
+        print(f"labs {args.what}: {error}", file=sys.stderr)
+        return 2
+    return run(found, work)
 
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
@@ -223,10 +207,6 @@ def main(argv: list[str] | None = None) -> int:
         if not args.folder:
             return run(commands(args, Path(folder)))
         try:
-            found, work = _student_commands(args, Path(folder))
-        except (lab_folder.NotRunnable, OSError) as error:
-            print(f"labs {args.what}: {error}", file=sys.stderr)
-            return 2
+            return _run_folder(args, Path(folder))
         except KeyboardInterrupt:
             return 0
-        return run(found, work)

@@ -82,6 +82,7 @@ _MOVED = {
     "grading.submissions.finding": "Lab=grading.harness.lab:Signs compat.retired",
     "grading.trace": "grading.harness.trace",
     "grading.verdicts": "grading.harness.verdicts check=grading.harness.verdicts:require",
+    "lab_folder": "script=compat.retired:script",
     "launcher": "READY=children:READY",
     "moved": "compat.moved",
 }

@@ -20,6 +20,7 @@ from labtools.grading.grade import Options
 from labtools.grading.harness.scene import Scene
 from labtools.grading.jobs import Job
 from labtools.grading.results import VERSION, LabResult
+from labtools.lab_folder import NotRunnable
 
 _T = TypeVar("_T")
 
@@ -86,3 +87,13 @@ def note_changes(results: list[LabResult], earlier: Earlier) -> None:
     for new, old in zip(results, earlier.results, strict=True):
         if old.version < VERSION and old.judged and new.score != old.score:
             new.notes.append(f"version {old.version} of the grader gave {old.score:g} points")
+
+
+def script(folder: Path, name: str) -> Path:
+    """Return the folder's script of this name, in whatever case it is written."""
+    if not folder.is_dir():
+        raise NotRunnable(f"there is no folder {folder}")
+    alike = [path for path in folder.iterdir() if path.name.lower() == name.lower()]
+    if not alike:
+        raise NotRunnable(f"{folder} has no {name}")
+    return min(alike, key=lambda path: (path.name != name, path)).absolute()

@@ -1,10 +1,11 @@
 """`labs ring FOLDER` and `labs cluster FOLDER` run a student's programs, also from a kit."""
 
-import os
 import shutil
+import signal
 import socket
 import sys
 
+import psutil
 import pytest
 
 from labtools import lab_folder, launcher
@@ -94,7 +95,8 @@ def test_a_script_that_ignores_ctrl_c_is_killed_with_its_children(start, tmp_pat
     "line, reason",
     [
         ("ring absent", "there is no folder absent"),
-        ("ring .", ". has no Registry.py"),
+        ("ring .", ". has no program of lab 5"),
+        ("ring half", "half has no Node.py"),
         ("cluster .", "must have a line such as"),
         ("cluster . --port {port}", "is taken"),
     ],
@@ -102,10 +104,114 @@ def test_a_script_that_ignores_ctrl_c_is_killed_with_its_children(start, tmp_pat
 def test_a_folder_that_cannot_run_is_one_line(tmp_path, monkeypatch, capsys, line, reason):
     monkeypatch.chdir(tmp_path)
     write_missing({"server.py": "", "config.conf": "0 127.0.0.1\n"}, tmp_path)
+    write_missing({"Registry.py": ""}, tmp_path / "half")
     with socket.create_server(("127.0.0.1", port := free_port(count=3))):
         assert launcher.main(line.format(port=port).split()) == 2
     (said,) = capsys.readouterr().err.splitlines()
     assert reason in said
+
+
+def serving(port, head=""):
+    """Return a script that listens on the port that this expression gives."""
+    return (
+        f"import os, socket, sys, time\n{head}\n"
+        f"listener = socket.create_server(('127.0.0.1', int({port})))\n"
+        "print('serves', listener.getsockname()[1], 'in', os.getcwd())\ntime.sleep(60)\n"
+    )
+
+
+def named(*options):
+    added = "".join(f"parser.add_argument('--{option}', required=True)\n" for option in options)
+    return f"import argparse\nparser = argparse.ArgumentParser()\n{added}args = parser.parse_args()"
+
+
+REGISTRY, NODE = serving("sys.argv[1].split(':')[1]"), serving("sys.argv[2].split(':')[1]")
+PROTO = 'syntax = "proto3"; message Empty {}'
+STUBS = "try:\n    import chord_pb2, chord_pb2_grpc\nexcept ImportError:\n    sys.exit(1)\n"
+
+
+def ring_with(head):
+    return {"Registry.py": serving("sys.argv[1].split(':')[1]", head), "Node.py": NODE}
+
+
+RINGS = {
+    "port alone": {"Registry.py": serving("sys.argv[1]"), "Node.py": NODE},
+    "own address first": {"Registry.py": REGISTRY, "Node.py": REGISTRY},
+    "options": {"Registry.py": serving("args.port", named("port", "m")), "Node.py": NODE},
+    "fixed port": {"Registry.py": serving("PORT", "PORT = 9999"), "Node.py": NODE},
+    "other names": {"my_registry.py": REGISTRY, "chord_node.py": NODE},
+    "a folder each": {"registry/main.py": REGISTRY, "node/node.py": NODE},
+    "stubs in try": ring_with(STUBS) | {"chord.proto": PROTO},
+    "proto in a subfolder": ring_with(STUBS) | {"protos/chord.proto": PROTO},
+    "renamed proto": ring_with(STUBS) | {"ann.proto": PROTO},
+    "broken stubs": ring_with(STUBS) | {"chord.proto": PROTO, "chord_pb2.py": "1 / 0"},
+    "stray import": ring_with("from asyncio.windows_events import NULL"),
+    "proxy": ring_with("assert 'http_proxy' not in os.environ and os.environ['OWN']"),
+    "installed package": ring_with("import pytest"),
+    "machine's name": ring_with("assert socket.gethostname() == 'localhost'"),
+    "open input": ring_with("import select\nassert not select.select([0], [], [], 0)[0]"),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("habit", RINGS)
+def test_a_ring_starts_with_the_habits_that_the_grader_knows(start, tmp_path, monkeypatch, habit):
+    monkeypatch.setenv("http_proxy", f"http://127.0.0.1:{free_port()}")
+    monkeypatch.setenv("OWN", "1")
+    write_missing(RINGS[habit], tmp_path)
+    port = free_port(count=2)
+    ring = start("ring", tmp_path, "-n", 1, "--port", port)
+    folder = ring.expect(rf"registry \| serves {port} in (.*)", 60)[1]
+    ring.expect(rf"node {port + 1} \| serves {port + 1} ")
+    assert folder.startswith(str(tmp_path)) == (habit not in ("fixed port", "stray import"))
+    assert "Traceback" not in ring.out
+    kept = {name: text for name, text in RINGS[habit].items() if "_pb2" not in name}
+    assert {name: (tmp_path / name).read_text() for name in kept} == kept
+
+
+def reading(config, number="sys.argv[1]", head=""):
+    return serving(f"open({config}).readlines()[int({number})].split()[2]", head)
+
+
+SERVERS = {
+    "file first": reading("sys.argv[1]", "sys.argv[2]"),
+    "options": reading("args.config", "args.id", named("id", "config")),
+    "capital letter": reading("'Config.conf'"),
+    "beside the script": reading("os.path.dirname(__file__) + '/config.conf'"),
+    "folder above": reading("'../config.conf'"),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_sized", [False, True])
+@pytest.mark.parametrize("habit", SERVERS)
+def test_a_cluster_starts_with_the_habits_that_the_grader_knows(start, tmp_path, habit, is_sized):
+    own, other = free_port(count=2), free_port(count=2)
+    config = f"0 127.0.0.1 {own}\n1 127.0.0.1 {own + 1}\n"
+    name = "server/server.py" if habit == "folder above" else "server.py"
+    write_missing({name: SERVERS[habit], "config.conf": config}, tmp_path)
+    cluster = start("cluster", tmp_path, *["-n", 2, "--port", other] * is_sized)
+    cluster.expect(rf"server 1 \| serves {(other if is_sized else own) + 1} ", 60)
+    assert (tmp_path / "config.conf").read_text() == config
+
+
+@pytest.mark.slow
+def test_servers_that_ignore_the_configuration_keep_their_ports(start, tmp_path):
+    port = free_port(count=2)
+    write_missing({"server.py": serving(f"{port} + int(sys.argv[1])")}, tmp_path)
+    cluster = start("cluster", tmp_path, "-n", 2, "--port", free_port(count=2))
+    cluster.expect(rf"ports: {port}, {port + 1}", 60)
+    cluster.expect(rf"server 1 \| serves {port + 1} ")
+
+
+def test_a_signal_during_the_trial_leaves_no_script_running(start, tmp_path):
+    told = tmp_path / "pid"
+    script = f"import os, time\nprint(os.getpid(), file=open({str(told)!r}, 'w'), flush=True)\n"
+    write_missing({"server.py": f"{script}time.sleep(60)"}, tmp_path / "lab")
+    cluster = start("cluster", tmp_path / "lab", "-n", 1, "--port", free_port())
+    wait_until(lambda: told.exists() and told.read_text(), "the server to start")
+    cluster.signal(signal.SIGTERM)
+    assert cluster.wait() == 0 and not psutil.pid_exists(int(told.read_text()))
 
 
 @pytest.mark.slow
@@ -114,7 +220,6 @@ def test_only_stubs_that_are_imported_and_missing_or_old_are_compiled(tmp_path):
     write_missing({"a.proto": empty, "b.proto": empty, "server.py": "import a_pb2"}, tmp_path)
     assert [lab_folder.compile_protos(tmp_path) for _ in range(2)] == [["a.proto"], []]
     (tmp_path / "a.proto").write_text("wrong")
-    os.utime(tmp_path / "a_pb2.py", (0, 0))
     with pytest.raises(lab_folder.NotRunnable, match="a.proto"):
         lab_folder.compile_protos(tmp_path)
 

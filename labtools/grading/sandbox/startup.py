@@ -71,9 +71,10 @@ def listen_for_ctrl_c() -> None:
 
 
 if __name__ == "sitecustomize":
-    forget_installed_packages()
     # A program may bind its machine's name, and the checks reach it on the loopback only.
     socket.gethostname = lambda: "localhost"
-    sys.meta_path.insert(0, LabPackages(os.environ["LABS_PACKAGES"]))
-    if sys.platform == "win32":
-        listen_for_ctrl_c()
+    if "LABS_PACKAGES" in os.environ:  # `labs ring` leaves programs the user's own packages.
+        forget_installed_packages()
+        sys.meta_path.insert(0, LabPackages(os.environ["LABS_PACKAGES"]))
+        if sys.platform == "win32":
+            listen_for_ctrl_c()

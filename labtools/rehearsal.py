@@ -1,0 +1,163 @@
+"""Find out how to start a student's ring or cluster: try each program once, as `labs check` does.
+
+The trials run in a copy of the folder, on free ports, and print nothing. A program that passes none
+gets the task's command line, so that the student sees its error.
+"""
+
+import signal
+from collections.abc import Iterable
+from pathlib import Path
+
+from labtools import lab_folder, system
+from labtools.author import HOST, Failed, Program, Scene, await_server, require
+from labtools.children import Command, Work, show
+from labtools.grading import stray_imports
+from labtools.grading.checks.habits import CommandLines, Role, changed_copy
+from labtools.grading.checks.lab05.programs import NODE, REGISTRY
+from labtools.grading.checks.lab06.habits import SERVER
+from labtools.grading.checks.lab06.server import configure
+from labtools.grading.files import sources
+from labtools.grading.submissions import Found
+from labtools.ports import listens
+
+_TRIAL_M = 5  # bits of an id, so that the ring has room for the nodes of failed trials
+_TRIAL_SERVERS = 3
+
+
+def ring(folder: Path, spare: Path, port: int, count: int, m: int) -> tuple[list[Command], Work]:
+    """Return the commands of a registry on this port and of its nodes; `spare` takes copies."""
+    found = lab_folder.find(folder, 5, "registry", "node")
+    nodes = {f"node {own}": own for own in range(port + 1, port + 1 + count)}
+    _require_free([port, *nodes.values()])
+    _write_stubs(found)
+    with _trial_scene(found, spare) as scene:
+        _try_ring(scene)
+    plan = _Plan(found, spare, scene.known(CommandLines))
+    commands = [plan.command("registry", REGISTRY, port, m=m)]
+    commands += [plan.command(name, NODE, port, port=own) for name, own in nodes.items()]
+    return commands, plan.work({"registry": port, **nodes})
+
+
+def cluster(
+    folder: Path, spare: Path, port: int, count: int, is_sized: bool
+) -> tuple[list[Command], Work]:
+    """Return the commands of the servers; `spare` takes copies.
+
+    Args:
+        is_sized: `port` and `count` hold even if the folder has a config.conf.
+    """
+    found = lab_folder.find(folder, 6, "server")
+    config = None if is_sized else lab_folder.configuration(found)
+    ports = lab_folder.server_ports(config) if config else {n: port + n for n in range(count)}
+    _require_free(ports.values())
+    _write_stubs(found)
+    with _trial_scene(found, spare) as scene:
+        fixed = _try_server(scene)
+    if fixed:
+        show("all", "the servers ignore config.conf, and keep their own ports")
+        ports = {n: fixed + n for n in range(len(ports))}
+        _require_free(ports.values())
+    plan = _Plan(found, spare, scene.known(CommandLines))
+    is_usual = config == (found.folder / found.scripts["server"]).with_name("config.conf")
+    if not is_usual or b"Config.conf" in lab_folder.code_of(found.folder):
+        ports = dict(enumerate(ports.values()))
+        plan.configure(list(ports.values()))
+    commands = [plan.command(f"server {n}", SERVER, id=n) for n in ports]
+    return commands, plan.work({f"server {n}": own for n, own in ports.items()})
+
+
+class _Plan:
+    """Makes the commands. A script runs in the student's folder unless a file has to differ."""
+
+    def __init__(self, found: Found, spare: Path, learned: CommandLines) -> None:
+        self._learned = learned
+        self._scene = lab_folder.scene_of(found.folder, found.scripts, spare)
+        self._folder = found.folder
+        self._homes: dict[str, Path] = {}  # by role
+        for remark in stray_imports.remove(sources(self._scene.folder)):
+            self._use_copy(f"without a stray import. {remark}")
+
+    def configure(self, ports: list[int]) -> None:
+        configure(self._scene, self._scene.folder, ports)
+        self._use_copy("with a config.conf of their own")
+
+    def command(self, name: str, role: Role, *ports: int, **values: object) -> Command:
+        if role.name not in self._homes:
+            self._homes[role.name] = self._home(role, ports)
+        form = self._learned.forms.get(role.name, role.forms[0])
+        words = form.format(*ports, host=HOST, **values).split()
+        return name, str(self._homes[role.name] / self._scene.scripts[role.name]), words
+
+    def work(self, ports: dict[str, int]) -> Work:
+        show("all", f"ports: {', '.join(map(str, ports.values()))}")
+        return Work(None, ports, self._scene.sandbox.environment)
+
+    def _use_copy(self, why: str) -> None:
+        self._folder = self._scene.folder
+        show("all", f"the scripts run in a copy, {self._folder}, {why}")
+
+    def _home(self, role: Role, ports: tuple[int, ...]) -> Path:
+        fixed = zip(self._learned.fixed.get(role.name, []), ports, strict=False)
+        changes = {old: new for old, new in fixed if old != new}
+        for old, new in changes.items():
+            show("all", f"the {role.name} runs in a copy, with {new} for {old} in its source")
+        return changed_copy(self._scene, changes) if changes else self._folder
+
+
+def _require_free(ports: Iterable[int]) -> None:
+    # By default gRPC would share a taken port, and each client would reach either program.
+    if taken := [port for port in ports if listens(port)]:
+        raise lab_folder.NotRunnable(f"port {taken[0]} is taken: end that program, or give --port")
+
+
+def _write_stubs(found: Found) -> None:
+    for proto in lab_folder.compile_protos(found.folder, found.scripts):
+        show("all", f"wrote the stubs of {proto}")
+
+
+def _trial_scene(found: Found, spare: Path) -> Scene:
+    system.on_stop(
+        signal.default_int_handler
+    )  # Any stop signal must let the scene end its scripts.
+    show("all", "trying which command lines your scripts take")
+    scene = lab_folder.scene_of(found.folder, found.scripts, spare)
+    stray_imports.remove(sources(scene.folder))
+    return scene
+
+
+def _await(program: Program, port: int) -> None:
+    expected = f"it listens on port {port}"
+    require(port in await_server(program, port, expected), expected, "on another port")
+
+
+def _try_ring(scene: Scene) -> None:
+    def registry(scene: Scene) -> int:
+        port = scene.new_port()
+        _await(REGISTRY.start(scene, port, m=_TRIAL_M), port)
+        return port
+
+    def node(scene: Scene) -> None:
+        target, port = registry(scene), scene.new_port()
+        _await(NODE.start(scene, target, port=port), port)
+
+    has_failed = REGISTRY.learn(scene, registry)
+    if not has_failed:
+        NODE.learn(scene, node)
+
+
+def _try_server(scene: Scene) -> int:
+    """Return the port of server 0 if it ignores config.conf, or else 0."""
+    ports = [scene.new_port() for _ in range(_TRIAL_SERVERS)]
+    configure(scene, scene.folder, ports)
+    seen: set[int] = set()
+
+    def server(scene: Scene) -> None:
+        program = SERVER.start(scene, id=0)
+        try:
+            seen.update(await_server(program, ports[0], "it listens"))
+        except Failed as failed:
+            failed.certain |= program.running  # It has taken its arguments, so no others help.
+            raise
+
+    SERVER.learn(scene, server)
+    return 0 if ports[0] in seen else min(seen, default=0)
