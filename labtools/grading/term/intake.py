@@ -4,7 +4,7 @@ from collections import defaultdict
 from dataclasses import replace
 from pathlib import Path
 
-from labtools.catalog import label
+from labtools.catalog import LabId, label
 from labtools.grading import submissions
 from labtools.grading.grade import Options, unjudged
 from labtools.grading.reports.marks import labs_in_order
@@ -13,6 +13,8 @@ from labtools.grading.term import decisions, downloads
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.record import NOTHING, PROGRAMS, Account, Run, Term, Work
 from labtools.grading.term.students import Directory
+
+_Offer = tuple[HandIn, Work]
 
 
 def take_in(
@@ -29,7 +31,7 @@ def take_in(
         directory.of_line(line)
     if map_file:
         downloads.follow_map(term, hand_ins, map_file, run.labs)
-    _enter(hand_ins, options)
+    _enter(run, hand_ins, options)
     due = {work for hand_in in hand_ins for _, work in hand_in.works}
     decisions.tie(term, run.overrides, options, seen, due)
     run.due = [lab for lab in run.labs if any(lab in hand_in.labs for hand_in in hand_ins)]
@@ -64,62 +66,93 @@ def _add_notices(term: Term, run: Run, hand_ins: list[HandIn], options: Options)
         )
 
 
-def _enter(hand_ins: list[HandIn], options: Options) -> None:
+def _enter(run: Run, hand_ins: list[HandIn], options: Options) -> None:
     """Add the works that are new to their students' accounts, and fill in `works`."""
-    offers = defaultdict(list)
+    offers: dict[tuple[Account, LabId], list[_Offer]] = defaultdict(list)
     for hand_in in hand_ins:
+        why = hand_in.fault or "it is not graded yet"
         for account, receipt in hand_in.members:
             for lab in hand_in.labs:
-                offers[account.name, lab].append((hand_in, account, receipt))
-    for (_, lab), own in offers.items():
-        own.sort(key=lambda offer: (offer[0].of(lab).content, offer[2].serial, offer[2].date))
-        hand_in, account, receipt = own[-1]
-        [pending] = unjudged(replace(options, labs=[lab]), hand_in.fault or "it is not graded yet")
-        files = hand_in.of(lab)
-        work = Work(receipt, pending, files.content, files.digest, hand_in.upload, files.sources)
-        _offer(hand_in, account, work)
-        for other, _, its in own[:-1]:
-            if its.place == receipt.place and other.of(lab).digest not in ("", files.digest):
+                [pending], files = unjudged(replace(options, labs=[lab]), why), hand_in.of(lab)
+                content = files.content, files.digest, hand_in.upload, files.sources
+                offers[account, lab].append((hand_in, Work(receipt, pending, *content)))
+    for (account, lab), own in offers.items():
+        *others, (hand_in, work) = _in_order(own, account.works_on(lab))
+        _offer(run, hand_in, account, work)
+        for other, its in others:
+            if its.digest in ("", work.digest):
+                continue
+            if its.receipt.place == work.receipt.place:
                 both = f"{other.submission.name} and {hand_in.submission.name}"
                 hand_in.doubt(account, lab, f"{both} are both this student's; the second counts")
+            elif _is_later(its, account.works_on(lab), other.of(lab).seed):
+                _pass_over(run, other, account, its)  # It has lost only to a repeated download.
 
 
-def _offer(hand_in: HandIn, account: Account, new: Work) -> None:
-    old = account.current.get(new.lab)
-    if old and _is_same(old, new, hand_in.of(new.lab).seed):
-        _refresh(old, new, is_alone=len(hand_in.files) == 1)
-        hand_in.works.append((account, old))
-    elif not old or (_is_later(new, account) and (new.content != NOTHING or not hand_in.files)):
-        for work in account.works_on(new.lab):
-            work.sources = {}
+def _in_order(offers: list[_Offer], works: list[Work]) -> list[_Offer]:
+    """Return what SUBS has of a student's lab, the latest last."""
+    has_serials = all(new.receipt.serial for _, new in offers)
+
+    def rank(offer: _Offer) -> tuple[float, ...]:
+        hand_in, new = offer
+        if has_serials:
+            return new.content, new.receipt.serial, new.receipt.date
+        repeats = [_is_repeat(work, new, hand_in.of(new.lab).seed) for work in works]
+        is_replaced = any(repeats) and not repeats[-1]
+        first_date = min(its.receipt.date for _, its in offers if its.digest == new.digest)
+        return new.content, not is_replaced, first_date, new.receipt.date
+
+    return sorted(offers, key=rank)
+
+
+def _offer(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
+    works, seed = account.works_on(new.lab), hand_in.of(new.lab).seed
+    if works and _is_same(works[-1], new, seed):
+        _refresh(works[-1], new, is_alone=len(hand_in.files) == 1)
+    elif not works or (
+        _is_later(new, works, seed) and (new.content != NOTHING or not hand_in.files)
+    ):
         account.works.append(new)
-        hand_in.works.append((account, new))
-    elif why := _surprise(hand_in, account, new):
-        hand_in.doubt(account, new.lab, f"{why}, so the work before it counts")
+    else:
+        _pass_over(run, hand_in, account, new)
+        return
+    counting = account.current[new.lab]
+    hand_in.works.append((account, counting))
+    run.handed_in.add((counting, new.receipt.id))
 
 
-def _is_same(old: Work, new: Work, seed: int | None) -> bool:
+def _is_repeat(old: Work, new: Work, seed: int | None) -> bool:
+    """Tell whether the record shows that two works have the same files."""
     if old.upload:
         return old.upload == new.upload or old.digest == new.digest != ""
     # An older grader stored no digest. Its seed is a hash of the programs, unless it was given one.
     if old.receipt.serial and new.receipt.serial:
         return old.receipt.serial == new.receipt.serial
+    return seed is not None and old.result.seed == seed
+
+
+def _is_same(old: Work, new: Work, seed: int | None) -> bool:
+    """Tell whether a work is the one that counts. An older grader's is, unless it must differ."""
+    if old.upload or (old.receipt.serial and new.receipt.serial):
+        return _is_repeat(old, new, seed)
     if (old.content == NOTHING) != (new.content == NOTHING):
         return False
     return old.result.seed in (None, seed) or new.receipt.date <= old.receipt.date
 
 
-def _is_later(new: Work, account: Account) -> bool:
-    """Tell whether a work replaces the one that counts. A starter never replaces programs."""
-    *before, old = account.works_on(new.lab)
+def _is_later(new: Work, works: list[Work], seed: int | None) -> bool:
+    """Tell whether a work replaces the last of these. A starter never replaces programs."""
+    old, serial = works[-1], max(work.receipt.serial for work in works)
     if new.content != old.content:
         return new.content > old.content
-    if new.receipt.serial and old.receipt.serial and new.receipt.serial != old.receipt.serial:
-        return new.receipt.serial > old.receipt.serial
-    if new.receipt.place == old.receipt.place:
+    if 0 < new.receipt.serial < serial:
+        return False
+    if new.receipt.serial > old.receipt.serial > 0:
         return True
-    is_known = any(work.upload == new.upload for work in before)
-    return new.receipt.date > old.receipt.date if is_known else new.receipt.date >= old.receipt.date
+    # A download has a new date each time, also for the files that it had before.
+    if any(_is_repeat(work, new, seed) for work in works):
+        return False
+    return new.receipt.place == old.receipt.place or new.receipt.date >= old.receipt.date
 
 
 def _refresh(old: Work, new: Work, is_alone: bool) -> None:
@@ -134,11 +167,27 @@ def _refresh(old: Work, new: Work, is_alone: bool) -> None:
     old.sources = new.sources
 
 
-def _surprise(hand_in: HandIn, account: Account, new: Work) -> str:
-    """Return why a work does not count, unless that is to be expected."""
+def _pass_over(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
+    """Tell why a work does not count, unless that is to be expected."""
+    works, name = account.works_on(new.lab), hand_in.submission.name
+    repeated = [work for work in works if _is_repeat(work, new, hand_in.of(new.lab).seed)]
+    for work in repeated:
+        work.sources = work.sources or new.sources  # Release 1.2.0 erased those of replaced work.
+    counting = works[-1].receipt
+    is_newer = new.receipt.date >= counting.date or new.receipt.place == counting.place
+    if repeated and is_newer and new.content == PROGRAMS:
+        run.notices.append(
+            f"{account.name}: Lab {label(new.lab)}: the submission {name} is work "
+            f"{works.index(repeated[-1]) + 1} again, so work {len(works)} still counts; "
+            "to let it count instead, add a file to its lab"
+        )
+    elif not repeated and (why := _surprise(hand_in, new)):
+        hand_in.doubt(account, new.lab, f"{why}, so the work before it counts")
+
+
+def _surprise(hand_in: HandIn, new: Work) -> str:
+    """Return why a work that is new to the record does not count, unless that is to be expected."""
     name = hand_in.submission.name
-    if any(work.upload == new.upload for work in account.works_on(new.lab)):
-        return ""  # an earlier download is given again
     if hand_in.fault:
         return f"the submission {name} cannot be read ({hand_in.fault})"
     if new.content == PROGRAMS:

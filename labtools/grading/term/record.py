@@ -119,6 +119,9 @@ class Run:
     strays: list[str] = field(default_factory=list)
     notices: list[str] = field(default_factory=list)  # for review, about no one student
     doubts: list[tuple[str, str]] = field(default_factory=list)  # (account, why work is ungraded)
+    facts: list[str] = field(default_factory=list)  # that need no decision
+    # Each work in SUBS that counts, with the id under which SUBS has it.
+    handed_in: set[tuple[Work, str]] = field(default_factory=set)
 
 
 class Term(contextlib.ExitStack):
@@ -176,9 +179,17 @@ class Term(contextlib.ExitStack):
         works = ((one.name, work) for one in self for work in one.current.values())
         return Overrides(path, {(name, work.lab): work.override for name, work in works})
 
+    def claim(self) -> None:
+        """Lock a new OUT before the first write; raise Unusable if another run was first."""
+        # A new OUT is not locked on entry, so that a run with a mistake leaves no folder behind.
+        if not self._is_locked:
+            self._lock()
+            if any(self.folder.glob("*.json")):
+                raise Unusable(f"another run has written to {self.out}: repeat this command")
+
     def save(self, *accounts: Account) -> None:
         """Enter the new marks of these accounts, or of all, and write them to the disk."""
-        self._lock()
+        self.claim()
         while self.damaged and not accounts:
             path = self.damaged.pop()
             path.replace(path.with_name(f"{path.stem}.{time.time_ns()}.damaged"))
@@ -201,8 +212,6 @@ class Term(contextlib.ExitStack):
         reports.write(self.folder / f"{account.name}.json", text, durable=True)
 
     def _lock(self) -> None:
-        if self._is_locked:
-            return
         self.folder.mkdir(parents=True, exist_ok=True)
         file = self.enter_context((self.folder / "lock").open("ab"))
         try:
