@@ -5,6 +5,7 @@ Both have their own copy of the grader, and neither has a solution.
 
 import argparse
 import re
+import sys
 from pathlib import Path
 
 import jinja2
@@ -17,7 +18,7 @@ from labtools.course.starter import starter, with_checks
 from labtools.grading import known
 from labtools.grading.results import Test
 from labtools.grading.submissions import Unusable
-from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
+from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, lost_caps, read_rubric
 
 GRADER = (
     "*.py",
@@ -100,6 +101,8 @@ def write(args: argparse.Namespace) -> str:
     if absent := set(labs) - there:
         raise Unusable(f"the rubric has no check of lab {label(min(absent, key=order))}")
     tests = [test for test in tests if test.lab in labs]
+    if warning := lost_caps(args.rubric, tests):
+        print(warning, file=sys.stderr)
     if args.gradescope:
         write_zip(for_gradescope(labs, tests), args.out)
         return f"upload it as an autograder of {sum(test.points for test in tests):g} points"

@@ -27,7 +27,8 @@ from labtools.grading.reports.marks import Sheet
 from labtools.grading.reports.review import Overview, undecided_packages
 from labtools.grading.results import LabResult
 from labtools.grading.submissions import Overrides, Roster, Unusable
-from labtools.grading.term import intake, older, publishing
+from labtools.grading.submissions.rubrics import lost_caps
+from labtools.grading.term import columns, intake, older, publishing
 from labtools.grading.term.class_lists import read_class_list
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.record import Run, Term
@@ -110,8 +111,12 @@ def grade_class(args: argparse.Namespace, scratch: Path) -> int:
     with Term(args.out) as term:
         run = Run(_labs_with_tests(args, options), overrides=args.overrides)
         run.class_list = read_class_list(args.roster) if args.roster else None
+        columns.choose(run.class_list, args.column, args.out)
         kept = older.adopt(term)
         hand_ins = intake.take_in(term, run, args.subs, scratch, options, args.map)
+        if warning := lost_caps(args.rubric, [t for t in options.rubric if t.lab in run.due]):
+            run.facts.append(warning)
+        term.claim()
         if kept:
             place, count = earlier.keep_older(args.out, kept), reports.submissions(len(kept))
             say(f"an older grader's results of {count} are kept in {place}")
@@ -198,6 +203,8 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("--labs", type=parse_labs, default=list(REQUIRED), help="such as 1,3,6b (default: 1 to 6)")
     listed = "Moodle's grading worksheet, Canvas's gradebook or a class list, to be filled in"
     add("--roster", type=parse_path, metavar="FILE", help=listed)
+    named = "the roster's column for a lab, by its title or Canvas's number; may be repeated"
+    add("--column", action="append", default=[], metavar="LAB=COLUMN", help=named)
     add("--map", type=parse_path, metavar="FILE", help="CSV of submission, lab, path")
     decisions = "CSV of your points, comments and command lines (default: OUT/overrides.csv)"
     add("--overrides", type=parse_path, metavar="FILE", help=decisions)

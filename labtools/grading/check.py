@@ -21,6 +21,7 @@ from labtools.grading.machine import Machine
 from labtools.grading.reports import console, words
 from labtools.grading.results import LOST, LabResult, Result, Test
 from labtools.grading.submissions import DEFAULT_RUBRIC, Found, Unusable
+from labtools.grading.submissions.rubrics import lost_caps
 
 EXPLAINED = 3  # failures that are shown in full, so that the first one stays on the screen
 STOPPED = "stopped at the first failure"
@@ -123,6 +124,8 @@ def check(args: argparse.Namespace) -> int:
         sys.stdout.write(f"{listing(chosen)}\n")  # in one piece, for `| head`
         return 0
     found, top = submissions.find_lab(args.path, args.lab), args.path.resolve()
+    if warning := lost_caps(args.rubric, options.tests(args.lab)):
+        print(warning, file=sys.stderr)
     if args.exitfirst:
         options.first = recent.failed(top, args.lab)
     with command.installed(args.packages) as options.site, command.this_machine(args) as machine:

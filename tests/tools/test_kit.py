@@ -107,3 +107,10 @@ def test_the_zip_for_gradescope_grades_with_the_hidden_rows(tmp_path, rubric):
 def test_the_written_rubric_is_the_default_one(tmp_path):
     main(["rubric", str(tmp_path / "mine.json")])
     assert read_rubric(tmp_path / "mine.json") == read_rubric(DEFAULT_RUBRIC)
+
+
+def test_a_kit_of_a_rubric_without_caps_says_so(tmp_path, capsys):
+    rubric = tmp_path / "short.csv"
+    rubric.write_text("lab,test,points\n2,client_prints_all_results,18\n")
+    main(["kit", str(tmp_path / "kit"), "--rubric", str(rubric)])
+    assert "has no cap for lab 2," in capsys.readouterr().err

@@ -26,6 +26,8 @@ CANVAS_ENTRY = re.compile(
     r"(?P<id>[1-9]\d*|(?<=anon_)[A-Za-z0-9]{5})"
     r"_(?:(?P<serial>[1-9]\d*)_|(?=(?:text|link)\.html$))(?P<file>.+)"
 )
+# Canvas hands feedback back under the name of an upload. A report can pass for these kinds of file.
+TAKES_REPORT = re.compile(r"(?i)\.(zip|tgz|tar|gz|bz2|xz|html?|md|txt|py|proto|conf)$")
 
 
 @dataclass(frozen=True)

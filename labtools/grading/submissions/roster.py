@@ -231,9 +231,10 @@ class _Collector:
 
 def _with_uploads(receipt: Receipt, uploads: dict[Path, Upload]) -> Receipt:
     """Return a receipt with what the names of a student's uploads tell."""
-    last = max(uploads, key=lambda path: uploads[path].serial)
-    upload = uploads[last]
-    return replace(receipt, file=readable(last.name), serial=upload.serial, late=upload.late)
+    paths = sorted(uploads, key=lambda path: -uploads[path].serial)
+    suitable = (path for path in paths if exports.TAKES_REPORT.search(path.name))
+    file, last = readable(next(suitable, paths[0]).name), uploads[paths[0]]
+    return replace(receipt, file=file, serial=last.serial, late=last.late)
 
 
 def _newest(paths: list[Path]) -> float:

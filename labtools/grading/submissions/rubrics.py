@@ -4,7 +4,7 @@ import json
 from collections.abc import Iterator
 from pathlib import Path
 
-from labtools.catalog import PACKAGE, LabId, label
+from labtools.catalog import PACKAGE, LabId, label, order
 from labtools.grading import known
 from labtools.grading.files import Unusable
 from labtools.grading.results import Test
@@ -42,6 +42,19 @@ def read_rubric(path: Path) -> list[Test]:
     if not tests:
         raise Unusable(f"the rubric {path} has no tests")
     return list(tests.values())
+
+
+def lost_caps(path: Path, tests: list[Test]) -> str:
+    """Return a warning if these tests of a teacher's rubric leave a lab without any of its caps."""
+    labs = {lab.id for lab in known.every() if any(test.cap is not None for test in lab.rubric())}
+    labs &= {test.lab for test in tests}
+    labs -= {test.lab for test in tests if test.cap is not None}
+    if not labs or path == DEFAULT_RUBRIC:
+        return ""
+    return (
+        f"the rubric {path} has no cap for lab {', '.join(map(label, sorted(labs, key=order)))}, "
+        "so work that violates safety can keep most of its points; `labs rubric` writes the caps"
+    )
 
 
 def _all_rows(path: Path) -> Iterator[tuple[str, tables.Row]]:

@@ -6,5 +6,6 @@ class_lists  reads the LMS's list of the class; students finds a submission's st
 downloads    looks into the submissions; intake enters their works
 decisions    ties the overrides to works
 publishing   writes the pages, with gradebook, feedback and similarity
+columns      finds a lab's column in the gradebook; assignments, the marks of a Moodle worksheet
 comparable   chooses the files, and the parts of their code, that similarity compares
 """

@@ -14,6 +14,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from labtools.catalog import LabId
 from labtools.grading.submissions import Student, Unusable, tables
 from labtools.grading.submissions.exports import CANVAS, MOODLE
 
@@ -52,6 +53,8 @@ class ClassList:
     grade: int = 0  # Moodle's column, which that of the maximum follows
     modified: int = 0  # Moodle's column for the date of the grade
     maxima: list[str] = field(default_factory=list)  # Canvas's row "Points Possible"
+    changeable: int = 0  # Moodle's column "Grade can be changed", if it has one
+    named: dict[LabId, str] = field(default_factory=dict)  # the titles that the teacher has chosen
 
 
 def read_class_list(path: Path) -> ClassList:
@@ -138,7 +141,8 @@ def _moodle(path: Path, table: list[list[str]]) -> ClassList | None:
         email = next(filter(_EMAIL.fullmatch, about), "")
         name = _text(row[1]) if has_names else hit[1].strip()
         lines.append(Line(Student(name, hit[2], email), row, about))
-    return ClassList(path, MOODLE, table, lines, grade, modified)
+    changeable = dates[0] - 1 if dates[0] > grade + 2 else 0
+    return ClassList(path, MOODLE, table, lines, grade, modified, changeable=changeable)
 
 
 def _plain(path: Path, table: list[list[str]]) -> ClassList | None:
@@ -156,6 +160,7 @@ def _plain(path: Path, table: list[list[str]]) -> ClassList | None:
     for row in table[1:]:
         cell = dict.fromkeys(_HEADINGS, "") | {key: _text(row[i]) for key, i in columns.items()}
         name = cell["name"] or f"{cell['first']} {cell['last']}".strip()
+        name = re.sub(r"^'(?=[-+=@])", "", name)  # Our own gradebook escapes a formula like this.
         if name := name or cell["id"] or cell["email"]:
             student = Student(name, _id(cell["id"]), cell["email"])
             lines.append(Line(student, row, [cell["group"]], [student.id]))

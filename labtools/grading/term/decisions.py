@@ -12,6 +12,7 @@ from pathlib import Path
 
 from labtools.catalog import LabId, label
 from labtools.grading.grade import Options, unjudged
+from labtools.grading.reports.words import number
 from labtools.grading.results import Test
 from labtools.grading.submissions import Roster, tables
 from labtools.grading.submissions.exports import MOODLE, Receipt
@@ -63,13 +64,36 @@ def lapsed(account: Account, lab: LabId) -> list[str]:
     """Return a line for each override that new work has put out of force, and that is undecided."""
     *before, _ = works = account.works_on(lab)
     return [
-        f"your override ({', '.join(f'{key} {row[key]}' for key in said)}) was for work {number} "
+        f"your override ({', '.join(f'{key} {row[key]}' for key in said)}) was for work {count} "
         f"and does not apply to work {len(works)}: delete its row, or write under `work` the "
         "number of the work that it is for"
-        for number, work in enumerate(before, 1)
+        for count, work in enumerate(before, 1)
         for row in work.rows
         if "work" not in row and (said := [k for k in ("points", "adjust", "command") if k in row])
     ]
+
+
+def split_groups(term: Term, due: list[LabId]) -> list[str]:
+    """Return a line for each group whose members' overrides give them different marks.
+
+    A lab that is not due is left out, unless one of these marks is new.
+    """
+    groups = defaultdict(list)
+    for account in term:
+        for lab, work in account.current.items():
+            if work.receipt.group and (mark := account.last_mark(lab)):
+                groups[lab, work.receipt.group[0], work.digest].append((account, mark))
+    lines = []
+    for (lab, group, _), members in groups.items():
+        is_news = lab in due or not all(mark.listed for _, mark in members)
+        has_rows = any(account.current[lab].rows for account, _ in members)
+        if is_news and has_rows and len({mark.points for _, mark in members}) > 1:
+            marks = ", ".join(f"{account.name} {number(mark.points)}" for account, mark in members)
+            lines.append(
+                f"Lab {label(lab)}: an override that names a member of a group moves only that "
+                f"member ({marks}): write {group} for all"
+            )
+    return lines
 
 
 def _read(term: Term, path: Path, options: Options) -> dict[tuple[str, LabId], list[_Row]]:
@@ -118,10 +142,10 @@ def _concerned(
 def _back(cells: tables.Row, account: Account, lab: LabId) -> int | None:
     if "work" not in cells:
         return None
-    number, count = tables.parse_number(cells["work"], "work"), len(account.works_on(lab))
-    if number not in range(1, count + 1):
-        raise ValueError(f"'work' takes 1 to {count} for lab {label(lab)} here, not {number}")
-    return count - int(number)
+    named, count = tables.parse_number(cells["work"], "work"), len(account.works_on(lab))
+    if named not in range(1, count + 1):
+        raise ValueError(f"'work' takes 1 to {count} for lab {label(lab)} here, not {named}")
+    return count - int(named)
 
 
 def _assign(rows: list[_Row], works: list[Work], seen: Container[Work]) -> list[list[_Row]]:

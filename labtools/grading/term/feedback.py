@@ -15,7 +15,7 @@ from labtools.catalog import LabId, slug
 from labtools.grading.files import portable
 from labtools.grading.reports.marks import Sheet
 from labtools.grading.reports.pages import render
-from labtools.grading.submissions.exports import CANVAS, MOODLE, Receipt
+from labtools.grading.submissions.exports import CANVAS, MOODLE, TAKES_REPORT, Receipt
 
 
 def feedback_zip(sheets: list[Sheet], labs: list[LabId]) -> bytes | None:
@@ -30,9 +30,21 @@ def feedback_zip(sheets: list[Sheet], labs: list[LabId]) -> bytes | None:
             part = Sheet(sheet.submission, {lab: sheet.marks[lab] for lab in own})
             if part.judged and receipt.lms == MOODLE and receipt.id:
                 files[_for_moodle(part, receipt)] = render("report.html", sheet=part).encode()
-            elif part.judged and receipt.lms == CANVAS and receipt.file:
+            elif part.judged and receipt.lms == CANVAS and TAKES_REPORT.search(receipt.file):
                 files[receipt.file] = _for_canvas(part, receipt.file)
     return _zipped(files) if files else None
+
+
+def left_out(sheets: list[Sheet], labs: list[LabId]) -> list[str]:
+    """Return the students of Canvas who have a final report, but no upload whose name suits it."""
+    names = (
+        sheet.submission.name
+        for sheet in sheets
+        for lab, receipt in sheet.submission.receipts.items()
+        if lab in labs and sheet.marks[lab].judged and receipt.lms == CANVAS
+        if not TAKES_REPORT.search(receipt.file) and receipt.name
+    )
+    return list(dict.fromkeys(names))
 
 
 def _for_moodle(sheet: Sheet, receipt: Receipt) -> str:
@@ -45,7 +57,8 @@ def _for_moodle(sheet: Sheet, receipt: Receipt) -> str:
 def _for_canvas(sheet: Sheet, name: str) -> bytes:
     packed = re.search(r"(?i)\.(zip|tgz|tar|gz|bz2|xz)$", name)
     if not packed:
-        return render("report.md", sheet=sheet).encode()
+        is_page = name.lower().endswith((".html", ".htm"))
+        return render("report.html" if is_page else "report.md", sheet=sheet).encode()
     page, ending = render("report.html", sheet=sheet).encode(), packed[1].lower()
     if ending == "zip":
         return _zipped({"report.html": page})

@@ -1,19 +1,24 @@
 """Fill the marks into the LMS's own file. A cell for which there is no mark stays as it is."""
 
-import re
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from dataclasses import dataclass, field
 
 from labtools.catalog import LabId, label, slug
-from labtools.grading.reports.formats import moodle_date
+from labtools.grading.reports.formats import FORMULA, moodle_date
 from labtools.grading.reports.marks import Mark, are_final
 from labtools.grading.reports.review import some
-from labtools.grading.reports.words import counted, number
+from labtools.grading.reports.words import number
 from labtools.grading.submissions.exports import CANVAS, MOODLE
+from labtools.grading.term import columns
+from labtools.grading.term.assignments import Assignment
 from labtools.grading.term.class_lists import ClassList, Line, number_in
-from labtools.grading.term.record import NOTHING, Account, Term
+from labtools.grading.term.record import Account, Term, Work
 
 _NOT_OURS = "EX", "N/A"  # Canvas's cells for a student who is excused or was not assigned
+_NO = {  # in the language of the teacher's Moodle
+    *("no", "nein", "non", "não", "nee", "nie", "ne", "nej", "nei", "ei", "nem", "nu", "hayır"),
+    *("нет", "ні", "не", "όχι", "لا", "לא", "否", "いいえ", "아니오"),
+}
 
 
 @dataclass
@@ -26,21 +31,29 @@ class Filled:
     is_complete: bool = True  # each mark of this run's labs has found its cell
 
 
-def fill(term: Term, class_list: ClassList, due: list[LabId], allowed: list[LabId]) -> Filled:
+def fill(
+    term: Term,
+    class_list: ClassList,
+    due: list[LabId],
+    allowed: list[LabId],
+    handed_in: Container[tuple[Work, str]] = (),
+) -> Filled:
     """Fill in a class list, in place.
 
     Args:
         due: the labs of this run's downloads. allowed: those of --labs.
+        handed_in: the works in those downloads, each with the id that it has there.
     """
     filled = Filled(class_list.table)
     rows = [(line, term.accounts[line.account]) for line in class_list.lines]
     if class_list.lms == MOODLE:
-        _moodle(class_list, rows, due, allowed, filled)
+        _moodle(class_list, rows, Assignment(rows, handed_in), due, allowed, filled)
     elif class_list.lms == CANVAS:
         for lab in term.labs:
             _canvas(class_list, rows, lab, lab in due, filled)
     else:
-        _plain(rows, term.labs, due, filled)
+        _plain(class_list, rows, term.labs, due, filled)
+        filled.table = [list(map(_without_formula, row)) for row in filled.table]
     listed = {account.name for _, account in rows}
     absent = [one for one in term if one.name not in listed and _marks(one, due)]
     if absent:
@@ -59,17 +72,13 @@ def _marks(account: Account, labs: list[LabId]) -> list[Mark]:
 def _moodle(
     sheet: ClassList,
     rows: list[tuple[Line, Account]],
+    assignment: Assignment,
     due: list[LabId],
     allowed: list[LabId],
     filled: Filled,
 ) -> None:
     """Fill in one assignment: the labs that were handed in under the worksheet's ids."""
-    most = {
-        work.lab: account.current[work.lab].result.most
-        for line, account in rows
-        for work in account.works
-        if work.receipt.id == line.student.id and (work.content != NOTHING or work.override.points)
-    }
+    most = assignment.most
     labs = [lab for lab in allowed if lab in most]
     if not set(labs) & set(due):
         filled.doubts.append(f"{sheet.path.name} is the worksheet of another assignment")
@@ -84,33 +93,74 @@ def _moodle(
         filled.doubts.append(f"{fact}; if the assignment has fewer labs, name them with --labs")
     else:
         filled.facts.append(fact)
+    elsewhere = []
     for line, account in rows:
-        if marks := _marks(account, labs):
-            # Moodle skips a grade above the maximum, and one that is older than its own.
-            own = most | {mark.lab.lab: mark.lab.most for mark in marks}
-            score = sum(mark.score for mark in marks)
-            points = min(maximum, _scaled(score, sum(own[lab] for lab in labs), maximum))
-            ours = {min(maximum, each) for each in _ever_given(account, labs, own, maximum)}
-            _put(line, sheet.grade, points, ours, _named(labs), filled)
-            dates = [entry.date for entry in account.history if entry.lab in labs]
-            line.cells[sheet.modified] = moodle_date(max([sheet.path.stat().st_mtime, *dates]))
+        if not _marks(account, labs):
+            continue
+        given = [lab for lab in labs if lab in account.current]
+        here = [lab for lab in given if assignment.has(line, account, lab)]
+        if here == given:
+            _put_grade(sheet, line, account, {lab: most[lab] for lab in labs}, filled)
+        elif here:
+            filled.doubts.append(
+                f"{line.student.name} has handed in only {_named(here)} to this assignment, "
+                "so that grade is not filled in"
+            )
+            filled.is_complete = False
+        else:
+            elsewhere.append(line.student.name)
+    if elsewhere:
+        filled.facts.append(f"left out, as their work did not come in here: {some(elsewhere)}")
+    _check_language(sheet, filled)
+
+
+def _put_grade(
+    sheet: ClassList, line: Line, account: Account, most: dict[LabId, float], filled: Filled
+) -> None:
+    """Fill in a row of Moodle's worksheet with the sum of the labs in `most`."""
+    labs, maximum = list(most), number_in(line.cells[sheet.grade + 1]) or 0
+    marks = _marks(account, labs)
+    own = most | {mark.lab.lab: mark.lab.most for mark in marks}
+    # Moodle skips a grade above the maximum, and one that is older than its own.
+    points = min(maximum, _scaled(sum(mark.score for mark in marks), sum(own.values()), maximum))
+    if _changeable(sheet, line) not in _NO:
+        ours = {min(maximum, each) for each in _ever_given(account, labs, own, maximum)}
+        _put(line, sheet.grade, points, ours, _named(labs), filled)
+        dates = [entry.date for entry in account.history if entry.lab in labs]
+        line.cells[sheet.modified] = moodle_date(max([sheet.path.stat().st_mtime, *dates]))
+    elif number_in(line.cells[sheet.grade]) != points:
+        filled.doubts.append(
+            f"the grade of {line.student.name} cannot be changed to {number(points)}: it is locked "
+            "or overridden in Moodle's gradebook. Release it, and download the worksheet again"
+        )
+        filled.is_complete = False
+
+
+def _changeable(sheet: ClassList, line: Line) -> str:
+    """Return Moodle's word for whether a row's grade can be changed."""
+    return line.cells[sheet.changeable].strip().lower() if sheet.changeable else ""
+
+
+def _check_language(sheet: ClassList, filled: Filled) -> None:
+    """Point out that some grades are locked, if the word that says which is not known."""
+    answers = {_changeable(sheet, line) for line in sheet.lines} - {""}
+    if len(answers) > 1 and answers.isdisjoint(_NO):
+        title = sheet.table[0][sheet.changeable]
+        filled.doubts.append(f'Moodle skips the rows that say no under "{title}"')
 
 
 def _canvas(
     sheet: ClassList, rows: list[tuple[Line, Account]], lab: LabId, is_due: bool, filled: Filled
 ) -> None:
-    header = sheet.table[0]
-    assignments = [i for i, title in enumerate(header) if re.search(r"\(\d+\)\s*$", title)]
-    columns = _columns(header, assignments, lab)
-    if len(columns) != 1:
-        if is_due:
-            filled.doubts.append(
-                f"{sheet.path.name} has {counted(len(columns), 'column')} for lab {label(lab)}, so "
-                f'none is filled in: call the right one "Lab {label(lab)}", and keep its (number)'
-            )
-            filled.is_complete = False
+    column = columns.of_lab(sheet, lab)
+    if column is None:
+        (filled.doubts if is_due else filled.facts).append(
+            f"lab {label(lab)} is not filled in, as its column in {sheet.path.name} is unclear: "
+            f"add --column {label(lab)}=NUMBER, with the number after that column's title"
+        )
+        filled.is_complete &= not is_due
         return
-    [column], scaling = columns, ""
+    header, scaling = sheet.table[0], ""
     possible = number_in(sheet.maxima[column]) if sheet.maxima else None
     if is_due and not possible:
         filled.doubts.append(f'"{header[column]}" has no Points Possible, so nothing is scaled')
@@ -123,7 +173,11 @@ def _canvas(
 
 
 def _plain(
-    rows: list[tuple[Line, Account]], labs: list[LabId], due: list[LabId], filled: Filled
+    sheet: ClassList,
+    rows: list[tuple[Line, Account]],
+    labs: list[LabId],
+    due: list[LabId],
+    filled: Filled,
 ) -> None:
     header = filled.table[0]
 
@@ -132,14 +186,9 @@ def _plain(
             row.append(title if row is header else "")
         return len(header) - 1
 
-    def has_marks(column: int) -> bool:
-        """Tell whether a column is for marks, unlike one called "Lab 2 partner"."""
-        cells = [cell for line, _ in rows if (cell := line.cells[column].strip())]
-        return not cells or any(number_in(cell) is not None for cell in cells)
-
     for lab in labs:
-        columns = _columns(header, list(filter(has_marks, range(len(header)))), lab)
-        column = columns[0] if len(columns) == 1 else append(f"Lab {label(lab)}")
+        if (column := columns.of_lab(sheet, lab)) is None:
+            column = append(f"Lab {label(lab)}")
         for line, account in rows:
             if _marks(account, [lab]):
                 _put_lab(line, column, account, lab, None, lab in due, filled)
@@ -152,15 +201,10 @@ def _plain(
             line.cells[column] = " ".join(map(slug, own))
 
 
-def _columns(header: list[str], candidates: list[int], lab: LabId) -> list[int]:
-    """Return the columns whose titles name a lab; those with no other words come first."""
-    name = re.escape(label(lab))
-    word = r"(?:(?:lab|лаб)\w*(?: work| работа)?[\W_]*0*)"
-    pattern = rf"{word}{'' if name[0].isdigit() else '?'}{name}"
-    titles = {i: re.sub(r"\(\d+\)\s*$", "", header[i]).strip().lower() for i in candidates}
-    exact = [i for i in titles if re.fullmatch(pattern, titles[i], re.I)]
-    within = rf"(?<![\w-]){pattern}(?!\w|\.\d)"
-    return exact or [i for i in titles if re.search(within, titles[i], re.I)]
+def _without_formula(cell: str) -> str:
+    """Return a cell that a spreadsheet does not compute. Signs and numbers stay as they are."""
+    is_formula = FORMULA.match(cell) and cell.strip("+-0123456789., ")
+    return f"'{cell}" if is_formula else cell
 
 
 def _put_lab(
@@ -215,7 +259,7 @@ def _scaled(points: float, most: float, maximum: float) -> float:
 
 
 def _scaling(most: float, maximum: float) -> str:
-    return f", scaled from {number(most)} to {number(maximum)} points" * (most != maximum)
+    return f", scaled from {number(most)} to {number(maximum)} points" if most != maximum else ""
 
 
 def _named(labs: list[LabId]) -> str:

@@ -15,8 +15,8 @@ from labtools.grading.reports.words import counted
 from labtools.grading.results import VERSION
 from labtools.grading.submissions import Overrides
 from labtools.grading.submissions.exports import CANVAS, MOODLE
-from labtools.grading.term import decisions, gradebook, similarity
-from labtools.grading.term.feedback import feedback_zip
+from labtools.grading.term import columns, decisions, gradebook, similarity
+from labtools.grading.term.feedback import feedback_zip, left_out
 from labtools.grading.term.record import NOTHING, Account, Run, Term
 
 
@@ -35,10 +35,16 @@ def publish(term: Term, run: Run) -> Overview:
     roster, graded, overrides = term.roster(), term.graded(), term.overrides(run.overrides)
     roster.strays = run.strays
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
-    overview = Overview(notices=[*run.notices, *_notices(term)])
+    facts = [*run.facts, *decisions.split_groups(term, run.due)]
+    overview = Overview(facts, notices=[*run.notices, *_notices(term)])
     overview.is_complete = not run.doubts
     _export(term, run, sheets, overview)
     _write_or_remove(term.out / "feedback.zip", feedback_zip(sheets, run.due), overview)
+    if names := left_out(sheets, run.due):
+        overview.facts.append(
+            f"feedback.zip leaves out {some(names)}: Canvas needs the name of an upload that is "
+            "text or an archive. Send them their report.html"
+        )
     for account in term:
         overview.reasons[account.name] = [
             *(Reason(doubt) for name, doubt in run.doubts if name == account.name),
@@ -60,8 +66,12 @@ def _export(term: Term, run: Run, sheets: list[Sheet], overview: Overview) -> No
     systems = {account.lms for account in term}
     of_labs = {}
     if run.class_list:
-        filled = gradebook.fill(term, run.class_list, run.due, run.labs)
+        columns.remember(run.class_list, term.out)
+        filled = gradebook.fill(term, run.class_list, run.due, run.labs, run.handed_in)
         overview.gradebook = formats.as_csv(iter(filled.table), verbatim=True)
+        # Canvas does not recognise "LastName" after a byte order mark, and misreads the columns.
+        if run.class_list.lms == CANVAS and filled.table[0][0].strip() != "Student":
+            overview.gradebook = overview.gradebook.removeprefix("\ufeff")
         overview.facts += [f"gradebook.csv: {fact}" for fact in filled.facts]
         overview.notices += [f"gradebook.csv: {doubt}" for doubt in filled.doubts]
         overview.is_complete &= filled.is_complete

@@ -81,14 +81,6 @@ def test_a_mark_from_elsewhere_is_named_when_replaced_and_stays_in_an_earlier_la
     assert teacher.table()[3][6:8] == ["10", "77.00"]
 
 
-@pytest.mark.parametrize("title", ["UDP", "Lab 1 report (74),Lab 1 code"])
-def test_an_unclear_column_of_canvas_is_not_filled_in(teacher, title):
-    text = f"Student,ID,Section,{title} (71)\nAnn,1,A{',' * (1 + title.count(','))}\n"
-    teacher.download("week1.zip", canvas("ann_1", 10))
-    said = teacher.grade("week1.zip", "--roster", teacher.write("canvas.csv", text), status=2)
-    assert 'call the right one "Lab 1"' in said and teacher.table() == cells(text)
-
-
 def test_a_student_who_handed_in_nothing_can_get_points_until_work_comes(teacher):
     roster = "--roster", teacher.write("canvas.csv", CANVAS)
     teacher.download("week2.zip", canvas("leeann_1", 20, 2))
@@ -243,3 +235,44 @@ def test_canvas_s_feedback_has_the_names_of_the_uploads_and_content_that_suits_t
     assert ann.startswith(b"# ann: 100 of 100")
     with zipfile.ZipFile(io.BytesIO(bob)) as one, tarfile.open(None, "r:gz", io.BytesIO(cy)) as two:
         assert one.namelist() == two.getnames() == ["report.html"]
+
+
+def test_canvas_s_feedback_never_has_the_name_of_a_document(teacher):
+    documents = {"ann_1_12_writeup.pdf": "%PDF", "bob_2_13_writeup.docx": ""}
+    teacher.download("week1.zip", canvas("ann_1", 10), documents)
+    assert "feedback.zip leaves out bob_2" in teacher.grade("week1.zip")
+    [name] = feedback(teacher)
+    assert name in canvas("ann_1", 10)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
+def test_canvas_s_export_with_two_columns_of_names_gets_no_byte_order_mark(teacher, encoding):
+    text = "LastName,FirstName,ID,Section,Lab 1 (71)\nMüller,Ann,1,A,"
+    teacher.download("week1.zip", canvas("ann_1", 10))
+    teacher.grade("week1.zip", "--roster", teacher.write("canvas.csv", text.encode(encoding)))
+    assert (teacher.out / "gradebook.csv").read_bytes() == f"{text}100\n".encode()
+
+
+def test_a_class_list_comes_back_without_formulas_and_can_be_given_again(teacher):
+    text = "Name,Nickname,Bonus,Present\n=HYPERLINK(A9),@SUM(A1),-2,-\nAnn,,+3,+\n"
+    put(teacher.folder / "subs", work("ann/"))
+    for _ in range(2):
+        teacher.grade("subs", "--roster", teacher.write("class.csv", text))
+        assert teacher.table()[1:] == [
+            ["'=HYPERLINK(A9)", "'@SUM(A1)", "-2", "-", ""],
+            ["Ann", "", "+3", "+", "100"],
+        ]
+        text = (teacher.out / "gradebook.csv").read_text()
+    assert len(teacher.marks()) == 2
+
+
+def test_an_override_for_one_member_of_a_team_says_so(teacher):
+    people = "".join(f"  - :name: {name}\n    :sid: {n}\n" for n, name in enumerate("AB", 1))
+    metadata = {"submission_metadata.yml": f"submission_7:\n  :submitters:\n{people}"}
+    teacher.download("week1.zip", metadata, work("submission_7/"))
+    teacher.decide("A,1,,-5")
+    said = teacher.grade("week1.zip")
+    assert "(A 95, B 100)" in said and "write submission_7 for all" in said
+    teacher.decide("submission_7,1,,-5")
+    assert "for all" not in teacher.grade("week1.zip")
+    assert teacher.marks() == {"A": ["95"], "B": ["95"]}

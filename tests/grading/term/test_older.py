@@ -12,7 +12,7 @@ from tests.support import releases
 from tests.tools import commands
 
 pytestmark = pytest.mark.slow
-# Release fd99408 with the machine of its own tests, on which every check passes.
+# A release with the machine of its own tests, on which every check passes.
 SCRIPTED = """
 import contextlib, sys
 from labtools.grading import __main__ as grading, command
@@ -27,8 +27,12 @@ def files(folder):
 
 
 def grade_in_format_2(teacher, subs):
+    return grade_by_release("fd99408", teacher, subs)
+
+
+def grade_by_release(commit, teacher, subs):
     words = teacher.folder / subs, teacher.out, "--rubric", teacher.folder / "rubric.csv"
-    release = releases.unpacked("fd99408")
+    release = releases.unpacked(commit)
     done = commands.python("-c", SCRIPTED, *words, "--labs", "1,2", cwd=release)
     assert done.returncode == 0, done.stderr
     return files(teacher.out)
@@ -70,6 +74,28 @@ def test_a_gradescope_group_of_format_2_becomes_its_members_also_if_the_run_is_k
     for _ in teacher.killed_at_each_write("week1.zip"):
         assert teacher.marks() == {"A": ["35"], "B": ["35"]}
         assert teacher.section("changes").count("<td>95</td>") == 2
+
+
+def test_work_of_format_2_does_not_undo_an_appeal_when_it_is_downloaded_again(teacher):
+    teacher.download("week1.zip", moodle("Ann_1", 1, 0))
+    grade_in_format_2(teacher, "week1.zip")
+    teacher.grade(put(teacher.folder / "appeal", work("Ann/", 1, 60)))
+    os.utime(teacher.download("again.zip", moodle("Ann_1", 1, 0)))
+    teacher.grade("again.zip")
+    assert list(teacher.marks().values()) == [["60"]]
+
+
+def test_format_3_keeps_its_appeal_and_gets_back_the_sources_that_it_erased(teacher):
+    first = canvas("ann_1", 10, 1, 0) | {"ann_1_11_writeup.pdf": ""}
+    teacher.download("week1.zip", first, canvas("bob_2", 12), {"bob_2_13_writeup.pdf": ""})
+    teacher.decide("bob,1,,-10")
+    grade_by_release("6aaaec8", teacher, "week1.zip")
+    grade_by_release("6aaaec8", teacher, put(teacher.folder / "appeal", work("ann/")))
+    os.utime(teacher.download("again.zip", first, canvas("cy_3", 14)))
+    assert "feedback.zip leaves out ann_1, bob_2" in teacher.grade("again.zip")
+    assert teacher.marks() == {"ann_1": ["100"], "bob_2": ["90"], "cy_3": ["100"]}
+    works = json.loads((teacher.out / "record/ann_1.json").read_bytes())["works"]
+    assert [one["sources"] for one in works] == [work("", 1, 0), work("")]
 
 
 @pytest.mark.linux

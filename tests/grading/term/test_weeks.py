@@ -10,6 +10,7 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.grading import earlier
 from labtools.grading.jobs import Outcome
+from labtools.grading.term import intake
 from tests.grading.samples import lab, put, result, write_reports
 from tests.grading.term.works import RUBRIC, canvas, moodle, work
 
@@ -227,6 +228,30 @@ def test_a_second_run_on_the_same_out_is_refused(week1):
     with subprocess.Popen([sys.executable, "-c", hold, week1.out], cwd=ROOT, **pipes) as other:
         other.stdout.readline()
         assert "another run is writing" in week1.grade("week1.zip", status=2)
+
+
+def test_of_two_runs_on_a_new_out_the_one_that_writes_later_is_refused(teacher, monkeypatch):
+    teacher.download("week1.zip", canvas("ann_1", 10))
+    teacher.download("week2.zip", canvas("ann_1", 20, 2, 40))
+    take_in = intake.take_in
+
+    def overtaken(*arguments):
+        hand_ins = take_in(*arguments)
+        monkeypatch.setattr(intake, "take_in", take_in)
+        teacher.grade("week1.zip")
+        return hand_ins
+
+    monkeypatch.setattr(intake, "take_in", overtaken)
+    assert "another run has written" in teacher.grade("week2.zip", status=2)
+    teacher.grade("week2.zip")
+    assert teacher.marks() == {"ann_1": ["100", "40"]}
+
+
+def test_a_rubric_that_drops_the_caps_of_a_graded_lab_says_so(teacher):
+    teacher.download("week1.zip", canvas("ann_1", 10))
+    assert "has no cap for lab 1," in teacher.grade("week1.zip")
+    teacher.write("rubric.csv", "lab,test,points,cap\n1,file_is_saved,9,70\n1,start_is_acked,1,")
+    assert "no cap" not in teacher.grade("week1.zip")
 
 
 def test_a_teacher_s_own_lab_stays_in_the_term_beside_ours(teacher):

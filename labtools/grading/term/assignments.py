@@ -1,0 +1,54 @@
+"""Tell which marks belong to the assignment of a Moodle worksheet.
+
+A student has another id in each assignment, so the id that a work came with names its assignment.
+One lab can be in several, as when it has a retake.
+"""
+
+from collections.abc import Container
+
+from labtools.catalog import LabId
+from labtools.grading.term.class_lists import Line
+from labtools.grading.term.record import NOTHING, Account, Work
+
+
+class Assignment:
+    """The works that were handed in under the ids of a worksheet."""
+
+    def __init__(
+        self, rows: list[tuple[Line, Account]], handed_in: Container[tuple[Work, str]]
+    ) -> None:
+        self._handed_in = handed_in
+        # The points that each of its labs can bring.
+        self.most = {
+            work.lab: account.current[work.lab].result.most
+            for line, account in rows
+            for work in account.works
+            if self._came_in(work, line) and (work.content != NOTHING or work.override.points)
+        }
+        self._retaken = {
+            lab
+            for line, account in rows
+            for lab in account.current
+            if (ids := _ids(account, lab)) and ids[0] != line.student.id
+        }
+
+    def has(self, line: Line, account: Account, lab: LabId) -> bool:
+        """Tell whether a student's mark in a lab belongs here.
+
+        Work without an id, such as an appeal's folder, belongs where the work before it does.
+        Points for a student who has handed in nothing belong to the lab's first assignment.
+        """
+        work = account.current[lab]
+        if self._came_in(work, line):
+            return True
+        if ids := _ids(account, lab):
+            return ids[-1] == line.student.id
+        return work.content == NOTHING and lab not in self._retaken
+
+    def _came_in(self, work: Work, line: Line) -> bool:
+        # A work that is handed in again unchanged keeps its first receipt.
+        return work.receipt.id == line.student.id or (work, line.student.id) in self._handed_in
+
+
+def _ids(account: Account, lab: LabId) -> list[str]:
+    return [work.receipt.id for work in account.works_on(lab) if work.receipt.id]

@@ -1,0 +1,123 @@
+"""Find the column of each lab in Canvas's gradebook or a class list.
+
+A wrong column overwrites other marks, so a title must leave no doubt, or the teacher must name it.
+OUT keeps the names for later weeks.
+"""
+
+import json
+import re
+from pathlib import Path
+
+from labtools.catalog import TASKS, LabId, label, slug
+from labtools.grading import reports
+from labtools.grading.submissions import Unusable, tables
+from labtools.grading.submissions.exports import CANVAS, MOODLE
+from labtools.grading.term.class_lists import ClassList, number_in
+from labtools.grading.term.record import FOLDER
+
+_FILE = Path(FOLDER, "columns")  # JSON, but each *.json in that folder is a student
+_NUMBER = re.compile(r"\((\d+)\)\s*$")  # by which Canvas knows an assignment
+_LAB = r"(?:labs?|labor[^\W\d]*|лаб[^\W\d]*)(?: ?work| работа)?[\W_]*0*"
+_STEM = 5  # letters, so that "threaded" fits "threads"
+
+
+def choose(sheet: ClassList | None, wishes: list[str], out: Path) -> None:
+    """Give a roster the columns named in earlier runs and by --column; raise Unusable if wrong."""
+    if not sheet or sheet.lms == MOODLE:
+        if wishes:
+            raise Unusable("--column needs --roster with Canvas's gradebook or a class list")
+        return
+    named: dict[LabId, str] = {}
+    for wish in wishes:
+        with tables.located(f"--column {wish}"):
+            word, _, name = map(str.strip, wish.partition("="))
+            if not name:
+                raise ValueError("expected LAB=COLUMN, such as 2=70 or 2=Sockets")
+            lab, title = tables.parse_lab(word.lower().replace(" ", "")), _title(sheet, name)
+            if others := [other for other in named if named[other] == title and other != lab]:
+                raise ValueError(f"that is the column of lab {label(others[0])}")
+            named[lab] = title
+    taken = {_key(sheet, title) for title in named.values()}
+    sheet.named = {lab: old for lab, old in _stored(out) if _key(sheet, old) not in taken} | named
+
+
+def remember(sheet: ClassList, out: Path) -> None:
+    """Keep the named columns for later runs."""
+    if sheet.named:
+        reports.write(out / _FILE, json.dumps(list(sheet.named.items())), durable=True)
+
+
+def of_lab(sheet: ClassList, lab: LabId) -> int | None:
+    """Return the place of a lab's column, if exactly one fits."""
+    titles = _titles(sheet)
+    named = {each: _key(sheet, title) for each, title in sheet.named.items()}
+    if lab in named:
+        fitting = [i for i in titles if _key(sheet, titles[i]) == named[lab]]
+    else:
+        free = (i for i in titles if _key(sheet, titles[i]) not in named.values())
+        fitting = [i for i in free if _is_for_marks(sheet, i) and _is_title_of(lab, titles[i])]
+    return fitting[0] if len(fitting) == 1 else None
+
+
+def _stored(out: Path) -> list[tuple[LabId, str]]:
+    if not (path := out / _FILE).exists():
+        return []
+    try:
+        return [(lab, str(title)) for lab, title in json.loads(path.read_bytes())]
+    except (ValueError, TypeError):
+        raise Unusable(f"{path} is damaged: delete it, and give --column again") from None
+
+
+def _titles(sheet: ClassList) -> dict[int, str]:
+    """Return the titles by their place; of Canvas's, only those of assignments."""
+    header = enumerate(sheet.table[0])
+    return {i: title for i, title in header if sheet.lms != CANVAS or _NUMBER.search(title)}
+
+
+def _title(sheet: ClassList, name: str) -> str:
+    """Return the title that a teacher means by all of it, by its words, or by its number."""
+    titles = _titles(sheet).values()
+    fitting = [t for t in titles if _folded(name) in (_folded(t), _bare(t), _key(sheet, t))]
+    if len(fitting) != 1:
+        raise ValueError(
+            f"{sheet.path.name} has {len(fitting) or 'no'} such column{'s' if fitting else ''}: "
+            f"choose from {', '.join(fitting or titles)}"
+        )
+    return fitting[0]
+
+
+def _is_for_marks(sheet: ClassList, column: int) -> bool:
+    """Tell whether a column is an assignment's, or else holds numbers and not only notes."""
+    cells = [cell for line in sheet.lines if (cell := line.cells[column].strip())]
+    return sheet.lms == CANVAS or not cells or any(number_in(cell) is not None for cell in cells)
+
+
+def _is_title_of(lab: LabId, title: str) -> bool:
+    """Tell whether a title is a lab's name, followed only by words from its task's heading."""
+    prefix = f"(?:{_LAB})?" if isinstance(lab, str) else _LAB
+    hit = re.fullmatch(rf"{prefix}{re.escape(label(lab))}(\W.*)?", _bare(title))
+    if not hit:
+        return False
+    task = TASKS / f"{slug(lab)}.md"  # A teacher's own lab has none there, and nor has a kit.
+    heading = task.read_text("utf-8").partition("\n")[0] if task.is_file() else ""
+    rest = _stems(hit[1] or "")
+    # In "Lab 2 A", the letter names a part and is not the heading's article.
+    return rest <= _stems(heading.partition(":")[2]) and rest != {"a"}
+
+
+def _stems(text: str) -> set[str]:
+    return {word[:_STEM] for word in re.findall(r"\w+", text.casefold())}
+
+
+def _key(sheet: ClassList, title: str) -> str:
+    """Return what identifies a column. In Canvas, it outlasts a new name of the assignment."""
+    hit = _NUMBER.search(title)
+    return hit[1] if hit and sheet.lms == CANVAS else _folded(title)
+
+
+def _bare(title: str) -> str:
+    return _folded(_NUMBER.sub("", title))
+
+
+def _folded(title: str) -> str:
+    return " ".join(title.casefold().split())

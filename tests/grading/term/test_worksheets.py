@@ -1,0 +1,83 @@
+"""Moodle's worksheet gets only the marks of its own assignment, in rows that Moodle takes."""
+
+import pytest
+
+from tests.grading.samples import put
+from tests.grading.term.test_gradebooks import cells, worksheet
+from tests.grading.term.works import moodle, work
+
+
+def grades(teacher):
+    return [row[5] for row in teacher.table()[1:]]
+
+
+def sheet(teacher, first_id):
+    return "--roster", teacher.write(f"{first_id}.csv", worksheet(first_id))
+
+
+@pytest.fixture
+def week1(teacher):
+    """Return a teacher who has given 20 of 20 points to Ann, 8 to Bob, and 0 to the absent Cy."""
+    teacher.download("week1.zip", moodle("Ann Lee_11"), moodle("Bob Roe_12", 1, 40))
+    teacher.decide("Cy Wu,1,0")
+    teacher.grade("week1.zip", *sheet(teacher, 11))
+    assert grades(teacher) == ["20", "8", "0"]
+    return teacher
+
+
+@pytest.mark.parametrize("points, grade", [(60, "12"), (40, "8")], ids=["new", "unchanged"])
+def test_a_retake_has_marks_only_for_those_who_took_it(week1, points, grade):
+    week1.download("retake.zip", moodle("Bob Roe_22", 1, points))
+    said = week1.grade("retake.zip", *sheet(week1, 21))
+    assert grades(week1) == ["", grade, ""] and "not come in here: Ann Lee, Cy Wu" in said
+
+
+def test_a_retake_s_mark_does_not_go_into_the_first_assignment(week1):
+    week1.grade(week1.download("retake.zip", moodle("Bob Roe_22", 1, 0)), *sheet(week1, 21))
+    week1.grade("week1.zip", *sheet(week1, 11))
+    assert grades(week1) == ["20", "", "0"]
+
+
+def test_an_appeal_belongs_to_the_assignment_of_the_work_that_it_replaces(week1):
+    week1.grade(put(week1.folder / "appeal", work("Bob Roe/")))
+    week1.grade("week1.zip", *sheet(week1, 11))
+    assert grades(week1) == ["20", "20", "0"]
+    week1.grade(week1.download("retake.zip", moodle("Ann Lee_21", 1, 60)), *sheet(week1, 21))
+    assert grades(week1) == ["12", "", ""]
+
+
+def test_a_folder_s_mark_goes_only_into_the_worksheet_that_is_given_with_it(teacher):
+    teacher.grade(put(teacher.folder / "mail", work("Ann Lee/")))
+    teacher.grade(teacher.download("retake.zip", moodle("Bob Roe_22")), *sheet(teacher, 21))
+    assert grades(teacher) == ["", "20", ""]
+    teacher.grade("mail", *sheet(teacher, 11))
+    assert grades(teacher) == ["20", "", ""]
+
+
+def test_labs_of_two_assignments_are_not_added_up(week1):
+    ann = "Ann Lee_21_assignsubmission_file"
+    both = work(f"{ann}/lab1/", 1, 60), work(f"{ann}/lab2/", 2)
+    week1.download("week2.zip", *both, moodle("Bob Roe_22", 2))
+    said = week1.grade("week2.zip", *sheet(week1, 21), status=2)
+    assert grades(week1) == ["16", "", ""] and "Bob Roe has handed in only lab 2" in said
+
+
+@pytest.mark.parametrize("no", ["Nein", "No", "Нет"])
+@pytest.mark.parametrize("workflow", [False, True])
+def test_a_grade_that_cannot_be_changed_stays_and_is_named(week1, no, workflow):
+    text = worksheet(11).replace(',,"20,00",Ja', f',"5,00","20,00",{no}', 1)
+    if workflow:
+        text = text.replace("Bestwertung", "Bestwertung,Stand").replace('"20,00"', '"20,00",Offen')
+    said = week1.grade("week1.zip", "--roster", week1.write("w.csv", text), status=2)
+    assert "Ann Lee cannot be changed to 20" in said
+    assert week1.table()[1] == cells(text)[1] and grades(week1)[1] == "8"
+
+
+def test_a_locked_grade_that_is_right_needs_no_word(week1):
+    text = worksheet(11).replace(',,"20,00",Ja', ',"20,00","20,00",Nein', 1)
+    assert "cannot" not in week1.grade("week1.zip", "--roster", week1.write("w.csv", text))
+
+
+def test_locked_grades_in_an_unknown_language_are_pointed_out(week1):
+    text = worksheet(11).replace("Ja", "Hapana", 1).replace("Ja", "Ndiyo")
+    assert "Moodle skips" in week1.grade("week1.zip", "--roster", week1.write("w.csv", text))
