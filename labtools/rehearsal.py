@@ -116,10 +116,9 @@ def _write_stubs(found: Found) -> None:
 
 
 def _trial_scene(found: Found, spare: Path) -> Scene:
-    system.on_stop(
-        signal.default_int_handler
-    )  # Any stop signal must let the scene end its scripts.
-    show("all", "trying which command lines your scripts take")
+    # Each stop signal must raise an exception, so that the scene ends its scripts.
+    system.on_stop(signal.default_int_handler)
+    show("all", "finding out which command lines your scripts take")
     scene = lab_folder.scene_of(found.folder, found.scripts, spare)
     stray_imports.remove(sources(scene.folder))
     return scene

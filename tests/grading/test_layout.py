@@ -50,10 +50,11 @@ def test_our_code_uses_no_module_by_an_earlier_name():
     assert below("labtools") <= IMPORTS.keys()
 
 
-def test_only_the_list_of_known_labs_imports_a_lab():
+def test_only_the_list_of_known_labs_and_the_launcher_import_a_lab():
     users = {module for module, names in IMPORTS.items() for name in names if CHECKS in name}
     outside = {module for module in users if not module.startswith((CHECKS, COMPAT))}
-    assert outside <= {"labtools.grading.known"}
+    # `labs ring` and `labs cluster` are about labs 5 and 6, and follow their gates' command lines.
+    assert outside <= {"labtools.grading.known", "labtools.rehearsal"}
 
 
 def test_no_live_code_needs_what_is_kept_for_earlier_releases():
