@@ -77,9 +77,12 @@ _MOVED = {
     "grading.retired": "compat.retired",
     "grading.scene": "grading.harness.scene grading.harness.verdicts"
     " check=grading.harness.verdicts:require",
+    "grading.submissions": "read_overrides=compat.retired:read_overrides",
     "grading.submissions.commands": "grading.harness.commands",
     "grading.submissions.files": "grading.files",
     "grading.submissions.finding": "Lab=grading.harness.lab:Signs compat.retired",
+    "grading.submissions.overrides": "read_overrides=compat.retired:read_overrides",
+    "grading.submissions.rubrics": "has_test=compat.retired:has_test",
     "grading.trace": "grading.harness.trace",
     "grading.verdicts": "grading.harness.verdicts check=grading.harness.verdicts:require",
     "lab_folder": "script=compat.retired:script",
@@ -148,6 +151,7 @@ def _names_in(home: str) -> dict[str, Any]:
 
 def _lookup(module: ModuleType) -> Callable[[str], Any]:
     homes, single = _places(module.__name__.removeprefix(_TOP))
+    vars(module).get("__all__", []).extend(single)  # `import *` reads a module's own list first
 
     def is_submodule(name: str) -> bool:
         path = vars(module).get("__path__", [])

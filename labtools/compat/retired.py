@@ -10,7 +10,8 @@ from pathlib import Path
 from types import ModuleType
 from typing import TypeVar
 
-from labtools.catalog import REPLICATION, label, parse_lab
+from labtools.catalog import REPLICATION, LabId, label, parse_lab
+from labtools.grading import known
 from labtools.grading.checks.habits import CLIENT_NAMES, SERVER_NAMES
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY
 from labtools.grading.checks.lab06b.store import NoSuccessor
@@ -19,7 +20,16 @@ from labtools.grading.files import IGNORED, digest
 from labtools.grading.grade import Options
 from labtools.grading.harness.scene import Scene
 from labtools.grading.jobs import Job
-from labtools.grading.results import VERSION, LabResult
+from labtools.grading.results import VERSION, LabResult, Test
+from labtools.grading.submissions import Roster, tables
+from labtools.grading.submissions.overrides import (
+    OPTIONAL,
+    REQUIRED,
+    Override,
+    Overrides,
+    apply_row,
+    key_of,
+)
 from labtools.lab_folder import NotRunnable
 
 _T = TypeVar("_T")
@@ -97,3 +107,19 @@ def script(folder: Path, name: str) -> Path:
     if not alike:
         raise NotRunnable(f"{folder} has no {name}")
     return min(alike, key=lambda path: (path.name != name, path)).absolute()
+
+
+def has_test(lab: LabId, name: str) -> bool:
+    """Tell whether a lab has such a test."""
+    return any(each.id == lab and name in each.checks for each in known.every())
+
+
+def read_overrides(path: Path | None, roster: Roster, rubric: list[Test]) -> Overrides:
+    """Return the overrides in a CSV file; raise Unusable for a row that cannot be applied."""
+    overrides = Overrides(path)
+    for place, row in tables.read_table(path, REQUIRED, OPTIONAL) if path else ():
+        with tables.located(place):
+            name, lab = key_of(row, roster)
+            override = overrides.labs.setdefault((name, lab), Override())
+            apply_row(row, override, lab, [test for test in rubric if test.lab == lab])
+    return overrides

@@ -20,6 +20,8 @@ PROGRAMS = {
     "rows that name each other": "import labtools.gone.inner as m; assert not hasattr(m, 'no')",
     "all names of a module that is gone": "from labtools.gone.inner import *; free_port, KIND",
     "all names of a module that has lost some": "from labtools.streams import *; free_port, os",
+    "all names of a module that lists them": "from labtools.grading.submissions import *;"
+    " read_overrides, read_map",
     "the table's own earlier place": "from labtools import moved; moved.install()",
 }
 

@@ -8,7 +8,7 @@ from labtools.grading.harness import commands
 from labtools.grading.submissions.archives import Unpacked, pack, unpack
 from labtools.grading.submissions.exports import Student
 from labtools.grading.submissions.finding import LABS, Found, describe, find, find_lab
-from labtools.grading.submissions.overrides import Overrides, read_map, read_overrides
+from labtools.grading.submissions.overrides import Overrides, read_map
 from labtools.grading.submissions.roster import Roster, Submission, collect
 from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
 
@@ -30,7 +30,6 @@ __all__ = [
     "find_lab",
     "pack",
     "read_map",
-    "read_overrides",
     "read_rubric",
     "unpack",
 ]

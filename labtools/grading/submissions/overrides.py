@@ -52,23 +52,13 @@ def read_map(path: Path, roster: Roster) -> dict[tuple[str, LabId], str]:
     for place, row in tables.read_table(path, (*REQUIRED, "path")):
         with tables.located(place):
             folder = row["path"].replace("\\", "/")
-            if (earlier := found.setdefault(_key(row, roster), folder)) != folder:
+            if (earlier := found.setdefault(key_of(row, roster), folder)) != folder:
                 raise ValueError(f"an earlier row names {earlier} for this lab: keep one of them")
     return found
 
 
-def read_overrides(path: Path | None, roster: Roster, rubric: list[Test]) -> Overrides:
-    """Return the overrides in a CSV file; raise Unusable for a row that cannot be applied."""
-    overrides = Overrides(path)
-    for place, row in tables.read_table(path, REQUIRED, OPTIONAL) if path else ():
-        with tables.located(place):
-            name, lab = _key(row, roster)
-            override = overrides.labs.setdefault((name, lab), Override())
-            apply_row(row, override, lab, [test for test in rubric if test.lab == lab])
-    return overrides
-
-
-def _key(row: tables.Row, roster: Roster) -> tuple[str, LabId]:
+def key_of(row: tables.Row, roster: Roster) -> tuple[str, LabId]:
+    """Return the submission and the lab that a row is about."""
     word, lab = row["submission"], tables.parse_lab(row["lab"])
     return next(iter(roster.members(word, lab)), "") or roster.resolve(word), lab
 

@@ -115,8 +115,3 @@ def _choice(row: tables.Row, column: str, allowed: tuple[str, ...]) -> str:
     if word not in allowed:
         raise ValueError(f"{column!r} must be one of {', '.join(allowed)}, not {row[column]!r}")
     return word
-
-
-def has_test(lab: LabId, name: str) -> bool:
-    """Tell whether a lab has such a test."""
-    return any(each.id == lab and name in each.checks for each in known.every())
