@@ -8,7 +8,7 @@ from pathlib import Path
 
 from labtools.catalog import REQUIRED, LabId, label
 from labtools.grading import earlier, submissions
-from labtools.grading.files import encoding_of, work_files
+from labtools.grading.files import LITTER, encoding_of, work_files
 from labtools.grading.grade import Options, seed_of
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Mark
@@ -31,6 +31,7 @@ class Files:
     sources: dict[str, str] = field(default_factory=dict)
     seed: int | None = None
     has_rival: bool = False  # another folder would fit as well
+    littered: str = ""  # the digest with a file manager's files, as release 1.2.0 has stored it
 
 
 @dataclass
@@ -148,16 +149,21 @@ def _look_into(hand_in: HandIn, labs: list[LabId]) -> None:
 
 
 def _read(found: Found, lab_folders: list[Path]) -> Files:
-    digest = hashlib.sha256()
+    digest, littered = hashlib.sha256(), hashlib.sha256()
     for path in work_files(found.folder):
         name = path.relative_to(found.folder).as_posix()
         # An archive has been unpacked beside itself, and its bytes differ each time it is packed.
         if not path.with_name(f"{path.name}-unpacked").is_dir():
-            digest.update(ascii((name, submissions.digest(path))).encode())
+            entry = ascii((name, submissions.digest(path))).encode()
+            littered.update(entry)
+            # A file manager writes these when the teacher only looks into a folder.
+            if path.name not in LITTER and not path.name.startswith((".DS_Store", "._")):
+                digest.update(entry)
     sources = _sources(found, lab_folders)
     is_starter = any(UNTOUCHED in sources.get(script, "") for script in found.scripts.values())
     content = STARTER if is_starter else PROGRAMS
-    return Files(content, digest.hexdigest(), sources, seed_of(found), bool(found.others))
+    seed, has_rival = seed_of(found), bool(found.others)
+    return Files(content, digest.hexdigest(), sources, seed, has_rival, littered.hexdigest())
 
 
 def _sources(found: Found, lab_folders: list[Path]) -> dict[str, str]:

@@ -10,7 +10,7 @@ from labtools.grading.grade import Options, unjudged
 from labtools.grading.reports.marks import labs_in_order
 from labtools.grading.submissions import Unusable
 from labtools.grading.term import decisions, downloads
-from labtools.grading.term.downloads import HandIn
+from labtools.grading.term.downloads import Files, HandIn
 from labtools.grading.term.record import NOTHING, PROGRAMS, Account, Run, Term, Work
 from labtools.grading.term.students import Directory
 
@@ -85,7 +85,7 @@ def _enter(run: Run, hand_ins: list[HandIn], options: Options) -> None:
             if its.receipt.place == work.receipt.place:
                 both = f"{other.submission.name} and {hand_in.submission.name}"
                 hand_in.doubt(account, lab, f"{both} are both this student's; the second counts")
-            elif _is_later(its, account.works_on(lab), other.of(lab).seed):
+            elif _is_later(its, account.works_on(lab), other.of(lab)):
                 _pass_over(run, other, account, its)  # It has lost only to a repeated download.
 
 
@@ -97,7 +97,7 @@ def _in_order(offers: list[_Offer], works: list[Work]) -> list[_Offer]:
         hand_in, new = offer
         if has_serials:
             return new.content, new.receipt.serial, new.receipt.date
-        repeats = [_is_repeat(work, new, hand_in.of(new.lab).seed) for work in works]
+        repeats = [_is_repeat(work, new, hand_in.of(new.lab)) for work in works]
         is_replaced = any(repeats) and not repeats[-1]
         first_date = min(its.receipt.date for _, its in offers if its.digest == new.digest)
         return new.content, not is_replaced, first_date, new.receipt.date
@@ -106,11 +106,11 @@ def _in_order(offers: list[_Offer], works: list[Work]) -> list[_Offer]:
 
 
 def _offer(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
-    works, seed = account.works_on(new.lab), hand_in.of(new.lab).seed
-    if works and _is_same(works[-1], new, seed):
+    works, files = account.works_on(new.lab), hand_in.of(new.lab)
+    if works and _is_same(works[-1], new, files):
         _refresh(works[-1], new, is_alone=len(hand_in.files) == 1)
     elif not works or (
-        _is_later(new, works, seed) and (new.content != NOTHING or not hand_in.files)
+        _is_later(new, works, files) and (new.content != NOTHING or not hand_in.files)
     ):
         account.works.append(new)
     else:
@@ -121,26 +121,26 @@ def _offer(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
     run.handed_in.add((counting, new.receipt.id))
 
 
-def _is_repeat(old: Work, new: Work, seed: int | None) -> bool:
+def _is_repeat(old: Work, new: Work, files: Files) -> bool:
     """Tell whether the record shows that two works have the same files."""
     if old.upload:
-        return old.upload == new.upload or old.digest == new.digest != ""
+        return old.upload == new.upload or old.digest in {new.digest, files.littered} - {""}
     # An older grader stored no digest. Its seed is a hash of the programs, unless it was given one.
     if old.receipt.serial and new.receipt.serial:
         return old.receipt.serial == new.receipt.serial
-    return seed is not None and old.result.seed == seed
+    return files.seed is not None and old.result.seed == files.seed
 
 
-def _is_same(old: Work, new: Work, seed: int | None) -> bool:
+def _is_same(old: Work, new: Work, files: Files) -> bool:
     """Tell whether a work is the one that counts. An older grader's is, unless it must differ."""
     if old.upload or (old.receipt.serial and new.receipt.serial):
-        return _is_repeat(old, new, seed)
+        return _is_repeat(old, new, files)
     if (old.content == NOTHING) != (new.content == NOTHING):
         return False
-    return old.result.seed in (None, seed) or new.receipt.date <= old.receipt.date
+    return old.result.seed in (None, files.seed) or new.receipt.date <= old.receipt.date
 
 
-def _is_later(new: Work, works: list[Work], seed: int | None) -> bool:
+def _is_later(new: Work, works: list[Work], files: Files) -> bool:
     """Tell whether a work replaces the last of these. A starter never replaces programs."""
     old, serial = works[-1], max(work.receipt.serial for work in works)
     if new.content != old.content:
@@ -150,7 +150,7 @@ def _is_later(new: Work, works: list[Work], seed: int | None) -> bool:
     if new.receipt.serial > old.receipt.serial > 0:
         return True
     # A download has a new date each time, also for the files that it had before.
-    if any(_is_repeat(work, new, seed) for work in works):
+    if any(_is_repeat(work, new, files) for work in works):
         return False
     return new.receipt.place == old.receipt.place or new.receipt.date >= old.receipt.date
 
@@ -170,7 +170,7 @@ def _refresh(old: Work, new: Work, is_alone: bool) -> None:
 def _pass_over(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
     """Tell why a work does not count, unless that is to be expected."""
     works, name = account.works_on(new.lab), hand_in.submission.name
-    repeated = [work for work in works if _is_repeat(work, new, hand_in.of(new.lab).seed)]
+    repeated = [work for work in works if _is_repeat(work, new, hand_in.of(new.lab))]
     for work in repeated:
         work.sources = work.sources or new.sources  # Release 1.2.0 erased those of replaced work.
     counting = works[-1].receipt

@@ -113,3 +113,25 @@ def test_the_record_keeps_the_sources_of_replaced_work(teacher):
     appeal(teacher)
     teacher.grade("appeal")
     assert sources(teacher) == [work("bob/", 1, 0), work("bob/")]
+
+
+@pytest.mark.parametrize("litter", [".DS_Store", "._server.py", "Thumbs.db", "notes/desktop.ini"])
+def test_a_file_manager_s_file_does_not_undo_an_appeal(teacher, litter):
+    for name, text in work("subs/bob/", 1, 0).items():
+        teacher.write(name, text)
+    teacher.grade("subs")
+    appeal(teacher)
+    teacher.grade("appeal")
+    teacher.grade(put(teacher.folder / "subs", {f"bob/{litter}": "a window's place"}))
+    assert marks(teacher) == ["100"]
+
+
+def test_a_digest_of_1_2_0_that_includes_such_a_file_is_recognised(teacher, monkeypatch):
+    first = work("bob/lab1/", 1, 0) | {"bob/lab1/Thumbs.db": "pictures"}
+    with monkeypatch.context() as earlier:
+        earlier.setattr("labtools.grading.term.downloads.LITTER", ())
+        teacher.grade(teacher.download("week1.zip", first, work("cy/lab1/")))
+    appeal(teacher)
+    teacher.grade("appeal")
+    teacher.grade(teacher.download("week2.zip", first, work("bob/lab2/", 2), work("cy/lab1/")))
+    assert teacher.marks()["bob"] == ["100", "100"]
