@@ -7,8 +7,9 @@ One lab can be in several, as when it has a retake.
 from collections.abc import Container
 
 from labtools.catalog import LabId
-from labtools.grading.term.class_lists import Line
-from labtools.grading.term.record import NOTHING, Account, Work
+from labtools.grading.submissions.exports import MOODLE
+from labtools.grading.term.class_lists import ClassList, Line
+from labtools.grading.term.record import NOTHING, Account, Term, Work
 
 
 class Assignment:
@@ -48,6 +49,16 @@ class Assignment:
     def _came_in(self, work: Work, line: Line) -> bool:
         # A work that is handed in again unchanged keeps its first receipt.
         return work.receipt.id == line.student.id or (work, line.student.id) in self._handed_in
+
+
+def labs_of_others(term: Term, sheet: ClassList | None) -> set[LabId]:
+    """Return the labs that came through other assignments, if this one is known to have its own."""
+    if not sheet or sheet.lms != MOODLE:
+        return set()
+    rows = [(line, term.accounts[line.account]) for line in sheet.lines]
+    own = set(Assignment(rows, ()).most)
+    assigned = {lab for _, account in rows for lab in account.current if _ids(account, lab)}
+    return assigned - own if own else set()
 
 
 def _ids(account: Account, lab: LabId) -> list[str]:

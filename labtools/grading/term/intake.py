@@ -9,7 +9,7 @@ from labtools.grading import submissions
 from labtools.grading.grade import Options, unjudged
 from labtools.grading.reports.marks import labs_in_order
 from labtools.grading.submissions import Unusable
-from labtools.grading.term import decisions, downloads
+from labtools.grading.term import assignments, decisions, downloads
 from labtools.grading.term.downloads import Files, HandIn
 from labtools.grading.term.record import NOTHING, PROGRAMS, Account, Run, Term, Work
 from labtools.grading.term.students import Directory
@@ -31,7 +31,7 @@ def take_in(
         directory.of_line(line)
     if map_file:
         downloads.follow_map(term, hand_ins, map_file, run.labs)
-    _enter(run, hand_ins, options)
+    _enter(run, hand_ins, options, assignments.labs_of_others(term, run.class_list))
     due = {work for hand_in in hand_ins for _, work in hand_in.works}
     decisions.tie(term, run.overrides, options, seen, due)
     run.due = [lab for lab in run.labs if any(lab in hand_in.labs for hand_in in hand_ins)]
@@ -66,8 +66,12 @@ def _add_notices(term: Term, run: Run, hand_ins: list[HandIn], options: Options)
         )
 
 
-def _enter(run: Run, hand_ins: list[HandIn], options: Options) -> None:
-    """Add the works that are new to their students' accounts, and fill in `works`."""
+def _enter(run: Run, hand_ins: list[HandIn], options: Options, elsewhere: set[LabId]) -> None:
+    """Add the works that are new to their students' accounts, and fill in `works`.
+
+    Args:
+        elsewhere: the labs for which a teacher's own folder must not get the worksheet's id.
+    """
     offers: dict[tuple[Account, LabId], list[_Offer]] = defaultdict(list)
     for hand_in in hand_ins:
         why = hand_in.fault or "it is not graded yet"
@@ -75,7 +79,10 @@ def _enter(run: Run, hand_ins: list[HandIn], options: Options) -> None:
             for lab in hand_in.labs:
                 [pending], files = unjudged(replace(options, labs=[lab]), why), hand_in.of(lab)
                 content = files.content, files.digest, hand_in.upload, files.sources
-                offers[account, lab].append((hand_in, Work(receipt, pending, *content)))
+                work = Work(receipt, pending, *content)
+                if lab in elsewhere and not hand_in.submission.lms:
+                    work.receipt = replace(receipt, id="")
+                offers[account, lab].append((hand_in, work))
     for (account, lab), own in offers.items():
         *others, (hand_in, work) = _in_order(own, account.works_on(lab))
         _offer(run, hand_in, account, work)

@@ -81,3 +81,14 @@ def test_a_locked_grade_that_is_right_needs_no_word(week1):
 def test_locked_grades_in_an_unknown_language_are_pointed_out(week1):
     text = worksheet(11).replace("Ja", "Hapana", 1).replace("Ja", "Ndiyo")
     assert "Moodle skips" in week1.grade("week1.zip", "--roster", week1.write("w.csv", text))
+
+
+def test_an_appeal_does_not_go_into_the_worksheet_of_another_lab(week1):
+    week1.grade(week1.download("week2.zip", moodle("Bob Roe_22", 2, 60)), *sheet(week1, 21))
+    put(week1.folder / "appeal", work("Bob Roe/"))
+    assert "of another assignment" in week1.grade("appeal", *sheet(week1, 21), status=2)
+    assert grades(week1) == ["", "", ""]
+    week1.grade("week2.zip", *sheet(week1, 21))
+    assert grades(week1) == ["", "12", ""]
+    week1.grade("week1.zip", *sheet(week1, 11))
+    assert grades(week1) == ["20", "20", "0"]
