@@ -55,6 +55,7 @@ class ClassList:
     maxima: list[str] = field(default_factory=list)  # Canvas's row "Points Possible"
     changeable: int = 0  # Moodle's column "Grade can be changed", if it has one
     named: dict[LabId, str] = field(default_factory=dict)  # the titles that the teacher has chosen
+    identifying: list[int] = field(default_factory=list)  # a class list's name, id, email and group
 
 
 def read_class_list(path: Path) -> ClassList:
@@ -164,7 +165,7 @@ def _plain(path: Path, table: list[list[str]]) -> ClassList | None:
         if name := name or cell["id"] or cell["email"]:
             student = Student(name, _id(cell["id"]), cell["email"])
             lines.append(Line(student, row, [cell["group"]], [student.id]))
-    return ClassList(path, "", table, lines)
+    return ClassList(path, "", table, lines, identifying=list(columns.values()))
 
 
 def _check(lines: list[Line]) -> None:

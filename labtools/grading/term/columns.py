@@ -18,7 +18,7 @@ from labtools.grading.term.record import FOLDER
 _FILE = Path(FOLDER, "columns")  # JSON, but each *.json in that folder is a student
 _NUMBER = re.compile(r"\((\d+)\)\s*$")  # by which Canvas knows an assignment
 _LAB = r"(?:labs?|labor[^\W\d]*|лаб[^\W\d]*)(?: ?work| работа)?[\W_]*0*"
-_STEM = 5  # letters, so that "threaded" fits "threads"
+_ENDING = re.compile(r"(?<=\w{3})(?:s|ed|ing)$")  # so that "threaded" fits "threads"
 
 
 def choose(sheet: ClassList | None, wishes: list[str], out: Path) -> None:
@@ -51,7 +51,8 @@ def of_lab(sheet: ClassList, lab: LabId) -> int | None:
     """Return the place of a lab's column, if exactly one fits."""
     titles = _titles(sheet)
     named = {each: _key(sheet, title) for each, title in sheet.named.items()}
-    if lab in named:
+    # A class list without the named column gets one by the lab's name, which must be found again.
+    if lab in named and (sheet.lms == CANVAS or named[lab] in map(_folded, titles.values())):
         fitting = [i for i in titles if _key(sheet, titles[i]) == named[lab]]
     else:
         free = (i for i in titles if _key(sheet, titles[i]) not in named.values())
@@ -69,9 +70,11 @@ def _stored(out: Path) -> list[tuple[LabId, str]]:
 
 
 def _titles(sheet: ClassList) -> dict[int, str]:
-    """Return the titles by their place; of Canvas's, only those of assignments."""
+    """Return the titles by their place, without those of the columns that tell who is who."""
     header = enumerate(sheet.table[0])
-    return {i: title for i, title in header if sheet.lms != CANVAS or _NUMBER.search(title)}
+    if sheet.lms == CANVAS:
+        return {i: title for i, title in header if _NUMBER.search(title)}
+    return {i: title for i, title in header if i not in sheet.identifying}
 
 
 def _title(sheet: ClassList, name: str) -> str:
@@ -79,9 +82,10 @@ def _title(sheet: ClassList, name: str) -> str:
     titles = _titles(sheet).values()
     fitting = [t for t in titles if _folded(name) in (_folded(t), _bare(t), _key(sheet, t))]
     if len(fitting) != 1:
+        advice = f"choose from {', '.join(fitting or titles)}" if titles else "add one for marks"
         raise ValueError(
             f"{sheet.path.name} has {len(fitting) or 'no'} such column{'s' if fitting else ''}: "
-            f"choose from {', '.join(fitting or titles)}"
+            f"{advice}"
         )
     return fitting[0]
 
@@ -106,7 +110,7 @@ def _is_title_of(lab: LabId, title: str) -> bool:
 
 
 def _stems(text: str) -> set[str]:
-    return {word[:_STEM] for word in re.findall(r"\w+", text.casefold())}
+    return {_ENDING.sub("", word) for word in re.findall(r"\w+", text.casefold())}
 
 
 def _key(sheet: ClassList, title: str) -> str:

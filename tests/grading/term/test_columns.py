@@ -40,6 +40,7 @@ def test_a_title_of_the_lab_s_number_and_subject_is_filled_in(week2, right, othe
         ["Lab 2 quiz"],
         ["Lab 2: Reading"],
         ["Lab 2: TCP quiz"],
+        ["Lab 2: Serverless"],
         ["Lab 2: TCP server", "Lab 2"],
         ["Lab 2", "Lab 2"],
         ["Lab12", "Lab 2.1", "Lab 2b", "Lab 2 A", "Labs 2-3", "Pre-lab 2"],
@@ -103,3 +104,16 @@ def test_a_class_list_gets_a_new_column_unless_one_is_named(week2):
     assert week2.table()[1] == ["Ann", "7", "", "60"]
     week2.grade("week2.zip", *roster, "--column", "2=Sockets")
     assert week2.table()[1] == ["Ann", "7", "60"]
+
+
+@pytest.mark.parametrize("name", ["Name", "ID", "Group"])
+def test_a_column_that_tells_who_is_who_cannot_be_named(week2, name):
+    roster = "--roster", week2.write("class.csv", "Name,ID,Group\nAnn,1,A\n")
+    assert "no such column" in week2.grade("week2.zip", *roster, f"--column=2={name}", status=2)
+
+
+def test_a_class_list_without_the_named_column_gets_the_lab_s_column_only_once(week2):
+    roster = "--roster", week2.write("class.csv", "Name,Sockets\nAnn,\n")
+    week2.grade("week2.zip", *roster, "--column", "2=Sockets")
+    week2.grade("week2.zip", "--roster", week2.write("class.csv", "Name,Lab 2\nAnn,\n"))
+    assert week2.table() == [["Name", "Lab 2"], ["Ann", "60"]]
