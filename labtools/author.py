@@ -16,7 +16,15 @@ from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.tcp import TcpPeer
 from labtools.grading.harness.trace import GRADER, show_bytes
 from labtools.grading.harness.udp import Datagram, UdpPeer, UdpRelay
-from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe, expect, require
+from labtools.grading.harness.verdicts import (
+    Failed,
+    NothingToJudge,
+    Unobservable,
+    Unsafe,
+    expect,
+    require,
+)
+from labtools.grading.harness.walks import Case, Rule, Walk, Wording, Wrong
 from labtools.grading.harness.wire import Recorder as TcpRelay
 from labtools.grading.harness.wire import Segment
 from labtools.waiting import pass_time
@@ -37,6 +45,7 @@ __all__ = [
     "wait_for",
     # Verdicts
     "Failed",
+    "NothingToJudge",
     "Unobservable",
     "Unsafe",
     "expect",
@@ -62,6 +71,12 @@ __all__ = [
     "RingPicture",
     "RowsPicture",
     "Segment",
+    # Models and walks
+    "Case",
+    "Rule",
+    "Walk",
+    "Wording",
+    "Wrong",
     # Linearizability
     "FOREVER",
     "IMPOSSIBLE",

@@ -100,7 +100,8 @@ def _graded(
         folder = Path(scratch).resolve()
         write_missing(starter(lab.id, solved), folder)
         found = submissions.find_lab(folder, lab.id)
-        return Grader(machine, options).grade_lab(lab.id, found, folder, tests)
+        built = replace(options, milestone=0 if solved in (0, _SOLVED) else solved)
+        return Grader(machine, built).grade_lab(lab.id, found, folder, tests)
 
 
 def _claims(

@@ -126,6 +126,12 @@ def check(args: argparse.Namespace) -> int:
     found, top = submissions.find_lab(args.path, args.lab), args.path.resolve()
     if warning := lost_caps(args.rubric, options.tests(args.lab)):
         print(warning, file=sys.stderr)
+    if args.milestone:  # A rubric may number the milestones in its own way.
+        due, checks = (
+            select(options.tests(args.lab), args.milestone, []),
+            known.get(args.lab).checks,
+        )
+        options.milestone = max(checks[test.test].milestone for test in due)
     if args.exitfirst:
         options.first = recent.failed(top, args.lab)
     with command.installed(args.packages) as options.site, command.this_machine(args) as machine:

@@ -8,7 +8,7 @@ import tempfile
 import threading
 import time
 import zlib
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -40,6 +40,7 @@ class Options:
     seed: int | None = None  # default: a hash of the lab's programs
     hurried: bool = False  # a deadline is near: try every test once before any is repeated
     first: list[str] = field(default_factory=list)  # tests that have failed in the run before
+    milestone: int = 0  # the last that the work is to have built; 0 for all
 
     def tests(self, lab: LabId) -> list[Test]:
         return [test for test in self.rubric if test.lab == lab]
@@ -56,6 +57,23 @@ class Listener:
 
     def changed(self, lab: LabResult) -> None:
         """A lab has a new result; its tests that have not ended are unjudged."""
+
+
+@dataclass
+class _Tries:
+    """The tries of a test that has no outcome yet."""
+
+    title: str
+    milestone: int
+    is_moot: Callable[[Outcome], bool]
+    earlier: list[Outcome] = field(default_factory=list)
+
+    def is_in_doubt(self) -> bool:
+        doubts = [each.delayed or each.status == "unjudged" for each in self.earlier]
+        return bool(doubts) and all(doubts)
+
+    def is_pointless_after(self, outcome: Outcome) -> bool:
+        return is_final(outcome, self.milestone) or self.is_moot(outcome)
 
 
 class Grader:
@@ -123,6 +141,7 @@ class Grader:
         job = Job(
             found.lab, GATE, folder, scripts, arguments, seed, site=options.site, rubric=rubric
         )
+        job.milestone = options.milestone
         # Programs see no teacher's lab, since each has a solution.
         job.hidden = [*options.hidden, *(str(lab.folder) for lab in known.every() if lab.folder)]
         job.source = str(known.get(found.lab).folder or "")
@@ -142,26 +161,37 @@ class Grader:
         tally, lock = Tally(known.get(lab.lab).checks, tests), threading.Lock()
         waiting = list(lab.results)
 
-        def judge(place: int) -> None:
-            test = tests[place]
-            own = replace(job, test=test.test, findings=gate.findings)
-            if test.reference and not PLAIN.is_dir():
-                outcome = Outcome("teacher", tries=0)
-            else:
-                is_moot = functools.partial(self._is_moot, tally, test)
-                outcome = self.attempt(own, test.name, place, test.milestone, is_moot)
-            with lock:
-                lab.notes += [note for note in outcome.notes if note not in lab.notes]
-                for result in tally.add(test, outcome):
-                    self.listener.judged(result)
-                results = [tally.results.get(each.test.test, each) for each in waiting]
-                lab.results = without_unsafe_parts(results)
-                self.listener.changed(replace(lab))
+        def judge(batch: list[Test]) -> None:
+            own = replace(job, findings=gate.findings)
+            for test, outcome in self._outcomes(own, batch, tests.index(batch[0]), tally):
+                with lock:
+                    lab.notes += [note for note in outcome.notes if note not in lab.notes]
+                    for result in tally.add(test, outcome):
+                        self.listener.judged(result)
+                    results = [tally.results.get(each.test.test, each) for each in waiting]
+                    lab.results = without_unsafe_parts(results)
+                    self.listener.changed(replace(lab))
 
         # What has failed before runs by itself, so that nothing else takes its processor.
         for is_first in (True, False):
-            places = [k for k, t in enumerate(tests) if (t.test in self.options.first) == is_first]
-            self._each(judge, places)
+            due = [test for test in tests if (test.test in self.options.first) == is_first]
+            self._each(judge, _batches(due))
+
+    def _outcomes(
+        self, job: Job, batch: list[Test], place: int, tally: Tally
+    ) -> Iterator[tuple[Test, Outcome]]:
+        """Yield the tests of a batch, each when it needs no further try."""
+        if _is_the_teachers(batch[0]):
+            yield batch[0], Outcome("teacher", tries=0)
+            return
+        word, tests = _batch_of(batch[0]), {test.test: test for test in batch}
+        tries = {
+            name: _Tries(test.name, test.milestone, functools.partial(self._is_moot, tally, test))
+            for name, test in tests.items()
+        }
+        job = replace(job, test=word or batch[0].test, batch=[*tests] if word else [])
+        for name, outcome in self._try(job, tries, place):
+            yield tests[name], outcome
 
     def _is_moot(self, tally: Tally, test: Test, failure: Outcome) -> bool:
         """Tell whether another try would tell nothing new."""
@@ -176,26 +206,35 @@ class Grader:
         milestone: int = 0,
         is_moot: Callable[[Outcome], bool] = lambda failure: False,
     ) -> Outcome:
-        """Run a test until it passes, at most TRIES times; return the last outcome.
+        """Run a test until it passes, at most TRIES times; return the last outcome."""
+        return next(self._try(job, {job.test: _Tries(name, milestone, is_moot)}, place))[1]
 
-        If a busy machine may have caused all failures so far, the last try runs alone.
+    def _try(self, job: Job, tests: dict[str, _Tries], place: int) -> Iterator[tuple[str, Outcome]]:
+        """Run a job again for those of its tests that have failed; yield each last outcome.
+
+        If a busy machine may have caused all failures of one so far, the last try runs alone.
         """
-        earlier: list[Outcome] = []
-        while True:
-            is_last = len(earlier) == TRIES - 1
-            doubts = [each.delayed or each.status == "unjudged" for each in earlier]
-            alone = is_last and bool(doubts) and all(doubts)
-            # The later labs have the longest tests, which should not be the last to start.
-            later = self.options.labs.index(job.lab) if job.lab in self.options.labs else 0
-            postponed = len(earlier) if self.options.hurried else 0
+        # The later labs have the longest tests, which should not be the last to start.
+        later = self.options.labs.index(job.lab) if job.lab in self.options.labs else 0
+        for done in range(TRIES):
+            is_last = done == TRIES - 1
+            alone = is_last and any(each.is_in_doubt() for each in tests.values())
+            postponed = done if self.options.hurried else 0
             rank = self._begun, job.test != GATE, postponed, -later, place
-            outcome = self.machine.run(job, rank, alone, owner=str(id(self)))
-            is_decided = outcome.status == "passed" or job.test in outcome.violations
-            if is_decided or is_last or is_final(outcome, milestone) or is_moot(outcome):
-                return concluded(outcome, earlier)
-            if not earlier and outcome.status == "failed":
-                self.listener.repeating(name, outcome)
-            earlier.append(outcome)
+            job = replace(job, batch=[name for name in job.batch if name in tests])
+            whole = self.machine.run(job, rank, alone, owner=str(id(self)))
+            for name, tries in list(tests.items()):
+                outcome = whole.batch.get(name) or replace(whole)
+                is_decided = outcome.status == "passed" or name in outcome.violations
+                if is_decided or is_last or tries.is_pointless_after(outcome):
+                    del tests[name]
+                    yield name, concluded(outcome, tries.earlier)
+                    continue
+                if not done and outcome.status == "failed":
+                    self.listener.repeating(tries.title, outcome)
+                tries.earlier.append(outcome)
+            if not tests:
+                return
 
     def _each(self, function: Callable[[T], R], items: list[T]) -> list[R]:
         """Call a function for all items at once; the machine's budget makes them take turns."""
@@ -205,6 +244,28 @@ class Grader:
             except KeyboardInterrupt:
                 self.machine.stop("the run was interrupted")
                 raise
+
+
+def _is_the_teachers(test: Test) -> bool:
+    """Tell whether a test needs solutions that this copy of the grader lacks."""
+    return test.reference and not PLAIN.is_dir()
+
+
+def _batch_of(test: Test) -> str:
+    check = known.get(test.lab).checks.get(test.test)
+    return check.batch if check and not _is_the_teachers(test) else ""
+
+
+def _batches(tests: list[Test]) -> list[list[Test]]:
+    """Return the tests that share a scene together, in their lab's order, and the others alone."""
+    found: dict[tuple[str, str], list[Test]] = {}
+    for test in tests:
+        word = _batch_of(test)
+        found.setdefault((word, "" if word else test.test), []).append(test)
+    for batch in (batch for batch in found.values() if len(batch) > 1):
+        order = list(known.get(batch[0].lab).checks)
+        batch.sort(key=lambda test: order.index(test.test))
+    return list(found.values())
 
 
 def seed_of(found: Found) -> int:

@@ -42,6 +42,8 @@ class Job:
     home: str = ""  # an empty folder
     jail: str = ""
     source: str = field(default="", kw_only=True)  # the folder of a teacher's own lab
+    batch: list[str] = field(default_factory=list, kw_only=True)  # its checks, if `test` is one
+    milestone: int = field(default=0, kw_only=True)  # Scene.milestone
 
 
 @dataclass
@@ -66,6 +68,11 @@ class Outcome:
     notes: list[str] = field(default_factory=list)  # for the teacher
     # The invariants that its history breaks, by the name of the check that states each.
     violations: dict[str, "Outcome"] = field(default_factory=dict)
+    steps: list[str] = field(default_factory=list)
+    harm: str = ""
+    # How often each rule or invariant had something to judge, by the check that states it.
+    counts: dict[str, dict[str, int]] = field(default_factory=dict)
+    batch: dict[str, "Outcome"] = field(default_factory=dict)  # of a batch: that of each check
 
 
 def encode(message: Job | Outcome) -> bytes:
@@ -86,5 +93,6 @@ def _outcome(fields: dict[str, Any]) -> Outcome:
         "findings": Findings(**fields["findings"]),
         "trace": [Event(**event) for event in fields["trace"]],
         "violations": {name: _outcome(each) for name, each in fields["violations"].items()},
+        "batch": {name: _outcome(each) for name, each in fields["batch"].items()},
     }
     return Outcome(**fields | nested)

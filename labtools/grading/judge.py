@@ -7,14 +7,17 @@ import shutil
 import sys
 import time
 import traceback
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
+from typing import TypeVar
 
 from labtools.grading import known, sandbox, stray_imports
 from labtools.grading.delays import Delays
 from labtools.grading.files import sources
 from labtools.grading.harness import pictures, protos
+from labtools.grading.harness.history import History, Record
+from labtools.grading.harness.lab import sentence_of
 from labtools.grading.harness.program import Program
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.trace import GRADER
@@ -23,6 +26,7 @@ from labtools.grading.jobs import GATE, PROBE, Findings, Job, Outcome
 from labtools.grading.results import LOST
 from labtools.grading.sandbox.plain import Sandbox
 
+_Kind = TypeVar("_Kind", bound=Record)
 # Exceptions that a late or missing answer causes.
 _OF_LOAD = re.compile(r"(?i)time ?out|timed out|RpcError|RPC that|Rendezvous|Again|Connection")
 SANDBOXES: dict[str, type[Sandbox]] = {sandbox.NONE: Sandbox}
@@ -65,15 +69,34 @@ def probe(box: Sandbox) -> Outcome:
 
 
 def observe(scene: Scene, job: Job) -> Outcome:
-    """Run a test; return its verdict with all that a report needs."""
+    """Run a test, or the tests of a batch; return the verdict with all that a report needs."""
     lab = lab_of(job)
     _lay_out(scene, job, lab)
     scene.sandbox.seal()
-    begun, delays = time.monotonic(), Delays()
-    outcome = verdict(scene, lab.lab.gate if job.test == GATE else lab.checks[job.test].function)
+    delays = Delays()
+    if job.test == GATE:
+        outcome = _observed(scene, job, lab.lab.gate, delays)
+        return replace(outcome, findings=replace(job.findings, known=scene.pack_known()))
+    outcomes = {}
+    for name in job.batch or [job.test]:
+        scene.counts.clear()
+        outcome = outcomes[name] = _observed(scene, job, lab.checks[name].function, delays)
+        outcome.counts = {name: dict(scene.counts)}
+        _judge_history(scene, lab, name, outcome)
+        if job.batch and outcome.status != "passed":
+            scene.stop_programs()  # The next check must not inherit what has gone wrong.
+            scene.tried.clear()
+    return Outcome("passed", batch=outcomes) if job.batch else outcomes[job.test]
+
+
+def _observed(
+    scene: Scene, job: Job, function: Callable[[Scene], object] | None, delays: Delays
+) -> Outcome:
+    begun = time.monotonic()
+    outcome = verdict(scene, function)
     outcome.seconds = round(time.monotonic() - begun, 1)
-    outcome.tried = [without_folders(scene, step) for step in scene.tried]
-    outcome.remarks, outcome.notes = scene.remarks, scene.notes
+    outcome.tried = [] if outcome.steps else [without_folders(scene, it) for it in scene.tried]
+    outcome.remarks, outcome.notes = list(scene.remarks), list(scene.notes)
     if scene.sandbox.overrun and outcome.status != "unsafe":
         outcome.status, outcome.certain, outcome.excusable = "failed", True, False
         outcome.expected = "programs that keep within the limits"
@@ -82,14 +105,10 @@ def observe(scene: Scene, job: Job) -> Outcome:
     if outcome.status in LOST:
         is_late = delays.matter([p.pid for p in scene.programs if p.running])
         outcome.delayed &= is_late and not any(map(_has_own_error, scene.programs))
-        seen = with_causes(scene, outcome.seen)
+        seen = scene.with_exceptions(outcome.seen)
         if "_pb2" in seen and (complaint := job.findings.protos.get("complaint")):
             seen += f"\nprotoc says: {complaint.strip()}"
         outcome.seen = without_folders(scene, seen)
-    if job.test == GATE:
-        outcome.findings = replace(job.findings, known=scene.pack_known())
-    else:
-        outcome.violations = dict(_violations(scene, lab, job.test, outcome))
     return outcome
 
 
@@ -105,15 +124,30 @@ def _lay_out(scene: Scene, job: Job, lab: known.KnownLab) -> None:
     compile_protos(scene, job.findings)
 
 
-def _violations(
-    scene: Scene, lab: known.KnownLab, test: str, own: Outcome
-) -> Iterator[tuple[str, Outcome]]:
-    """Judge the history by all invariants of the lab; yield the checks whose rule it breaks."""
+class _Watched(History):
+    """A history that notes whether an invariant has found any of the records that it asks for."""
+
+    def __init__(self, history: History) -> None:
+        self._history, self.has_shown = history, False
+
+    def of(self, kind: type[_Kind]) -> list[_Kind]:
+        found = self._history.of(kind)
+        self.has_shown |= bool(found)
+        return found
+
+
+def _judge_history(scene: Scene, lab: known.KnownLab, test: str, own: Outcome) -> None:
+    """Judge the history by all invariants of the lab, and add what they say to an outcome."""
     for name, check in lab.checks.items():
-        found = (invariant(scene.history) for invariant in check.invariants)
-        if violation := next(filter(None, found), None):
-            outcome = replace(_outcome_of(scene, violation), status="unsafe", certain=True)
-            yield name, replace(outcome, tried=own.tried, seconds=own.seconds, witness=test)
+        for invariant in check.invariants:
+            history = _Watched(scene.history)
+            found = invariant(history)
+            has_judged = bool(found) or (found is None and history.has_shown)
+            own.counts.setdefault(name, {})[sentence_of(invariant)] = int(has_judged)
+            if isinstance(found, Failed) and name not in own.violations:
+                outcome = replace(_outcome_of(scene, found), status="unsafe", certain=True)
+                outcome.tried, outcome.seconds, outcome.witness = own.tried, own.seconds, test
+                own.violations[name] = outcome
 
 
 def _has_own_error(program: Program) -> bool:
@@ -129,7 +163,7 @@ def verdict(scene: Scene, test: Callable[[Scene], object] | None) -> Outcome:
         if unknown := scene.network.lanes - scene.trace.lanes:
             raise ValueError(f"a fault of the network names the unknown lane {min(unknown)!r}")
     except Unobservable as why:
-        return Outcome("unjudged", seen=f"cannot be observed: {why}", certain=True)
+        return Outcome("unjudged", seen=f"cannot be observed: {why}", certain=why.certain)
     except Failed as failure:
         if sys.platform == "win32" and any(p.interrupted and p.running for p in scene.programs):
             why = "on Windows, Ctrl-C does not interrupt a call that waits without a timeout"
@@ -145,7 +179,8 @@ def _outcome_of(scene: Scene, failure: Failed) -> Outcome:
     for program in scene.programs:
         program.out_stream.catch_up()
     evidence = [event for record in failure.evidence for event in record.events]
-    trace = scene.trace.events(evidence, failure=(failure.lane or GRADER, failure.expected))
+    last = failure.lane or GRADER, failure.expected
+    trace = failure.trace or scene.trace.events(evidence, failure=last)
     for event in trace:
         event.text = without_folders(scene, event.text)
     is_unsafe = isinstance(failure, Unsafe)
@@ -158,6 +193,8 @@ def _outcome_of(scene: Scene, failure: Failed) -> Outcome:
         delayed=failure.may_be_late,  # `observe` then asks whether the machine was busy
         excusable=failure.excusable,
         picture=pictures.as_json(failure.picture),
+        steps=failure.steps,
+        harm=failure.harm,
     )
 
 
@@ -165,16 +202,6 @@ def without_folders(scene: Scene, text: str) -> str:
     """Shorten the paths in the copies of any test, also the gate, to what the student knows."""
     homes, sep = re.escape(str(scene.sandbox.home.parent)), re.escape(os.sep)
     return re.sub(rf"{homes}{sep}\w+{sep}\w+{sep}", "", text)
-
-
-def with_causes(scene: Scene, seen: str) -> str:
-    """Add the programs' tracebacks to what a check has seen, each once."""
-    for program in scene.programs:
-        lines = program.out_stream.traceback
-        if lines and not program.stopped and not all(line[:100] in seen for line in lines[-2:]):
-            shown = "".join(f"\n    {line[:200]}" for line in lines[-12:])
-            seen += f"\n{program.title} had an exception:{shown}"
-    return seen.strip("\n")
 
 
 def compile_protos(scene: Scene, findings: Findings) -> None:

@@ -66,6 +66,9 @@ class Result:
     excused_by: str = ""
     witness: str = ""
     picture: dict[str, Any] = field(default_factory=dict)  # see harness/pictures.py
+    steps: list[str] = field(default_factory=list)  # of a walk: those that lead to the failure
+    harm: str = ""  # that a violation does, if it is not the test's `outcome`
+    counts: dict[str, int] = field(default_factory=dict)  # how often each of its rules was tried
 
 
 @dataclass
@@ -86,17 +89,23 @@ class LabResult:
     @property
     def score(self) -> float:
         """The points of all tests, or the cap."""
-        points = sum(result.score for result in self.results)
+        points = self.uncapped
         if (cause := self.capped_by) and cause.test.cap is not None:
             points = min(points, self.most * cause.test.cap / 100)
         return _rounded(points)
+
+    @property
+    def uncapped(self) -> float:
+        """The points of all tests."""
+        return _rounded(sum(result.score for result in self.results))
 
     @property
     def capped_by(self) -> Result | None:
         """The violation with the lowest cap; none for which the teacher has given points."""
         unsafe = [r for r in self.results if r.status == "unsafe" and not r.score]
         capping = [result for result in unsafe if result.test.cap is not None]
-        return min(capping, key=lambda result: result.test.cap or 0, default=None)
+        # Of two, the one with steps is the wrong step itself, and the other its late effect.
+        return min(capping, key=lambda it: (it.test.cap or 0, not it.steps), default=None)
 
     @property
     def most(self) -> float:

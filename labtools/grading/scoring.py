@@ -1,5 +1,6 @@
 """From the outcomes of a lab's checks to their results. Only here is a failure ever excused."""
 
+from collections import Counter, defaultdict
 from collections.abc import Mapping
 from dataclasses import replace
 
@@ -20,11 +21,14 @@ class Tally:
         self._tests = {test.test: test for test in tests}
         self._outcomes: dict[str, Outcome] = {}
         self._violations: dict[str, Outcome] = {}
+        self._counts: dict[str, Counter[str]] = defaultdict(Counter)
         self.results: dict[str, Result] = {}  # that are final
 
     def add(self, test: Test, outcome: Outcome) -> list[Result]:
         """Take the outcome of a test; return the results that have become final."""
         self._outcomes[test.test] = outcome
+        for owner, counts in outcome.counts.items():
+            self._counts[owner].update(counts)
         for owner, violation in outcome.violations.items():
             if owner not in self._tests:
                 rule = f"It breaks the rule of {owner}, which is not among these checks."
@@ -53,7 +57,7 @@ class Tally:
 
     def _settle(self, name: str) -> Result | None:
         if name not in self.results and (result := self._final(self._tests[name])):
-            self.results[name] = result
+            self.results[name] = replace(result, counts=dict(self._counts[name]))
         return self.results.get(name)
 
     def _final(self, test: Test) -> Result | None:
@@ -70,7 +74,13 @@ class Tally:
         elif not all(causes):
             return None
         is_open = check and check.invariants and len(self._outcomes) < len(self._tests)
-        return None if is_open and result.status != "unsafe" else result
+        if is_open and result.status != "unsafe":
+            return None
+        untried = [rule for rule, count in self._counts[test.test].items() if not count]
+        if untried and result.status in ("passed", "unsteady"):
+            seen = f"cannot be observed: no run had anything to judge by this rule: {untried[0]}"
+            return replace(result, status="unjudged", score=0, seen=seen)
+        return result
 
 
 def _excuses(cause: Result) -> bool:
@@ -103,6 +113,8 @@ def scored(test: Test, outcome: Outcome) -> Result:
         outcome.tries,
         picture=outcome.picture,
         witness=outcome.witness,
+        steps=outcome.steps,
+        harm=outcome.harm,
     )
 
 

@@ -36,7 +36,11 @@ class GrpcPeer:
             method: grpc.unary_unary_rpc_method_handler(functools.partial(self._handle, method))
             for method in scene.services.methods
         }
-        serve(scene, port, handlers)
+        self._server = serve(scene, port, handlers)
+
+    def close(self) -> None:
+        """Drop its connections, and free its port."""
+        self._server.stop(None)
 
     def _handle(
         self, method: MethodDescriptor, data: bytes, context: grpc.ServicerContext

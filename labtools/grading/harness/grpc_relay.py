@@ -36,7 +36,9 @@ def decode(descriptor: Descriptor, data: bytes) -> Message:
     return message
 
 
-def serve(scene: Scene, port: int, handlers: dict[MethodDescriptor, grpc.RpcMethodHandler]) -> None:
+def serve(
+    scene: Scene, port: int, handlers: dict[MethodDescriptor, grpc.RpcMethodHandler]
+) -> grpc.Server:
     """Answer these methods on a port until the test ends."""
     generic = [
         grpc.method_handlers_generic_handler(method.containing_service.full_name, {method.name: it})
@@ -47,6 +49,7 @@ def serve(scene: Scene, port: int, handlers: dict[MethodDescriptor, grpc.RpcMeth
     server.add_insecure_port(f"127.0.0.1:{port}")
     server.start()
     scene.callback(server.stop, 0)
+    return server
 
 
 def await_server(program: Program, port: int, expected: str) -> set[int]:

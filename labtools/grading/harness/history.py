@@ -1,7 +1,8 @@
 """The record of a check: every call, datagram and fact that the grader has seen.
 
-An invariant is a pure function of a history. It returns None, or an Unsafe whose evidence is the
-few records that break it. So it depends on no timing, and is tested without a process.
+An invariant is a pure function of a history. It returns None if it holds, NothingToJudge(), or an
+Unsafe whose evidence is the few records that break it. So it depends on no timing, and is tested
+without a process.
 """
 
 from collections.abc import Iterable

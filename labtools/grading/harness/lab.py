@@ -8,10 +8,10 @@ from typing import TypeVar
 
 from labtools.grading.harness.history import History
 from labtools.grading.harness.scene import Scene
-from labtools.grading.harness.verdicts import Unsafe
+from labtools.grading.harness.verdicts import NothingToJudge, Unsafe
 
 CAP = 70  # % of a lab's points that it keeps at most, once it has shown a harmful outcome
-Invariant = Callable[[History], Unsafe | None]
+Invariant = Callable[[History], Unsafe | NothingToJudge | None]
 _Steps = Callable[[Scene], None]
 _Function = TypeVar("_Function", bound=_Steps)
 
@@ -68,6 +68,13 @@ class Check:
     excused_by: tuple[str, ...]
     invariants: tuple[Invariant, ...]
     outcome: str
+    batch: str = ""
+
+
+def sentence_of(function: Callable[..., object]) -> str:
+    """Return what a check or an invariant says: its docstring's first paragraph, or its name."""
+    paragraph = re.split(r"\n\s*\n", inspect.getdoc(function) or "")[0]
+    return " ".join(paragraph.split()) or getattr(function, "__name__", "").replace("_", " ")
 
 
 def check(
@@ -79,6 +86,7 @@ def check(
     excused_by: _Steps | str | Iterable[_Steps | str] = (),
     invariants: Iterable[Invariant] = (),
     outcome: str = "",
+    batch: str = "",
 ) -> Callable[[_Function], _Function]:
     """Declare a check. The first paragraph of its docstring is the sentence that it checks.
 
@@ -89,9 +97,11 @@ def check(
         excused_by: checks, or their names, whose fault would fail this one too. If one of them is
             in the rubric and has failed, a failure here costs nothing.
         invariants: they judge the history of every check of the lab. A violation anywhere fails
-            this check, and no other.
+            this check, and no other. If one has nothing to judge anywhere, it is not judged.
         outcome: the harm that a violation does, such as "a corrupt file". The lab then gets at
             most CAP % of its points.
+        batch: checks with the same word here run one after the other in one scene, so they can
+            share programs or a walk: see `Scene.once`.
     """
     if bare:
         raise TypeError("write its arguments with their names, as in @check(points=10)")
@@ -102,8 +112,7 @@ def check(
     causes = [excused_by] if isinstance(excused_by, str) or callable(excused_by) else excused_by
 
     def declare(function: _Function) -> _Function:
-        paragraph = re.split(r"\n\s*\n", inspect.getdoc(function) or "")[0]
-        sentence = " ".join(paragraph.split()) or function.__name__.replace("_", " ")
+        sentence = sentence_of(function)
         vars(function)["declared"] = Check(
             function,
             test=function.__name__,
@@ -115,6 +124,7 @@ def check(
             excused_by=tuple(each if isinstance(each, str) else each.__name__ for each in causes),
             invariants=tuple(invariants),
             outcome=outcome,
+            batch=batch,
         )
         return function
 

@@ -4,6 +4,7 @@ import contextlib
 import re
 import socket
 import subprocess
+import sys
 import threading
 import time
 from collections.abc import Callable
@@ -28,9 +29,6 @@ KEY_TIME = 0.3  # s before Ctrl-C, since a program that listens may not have rea
 GRACE_TIME = 1.0  # s that a wait goes on after the program that it depends on has died
 READS_STDIN = "0 0x0 ", "63 0x0 "  # read(0, ...) in /proc/PID/syscall, on x86-64 and on ARM
 LAST_WORDS_TIME = 1.0  # s to read what a program wrote before its end
-# What that file begins with while a thread computes or is in time.sleep: clock_nanosleep on the two
-# kinds of processor, and up to Python 3.10 a select() without files.
-_OCCUPIED = "running", "230 ", "115 ", "23 0x0 ", "270 0x0 ", "72 0x0 "
 _T = TypeVar("_T")
 
 
@@ -123,8 +121,10 @@ class Program:
         return is_reading
 
     def is_occupied(self) -> bool:
-        """Tell whether it computes or sleeps, and so reads nothing yet; only Linux tells."""
-        return self._system_call().startswith(_OCCUPIED)
+        """Tell whether it computes, or waits for a processor, and so reads nothing yet."""
+        with contextlib.suppress(psutil.Error):
+            return sys.platform != "win32" and psutil.Process(self.pid).status() == "running"
+        return False
 
     def _system_call(self) -> str:
         try:

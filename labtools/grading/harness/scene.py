@@ -16,6 +16,7 @@ import random
 import re
 import socket
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -29,7 +30,7 @@ from labtools.grading.harness.patience import wait, wait_for
 from labtools.grading.harness.program import ANSWER_TIME, HOST, Program
 from labtools.grading.harness.protos import Services
 from labtools.grading.harness.trace import GRADER, Trace
-from labtools.grading.harness.verdicts import Failed, require
+from labtools.grading.harness.verdicts import Failed, Unobservable, require
 from labtools.grading.jobs import GATE, Job
 from labtools.grading.sandbox.plain import Sandbox, copy_work
 from labtools.ports import free_port
@@ -58,6 +59,7 @@ class Scene(contextlib.ExitStack):
         self.folder = sandbox.folder  # of the submission's copy
         self.scripts = job.scripts  # its programs, by role
         self.rubric = job.rubric  # the names of the lab's checks that count
+        self.milestone = job.milestone  # the last that the work is to have built; 0 for all
         self.broken = job.findings.broken  # the roles that the gate could not get to work
         self.learned = job.findings.learned  # for checks of version 2; `known` has types
         self.tried: list[str] = []
@@ -65,6 +67,7 @@ class Scene(contextlib.ExitStack):
         self.random = random.Random(f"{job.seed} {job.test}")
         self.remarks: list[str] = []
         self.notes: list[str] = []
+        self.counts: Counter[str] = Counter()  # how often the check has tried each of its rules
         self.trace = Trace()
         self.history = History()
         self.network = Network(f"{job.seed} {job.test}", self._tell_fault)
@@ -72,15 +75,31 @@ class Scene(contextlib.ExitStack):
         self._command_lines = command_lines or {}
         self._ports: dict[int, int] = {}
         self._last_port = 0
+        self._shared: dict[Callable[[Scene], Any], Any] = {}
         # Only the gate's judge has written this, never a program under test.
         stored = base64.b64decode(job.findings.known)
         self._known: dict[type, Any] = pickle.loads(stored) if stored else {}
 
     def __exit__(self, *exception: Any) -> bool | None:  # type: ignore[override]
-        for program in self.programs:  # first, so that no peer of the grader waits for one
+        self.stop_programs()  # first, so that no peer of the grader waits for one
+        return super().__exit__(*exception)
+
+    def stop_programs(self) -> None:
+        """End all programs and all faults of the network."""
+        for program in self.programs:
             program.stop()
         self.network.heal()
-        return super().__exit__(*exception)
+
+    def once(self, make: Callable[["Scene"], _T]) -> _T:
+        """Return `make(scene)`. The checks of a batch share one result, or one failure."""
+        if make not in self._shared:
+            try:
+                self._shared[make] = make(self)
+            except (Failed, Unobservable) as error:
+                self._shared[make] = error
+        if isinstance(self._shared[make], Exception):
+            raise self._shared[make]
+        return self._shared[make]  # type: ignore[no-any-return]
 
     # What the report says
 
@@ -112,6 +131,15 @@ class Scene(contextlib.ExitStack):
         except Failed as failed:
             failed.excusable = False
             raise
+
+    def with_exceptions(self, seen: str) -> str:
+        """Add the tracebacks of the programs to what a check has seen, each once."""
+        for program in self.programs:
+            lines = program.out_stream.traceback
+            if lines and not program.stopped and not all(line[:100] in seen for line in lines[-2:]):
+                shown = "".join(f"\n    {line[:200]}" for line in lines[-12:])
+                seen += f"\n{program.title} had an exception:{shown}"
+        return seen.strip("\n")
 
     def _tell_fault(self, text: str) -> None:
         self.note_step(f"network: {text}")

@@ -36,6 +36,12 @@ class Trace:
         self.lanes: set[str] = set()  # that have an event
         self._names: dict[str, str] = {}
 
+    def clear(self) -> None:
+        """Forget the events so far, and count the time from now."""
+        with self._lock:
+            self._begun, self._first, self._count = time.monotonic(), [], 0
+            self._last.clear()
+
     def message(self, sender: str, receiver: str, text: str, lost: bool = False) -> Event:
         """Record a message that the grader has sent, got or relayed."""
         return self.add("message", sender, text, receiver, lost)

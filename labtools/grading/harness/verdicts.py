@@ -4,6 +4,7 @@ from collections.abc import Iterable
 
 from labtools.grading.harness.history import Record
 from labtools.grading.harness.pictures import Picture
+from labtools.grading.harness.trace import Event
 
 
 class Failed(Exception):
@@ -13,10 +14,13 @@ class Failed(Exception):
         lane: where the diagram marks the failure (default: the grader's lane).
         certain: neither chance nor a busy machine can be the cause, so it is not tried again.
         evidence: the few records that show it; the report has them first.
+        steps: the few steps that lead to it, each with its answer; they replace the check's own.
+        harm: of an Unsafe, in place of the check's `outcome`.
     """
 
     excusable = True  # see Scene.essential
     may_be_late = True  # a busy machine could be the cause
+    trace: list[Event] | None = None  # of the run that showed it, if the scene has gone on since
 
     def __init__(
         self,
@@ -27,6 +31,8 @@ class Failed(Exception):
         *,
         evidence: Iterable[Record] = (),
         picture: Picture | None = None,
+        steps: Iterable[str] = (),
+        harm: str = "",
     ) -> None:
         super().__init__(expected)
         self.expected = expected
@@ -35,6 +41,8 @@ class Failed(Exception):
         self.certain = certain
         self.evidence = list(evidence)
         self.picture = picture
+        self.steps = list(steps)
+        self.harm = harm
 
 
 class Unsafe(Failed):
@@ -43,6 +51,15 @@ class Unsafe(Failed):
 
 class Unobservable(Exception):
     """The check cannot see what it is about, so it is not judged, and the teacher decides."""
+
+    certain = True  # another try would see no more
+
+
+class NothingToJudge:
+    """What an invariant returns for a history that does not show its subject. It is false."""
+
+    def __bool__(self) -> bool:
+        return False
 
 
 def require(fact: object, expected: str, seen: object, certain: bool = False) -> None:

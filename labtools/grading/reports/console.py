@@ -71,6 +71,8 @@ def terminal(lab: LabResult, most: int | None = None, command: str = "") -> str:
     """
     fault = f"No test was run:\n{indent(lab.fault, '    ')}"
     blocks = [fault] if lab.fault else _details(lab, most, command)
+    if most is None and (rules := words.tried_rules(lab)):
+        blocks.insert(0, rules)
     taken = re.sub(r" \(by [^()]*\)", "", lab.found)  # the user has named the folder
     lines = [f"Taken for this lab: {taken}", *(f"Note: {note}" for note in lab.notes)]
     lines += [f"Remark (costs no points): {remark}" for remark in words.remarks(lab)]

@@ -37,7 +37,8 @@ def gradescope(sheet: Sheet, fingerprint: str) -> dict[str, Any]:
 def _overview(mark: Mark) -> str:
     lab = mark.for_student()
     lines = [f"Lab {label(lab.lab)}: {lab.found}", *lab.notes]
-    lines += filter(None, [words.capped(mark.lab)])
+    if cap := words.capped(mark.lab):
+        lines += [cap, words.headline(mark.lab, mark.score, mark.judged)]
     if not mark.judged:
         lines.append("Not all tests could be judged, and those count as 0: tell your teacher.")
     lines += [f"Seed: {lab.seed}"] * (lab.seed is not None)

@@ -42,7 +42,7 @@ def capped(lab: LabResult) -> str:
     """Return why a lab cannot have more points, if it has a cap."""
     if not (cause := lab.capped_by):
         return ""
-    harm = cause.test.outcome or "a violation of safety"
+    harm = cause.harm or cause.test.outcome or "a violation of safety"
     most = number(lab.most * (cause.test.cap or 0) / 100)
     where = cause.test.test if cause.test.visibility == "visible" else "in a hidden test"
     share = f" ({number(cause.test.cap or 0)}%)" * (lab.most != 100)
@@ -113,7 +113,8 @@ def cause(text: str) -> str:
 def gist(result: Result) -> str:
     """Return one line on what was seen. A check with evidence names the cause first."""
     has_evidence = result.picture or any(event.marked for event in result.trace)
-    return shorten(seen(result), 240) if has_evidence else cause(seen(result))
+    is_told = has_evidence or result.steps and not seen_apart(result)[1]
+    return shorten(seen(result), 240) if is_told else cause(seen(result))
 
 
 def requirement(result: Result) -> str:
@@ -153,7 +154,10 @@ def _ends(lines: list[str], between: str) -> list[str]:
 
 
 def _evidence(result: Result) -> Iterator[str]:
-    """Yield the picture and the marked events of a failure as lines."""
+    """Yield the steps, the picture and the marked events of a failure as lines."""
+    if result.steps:
+        yield "The steps that show it:"
+        yield from (f"  {i}. {step}" for i, step in enumerate(result.steps, 1))
     if picture := layout(result.picture):
         yield picture.caption
         yield from (f"  {line}" for line in picture.lines())
@@ -167,6 +171,13 @@ def _event(event: Event) -> str:
     verb = f" {event.kind}" if event.kind in ("typed", "printed") else ""
     text = " ".join(event.text.splitlines()) + " (lost)" * event.lost
     return f"{event.time:6.2f} s  {lanes}{verb}: {text}"
+
+
+def tried_rules(lab: LabResult) -> str:
+    """Return how often each rule had something to judge: in steps of a walk, or in runs."""
+    rows = [(count, rule, r.test) for r in lab.results for rule, count in r.counts.items()]
+    lines = [f"{count:6}  {test.requirement} {rule}".rstrip() for count, rule, test in rows]
+    return "\n".join(["How often each rule was tried:", *lines]) if lines else ""
 
 
 def remarks(lab: LabResult) -> list[str]:
@@ -265,7 +276,8 @@ def points(score: float, most: float, judged: bool = True) -> str:
 
 
 def headline(lab: LabResult, score: float, judged: bool = True) -> str:
-    return f"Lab {label(lab.lab)}: {points(score, lab.most, judged)}"
+    before = f", {number(lab.uncapped)} before the cap" if lab.uncapped > lab.score == score else ""
+    return f"Lab {label(lab.lab)}: {points(score, lab.most, judged)}{before}"
 
 
 def taken(lab: LabResult) -> str:

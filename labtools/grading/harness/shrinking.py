@@ -1,0 +1,85 @@
+"""Shorten the history of a failure.
+
+A replay starts a program, so there is time for few. Each candidate is therefore first tried on
+paper: the model judges the recorded answers without the steps that are left out.
+"""
+
+import time
+from collections.abc import Callable, Iterator
+from typing import TypeVar
+
+_T = TypeVar("_T")
+
+
+def shrink(
+    history: list[_T],
+    on_paper: Callable[[list[_T]], str | None],
+    for_real: Callable[[list[_T]], list[_T] | None],
+    deadline: float,
+) -> Iterator[list[_T]]:
+    """Yield ever shorter histories that a replay has shown to fail. One replay is always made.
+
+    Args:
+        on_paper: returns the model's state at the failure; None if it finds no such failure.
+        for_real: replays the steps, and returns their history up to the failure; or None.
+    """
+    best = None
+    for candidate in _candidates(history, on_paper):
+        if (best := for_real(candidate)) or time.monotonic() > deadline:
+            break
+    if not best:
+        return
+    yield best
+    size = len(best) // 2
+    while size and time.monotonic() < deadline:
+        for candidate in _without_a_run(best, size, kept=1):
+            if (
+                time.monotonic() < deadline
+                and on_paper(candidate)
+                and (found := for_real(candidate))
+            ):
+                yield (best := found)
+                size = min(size, len(best) // 2)
+                break
+        else:
+            size //= 2
+
+
+def _candidates(
+    history: list[_T], on_paper: Callable[[list[_T]], str | None]
+) -> Iterator[list[_T]]:
+    """Yield the boldest cut first, and the whole history last.
+
+    The model does not know what a wrong program has stored, so later candidates keep its state as
+    it was, and then more and more of the last steps.
+    """
+    state, tried = on_paper(history), []
+    for kept in (0, 1, 3, 9, len(history)):
+
+        def still_fails(candidate: list[_T], kept: int = kept) -> bool:
+            found = on_paper(candidate)
+            return found is not None and (not kept or found == state)
+
+        if (candidate := _reduced(history, still_fails, max(kept, 1))) not in tried:
+            tried.append(candidate)
+            yield candidate
+
+
+def _reduced(history: list[_T], still_fails: Callable[[list[_T]], bool], kept: int) -> list[_T]:
+    """Leave out runs of steps, long ones first, as delta debugging does; keep the last ones."""
+    size = len(history)
+    while size:
+        begin = 0
+        while begin < len(history) - kept:
+            candidate = history[:begin] + history[min(begin + size, len(history) - kept) :]
+            if still_fails(candidate):
+                history = candidate
+            else:
+                begin += size
+        size //= 2
+    return history
+
+
+def _without_a_run(history: list[_T], size: int, kept: int) -> Iterator[list[_T]]:
+    end = len(history) - kept
+    return (history[:at] + history[min(at + size, end) :] for at in range(0, end, size))

@@ -1,0 +1,396 @@
+"""Judge a program against a model of its task, step by step. It knows no lab.
+
+    model    pure: the state, and for each step the answers that the task allows
+    world    seeded plays, which yield the steps that right peers could take next
+    driver   takes a step with the real program, and returns what it has seen
+
+The first wrong step gets the blame. The walk then looks for a few steps that still show it, starts
+the program anew, and goes on without that kind of step. So a second bug is found, and the first is
+charged once.
+"""
+
+import time
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any, NamedTuple, Protocol
+
+from labtools.grading.harness.pictures import Picture
+from labtools.grading.harness.scene import Scene
+from labtools.grading.harness.shrinking import shrink
+from labtools.grading.harness.trace import GRADER
+from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe
+
+_WALK_TIME = 120.0  # s after which no further play begins; the engine ends a try after twice that
+_SHRINK_TIME = 4.0  # s after which no further replay of one failure begins
+_MOST_RESTARTS = 30
+_SHOWN = 12  # steps of a failure that could not be shrunk
+
+
+@dataclass(frozen=True)
+class Rule:
+    """A sentence of the task.
+
+    Args:
+        vital: other rules cannot be tried while this one is broken. Their checks then fail with
+            it, and are not left to the teacher.
+    """
+
+    sentence: str
+    vital: bool = False
+
+
+class Case(NamedTuple):
+    """A kind of step: a situation in which a rule applies."""
+
+    rule: Rule
+    situation: str = ""
+
+
+@dataclass(eq=False)
+class Wrong(Exception):
+    """What a model raises for an answer that the task does not allow.
+
+    Args:
+        case: that gets the blame. With None, as for no answer at all, that is the first case of the
+            step that has never gone right, or else its last.
+        certain: False if a busy machine could be the cause. It then counts only if it comes again.
+        harm: what this answer permits or shows, such as a lost write. The lab is then capped.
+        then: the state after this answer, if the rest of the play may yet show its harm.
+        symptom: the case in which it showed, if the blame goes to an earlier step.
+    """
+
+    case: Case | None
+    expected: str
+    seen: str
+    certain: bool = True
+    harm: str = ""
+    then: Any = None
+    symptom: Case | None = None
+
+
+class Model(Protocol):
+    """The task as pure functions of immutable states."""
+
+    def cases(self, state: Any, step: Any) -> Sequence[Case]:
+        """Return what a step tries, the most general case first."""
+
+    def after(self, state: Any, step: Any, seen: Any) -> Any:
+        """Return the next state; raise Wrong, or Unobservable if the state is no longer known."""
+
+
+class Wording:
+    """How a report shows states and steps. A lab may derive its own."""
+
+    def describe(self, state: Any) -> str:
+        """Return a state in words. States that read alike count as equal in shrinking."""
+        return str(state)
+
+    def line(self, step: Any, seen: Any) -> str:
+        """Return a step and its answer."""
+        return f"{step} -> {seen}"
+
+    def picture(self, state: Any, history: list[tuple[Any, Any]]) -> Picture | None:
+        """Return a picture of the state in which the last step went wrong, if one helps."""
+        return None
+
+
+class Driver(Protocol):
+    """The program under test."""
+
+    def start(self, state: Any) -> None:
+        """Start it for this first state, in place of the one that runs."""
+
+    def take(self, step: Any) -> Any:
+        """Take a step; return what was seen."""
+
+
+class World(Protocol):
+    """What the plays know. The walk keeps `state` up to date."""
+
+    state: Any
+
+
+_History = list[tuple[Any, Any]]  # steps, each with what was seen
+_Play = Callable[[Any], Iterable[Any]]  # of a world
+
+
+class _Found(NamedTuple):
+    """A history that ends in a wrong step, and the state before that."""
+
+    history: _History
+    state: Any
+    wrong: Wrong
+
+    def is_like(self, other: "_Found") -> bool:
+        one, two = self.wrong, other.wrong
+        is_as_bad = bool(one.harm) >= bool(two.harm)
+        return (one.symptom or one.case) == (two.symptom or two.case) and is_as_bad
+
+
+class Walk:
+    """The verdicts of all rules, from one or more legs of plays. A leg starts the program anew."""
+
+    def __init__(self, scene: Scene) -> None:
+        self.scene = scene
+        self.seed = scene.random.getrandbits(32)  # from which a world may draw its steps
+        self.tried: Counter[Case | Rule] = Counter()  # in steps that went right
+        self.broken: dict[Rule, Failed] = {}
+        self.avoided: set[Case] = set()
+        self._doubted: set[Case | None] = set()  # that went wrong once, perhaps through load
+        self._obstacles: list[Failed | Unobservable] = []
+        self._blockers: dict[Rule, Rule] = {}  # for a rule, the one for which its step was skipped
+        self._restarts = 0
+        self._deadline = time.monotonic() + _WALK_TIME
+
+    def require(self, *rules: Rule, unless: Iterable[Rule] = ()) -> None:
+        """End a check by the verdicts of its rules: return only if all were tried, and held.
+
+        Args:
+            unless: rules whose violation would show here too. The check may then be excused.
+        """
+        for rule in rules:
+            self.scene.counts[rule.sentence] += self.tried[rule] + (rule in self.broken)
+        failures = [failure for rule, failure in self.broken.items() if rule in rules]
+        if failures:
+            first = max(failures, key=lambda it: (isinstance(it, Unsafe), it.certain))
+            is_an_effect = any(isinstance(self.broken.get(rule), Unsafe) for rule in unless)
+            raise _copy(first, excusable=True) if is_an_effect else first
+        for rule in rules:
+            if not self.scene.counts[rule.sentence]:
+                raise self._why_untried(rule)
+
+    def note_obstacle(self, obstacle: Failed | Unobservable) -> None:
+        """Note why some rules cannot be tried. Their checks end with it."""
+        if isinstance(obstacle, Failed):
+            obstacle.seen = self.scene.with_exceptions(obstacle.seen)
+            obstacle.trace = self.scene.trace.events(failure=(GRADER, obstacle.expected))
+        self._obstacles.append(obstacle)
+
+    def _why_untried(self, rule: Rule) -> Exception:
+        blocker = self._blockers.get(rule)
+        broken = sorted(self.broken, key=lambda each: each != blocker)
+        for cause in [*self._obstacles, *(self.broken[each] for each in broken if each.vital)]:
+            return _copy(cause, excusable=False) if isinstance(cause, Failed) else cause
+        if broken:
+            return Unobservable(f"first mend what breaks this rule: {broken[0].sentence}")
+        why = Unobservable(f"no step has tried this rule: {rule.sentence}")
+        why.certain = False
+        return why
+
+    def leg(
+        self,
+        model: Model,
+        driver: Driver,
+        new_world: Callable[[frozenset[Case | Rule]], World],
+        plays: Iterable[_Play],
+        without: Iterable[Rule] = (),
+        wording: Wording | None = None,
+    ) -> None:
+        """Start the program, and take the steps of these plays.
+
+        Args:
+            new_world: returns the world of a program that has just started. It is told the cases
+                and rules that are left out, so that the model need not judge those on the side.
+            without: rules that no step may try, such as those of a later milestone.
+        """
+        left_out, run = frozenset(without), None
+        try:
+            for play in plays:
+                for _ in range(2):  # A play that a busy machine may have spoiled comes again.
+                    if self._restarts > _MOST_RESTARTS or time.monotonic() > self._deadline:
+                        return
+                    ignored = left_out | self.avoided
+                    run = run or _Run(self, model, driver, new_world(ignored), ignored, wording)
+                    is_decided = run.play(play)
+                    if run.is_over:
+                        run, self._restarts = None, self._restarts + 1
+                    if is_decided:
+                        break
+        except (Failed, Unobservable) as obstacle:
+            self.note_obstacle(obstacle)
+            self._deadline = 0  # The program does not start, so neither would a further leg.
+        finally:
+            self.scene.stop_programs()
+            self.scene.tried.clear()  # A failure has its own steps and trace.
+            self.scene.trace.clear()
+
+
+class _Run:
+    """One life of the program. It ends at the first wrong step."""
+
+    def __init__(
+        self,
+        walk: Walk,
+        model: Model,
+        driver: Driver,
+        world: World,
+        ignored: frozenset[Case | Rule],
+        wording: Wording | None,
+    ) -> None:
+        self.is_over, self._wording = False, wording or Wording()
+        self._walk, self._model, self._driver, self._world = walk, model, driver, world
+        self._ignored, self._first = ignored, world.state
+        self._history: _History = []
+        self._start()
+
+    def _start(self) -> None:
+        scene = self._walk.scene
+        scene.stop_programs()
+        scene.trace.clear()
+        self._driver.start(self._first)
+
+    def play(self, play: _Play) -> bool:
+        """Take the steps of a play; return False if it should be played once more."""
+        steps = iter(play(self._world))
+        begun = time.monotonic()
+        try:
+            if not (found := self._take(steps)):
+                return True
+        except Unobservable:
+            self.is_over = True
+            return False
+        self.is_over = True
+        # A wait that has outlasted the time for shrinking is not worth repeating here.
+        return self._charge(self._with_harm(found, steps), begun + _SHRINK_TIME < time.monotonic())
+
+    def _take(self, steps: Iterator[Any]) -> _Found | None:
+        """Take steps up to the first wrong one."""
+        for step in steps:
+            state = self._world.state
+            cases = self._model.cases(state, step)
+            if barred := next(filter(self._ignores, cases), None):
+                self._walk._blockers.update((case.rule, barred.rule) for case in cases)
+                continue
+            self._history.append((step, self._driver.take(step)))
+            try:
+                self._world.state = self._after(state, *self._history[-1])
+            except Wrong as wrong:
+                return _Found(self._history[:], state, wrong)
+            self._walk.tried.update({*cases, *(case.rule for case in cases)})
+        return None
+
+    def _ignores(self, case: Case) -> bool:
+        return case in self._ignored or case.rule in self._ignored
+
+    def _after(self, state: Any, step: Any, seen: Any) -> Any:
+        try:
+            return self._model.after(state, step, seen)
+        except Wrong as wrong:
+            if not wrong.case:
+                if not (cases := self._model.cases(state, step)):
+                    raise Unobservable(wrong.seen) from None
+                wrong.case = next((it for it in cases if not self._walk.tried[it]), cases[-1])
+            raise
+
+    def _with_harm(self, found: _Found, rest: Iterator[Any]) -> _Found:
+        """Finish the play after a wrong step; the blame stays, but a harm that follows is added."""
+        first, tried = found.wrong, self._walk.tried.copy()
+        if first.then is None:
+            return found
+        self._world.state = first.then
+        try:
+            later = self._take(rest)
+        except Unobservable:
+            return found
+        finally:
+            self._walk.tried = tried
+        return _joined(found, later) if later else found
+
+    def _charge(self, found: _Found, is_slow: bool) -> bool:
+        """Report a failure, unless it is one that is known; return False if it is in doubt."""
+        walk, wrong = self._walk, found.wrong
+        assert wrong.case
+        known = walk.broken.get(wrong.case.rule)
+        is_news = not known or (wrong.harm and not isinstance(known, Unsafe))
+        if not is_news or self._ignores(wrong.symptom or wrong.case) or self._ignores(wrong.case):
+            walk.avoided.add(wrong.symptom if is_news and wrong.symptom else wrong.case)
+            return True
+        failure, is_repeated = self._failure(found), False
+        deadline = time.monotonic() + _SHRINK_TIME
+        for shorter in () if is_slow and not wrong.certain else self._replays(found, deadline):
+            found, failure, is_repeated = shorter, self._failure(shorter), True
+        if not (wrong.certain or is_repeated or is_slow or wrong.case in walk._doubted):
+            walk._doubted.add(wrong.case)
+            return False
+        # The shortest history tells best whether an earlier step or the last one is to blame.
+        case = found.wrong.case or wrong.case
+        walk.avoided.add(case)
+        if isinstance(failure, Unsafe) or case.rule not in walk.broken:
+            walk.broken[case.rule] = failure
+        return True
+
+    def _replays(self, found: _Found, deadline: float) -> Iterator[_Found]:
+        """Yield ever shorter histories in which the real program fails in the same way."""
+
+        def on_paper(history: _History) -> str | None:
+            """Return the state in which these recorded answers end in the same failure, if so."""
+            again = self._judge(iter(history))
+            is_same = again and again.is_like(found) and len(again.history) == len(history)
+            return self._wording.describe(again.state) if again and is_same else None
+
+        def for_real(history: _History) -> _History | None:
+            nonlocal latest
+            self._start()
+            again = self._judge((step, self._driver.take(step)) for step, _ in history)
+            latest = again if again and again.is_like(found) else None
+            return latest.history if latest else None
+
+        latest: _Found | None = None
+        for _ in shrink(found.history, on_paper, for_real, deadline):
+            assert latest
+            yield latest
+
+    def _judge(self, history: Iterator[tuple[Any, Any]]) -> _Found | None:
+        """Return the first failure in a history, with the harm that its later steps show."""
+        state, taken, found = self._first, [], None
+        for step, seen in history:
+            taken.append((step, seen))
+            try:
+                state = self._after(state, step, seen)
+            except Unobservable:
+                break
+            except Wrong as wrong:
+                if found:
+                    return _joined(found, _Found(taken, state, wrong))
+                found, state = _Found(taken[:], state, wrong), wrong.then
+                if state is None:
+                    break
+        return found
+
+    def _failure(self, found: _Found) -> Failed:
+        """Return the report of a failure that the program has just shown."""
+        scene, wrong = self._walk.scene, found.wrong
+        for program in scene.programs[-1:]:
+            program.out_stream.catch_up()
+        steps = [self._wording.line(*each) for each in found.history[-_SHOWN:]]
+        if left_out := len(found.history) - len(steps):
+            steps.insert(0, f"({left_out} earlier steps: see the whole run)")
+        seen = f"{wrong.seen}\nBefore the wrong step: {self._wording.describe(found.state)}."
+        failure = (Unsafe if wrong.harm else Failed)(
+            wrong.expected,
+            scene.with_exceptions(seen),
+            certain=wrong.certain,
+            picture=self._wording.picture(found.state, found.history),
+            steps=steps,
+            harm=wrong.harm,
+        )
+        failure.may_be_late = not wrong.certain
+        failure.trace = scene.trace.events(failure=(GRADER, wrong.expected))
+        return failure
+
+
+def _joined(first: _Found, later: _Found) -> _Found:
+    """Return the first of two failures, with the steps and the harm of the later if it has one."""
+    if not later.wrong.harm:
+        return first
+    seen = f"{first.wrong.seen}, and then {later.wrong.seen}"
+    wrong = Wrong(first.wrong.case, first.wrong.expected, seen, harm=later.wrong.harm)
+    return _Found(later.history, first.state, wrong)
+
+
+def _copy(failure: Failed, excusable: bool) -> Failed:
+    """Return a failure for another check than its own: it costs points there, but caps nothing."""
+    copy = Failed(failure.expected, failure.seen)
+    vars(copy).update(vars(failure), harm="", excusable=excusable)
+    return copy
