@@ -45,6 +45,13 @@ _MOVED = {
     "grading.checks.lab06": "grading.checks.lab06.follower grading.checks.lab06.candidate"
     " grading.checks.lab06.leader grading.checks.lab06.elections grading.checks.lab06.asking"
     " grading.checks.lab06.commands",
+    "grading.checks.lab06.asking": "grading.checks.lab06.elections"
+    " FALLING_ASLEEP=grading.checks.lab06.model:FALLING_ASLEEP",
+    "grading.checks.lab06.candidate": "grading.checks.lab06.follower",
+    "grading.checks.lab06.invariants": "compat.raft.elections",
+    "grading.checks.lab06.peers": "compat.raft.peers",
+    "grading.checks.lab06.timer": "compat.raft.timer",
+    "grading.checks.lab06.trials": "compat.raft.trials grading.checks.lab06.elections",
     "grading.checks.lab06_client": "grading.checks.lab06.client",
     "grading.checks.lab06_cluster": "grading.checks.lab06.cluster"
     " STRAY=grading.checks.lab06.runs:STRAY",
@@ -58,6 +65,10 @@ _MOVED = {
     "grading.checks.lab06_timer": "grading.checks.lab06.timer",
     "grading.checks.lab06b": "grading.checks.lab06b.elections grading.checks.lab06b.replication"
     " grading.checks.lab06b.repair grading.checks.lab06b.users",
+    "grading.checks.lab06b.hard_states": "grading.checks.lab06b.repair",
+    "grading.checks.lab06b.invariants": "compat.raft.logs",
+    "grading.checks.lab06b.replay": "compat.raft.replay",
+    "grading.checks.lab06b.store": "compat.raft.store",
     "grading.checks.lab06b_replay": "grading.checks.lab06b.replay",
     "grading.checks.lab06b_store": "grading.checks.lab06b.store compat.retired",
     "grading.checks.launching": "grading.checks.habits grading.files compat.retired",
@@ -67,7 +78,7 @@ _MOVED = {
     "grading.earlier": "compat.retired",
     "grading.files": "NOT_COPIED=compat.retired:NOT_COPIED",
     "grading.grade": "grading.scoring",
-    "grading.judge": "compat.retired",
+    "grading.judge": "compat.retired with_causes=grading.harness.scene:Scene.with_exceptions",
     "grading.output": "grading.harness.output",
     "grading.ports": "grading.harness.ports",
     "grading.program": "grading.harness.program",

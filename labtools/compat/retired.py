@@ -11,10 +11,10 @@ from types import ModuleType
 from typing import TypeVar
 
 from labtools.catalog import REPLICATION, LabId, label, parse_lab
+from labtools.compat.raft.store import NoSuccessor
 from labtools.grading import known
 from labtools.grading.checks.habits import CLIENT_NAMES, SERVER_NAMES
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY
-from labtools.grading.checks.lab06b.store import NoSuccessor
 from labtools.grading.earlier import Earlier, basis, hashed
 from labtools.grading.files import IGNORED, digest
 from labtools.grading.grade import Options

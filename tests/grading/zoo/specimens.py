@@ -7,12 +7,14 @@ Each of these folders has a JSON list for each lab:
     habits  another right way to do something: the `tests` must pass.
     fakes   programs that do no work get `at_most` so many points.
     cases   `expect` is "all points", "loses points", "named test passes" or "named test fails".
+            The tests in `keeps` lose nothing, or are not judged. `first` lists the requirements
+            that the report's first step may name.
 
 An edit replaces `old` by `new` in a `file`; without `old` it writes the whole file. A row may also
 have a `folder` to copy over the lab, a pattern that a `remark` must match, and points `at_least`.
 
 Edits apply to the plain solutions of the release BASE, from git's history, so rewording a solution
-breaks no row. A row with `"base": "today"` edits those of this tree.
+breaks no row. A row's `base` names another release, or is "today" for this tree.
 """
 
 import json
@@ -25,6 +27,7 @@ from pathlib import Path
 
 from labtools.catalog import LABS, PLAIN, ROOT, label
 from labtools.course import gaps
+from labtools.grading.reports.words import by_urgency
 from labtools.grading.results import LOST, PASSED
 from tests.support.releases import unpacked
 
@@ -96,7 +99,8 @@ class Specimen:
         """Return the tests that have to run."""
         named = self.failing() | self.passing(tests)
         unnamed_loss = self.row.get("expect") == "loses points" and not self.failing()
-        return named | tests if unnamed_loss or self.row.keys() & {"at_most", "at_least"} else named
+        is_whole = self.row.keys() & {"at_most", "at_least", "first", "keeps"}
+        return named | tests if unnamed_loss or is_whole or not named else named
 
     def misses(self, lab, is_partial: bool = False) -> Iterator[str]:
         """Yield what is wrong with the grader's result, perhaps of only some tests."""
@@ -107,6 +111,7 @@ class Specimen:
         good = set(PASSED) - {"excused"} if self.is_right else PASSED
         wanted = dict.fromkeys(self.passing(set(status)), good)
         wanted |= dict.fromkeys(self.failing(), LOST)
+        wanted |= dict.fromkeys(row.get("keeps", []), (*PASSED, "unjudged"))
         for test in sorted(status if is_partial else wanted.keys() | status.keys()):
             if status.get(test) not in wanted.get(test, (*PASSED, *LOST, "blocked")):
                 yield f"{test}: {status.get(test, 'no such test')}"
@@ -116,6 +121,9 @@ class Specimen:
             yield "all points"
         if row.get("capped", bool(lab.capped_by)) != bool(lab.capped_by):
             yield "a cap" if lab.capped_by else "no cap"
+        first = [result.test.requirement for result in by_urgency(lab)[:1]]
+        if "first" in row and not set(first) & set(row["first"]):
+            yield f"the first step is about {first}"
         remarks = [*lab.remarks, *(text for result in lab.results for text in result.remarks)]
         yield from (text for text in remarks if self.is_right and "breaks the rule of" in text)
         if "remark" in row and not any(re.search(row["remark"], text) for text in remarks):

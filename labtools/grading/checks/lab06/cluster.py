@@ -11,10 +11,19 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from typing import TypeVar
 
-from labtools.author import Call, Failed, Fault, GrpcRelay, Scene, Unobservable, Unsafe, wait
+from labtools.author import Call, Failed, Fault, GrpcRelay, Scene, Unobservable, wait
 from labtools.grading.checks.lab06.habits import Habits
+from labtools.grading.checks.lab06.invariants import one_leader
 from labtools.grading.checks.lab06.messages import agrees
-from labtools.grading.checks.lab06.runs import Formed, Killed, Restarted, Sent, number_of, sent
+from labtools.grading.checks.lab06.runs import (
+    Announced,
+    Formed,
+    Killed,
+    Restarted,
+    Sent,
+    number_of,
+    sent,
+)
 from labtools.grading.checks.lab06.server import (
     APPEND,
     VOTE,
@@ -253,12 +262,26 @@ class Cluster:
         return self.leader()
 
     def check_safety(self) -> None:
-        """Raise Unsafe if two servers have printed that they lead one term.
-
-        The invariants judge the calls, but servers that ignore config.conf show nothing else.
-        """
+        """Record the leaders that only printed lines show, for the invariants to judge."""
         reigns = set() if self.relayed else self.printed("leader") & self.elections()
-        for (term, one), (next_term, other) in itertools.pairwise(sorted(reigns)):
-            if term == next_term:
-                seen = f"two leaders in term {term}: the servers {one} and {other}"
-                raise Unsafe("one leader in a term at the most", seen, f"server {other}")
+        for term, leader in sorted(reigns):
+            announced = Announced(term, sender=f"server {leader}")
+            self.scene.record(announced, f"has printed that it leads term {term}")
+        if violation := one_leader(self.scene.history):
+            raise Failed(violation.expected, violation.seen, violation.lane, certain=True)
+
+
+def _clusters(scene: Scene) -> list[Cluster]:
+    """Return a list with a first cluster. If that elects no leader, a batch need not try more."""
+    cluster = Cluster(scene)
+    cluster.settled_leader()
+    return [cluster]
+
+
+def running(scene: Scene) -> Cluster:
+    """Return three servers that run: those of the batch's last check, if it has left them."""
+    clusters = scene.once(_clusters)
+    if sum(server.program.running for server in clusters[-1].servers.values()) < 3:
+        scene.stop_programs()
+        clusters.append(Cluster(scene))
+    return clusters[-1]

@@ -2,9 +2,11 @@
 
 import re
 
-from labtools.author import HOST, Failed, GrpcRelay, Scene, check, require
+from labtools.author import HOST, Failed, GrpcRelay, Program, Scene, check, require
 from labtools.grading.checks.lab06.client import SEPARATORS, Client, Played, start_client
-from labtools.grading.checks.lab06.peers import ME, Lone, yes
+from labtools.grading.checks.lab06.cluster import Cluster
+
+_START_TIME = 10.0  # s
 
 
 @check(
@@ -31,12 +33,12 @@ def client_calls_the_connected_server(scene: Scene) -> None:
     except Failed:
         if not first.calls:
             raise
-        lone = Lone(scene, vote=yes)  # its own server may lay out the reply in another way
-        lone.elect()
-        relay = GrpcRelay(scene, scene.new_port(), lone.server.port, "client", lone.server.lane)
+        cluster = Cluster(scene)  # Its own server may lay out the reply in another way.
+        server = cluster.servers[cluster.settled_leader()[0]]
+        relay = GrpcRelay(scene, scene.new_port(), server.port, "client", server.lane)
         client = Client(scene, relay.port, relay.calls, "getleader")
-        named = lone.server.named_in(client.run("getleader", "GetLeader"))
-        require(named == ME, f"{ME} {HOST}:{lone.server.port}", client.program.tail())
+        named = server.named_in(client.run("getleader", "GetLeader"))
+        require(named == server.id, f"{server.id} {HOST}:{server.port}", client.program.tail())
     client.connect(second.port, second.calls)
     period = scene.random.randint(11, 30)
     client.run(f"suspend {period}", "Suspend", period)
@@ -45,15 +47,21 @@ def client_calls_the_connected_server(scene: Scene) -> None:
 @check(points=2, requirement="R15", milestone=4, name="The client prints its start and its end")
 def client_starts_and_ends(scene: Scene) -> None:
     """The client prints a line at its start and at quit; Ctrl-C gives no traceback."""
-    client = start_client(scene, [scene.new_port()])
-    client.out_stream.cursor = 0
-    client.expect("(?i)The client starts", "The client starts", 3)
+    client = _started(scene)
     client.ask("quit", "(?i)The client ends", "The client ends", 2)
     require(client.ends(3), "quit ends the client", client.tail())
-    client = scene.start_client()
+    client = _started(scene)
     client.press_ctrl_c()
     client.ends(1)
     require("Traceback" not in client.err, "no traceback on Ctrl-C", client.tail())
+
+
+def _started(scene: Scene) -> Program:
+    """Return a client that has printed its first line, however long it takes to start."""
+    client = start_client(scene, [scene.new_port()])
+    client.out_stream.cursor = 0
+    client.expect("(?i)The client starts", "The client starts", _START_TIME)
+    return client
 
 
 @check(points=1, requirement="R15", milestone=4, name="The client names a server that is not there")

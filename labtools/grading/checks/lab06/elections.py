@@ -1,37 +1,46 @@
-"""Lab 6, milestone 3: whole clusters elect their leaders."""
+"""Lab 6: real clusters, for what one server cannot show."""
+
+import time
 
 from labtools.author import Scene, check, pass_time, require, wait
-from labtools.grading.checks.lab06 import trials
-from labtools.grading.checks.lab06.cluster import Cluster
-from labtools.grading.checks.lab06.invariants import (
-    TWO_LEADERS,
-    one_leader,
-)
+from labtools.grading.checks.lab06 import rules
+from labtools.grading.checks.lab06.cluster import Cluster, running
+from labtools.grading.checks.lab06.habits import Habits
+from labtools.grading.checks.lab06.invariants import TWO_LEADERS, one_leader
 from labtools.grading.checks.lab06.server import (
+    APPEND,
+    HEARTBEAT,
     LONGEST,
+    VOTE,
+    described,
+    patience,
+)
+from labtools.grading.checks.lab06.walks import judge
+
+# Faults that one server shows by itself, and that can keep a cluster from its leader.
+_CAUSES = (
+    "one_vote_in_a_term",
+    "higher_term_of_a_leader_is_adopted",
+    "candidate_asks_every_peer",
+    "heartbeats_reset_the_timer",
+    "heartbeats_are_sent_every_50_ms",
+    "leader_steps_down_for_a_higher_term",
+    "five_servers_need_three",
+    "minority_elects_no_leader",
 )
 
 
 @check(
-    points=5,
-    requirement="R10",
+    points=8,
+    requirement="R8",
     milestone=3,
-    name="Never two leaders in a term, whatever is lost",
-    excused_by="new_leader_after_a_death",
-    invariants=[one_leader],
-    outcome=TWO_LEADERS,
+    name="Three servers elect one leader",
+    batch="cluster",
+    excused_by=_CAUSES,
 )
-def never_two_leaders_in_a_term(scene: Scene) -> None:
-    """No term has two leaders, also when two candidates compete and calls are lost."""
-    cluster = Cluster(scene)
-    trials.shake_elections(cluster, rounds=2)
-    cluster.check_safety()
-
-
-@check(points=8, requirement="R8", milestone=3, name="Three servers elect one leader")
 def one_leader_is_elected(scene: Scene) -> None:
     """A candidate with the votes of more than half of all servers leads."""
-    cluster = Cluster(scene)
+    cluster = running(scene)
     leader, _ = cluster.settled_leader()
     cluster.check_safety()
     if cluster.relayed:
@@ -39,10 +48,17 @@ def one_leader_is_elected(scene: Scene) -> None:
         require(won, "a leader has won the vote of a peer", f"server {leader} leads without one")
 
 
-@check(points=4, requirement="R9", milestone=3, name="A leader stays, and so does its term")
+@check(
+    points=4,
+    requirement="R9",
+    milestone=3,
+    name="A leader stays, and so does its term",
+    batch="cluster",
+    excused_by=_CAUSES,
+)
 def leader_stays(scene: Scene) -> None:
     """While all servers run, heartbeats prevent further elections."""
-    cluster = Cluster(scene)
+    cluster = running(scene)
     leader, term = cluster.settled_leader()
     scene.note_step("watch for 2 s")
     pass_time(2)
@@ -51,33 +67,115 @@ def leader_stays(scene: Scene) -> None:
     require(not later, expected, f"elections: {', '.join(later)}")
 
 
-@check(points=5, requirement="R10", milestone=3, name="A leader that ends is replaced")
+@check(
+    points=5,
+    requirement="R10",
+    milestone=3,
+    name="Never two leaders in a term, whatever is lost",
+    outcome=TWO_LEADERS,
+    invariants=[one_leader],
+    batch="cluster",
+    excused_by=[*_CAUSES, "new_leader_after_a_death"],
+)
+def never_two_leaders_in_a_term(scene: Scene) -> None:
+    """No term has two leaders, also when two candidates compete and calls are lost."""
+    cluster = running(scene)
+    shake_elections(cluster, rounds=2)
+    cluster.check_safety()
+
+
+def shake_elections(cluster: Cluster, rounds: int) -> None:
+    """Let two candidates meet in a term, so often in each way; then wait for a leader."""
+    network = cluster.scene.network
+    moves = [cluster.contest, cluster.split] * rounds
+    cluster.scene.random.shuffle(moves)
+    for turn, move in enumerate(moves):
+        leader, term = cluster.settled_leader()
+        if not cluster.relayed:
+            cluster.servers[leader].suspend(1)
+            cluster.leader(above=term)
+            continue
+        if turn >= rounds:
+            network.disturb(duplicate=0.5, delay=0.05)
+        move(leader, term)
+        pass_time(4 * HEARTBEAT)  # a second leader shows in its heartbeats
+        cluster.heal()
+    cluster.settled_leader()
+
+
+@check(
+    points=5,
+    requirement="R10",
+    milestone=3,
+    name="A leader that ends is replaced",
+    batch="cluster",
+    excused_by=_CAUSES,
+)
 def new_leader_after_a_death(scene: Scene) -> None:
     """As long as a majority runs, it replaces a leader that is gone."""
-    cluster = Cluster(scene)
+    cluster = running(scene)
     leader, term = cluster.settled_leader()
     cluster.kill(leader)
     cluster.leader(above=term)
 
 
-@check(points=1, requirement="R10", milestone=3, name="Clusters of one and of five elect a leader")
+@check(
+    points=3,
+    requirement="R12",
+    milestone=4,
+    name="A suspended leader is replaced and becomes a follower",
+    excused_by=[*_CAUSES, "new_leader_after_a_death", "suspended_server_is_silent"],
+)
+def new_leader_after_a_suspension(scene: Scene) -> None:
+    """The others replace a sleeping leader, which joins their term when it wakes."""
+    cluster = Cluster(scene)
+    old, term = cluster.settled_leader()
+    period = max(2, int(patience(scene) / 2))
+    wakes = time.perf_counter() + period
+    cluster.servers[old].suspend(period)
+    cluster.leader(cluster.others(old), above=term, timeout=period)
+    # On a busy machine a chance election would depose it, whatever it makes of the heartbeats.
+    vote, lane = described(scene, VOTE), f"server {old}"
+    scene.network.lose(
+        lambda call: call.receiver == lane and call.method is vote, f"RequestVote to {lane} is lost"
+    )
+    pass_time(max(0, wakes - time.perf_counter()))
+
+    def has_given_up() -> bool:
+        begun = time.perf_counter()
+        pass_time(LONGEST)
+        senders = {beat.sender for beat in cluster.sent(APPEND, begun)}
+        return cluster.servers[old].term() > term and len(senders) <= 1
+
+    with scene.essential():
+        cluster.until(has_given_up, f"server {old} follows the new leader after its sleep")
+
+
+@check(
+    points=1,
+    requirement="R10",
+    milestone=3,
+    name="Clusters of one and of five elect a leader",
+    batch="walk",
+    excused_by=["address_comes_from_the_config", "new_leader_after_a_death"],
+)
 def clusters_of_one_and_five_elect(scene: Scene) -> None:
     """Three running servers of five elect a leader, and the only server of a cluster elects
     itself.
     """
-    cluster = Cluster(scene, 5)
-    leader, term = cluster.settled_leader()
-    cluster.kill(leader, cluster.others(leader)[0])
-    cluster.leader(above=term)
-    prints_states = wait(lambda: cluster.printed("leader"), timeout=0.1)
-    cluster.kill(*cluster.others())
+    judge(scene, rules.LEADS, rules.BARE_MAJORITY)
+    is_read = not scene.known(Habits).fixed_port
+    require(
+        is_read, "the size of the cluster comes from config.conf", "it is built in", certain=True
+    )
     alone = Cluster(scene, 1)
 
-    def leads() -> bool:  # it has no peer to send heartbeats to, but its term stands still
-        if prints_states:
-            return bool(alone.printed("leader"))
+    def leads() -> bool:  # It has no peer to send heartbeats to, but its term stands still.
+        if wait(lambda: alone.printed("leader"), timeout=LONGEST):
+            return True
         before = alone.servers[0].term()
         pass_time(3 * LONGEST)
-        return 0 < before == alone.servers[0].term()
+        return 0 < before == alone.servers[0].term() and not alone.printed("candidate")
 
     alone.until(leads, "the only server of a cluster elects itself")
+    alone.kill(0)

@@ -2,21 +2,12 @@
 
 from labtools.author import HOST, Scene, check, require
 from labtools.grading.checks.habits import CommandLines
-from labtools.grading.checks.lab06 import trials
+from labtools.grading.checks.lab06 import rules
 from labtools.grading.checks.lab06.habits import Habits
-from labtools.grading.checks.lab06.invariants import (
-    OLD_TERM,
-    TWO_LEADERS,
-    no_way_back,
-    one_vote,
-)
-from labtools.grading.checks.lab06.peers import Lone
-from labtools.grading.checks.lab06.server import (
-    APPEND,
-    VOTE,
-    Server,
-    choose_ports,
-)
+from labtools.grading.checks.lab06.invariants import OLD_TERM, TWO_LEADERS
+from labtools.grading.checks.lab06.server import Server, choose_ports
+from labtools.grading.checks.lab06.steps import ME
+from labtools.grading.checks.lab06.walks import judge
 
 
 @check(
@@ -24,15 +15,12 @@ from labtools.grading.checks.lab06.server import (
     requirement="R4",
     milestone=1,
     name="A server votes once in a term",
-    invariants=[one_vote],
     outcome=TWO_LEADERS,
+    batch="walk",
 )
 def one_vote_in_a_term(scene: Scene) -> None:
     """The first candidate of a term gets the vote, and no other does."""
-    lone = Lone(scene)
-    trials.ask_for_a_second_vote(lone)
-    if scene.known(Habits).asks_for_votes:  # at milestone 1 it does not yet
-        trials.ask_a_candidate_for_its_vote(lone)
+    judge(scene, rules.ONE_VOTE)
 
 
 @check(points=2, requirement="R1", milestone=1, name="A server takes its address from config.conf")
@@ -55,7 +43,8 @@ def address_comes_from_the_config(scene: Scene) -> None:
 )
 def server_tells_where_it_starts(scene: Scene) -> None:
     """A server first prints its address, and is a follower of term 0."""
-    server = Lone(scene).server
+    server = Server(scene, ME, choose_ports(scene, 3))
+    server.wait()
     address = f"{HOST}:{server.port}"
     with scene.essential():
         line = rf"(?i)server (starts|is started) at:? {address}\b"
@@ -71,28 +60,35 @@ def server_tells_where_it_starts(scene: Scene) -> None:
     requirement="R3",
     milestone=1,
     name="A request of an older term is refused",
-    excused_by="replies_have_term_and_result",
-    invariants=[no_way_back],
     outcome=OLD_TERM,
+    batch="walk",
 )
 def old_terms_are_refused(scene: Scene) -> None:
-    """A request with a lower term gets False and the server's own term."""
-    with scene.essential():
-        term, replies = trials.send_an_old_term(Lone(scene))
-    for name, own in replies.items():
-        expected = f"the refusal of {name} has the server's own term, {term} or more"
-        require(own is not None, expected, "it has no term", certain=True)
-        with scene.essential():
-            require((own or 0) >= term, expected, own, certain=True)
+    """A request with a lower term changes nothing, and gets False and the server's own term."""
+    judge(scene, rules.STALE)
 
 
-@check(points=2, requirement="R5", milestone=1, name="Replies carry the new term and the result")
+@check(
+    points=4,
+    requirement="R3",
+    milestone=1,
+    name="A higher term in a request is adopted",
+    batch="walk",
+)
+def higher_term_of_a_leader_is_adopted(scene: Scene) -> None:
+    """A higher term in a request becomes the server's term."""
+    judge(scene, rules.ADOPTS)
+
+
+@check(
+    points=2,
+    requirement="R5",
+    milestone=1,
+    name="Replies carry the new term and the result",
+    batch="walk",
+)
 def replies_have_term_and_result(scene: Scene) -> None:
-    """A heartbeat of the same or a higher term gets True; a reply has the term that holds after
-    the request.
+    """A heartbeat of the same or a higher term gets True, and makes a candidate a follower; a
+    reply has the term that holds after the request.
     """
-    lone = Lone(scene)
-    term = lone.lead(lone.win_vote(lone.next_term()) + 10) + 10
-    for name in (VOTE, APPEND):
-        reply = lone.call(name, term, 2)
-        require(reply == (term, True), f"{name}({term}, 2) returns {term}, True", reply)
+    judge(scene, rules.FOLLOWS, rules.TELLS_TERM)

@@ -2,12 +2,17 @@
 
 import contextlib
 
-from labtools.author import Failed, Scene, failure, wait
-from labtools.grading.checks.lab06 import timer
+from labtools.author import Failed, Scene, failure
 from labtools.grading.checks.lab06.client import start_client
+from labtools.grading.checks.lab06.driver import Driver
 from labtools.grading.checks.lab06.habits import ELECTION_TIME, SERVER, Habits
-from labtools.grading.checks.lab06.peers import ME, Lone
-from labtools.grading.checks.lab06.server import HEARTBEAT, LONGEST, VOTE
+from labtools.grading.checks.lab06.link import Peers
+from labtools.grading.checks.lab06.messages import numbers
+from labtools.grading.checks.lab06.model import State
+from labtools.grading.checks.lab06.steps import ME, AppendEntries, RequestVote, Timeout, Votes
+from labtools.grading.checks.lab06.timeouts import Stopwatch
+
+_EMPTY_LOGS = (0, 0), (-1, -1), (0, -1), (-1, 0)  # the index and the term; some count from -1
 
 
 def gate(scene: Scene) -> None:
@@ -21,51 +26,66 @@ def gate(scene: Scene) -> None:
 
 def _observe(scene: Scene) -> None:
     """Start a server, and note how soon it stands for election."""
-    lone, habits = _start(scene), scene.known(Habits)
-    if _stands(lone, 1.5):
-        habits.asks_for_votes, habits.patience = True, ELECTION_TIME / 2
-    elif lone.server.attempt(VOTE, 1, 0) is not None:
-        habits.asks_for_votes = bool(habits.fixed_port) and _stands(lone, ELECTION_TIME)
-    elif not failure("", "", lone.server.program).certain and _stands(lone, ELECTION_TIME):
-        habits.asks_for_votes = habits.starts_late = True
-        scene.remark("A server answers only some time after its start. The tests wait for that.")
-    else:  # there is nothing to wait for
-        habits.patience = 1.5
-    if lone.sent(VOTE):
-        with contextlib.suppress(Failed):  # what does not work leaves no habit to follow
-            _observe_elections(lone, habits)
+    watch, habits = _start(scene), scene.known(Habits)
+    driver, program = watch.driver, watch.peers.server.program
+    with contextlib.suppress(Failed):  # What does not work leaves no habit to follow.
+        if _stands(driver, 1.5):
+            habits.asks_for_votes, habits.patience = True, ELECTION_TIME / 2
+        elif not driver.take(RequestVote(1, 0)).error:
+            habits.asks_for_votes = bool(habits.fixed_port) and _stands(driver, ELECTION_TIME)
+        elif not failure("", "", program).certain and _stands(driver, ELECTION_TIME):
+            habits.asks_for_votes = habits.starts_late = True
+            scene.remark(
+                "A server answers only some time after its start. The tests wait for that."
+            )
+        else:  # There is nothing to wait for.
+            habits.patience = 1.5
+        if habits.asks_for_votes:
+            _observe_elections(watch, habits)
+        _observe_empty_log(driver, habits)
 
 
-def _start(scene: Scene) -> Lone:
+def _start(scene: Scene) -> Stopwatch:
+    watch = Stopwatch(scene, Peers(scene))
     try:
-        lone = Lone(scene)
+        watch.driver.start(State(3))
     except Failed as failed:
         # A server that keeps running has taken its arguments, so others would not help.
         failed.certain |= any(program.running for program in scene.programs)
         raise
-    if lone.server.port in (ports := lone.server.wait()):
-        return lone
-    lone.server.program.stop()
-    scene.known(Habits).fixed_port = min(ports) - ME
-    return Lone(scene)
+    if watch.peers.server.port not in (ports := watch.peers.listens_on):
+        scene.stop_programs()
+        watch.peers.stop()
+        scene.known(Habits).fixed_port = min(ports) - ME
+        watch = Stopwatch(scene, Peers(scene))
+        watch.driver.start(State(3))
+    return watch
 
 
-def _stands(lone: Lone, timeout: float) -> bool:
+def _stands(driver: Driver, patience: float) -> bool:
     """Tell whether it asks for votes in time."""
-    with contextlib.suppress(Failed):
-        lone.election(timeout=timeout)
-    return bool(lone.sent(VOTE))
+    driver.patience = patience
+    return bool(driver.take(Timeout()).calls(RequestVote))
 
 
-def _observe_elections(lone: Lone, habits: Habits) -> None:
+def _observe_elections(watch: Stopwatch, habits: Habits) -> None:
     """Note what would fail many tests: refusals that count as votes, and a slow timer."""
-    if wait(lone.has_led, timeout=LONGEST + HEARTBEAT):  # some count when their timer has run out
+    driver = watch.driver
+    if (end := tuple(numbers(watch.peers.calls[0].requests[0])[2:4])) in _EMPTY_LOGS:
+        habits.empty_ballot = end[0], end[1]
+    seen = driver.take(Votes(term := driver.term, refused=driver.peers, may_lead=True))
+    driver.patience = ELECTION_TIME
+    if seen.calls(AppendEntries):
         habits.counts_refusals = True
-        lone.server.program.stop()
-        lone.start()
-        try:
-            lone.elect(timeout=2)
-        except Failed:
-            habits.counts_only_refusals = True
-    elif (span := timer.measure(lone)) > 2 * LONGEST:
-        habits.patience = min(max(ELECTION_TIME, 8 * span), 3 * ELECTION_TIME)
+        watch.start()
+        seen = driver.take(Votes(driver.term, driver.peers, may_lead=True))
+        habits.counts_only_refusals = not seen.calls(AppendEntries)
+    elif driver.term == term:
+        habits.patience = min(max(habits.patience, 8 * watch.measure()), 3 * ELECTION_TIME)
+
+
+def _observe_empty_log(driver: Driver, habits: Habits) -> None:
+    for habits.empty_heartbeat in (*_EMPTY_LOGS, _EMPTY_LOGS[0]):
+        seen = driver.take(AppendEntries(driver.term + 2, 0))
+        if seen.reply and seen.reply.result:
+            return

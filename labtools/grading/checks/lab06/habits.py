@@ -27,3 +27,6 @@ class Habits:
     starts_late: bool = False  # it listens for some time before it answers
     counts_refusals: bool = False  # as votes
     counts_only_refusals: bool = False
+    # The index and the term that stand for an empty log, if the messages have such fields.
+    empty_ballot: tuple[int, int] = (0, 0)
+    empty_heartbeat: tuple[int, int] = (0, 0)

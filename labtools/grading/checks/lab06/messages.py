@@ -24,23 +24,32 @@ def _slots(message: Message) -> Iterator[Slot]:
             yield from _slots(value)
 
 
-def _places(message: Message) -> list[Slot]:
-    """Return the slots that may hold a number, the term first."""
+def places(message: Message) -> list[Slot]:
+    """Return the slots that may hold a number, in the task's order as far as their names tell."""
     slots = [slot for slot in _slots(message) if slot[1].type != FieldDescriptor.TYPE_BOOL]
-    if ["term" in field.name.lower() for _, field in slots[:2]] == [False, True]:
+
+    def are(word: str, place: int) -> list[bool]:
+        return [word in field.name.lower() for _, field in slots[place : place + 2]]
+
+    if are("term", 0) == [False, True]:
         slots[:2] = slots[1], slots[0]
+    if named := [slot for slot in slots[2:] if "commit" in slot[1].name.lower()][:1]:
+        slots = [slot for slot in slots if slot[1] is not named[0][1]]
+        slots[4:4] = named
+    if are("term", 2) == [True, False]:
+        slots[2:4] = slots[3], slots[2]
     return slots
 
 
 def numbers(message: Message) -> list[int]:
     """Return the numbers of a message, the term first."""
-    texts = (str(getattr(holder, field.name)) for holder, field in _places(message))
+    texts = (str(getattr(holder, field.name)) for holder, field in places(message))
     return [int(text) for text in texts if re.fullmatch(r"-?\d+", text)]
 
 
 def renumber(message: Message, changes: Mapping[int, int]) -> None:
     """Set the numbers at these places, as far as the message has them."""
-    for place, (holder, field) in enumerate(_places(message)):
+    for place, (holder, field) in enumerate(places(message)):
         if (value := changes.get(place)) is None:
             continue
         if field.type == field.TYPE_STRING:
@@ -79,7 +88,7 @@ def stated_result(reply: Message | None) -> bool | None:
 
 def stated_term(message: Message | None) -> int | None:
     """Return the first number of a message, if the name of its field says that it is a term."""
-    for holder, field in _places(message)[:1] if message else ():
+    for holder, field in places(message)[:1] if message else ():
         if "term" in field.name.lower() and (text := str(getattr(holder, field.name))).isdecimal():
             return int(text)
     return None

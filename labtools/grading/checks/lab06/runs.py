@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from google.protobuf.descriptor import MethodDescriptor
 
-from labtools.author import Call, History, Record, Unsafe
+from labtools.author import Call, History, NothingToJudge, Record, Unsafe
 from labtools.grading.checks.lab06.messages import numbers, stated_result, stated_term
 from labtools.grading.checks.lab06.server import APPEND, VOTE
 
@@ -41,6 +41,14 @@ class Restarted(Record):
 class Killed(Record):
     """The server in the lane `sender` has ended, so no later call reaches it."""
 
+    time: float = field(default_factory=time.perf_counter)
+
+
+@dataclass(eq=False)
+class Announced(Record):
+    """The server in the lane `sender`, whose calls are not relayed, has printed that it leads."""
+
+    term: int
     time: float = field(default_factory=time.perf_counter)
 
 
@@ -103,6 +111,7 @@ class Run:
         calls = (call for call in history.of(Call) if formed.time <= call.began < end)
         self.calls = [_as_of(call, end, deaths) for call in calls]
         self.end = end
+        self.announced = [it for it in history.of(Announced) if formed.time < it.time < end]
         between = [call for call in self.calls if self.names.get(call.method) in (VOTE, APPEND)]
         self.is_readable = all(_read(call) for call in between if is_student(call.sender))
         read = [it for it in map(_read, between) if it]
@@ -140,11 +149,21 @@ def runs(history: History) -> list[Run]:
     return [run for run in found if run.is_readable]
 
 
-def invariant(rule: Callable[[Run], Iterator[Unsafe]]) -> Callable[[History], Unsafe | None]:
-    """Turn a function that yields the violations in a run into an invariant of a history."""
+def invariant(
+    rule: Callable[[Run], Iterator[Unsafe | None]],
+) -> Callable[[History], Unsafe | NothingToJudge | None]:
+    """Turn a function of a run into an invariant of a history.
+
+    The function yields each violation, and None for what it has found right.
+    """
 
     @functools.wraps(rule)
-    def first_violation(history: History) -> Unsafe | None:
-        return next((violation for run in runs(history) for violation in rule(run)), None)
+    def first_violation(history: History) -> Unsafe | NothingToJudge | None:
+        verdict: NothingToJudge | None = NothingToJudge()
+        for violation in (found for run in runs(history) for found in rule(run)):
+            if violation:
+                return violation
+            verdict = None
+        return verdict
 
     return first_violation

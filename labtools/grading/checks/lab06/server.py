@@ -20,7 +20,7 @@ HEARTBEAT = 0.050  # s
 SHORTEST, LONGEST = 0.150, 0.300  # s, of an election timeout
 CALL_TIME = 3.0  # s
 RPCS = {  # by the task's name: what a submission's name for it contains
-    "RequestVote": "vote",
+    "RequestVote": "(?<!pre)vote",
     "AppendEntries": "append|heartbeat",
     "GetLeader": "leader",
     "Suspend": "suspend|sleep",

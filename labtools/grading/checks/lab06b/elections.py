@@ -1,12 +1,19 @@
 """Lab 6b, milestone 1: the elections of lab 6."""
 
 from labtools.author import Scene, check
-from labtools.grading.checks.lab06 import trials
+from labtools.grading.checks.lab06 import rules
 from labtools.grading.checks.lab06.cluster import Cluster
-from labtools.grading.checks.lab06.habits import Habits
-from labtools.grading.checks.lab06.invariants import ELECTIONS, TWO_LEADERS
-from labtools.grading.checks.lab06.peers import Lone
-from labtools.grading.checks.lab06.server import APPEND
+from labtools.grading.checks.lab06.elections import shake_elections
+from labtools.grading.checks.lab06.invariants import TWO_LEADERS, one_leader
+from labtools.grading.checks.lab06b.walks import election_walk
+
+_RULES = (
+    *(rules.ONE_VOTE, rules.FOLLOWS, rules.TELLS_TERM, rules.STALE),
+    *(rules.ADOPTS, rules.ADOPTS_FROM_REPLY, rules.STEPS_DOWN),
+    *(rules.STANDS, rules.HEARTBEAT_RESETS, rules.VOTE_RESETS, rules.HEARTBEATS),
+    *(rules.LEADS, rules.BARE_MAJORITY, rules.MAJORITY, rules.MINORITY, rules.LATE_VOTES),
+    *(rules.NAMES_LEADER, rules.NAMES_VOTE),
+)
 
 
 @check(
@@ -14,31 +21,26 @@ from labtools.grading.checks.lab06.server import APPEND
     requirement="R1",
     milestone=1,
     name="Votes and terms keep the rules of lab 6",
-    invariants=ELECTIONS,
     outcome=TWO_LEADERS,
 )
 def elections_keep_their_rules(scene: Scene) -> None:
-    """A server votes once in a term and refuses older terms; a leader needs a majority of its own
-    term, and steps down for a higher one.
-    """
-    lone = Lone(scene)
-    trials.ask_for_a_second_vote(lone)
-    trials.send_an_old_term(lone)
-    trials.ask_a_candidate_for_its_vote(lone)
-    trials.vote_late(lone)
-    trials.depose(lone, trials.elect_narrowly(lone), APPEND)
-    lone.server.program.stop()
-    if not scene.known(Habits).fixed_port:
-        trials.give_too_few_votes(scene, 4)
+    """Votes, terms, the timer's resets, heartbeats and GetLeader are as in lab 6."""
+    election_walk(scene).require(*_RULES)
 
 
 @check(
-    points=4, requirement="R1", milestone=1, name="A leader is elected, and replaced when it ends"
+    points=4,
+    requirement="R1",
+    milestone=1,
+    name="A leader is elected, and replaced when it ends",
+    invariants=[one_leader],
+    outcome=TWO_LEADERS,
+    excused_by=elections_keep_their_rules,
 )
 def leader_is_elected_and_replaced(scene: Scene) -> None:
     """Elections work as in lab 6."""
     cluster = Cluster(scene)
-    trials.shake_elections(cluster, rounds=1)
+    shake_elections(cluster, rounds=1)
     cluster.check_safety()
     leader, term = cluster.leader()
     cluster.kill(leader)

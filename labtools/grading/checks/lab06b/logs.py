@@ -113,8 +113,7 @@ class Logs:
         self.end = min([run.end, *self._elections_by_index()])
         self.appends = [it for it in self.appends if it.sent.call.began < self.end]
         between = {run.names.get(call.method) for call in run.calls if is_student(call.sender)}
-        # With a call that the task does not have, such as for a snapshot, entries travel unseen.
-        self.is_readable = None not in between and any(it.writes for it in self.appends)
+        self.is_readable = any(it.writes for it in self.appends)
         # A server that passes GetVal on does not show its own store.
         self.reads = [] if "GetVal" in between else self._reads()
         for write in self.writes:

@@ -31,7 +31,9 @@ def picture(logs: Logs, time: float, *marked: Write | Entry) -> RowsPicture | No
             else Box("?")
             for entry in entries
         ]
-    return RowsPicture(_CAPTION, rows)
+    # The calls may not show the entry in question, and logs without it would mislead.
+    is_shown = any(box.marked for row in rows.values() for box in row)
+    return RowsPicture(_CAPTION, rows) if is_shown else None
 
 
 def _replay(logs: Logs, server: int, time: float) -> tuple[_Log, int]:

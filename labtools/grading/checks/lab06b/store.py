@@ -4,12 +4,13 @@ import contextlib
 import string
 from collections.abc import Iterable, Iterator
 
+from google.protobuf.message import Message
+
 from labtools.author import Call, Failed, Scene, require, wait
-from labtools.grading.checks.lab06.cluster import Cluster
-from labtools.grading.checks.lab06.habits import Habits
+from labtools.grading.checks.lab06.cluster import running
 from labtools.grading.checks.lab06.messages import agrees
 from labtools.grading.checks.lab06.runs import Sent, runs
-from labtools.grading.checks.lab06.server import APPEND, HEARTBEAT, VOTE, Server, described
+from labtools.grading.checks.lab06.server import APPEND, VOTE, Server, described
 from labtools.grading.checks.lab06b.logs import Logs
 from labtools.grading.checks.layouts import flat, show, unfold
 
@@ -18,8 +19,16 @@ BY_INDEX = (
     "RequestVote compares the last index first. That is accepted, but it can elect a leader"
     " that lacks committed entries: Raft compares the last term first (section 5.4.1)."
 )
-# A check that changes the leader and repairs a log cannot pass without what these are about.
-CHANGE_OF_LEADER = "leader_is_elected_and_replaced", "majority_is_enough", "lagging_log_is_repaired"
+# What one server shows by itself. A cluster needs all of it, so each of these excuses its checks.
+CAUSES = (
+    *("elections_keep_their_rules", "value_is_set_and_read", "followers_apply_in_order"),
+    *("majority_is_enough", "waiting_entries_are_committed_later", "lagging_log_is_repaired"),
+    *("no_commit_without_a_majority", "reply_counts_only_for_what_was_sent"),
+    *("true_means_committed", "earlier_terms_are_not_counted", "no_vote_for_a_shorter_log"),
+    *("follower_refuses_a_gap", "follower_compares_the_previous_term"),
+    *("repeated_request_deletes_nothing", "conflicting_entries_are_replaced"),
+    "follower_commits_only_confirmed_entries",
+)
 Pair = tuple[str, int | str]
 
 
@@ -32,10 +41,15 @@ def pair(scene: Scene) -> tuple[str, int]:
 def value_at(server: Server, key: str) -> str | None:
     """Return the value that a server has for a key."""
     reply = server.attempt("GetVal", key, timeout=1)
-    values = [] if reply is None else flat(unfold(reply))
-    if not next((value for value in values if isinstance(value, bool)), True):
-        return None
-    return next((str(v) for v in values if not isinstance(v, bool) and v and v != "None"), None)
+    return None if reply is None else value_in(reply) or None
+
+
+def value_in(reply: Message) -> str | None:
+    """Return the value in a reply of GetVal; it is empty for True without a value."""
+    values = flat(unfold(reply))
+    flags = [value for value in values if isinstance(value, bool)]
+    texts = (str(it) for it in values if not isinstance(it, bool) and it and it != "None")
+    return next(texts, "" if flags else None) if all(flags[:1]) else None
 
 
 def carries(call: Call, key: str) -> bool:
@@ -43,23 +57,14 @@ def carries(call: Call, key: str) -> bool:
     return any(key.encode() in request.SerializeToString() for request in call.requests)
 
 
-class NoSuccessor(Failed):
-    """The servers that are left elect no leader."""
-
-
-class Store:
+class StoreCluster:
     """A cluster that has elected its leader."""
 
-    def __init__(self, scene: Scene, size: int = 3) -> None:
+    def __init__(self, scene: Scene) -> None:
         with scene.essential():
             described(scene, "SetVal")
-        self.scene, self.cluster = scene, Cluster(scene, size)
+        self.scene, self.cluster = scene, running(scene)
         self.follow_the_leader()
-
-    @classmethod
-    def small(cls, scene: Scene) -> "Store":
-        """Return a leader with one follower, which starts sooner; two if the size is built in."""
-        return cls(scene, 3 if scene.known(Habits).fixed_port else 2)
 
     # Leaders
 
@@ -72,29 +77,12 @@ class Store:
         self.leader, self.term = self.cluster.leader(among)
         self.followers = [i for i in among if i != self.leader]
 
-    def await_successor(self) -> None:
-        """Wait until one of the followers leads."""
-        try:
-            leader, self.term = self.cluster.leader(self.followers, above=self.term)
-        except Failed as failure:
-            raise NoSuccessor(failure.expected, failure.seen) from None
-        self.leader, self.followers = leader, [i for i in self.followers if i != leader]
-
     def elect(self, candidate: int, voter: int) -> None:
         """Make a server the leader whose log is as new as the voter's; see Cluster.favour."""
         term = self.cluster.favour(candidate, [voter])
         expected = f"server {voter} votes for server {candidate}, whose log is as new as its own"
         require(term, expected, "it refuses")
         self.leader, self.term, self.followers = candidate, term or 0, [voter]
-
-    def check_leads(self, since: float) -> None:
-        """Raise Failed if the leader had been deposed by then: its refusals prove nothing."""
-        if self.cluster.relayed:
-            self.cluster.until(
-                lambda: any(it.sender == self.leader for it in self.cluster.sent(APPEND, since)),
-                f"server {self.leader} goes on sending heartbeats",
-                1,
-            )
 
     def bar(self, candidate: int) -> None:
         """Keep a server from being elected, whatever the others think of its log.
@@ -136,14 +124,6 @@ class Store:
         self.expect([self.leader], key, value)
         return key
 
-    def propose(self, count: int = 1) -> list[Pair]:
-        """Make new writes at the leader; wait only until it sends them, if it does that soon."""
-        pairs: list[Pair] = [pair(self.scene) for _ in range(count)]
-        for each in pairs:
-            self.cluster.servers[self.leader].launch("SetVal", *each)
-        wait(lambda: all(self.carriers(key) for key, _ in pairs), timeout=3 * HEARTBEAT)
-        return pairs
-
     def carriers(self, key: str) -> list[Sent]:
         """Return the AppendEntries that have carried a key."""
         return [it for it in self.cluster.sent(APPEND) if carries(it.call, key)]
@@ -154,16 +134,6 @@ class Store:
         is_seen = self.carriers if self.cluster.relayed else lambda key: value_at(last, key)
         expected = f"AppendEntries carries an entry for {keys[0]}"
         self.cluster.until(lambda: any(is_seen(key) for key in keys), expected, APPLY_TIME)
-
-    def await_heartbeat(self, key: str) -> None:
-        """Give the leader time for an accepted request to a follower after the last with a key."""
-
-        def is_past() -> bool:
-            beats = [it for it in self.cluster.sent(APPEND) if it.receiver == self.followers[0]]
-            taken = [it.call for it in beats if agrees(it.call.reply)]
-            return bool(taken) and not carries(taken[-1], key)
-
-        wait(is_past, timeout=6 * HEARTBEAT)
 
     # Reads
 

@@ -1,38 +1,43 @@
 """Lab 6b, milestone 4: forwarding, and the client."""
 
 import re
-import time
 
 from labtools.author import Scene, check, require
 from labtools.grading.checks.lab06.client import Client, Played
-from labtools.grading.checks.lab06.messages import agrees
-from labtools.grading.checks.lab06.peers import Lone
-from labtools.grading.checks.lab06b.store import (
-    Store,
-    pair,
+from labtools.grading.checks.lab06b import rules
+from labtools.grading.checks.lab06b.invariants import LOSS
+from labtools.grading.checks.lab06b.store import CAUSES, StoreCluster, pair
+from labtools.grading.checks.lab06b.walks import judge
+
+
+@check(
+    points=6,
+    requirement="R11",
+    milestone=4,
+    name="A follower passes SetVal on to the leader",
+    batch="cluster",
+    excused_by=CAUSES,
 )
-from labtools.grading.checks.layouts import show
-
-
-@check(points=6, requirement="R11", milestone=4, name="A follower passes SetVal on to the leader")
 def follower_forwards_setval(scene: Scene) -> None:
     """A follower forwards SetVal, and returns the leader's result."""
-    store = Store.small(scene)
+    store = StoreCluster(scene)
     for follower in store.followers:
         store.set_and_read(*pair(scene), at=follower)
 
 
-@check(points=2, requirement="R11", milestone=4, name="SetVal does not succeed without a leader")
+@check(
+    points=2,
+    requirement="R11",
+    milestone=4,
+    name="SetVal does not succeed without a leader",
+    batch="walk",
+    outcome=LOSS,
+)
 def setval_fails_without_a_leader(scene: Scene) -> None:
-    """A server that knows no leader returns False, or waits for one."""
-    lone = Lone(scene)
-    lone.election()
-    key, value = pair(scene)
-    begun = time.perf_counter()
-    reply = lone.server.attempt("SetVal", key, value, timeout=1)
-    is_refused = time.perf_counter() > begun + 0.9 if reply is None else not agrees(reply)
-    seen = lone.server.program.tail() if reply is None else show(reply)
-    require(is_refused, "SetVal returns False, or waits for a leader", seen)
+    """A server that knows no leader returns False, or waits for one; a follower returns False if
+    its leader does.
+    """
+    judge(scene, rules.ONLY_THE_LEADER)
 
 
 @check(points=5, requirement="R12", milestone=4, name="The client has setval and getval")

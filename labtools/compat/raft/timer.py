@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable
 
 from labtools.author import pass_time
-from labtools.grading.checks.lab06.peers import Lone
+from labtools.compat.raft.peers import Lone
 from labtools.grading.checks.lab06.server import APPEND, HEARTBEAT, VOTE
 
 TICK = time.get_clock_info("monotonic").resolution  # of the server's clock: 16 ms on Windows

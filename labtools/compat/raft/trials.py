@@ -3,9 +3,8 @@
 import time
 
 from labtools.author import Scene, pass_time, require, wait
-from labtools.grading.checks.lab06.cluster import Cluster
+from labtools.compat.raft.peers import Lone, no
 from labtools.grading.checks.lab06.messages import agrees
-from labtools.grading.checks.lab06.peers import Lone, no
 from labtools.grading.checks.lab06.runs import Sent
 from labtools.grading.checks.lab06.server import APPEND, HEARTBEAT, LONGEST, VOTE
 
@@ -133,22 +132,3 @@ def depose(lone: Lone, term: int, name: str) -> None:
     term += lone.scene.random.randint(1, 500)
     lone.attempt(name, term, 0)
     lone.check_steps_down(f"{name}({term}, 0)")
-
-
-def shake_elections(cluster: Cluster, rounds: int) -> None:
-    """Let two candidates meet in a term, so often in each way; then wait for a leader."""
-    network = cluster.scene.network
-    moves = [cluster.contest, cluster.split] * rounds
-    cluster.scene.random.shuffle(moves)
-    for turn, move in enumerate(moves):
-        leader, term = cluster.settled_leader()
-        if not cluster.relayed:
-            cluster.servers[leader].suspend(1)
-            cluster.leader(above=term)
-            continue
-        if turn >= rounds:
-            network.disturb(duplicate=0.5, delay=0.05)
-        move(leader, term)
-        pass_time(4 * HEARTBEAT)  # a second leader shows in its heartbeats
-        cluster.heal()
-    cluster.settled_leader()

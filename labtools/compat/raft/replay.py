@@ -5,9 +5,9 @@ import copy
 from google.protobuf.message import Message
 
 from labtools.author import Scene, require
+from labtools.compat.raft.store import Store
 from labtools.grading.checks.lab06.messages import agrees, numbers, renumber
 from labtools.grading.checks.lab06.server import APPEND
-from labtools.grading.checks.lab06b.store import Store
 from labtools.grading.checks.layouts import show
 
 TERM, PREVIOUS_TERM, COMMIT = 0, 3, 4  # places among the numbers of an AppendEntries

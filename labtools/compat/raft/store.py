@@ -1,0 +1,64 @@
+"""The key-value cluster of version 1.2.0, of any size and with the steps of its schedules."""
+
+from labtools.author import Failed, Scene, wait
+from labtools.grading.checks.lab06.cluster import Cluster
+from labtools.grading.checks.lab06.habits import Habits
+from labtools.grading.checks.lab06.messages import agrees
+from labtools.grading.checks.lab06.server import APPEND, HEARTBEAT, described
+from labtools.grading.checks.lab06b.store import Pair, StoreCluster, carries, pair
+
+CHANGE_OF_LEADER = "leader_is_elected_and_replaced", "majority_is_enough", "lagging_log_is_repaired"
+
+
+class NoSuccessor(Failed):
+    """The servers that are left elect no leader."""
+
+
+class Store(StoreCluster):
+    """A cluster that has elected its leader."""
+
+    def __init__(self, scene: Scene, size: int = 3) -> None:
+        with scene.essential():
+            described(scene, "SetVal")
+        self.scene, self.cluster = scene, Cluster(scene, size)
+        self.follow_the_leader()
+
+    @classmethod
+    def small(cls, scene: Scene) -> "Store":
+        """Return a leader with one follower, which starts sooner; two if the size is built in."""
+        return cls(scene, 3 if scene.known(Habits).fixed_port else 2)
+
+    def await_successor(self) -> None:
+        """Wait until one of the followers leads."""
+        try:
+            leader, self.term = self.cluster.leader(self.followers, above=self.term)
+        except Failed as failure:
+            raise NoSuccessor(failure.expected, failure.seen) from None
+        self.leader, self.followers = leader, [i for i in self.followers if i != leader]
+
+    def check_leads(self, since: float) -> None:
+        """Raise Failed if the leader had been deposed by then: its refusals prove nothing."""
+        if self.cluster.relayed:
+            self.cluster.until(
+                lambda: any(it.sender == self.leader for it in self.cluster.sent(APPEND, since)),
+                f"server {self.leader} goes on sending heartbeats",
+                1,
+            )
+
+    def propose(self, count: int = 1) -> list[Pair]:
+        """Make new writes at the leader; wait only until it sends them, if it does that soon."""
+        pairs: list[Pair] = [pair(self.scene) for _ in range(count)]
+        for each in pairs:
+            self.cluster.servers[self.leader].launch("SetVal", *each)
+        wait(lambda: all(self.carriers(key) for key, _ in pairs), timeout=3 * HEARTBEAT)
+        return pairs
+
+    def await_heartbeat(self, key: str) -> None:
+        """Give the leader time for an accepted request to a follower after the last with a key."""
+
+        def is_past() -> bool:
+            beats = [it for it in self.cluster.sent(APPEND) if it.receiver == self.followers[0]]
+            taken = [it.call for it in beats if agrees(it.call.reply)]
+            return bool(taken) and not carries(taken[-1], key)
+
+        wait(is_past, timeout=6 * HEARTBEAT)

@@ -1,0 +1,328 @@
+"""Lab 6: take the steps of a walk with a server. A link carries the calls, and tells the time.
+
+The server's own calls wait here until a step says what becomes of them. So the grader does one
+thing at a time, and the model sees them in the order in which they happened.
+"""
+
+import contextlib
+import re
+import statistics
+from collections.abc import Callable
+from concurrent.futures import Future
+from dataclasses import dataclass
+from typing import Any, Protocol
+
+from labtools.grading.checks.lab06.model import FALLING_ASLEEP, State
+from labtools.grading.checks.lab06.steps import (
+    Answered,
+    AppendEntries,
+    Called,
+    GetLeader,
+    Lines,
+    Listen,
+    Outdate,
+    Pause,
+    Reply,
+    Request,
+    RequestVote,
+    Seen,
+    Slept,
+    Suspend,
+    Timeout,
+    Votes,
+)
+
+CALL_TIME = 3.0  # s for a reply
+SOON = 0.8  # s for what a server does without a timer; some do it only when their timer runs out
+_IN_FLIGHT = 0.1  # s for a call that the server has made already
+_WAKING = 1.5  # s to answer again after a sleep, since some open their port anew
+_PROBE = RequestVote(0, 0)  # stale, so it changes nothing, and its reply tells the term
+
+
+class NoAnswer(Exception):
+    """A call has failed; with `is_late`, only by its deadline."""
+
+    def __init__(self, status: str, is_late: bool) -> None:
+        super().__init__(status)
+        self.is_late = is_late
+
+
+@dataclass(eq=False)
+class OpenCall:
+    """A call of the server that waits.
+
+    Args:
+        end: takes the reply, or None, and the peer's log length. It returns False if the call has
+            failed already.
+    """
+
+    called: Called
+    end: Callable[[Reply | None, int | None], bool]
+    result: bool | None = None  # that the peer has decided, while its reply is held back
+
+
+class Link(Protocol):
+    def start(self, size: int) -> None: ...
+    def now(self) -> float: ...
+    def has_ended(self) -> bool: ...
+    def printed(self) -> str: ...
+    def address(self, server: int) -> str: ...
+
+    def call(self, step: Any, timeout: float) -> Any:
+        """Make the call of a step; return its reply, or raise NoAnswer."""
+
+    def launch(self, step: Any) -> None:
+        """Make a call that may block. If its end matters, it comes as an event."""
+
+    def begin(self, step: Any) -> Future[Any]:
+        """As `call`, but return at once."""
+
+    def receive(self, timeout: float) -> Any:
+        """Return the next OpenCall or other event; None if there is none in time."""
+
+
+class Driver:
+    """Takes the steps of lab 6.
+
+    Args:
+        patience: seconds to wait for an election.
+        refuses: whether a call for a vote that no step answers is refused, or else lost.
+    """
+
+    def __init__(self, link: Link, patience: float, refuses: bool = True) -> None:
+        self.link, self.patience, self._refuses = link, patience, refuses
+        self.reset(())
+
+    def start(self, state: State) -> None:
+        self.link.start(state.size)
+        self.reset(state.peers)
+
+    def reset(self, peers: tuple[int, ...]) -> None:
+        self.peers = peers
+        self.events: list[Any] = []  # of the present step
+        self.open: list[OpenCall] = []
+        self.lengths: dict[int, int] = {}  # by peer: how much of the server's log it has
+        self.term = 0  # the highest that the server is known to have
+        self._read = 0  # how much of its output is from before the present step
+
+    def take(self, step: Any) -> Seen:
+        began, self.events = self.link.now(), []
+        if not isinstance(step, Lines):
+            self._read = len(self.link.printed())
+        reply, failed = None, None
+        try:
+            reply = self.act(step)
+        except NoAnswer as error:
+            failed = error
+            self.serve(self.link.has_ended, 0 if error.is_late else _IN_FLIGHT)
+        while self._receive(0):
+            pass
+        seen = Seen(began, self.link.now(), tuple(self.events), reply)
+        if self.link.has_ended():
+            return seen._replace(error="it has ended", has_crashed=True)
+        return seen._replace(error=str(failed), is_late=failed.is_late) if failed else seen
+
+    def act(self, step: Any) -> Any:
+        """Take a step; return its reply."""
+        match step:
+            case RequestVote() | AppendEntries():
+                return self._request(step)
+            case Timeout():
+                return self._timeout(step)
+            case Votes():
+                return self._votes(step)
+            case Outdate():
+                return self._outdate(step)
+            case Listen():
+                return self._listen(step)
+            case Suspend():
+                return self._suspend(step)
+            case Lines():
+                return self._lines(step)
+            case Pause():
+                return self.serve(lambda: False, step.seconds, self.follow)
+        return self.link.call(step, CALL_TIME)
+
+    # The server's own calls
+
+    def _receive(self, timeout: float) -> bool:
+        if (item := self.link.receive(timeout)) is None:
+            return False
+        if isinstance(item, OpenCall):
+            self.open.append(item)
+        self.note(item.called if isinstance(item, OpenCall) else item)
+        return True
+
+    def note(self, event: Any) -> None:
+        self.events.append(event)
+        if isinstance(event, Called) and isinstance(event.request, RequestVote):
+            self.term = max(self.term, event.request.term)
+
+    def serve(
+        self,
+        is_done: Callable[[], object],
+        seconds: float,
+        handle: Callable[[OpenCall], None] = lambda call: None,
+    ) -> None:
+        """Offer each open call to `handle`, until a fact holds or the time is over."""
+        deadline = self.link.now() + seconds
+        while True:
+            while self._receive(0):
+                pass
+            for call in self.open[:]:
+                handle(call)
+            if is_done() or (left := deadline - self.link.now()) <= 0 or self.link.has_ended():
+                return
+            self._receive(min(left, 0.02))
+
+    def called(self, kind: type[Request], since: float = 0.0) -> list[Called]:
+        """Return the server's calls of one kind in this step."""
+        calls = (it for it in self.events if isinstance(it, Called) and it.time >= since)
+        return [it for it in calls if isinstance(it.request, kind)]
+
+    def answer(self, call: OpenCall, result: bool | None) -> None:
+        """Reply to a call in its own term; with None it fails."""
+        _, peer, request = call.called
+        self.open.remove(call)
+        reply = None if result is None else Reply(request.term, result)
+        if call.end(reply, self.lengths.get(peer)) and reply:
+            self.events.append(Answered(self.link.now(), peer, request, reply.result))
+
+    def decide(self, call: OpenCall) -> bool | None:
+        """Let a peer take an AppendEntries as a right follower does; None if it is stale."""
+        _, peer, request = call.called
+        if call.result is None and isinstance(request, AppendEntries) and request.term == self.term:
+            call.result = request.previous <= self.lengths.get(peer, request.previous)
+            if call.result and peer in self.lengths:
+                self.lengths[peer] = max(self.lengths[peer], request.last)
+        return call.result
+
+    def follow(self, call: OpenCall) -> None:
+        """Answer an AppendEntries; leave a RequestVote open."""
+        if isinstance(call.called.request, AppendEntries) and call.result is None:
+            self.answer(call, self.decide(call))
+
+    def _dismiss(self, call: OpenCall) -> None:
+        """Answer an AppendEntries, and refuse a RequestVote."""
+        if isinstance(call.called.request, RequestVote):
+            self.answer(call, False if self._refuses else None)
+        else:
+            self.follow(call)
+
+    # Steps
+
+    def _request(self, request: Request) -> Reply:
+        self.term = known = max(self.term, request.term)
+        reply: Reply = self.link.call(request, CALL_TIME)
+        if reply.term is not None and reply.term < request.term:
+            return reply._replace(again=self.link.call(request, CALL_TIME).term)
+        if (reply.term or 0) > known:  # Its timer may have run out just before.
+            self.serve(lambda: self.term >= (reply.term or 0), _IN_FLIGHT)
+        return reply
+
+    def _timeout(self, step: Timeout) -> None:
+        term, began = self.term, self.link.now()
+
+        def handle(call: OpenCall) -> None:
+            # Some stand again only when their calls have returned, so none is kept for ever.
+            is_kept = step.keeps_calls and self.link.now() < began + SOON
+            if call.called.request.term <= term and not is_kept:
+                self._dismiss(call)
+            else:
+                self.follow(call)
+
+        def is_over() -> bool:
+            return self.term > term or bool(self.called(AppendEntries, began + SOON))
+
+        self.serve(is_over, self.patience, handle)
+
+    def _votes(self, votes: Votes) -> None:
+        results: dict[int, bool | None] = dict.fromkeys(votes.lost)
+        results |= dict.fromkeys(votes.refused, False) | dict.fromkeys(votes.granted, True)
+        left = set(results)
+        if votes.may_lead:
+            self.lengths = dict(enumerate(votes.lengths))
+
+        def handle(call: OpenCall) -> None:
+            _, peer, request = call.called
+            if isinstance(request, RequestVote) and request.term == votes.term and peer in results:
+                left.discard(peer)
+                self.answer(call, results[peer])
+
+        def is_over() -> bool:
+            leads = any(it.request.term >= votes.term for it in self.called(AppendEntries))
+            return leads or self.term > term or not (left or votes.may_lead)
+
+        term, is_whole = self.term, len(results) == len(self.peers)
+        self.serve(is_over, SOON if is_whole or votes.may_lead else _IN_FLIGHT, handle)
+
+    def _outdate(self, step: Outdate) -> int | None:
+        told: list[int | None] = []
+
+        def handle(call: OpenCall) -> None:
+            if call.called.request.term < step.term and call.result is None:
+                self.open.remove(call)
+                if call.end(Reply(step.term, False), None) and not told:
+                    told.append(None)
+
+        def has_adopted() -> bool:
+            if told:
+                told[0] = self.link.call(_PROBE, CALL_TIME).term
+            return bool(told) and (told[0] or 0) >= step.term
+
+        self.serve(has_adopted, SOON, handle)
+        self.term = max(self.term, step.term)
+        return told[0] if told else None
+
+    def _listen(self, step: Listen) -> float:
+        began = self.link.now()
+
+        def has_heard() -> bool:
+            peers = [it.peer for it in self.called(AppendEntries) if it.time > began]
+            return min(map(peers.count, self.peers)) >= step.beats
+
+        self.serve(has_heard, SOON + 0.1 * step.beats, self._dismiss)
+        spans = []
+        for _ in range(step.beats // 2):
+            before = self.link.now()
+            with contextlib.suppress(NoAnswer):
+                self.link.call(_PROBE, CALL_TIME)
+            spans.append(self.link.now() - before)
+        return statistics.median(spans)
+
+    def _suspend(self, step: Suspend) -> Slept:
+        awake, answered, after = self.link.now() + step.seconds, "", None
+        self.serve(lambda: True, 0, self._dismiss)  # Some hold their lock during a call.
+        self.link.launch(step)
+        self.serve(lambda: False, FALLING_ASLEEP, self._dismiss)
+        for probe in (GetLeader(), _PROBE, AppendEntries(0, 0)):
+            with contextlib.suppress(NoAnswer):
+                reply = self.link.call(probe, _IN_FLIGHT)
+                is_empty = reply is None or isinstance(reply, Reply) and (reply.term or 0) <= 0
+                if not is_empty and self.link.now() < awake:  # An empty reply is as good as none.
+                    answered = answered or type(probe).__name__
+        self.serve(lambda: answered, awake - self.link.now(), self._dismiss)
+        while not after and not answered and self.link.now() < awake + _WAKING:
+            self.serve(lambda: False, 0.03, self.follow)
+            with contextlib.suppress(NoAnswer):
+                after = self.link.call(_PROBE, SOON)
+        self.serve(lambda: not after or self.term >= (after.term or 0), _IN_FLIGHT, self.follow)
+        return Slept(answered, after)
+
+    def _lines(self, step: Lines) -> list[str]:
+        lines = [
+            re.sub(r"\{address of (\d+)\}", lambda it: self.link.address(int(it[1])), line)
+            for line in step.lines
+        ]
+
+        def missing() -> list[str]:
+            text = self.link.printed()[self._read :]
+            return [line for line in lines if not re.search(_pattern(line), text)]
+
+        self.serve(lambda: not missing(), SOON, self.follow)
+        return missing()
+
+
+def _pattern(line: str) -> str:
+    """Return a pattern for the words of a line, in any case and with any punctuation."""
+    return r"(?i)" + r"(?:\.0)?[^\w\n]+".join(re.findall(r"\w+", line)) + r"(?!\d)"

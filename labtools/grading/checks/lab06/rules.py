@@ -1,0 +1,25 @@
+"""Lab 6: the rules of the task that its model judges, and the harm that breaking some can do."""
+
+from labtools.author import Rule
+
+ADOPTS = Rule("A higher term in a request becomes the server's term.", vital=True)
+ADOPTS_FROM_REPLY = Rule("A higher term in a reply becomes the server's term.")
+STALE = Rule("A request with a lower term changes nothing, and gets False.")
+TELLS_TERM = Rule("A reply has the server's term as it is after the request.")
+STEPS_DOWN = Rule("A higher term in a request makes a leader a follower.")
+ONE_VOTE = Rule("The first candidate of a term gets the vote, and no other does.", vital=True)
+FOLLOWS = Rule("A server follows the sender of a heartbeat of its term.", vital=True)
+STANDS = Rule("When its timer runs out, a follower asks every peer in the next term.", vital=True)
+HEARTBEAT_RESETS = Rule("An accepted heartbeat resets the timer.")
+VOTE_RESETS = Rule("Giving a vote resets the timer, and so does stepping down.")
+LEADS = Rule("A candidate that all peers vote for leads.", vital=True)
+BARE_MAJORITY = Rule("A majority is enough, whether the other servers run or not.")
+MAJORITY = Rule("A leader has the votes of more than half of the servers.")
+MINORITY = Rule("A candidate that no peer answers does not lead, and stands again.")
+LATE_VOTES = Rule("Votes that arrive after their election has ended do not count.")
+HEARTBEATS = Rule("A leader sends its term and its id to every peer every 50 ms.")
+NAMES_LEADER = Rule("GetLeader returns the leader of the server's term.", vital=True)
+NAMES_VOTE = Rule("Without a leader, GetLeader returns the server's vote, or nothing.")
+SLEEPS = Rule("A suspended server is silent for the given time, and then goes on.", vital=True)
+TIMER_SLEEPS = Rule("The timer does not run during the sleep, and is reset after it.")
+PRINTS = Rule("A server prints the lines of the task.")

@@ -1,0 +1,72 @@
+"""Lab 6: a state, and a step with its answer, in the words of a report."""
+
+from collections.abc import Sequence
+from typing import Any
+
+from labtools.author import Wording
+from labtools.grading.checks.lab06.model import State
+from labtools.grading.checks.lab06.steps import (
+    ME,
+    AppendEntries,
+    GetLeader,
+    Lines,
+    Listen,
+    Outdate,
+    Pause,
+    Request,
+    RequestVote,
+    Seen,
+    Suspend,
+    Timeout,
+    Votes,
+)
+
+
+def servers(ids: Sequence[int]) -> str:
+    """Return "server 0", or "servers 0, 2"."""
+    return f"server {ids[0]}" if len(ids) == 1 else f"servers {', '.join(map(str, ids))}"
+
+
+class ElectionWording(Wording):
+    """The words of lab 6."""
+
+    def describe(self, state: State) -> str:
+        vote = {None: "has not voted", ME: "has voted for itself"}.get(state.voted_for)
+        text = f"server {ME} of {state.size} is a {state.role} of term {state.term}"
+        return f"{text}, and {vote or f'has voted for server {state.voted_for}'}"
+
+    def request(self, request: Request) -> str:
+        who = "candidate" if isinstance(request, RequestVote) else "leader"
+        return f"{type(request).__name__}(term {request.term}, {who} {request.sender})"
+
+    def line(self, step: Any, seen: Seen) -> str:
+        answer = "no answer" if seen.error else self.answer(step, seen)
+        return f"{self.action(step)} -> {answer}" if answer else self.action(step)
+
+    def action(self, step: Any) -> str:
+        match step:
+            case RequestVote() | AppendEntries():
+                return self.request(step)
+            case Votes():
+                kinds = {"True from": step.granted, "False from": step.refused}
+                kinds["no reply from"] = step.lost
+                told = "; ".join(f"{what} {servers(ids)}" for what, ids in kinds.items() if ids)
+                return f"its RequestVote of term {step.term} gets {told}"
+            case Pause():
+                return f"nothing comes for {step.seconds * 1000:.0f} ms"
+            case Outdate():
+                return f"its calls get the reply (term {step.term}, False)"
+            case Suspend():
+                return f"Suspend({step.seconds})"
+        fixed = {Timeout: "nothing comes", Listen: "the peers accept its heartbeats"}
+        return (fixed | {GetLeader: "GetLeader()", Lines: "read what it has printed"})[type(step)]
+
+    def answer(self, step: Any, seen: Seen) -> str:
+        if isinstance(step, Request):
+            return f"(term {seen.reply.term}, {seen.reply.result})"
+        if isinstance(step, GetLeader):
+            return "no server" if seen.reply is None else f"server {seen.reply}"
+        calls = seen.calls(AppendEntries)[-1:] if not isinstance(step, Timeout) else []
+        calls = calls or seen.calls(RequestVote)[-1:] if not isinstance(step, Votes) else calls
+        calls = calls or seen.calls(AppendEntries)[-1:]
+        return f"it sends {self.request(calls[0].request)}" if calls else ""

@@ -1,0 +1,121 @@
+"""Lab 6b: take the steps of clients and followers with a server."""
+
+import math
+from collections.abc import Callable
+from typing import Any
+
+from labtools.grading.checks.lab06.driver import SOON, Driver, OpenCall
+from labtools.grading.checks.lab06.steps import AppendEntries
+from labtools.grading.checks.lab06b.steps import (
+    Deliver,
+    GetVal,
+    Peers,
+    Release,
+    Returned,
+    Settle,
+    SetVal,
+    Take,
+)
+
+APPLY_TIME = 3.0  # s
+_ROUND = 0.08  # s in which a leader sends each peer a request, unless one is in flight
+
+
+class LogDriver(Driver):
+    """Takes the steps of lab 6b."""
+
+    def reset(self, peers: Peers) -> None:
+        super().reset(peers)
+        self._waiting: set[SetVal] = set()
+        self._indexes: dict[SetVal, int] = {}  # of the writes that it has sent
+
+    def note(self, event: Any) -> None:
+        super().note(event)
+        if isinstance(event, Returned):
+            self._waiting.discard(event.write)
+        elif isinstance(request := event.request, AppendEntries):
+            for index, entry in enumerate(request.entries, request.previous + 1):
+                self._indexes[SetVal(entry.key, entry.value)] = index
+
+    def act(self, step: Any) -> Any:
+        match step:
+            case SetVal():
+                self._waiting.add(step)
+                self.link.launch(step)
+                self.serve(lambda: step in self._indexes or step not in self._waiting, _ROUND)
+            case GetVal():
+                return self._get(step)
+            case Deliver():
+                self._deliver(step)
+            case Take():
+                self._take(step.peers)
+            case Release():
+                for call in [it for it in self.open if it.result is not None]:
+                    self.answer(call, call.result)
+            case Settle():
+                self._settle(step)
+            case _:
+                return super().act(step)
+        return None
+
+    def _only(self, peers: Peers) -> Callable[[OpenCall], None]:
+        """Return a handler by which these peers follow, and the calls to the others are lost."""
+
+        def handle(call: OpenCall) -> None:
+            if call.called.peer in peers:
+                self.follow(call)
+            elif call.result is None:
+                self.answer(call, None)
+
+        return handle
+
+    def _sent(self, since: float = 0.0) -> list[tuple[int, Any]]:
+        return [(it.peer, it.request) for it in self.called(AppendEntries, since)]
+
+    def _get(self, step: GetVal) -> str | None:
+        deadline, values = self.link.now() + APPLY_TIME, []
+        while not values or step.until not in ("", values[-1]) and self.link.now() < deadline:
+            self.serve(lambda: False, 0.02 * bool(values), self._only(step.peers))
+            pending = self.link.begin(step)
+            self.serve(pending.done, math.inf, self._only(step.peers))
+            values.append(pending.result())
+        return values[-1]
+
+    def _deliver(self, step: Deliver) -> None:
+        def have_all() -> bool:
+            last = max((it.last for _, it in self._sent()), default=math.inf)
+            return all(self.lengths.get(peer, 0) >= last for peer in step.peers)
+
+        handle = self._only(step.peers)
+        self.serve(lambda: not self._waiting, step.seconds, handle)
+        self.serve(have_all, 4 * _ROUND, handle)
+        since = self.link.now() + 0.01  # Its next request tells what it has made of the replies.
+        self.serve(lambda: self._sent(since), 2 * _ROUND, handle)
+
+    def _take(self, peers: Peers) -> None:
+        def handle(call: OpenCall) -> None:
+            if call.called.peer not in peers or self.decide(call) is None:
+                self.answer(call, None)
+
+        def each_has_two() -> bool:
+            held: list[Any] = [it.called for it in self.open if it.result]
+            loaded = [it.peer for it in held if it.request.entries]
+            return all(loaded.count(peer) >= 2 for peer in peers)
+
+        self.serve(each_has_two, _ROUND, handle)
+
+    def _settle(self, step: Settle) -> None:
+        began, term = self.link.now(), self.term
+
+        def is_over() -> bool:
+            index = self._indexes.get(step.write, math.inf)
+            told = {peer for peer, request in self._sent() if request.commit >= index}
+            have = all(self.lengths.get(peer, 0) >= index for peer in told & {*step.peers})
+            if told >= {*step.peers} and have and step.write not in self._waiting:
+                return True
+            called = {peer for peer, _ in self._sent(began)}
+            return (
+                self.term > term or self.link.now() > began + SOON and not called >= {*step.peers}
+            )
+
+        self.serve(is_over, APPLY_TIME, self._only(step.peers))

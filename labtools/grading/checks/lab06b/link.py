@@ -1,0 +1,143 @@
+"""Lab 6b: the link to a real server, and how the grader learns the form of its messages."""
+
+import contextlib
+import threading
+from typing import Any
+
+from google.protobuf.message import Message
+
+from labtools.author import Failed, Scene, Unobservable
+from labtools.grading.checks.lab06.driver import CALL_TIME, NoAnswer
+from labtools.grading.checks.lab06.link import Peers, Wire
+from labtools.grading.checks.lab06.messages import agrees, build, numbers, places
+from labtools.grading.checks.lab06.model import State
+from labtools.grading.checks.lab06.server import APPEND, described
+from labtools.grading.checks.lab06.steps import AppendEntries, Entry, RequestVote, Timeout, Votes
+from labtools.grading.checks.lab06b.driver import APPLY_TIME
+from labtools.grading.checks.lab06b.steps import GetVal, Returned, SetVal
+from labtools.grading.checks.lab06b.store import value_in
+from labtools.grading.checks.lab06b.wire import Hints, LogWire, Template, items, numbers_in
+from labtools.grading.checks.layouts import fill
+
+_WRITE_TIME = 60.0  # s; the task lets a write wait without a limit
+_TERM = 731  # in which the samples are written: no other number of an entry is that
+_SAMPLES = SetVal("x901", "5901"), SetVal("x902", "5902")
+
+
+class LogPeers(Peers):
+    """The peers of a server, and its clients."""
+
+    def reply_of(self, step: Any, reply: Message) -> Any:
+        return value_in(reply) if isinstance(step, GetVal) else super().reply_of(step, reply)
+
+    def launch(self, step: Any) -> None:
+        if not isinstance(step, SetVal):
+            return super().launch(step)
+        server, inbox = self.server, self.inbox
+        described(self.scene, "SetVal")
+
+        def write() -> None:
+            result, is_stored, error = False, False, ""
+            try:
+                if result := agrees(self.send(server, step, _WRITE_TIME)):
+                    is_stored = (
+                        value_in(self.send(server, GetVal(step.key), CALL_TIME)) == step.value
+                    )
+            except NoAnswer as failed:
+                error = "" if failed.is_late or result else str(failed)
+            except ValueError:  # The check has ended, and has closed the channel.
+                return
+            inbox.put(Returned(self.now(), step, result, is_stored, error))
+
+        threading.Thread(target=write, daemon=True).start()
+
+
+def learn_entries(scene: Scene, peers: LogPeers) -> tuple[LogWire, int]:
+    """Return the wire of a submission, and how many entries one request can have."""
+    requests = _own_requests(scene, peers)
+    samples = {}
+    for request in requests:
+        for index, text in enumerate(items(request), [*numbers(request), 0, 0, 0][2] + 1):
+            samples |= {it: (index, text, request) for it in _SAMPLES if it.key in text}
+    kind = described(scene, APPEND).input_type
+    if not samples:
+        has_key = any(_SAMPLES[0].key.encode() in it.SerializeToString() for it in requests)
+        return LogWire(scene, _guessed(kind, has_key)), 3
+    write, (index, text, request) = next(iter(samples.items()))
+    term, own = numbers(request)[0], numbers_in(text, write.key, write.value)
+    if term not in own or write.value not in text or len(numbers(request)) < 5:
+        raise Unobservable(f"the grader finds no term and value in the entry {text}")
+    first = [min(it) for it in zip(*(numbers(each)[2:5] for each in requests), strict=False)]
+    if first[1] <= 0:
+        peers.habits.empty_heartbeat = min(first[0], 0), first[1]
+    index -= peers.habits.empty_heartbeat[0]
+    later = [numbers_in(it[1], other.key, other.value) for other, it in samples.items()][-1]
+    pairs = enumerate(zip(own, later, strict=False))
+    indexes = {place: one - index for place, (one, two) in pairs if two == one + 1}
+    template = Template(text, term, write.key, write.value, indexes)
+    wire = LogWire(scene, template, min(first[2], 0))
+    two = AppendEntries(1, 0, entries=(Entry(1, "x001", "5001"), Entry(1, "x002", "5002")))
+    return wire, 3 if len(items(wire.write(two))) == 2 else 1
+
+
+def _own_requests(scene: Scene, peers: LogPeers) -> list[Message]:
+    """Let a server lead, and write the samples; return its AppendEntries."""
+    peers.wire, driver, state = Wire(scene), peers.driver(), State(3)
+    driver.start(state)
+    driver.take(RequestVote(_TERM - 1, 0))
+    if driver.take(Timeout()).calls(RequestVote):
+        driver.take(Votes(driver.term, state.peers, may_lead=True))
+
+    def requests() -> list[Message]:
+        return [it.requests[0] for it in peers.calls if it.method is described(scene, APPEND)]
+
+    for write in _SAMPLES if requests() else ():
+
+        def is_sent(key: bytes = write.key.encode()) -> bool:
+            ends = (it for it in driver.events if isinstance(it, Returned) and it.error)
+            return any(key in it.SerializeToString() for it in requests()[-4:]) or any(ends)
+
+        peers.launch(write)
+        driver.serve(is_sent, APPLY_TIME / 2, driver.follow)
+    return requests()
+
+
+def _guessed(kind: Any, has_key: bool) -> Template:
+    """Return the template for a server that sends no entry, if its .proto has the starter's."""
+    write, request = _SAMPLES[0], build(kind, 0)
+    for field in kind.fields:
+        if field.message_type and hasattr(listed := getattr(request, field.name), "append"):
+            listed.append(fill(field.message_type, [_TERM, write.key, write.value]))
+    for text in items(request):
+        if not has_key and write.key in text and numbers_in(text, write.value) == [_TERM]:
+            return Template(text, _TERM, write.key, write.value, {})
+    if has_key:
+        raise Unobservable("the grader cannot tell the entries of an AppendEntries apart")
+    raise Failed("a leader's AppendEntries carries an entry for a write", "none does")
+
+
+def has_hints(scene: Scene) -> bool:
+    """Tell whether a reply to AppendEntries has more numbers than its term."""
+    empty = places(build(described(scene, APPEND).output_type, 0))[1:]
+    return any(isinstance(getattr(holder, field.name), int) for holder, field in empty)
+
+
+def learn_hints(scene: Scene, peers: LogPeers, wire: LogWire, most: int) -> None:
+    """Let the played peers fill the further numbers of a reply as the server does."""
+    peers.wire, wire.hints = wire, Hints(wire)
+    scene.stop_programs()
+    peers.start(3)
+    log = tuple(Entry(_TERM + i // 3, f"x9{i:02}", f"59{i:02}") for i in range(30))
+    samples: dict[bool, list[tuple[AppendEntries, int, Message]]] = {True: [], False: []}
+    length = 0
+    for ahead, count in ((0, 3), (2, 0), (0, 1), (0, 2), (-1, 0), (5, 1), (0, 1), (1, 2)):
+        at = max(length + ahead, 0)
+        entries, before = log[at : at + min(count, most)], log[at - 1].term if at else 0
+        request = AppendEntries(_TERM + 20, 0, at, before, entries)
+        length = max(length, request.last) if ahead <= 0 else length
+        with contextlib.suppress(NoAnswer):
+            if agrees(reply := peers.send(peers.server, request, CALL_TIME)) == (ahead <= 0):
+                samples[ahead <= 0].append((request, length, reply))
+    for result, found in samples.items():
+        if unknown := found and wire.hints.learn(result, found):
+            raise Unobservable(f"the grader cannot tell what {unknown[0]} in a reply stands for")

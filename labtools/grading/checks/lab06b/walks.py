@@ -1,0 +1,111 @@
+"""Lab 6b: the plays of its walk, in their order.
+
+Each leg adds a kind of request that is easily stored wrongly. So a fault that needs none of them is
+found first, and a later one is blamed on the kind that is new.
+"""
+
+import contextlib
+import functools
+import random
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from labtools.author import Failed, Rule, Scene, Unobservable, Walk
+from labtools.grading.checks.lab06 import walks as elections
+from labtools.grading.checks.lab06.link import Wire
+from labtools.grading.checks.lab06.walks import Leg
+from labtools.grading.checks.lab06.world import Play
+from labtools.grading.checks.lab06b import rules
+from labtools.grading.checks.lab06b.driver import LogDriver
+from labtools.grading.checks.lab06b.link import LogPeers, has_hints, learn_entries, learn_hints
+from labtools.grading.checks.lab06b.model import Replication, State
+from labtools.grading.checks.lab06b.store import BY_INDEX
+from labtools.grading.checks.lab06b.wording import LogWording
+from labtools.grading.checks.lab06b.world import LogWorld as World
+
+_STORING = [rules.KEEPS, rules.CONFLICTS]
+_REPAIR = [rules.NO_GAP, rules.PREVIOUS_TERM, rules.UP_TO_DATE, rules.CONFIRMED_ONLY, *_STORING]
+
+
+def election_legs() -> Iterator[Leg]:
+    first, *rest = elections.legs(chatter=8)
+    yield first._replace(plays=[*first.plays, elections.World.heartbeats_come])
+    yield from rest
+
+
+def legs(milestone: int = 4, leads: bool = True) -> Iterator[Leg]:
+    """Yield the legs with a log, as far as a milestone has built the server.
+
+    Args:
+        leads: whether the played peers can answer the server as its followers.
+    """
+
+    def as_leader(*plays: Play) -> list[Play]:
+        return [*plays] if leads else []
+
+    traffic: list[Play] = [World.traffic]
+    first = [World.entries_commit_together, *traffic * 2, World.catches_up]
+    first += as_leader(World.commits, World.too_few_confirm, World.a_majority_commits)
+    yield Leg(4, first + as_leader(World.replies_are_slow, World.peers_are_away), _REPAIR)
+    if milestone < 3:
+        return
+    clean = [*traffic * 4, World.refused_heartbeats_come, World.candidates_compare]
+    clean += as_leader(World.peers_lag, World.inherits_entries, World.too_few_confirm)
+    yield Leg(5, [*clean, World.a_dead_leader_left_entries], _STORING)
+    yield Leg(3, [*traffic * 6, World.a_dead_leader_left_entries], [rules.CONFLICTS])
+    last = [World.a_dead_leader_left_entries, *as_leader(World.is_replaced, World.leads_again)]
+    last += [*traffic * 3, World.catches_up] * 3 + [World.traffic, World.old_requests_come] * 3
+    last += [World.catches_up, *([World.clients_miss_the_leader] if milestone >= 4 else [])]
+    yield Leg(5, last)
+
+
+def take(
+    walk: Walk, driver: LogDriver, some: Iterable[Leg], largest: int = 5, most: int = 3
+) -> list[World]:
+    """Walk these legs against the model of lab 6b; return the world of each server."""
+    worlds = []
+
+    def new_world(size: int, dice: random.Random, ignored: Any) -> World:
+        worlds.append(World(State(size, ignored), dice, most))
+        return worlds[-1]
+
+    for number, leg in enumerate(some):
+        dice = random.Random(f"{walk.seed} logs {number}")
+        world = functools.partial(new_world, min(leg.size, largest), dice)
+        walk.leg(Replication(), driver, world, leg.plays, leg.without, LogWording())
+    return worlds
+
+
+def election_walk(scene: Scene) -> Walk:
+    """Return a walk without writes. It runs beside the other, since both mostly wait."""
+    walk, peers = Walk(scene), LogPeers(scene)
+    if has_hints(scene):
+        with contextlib.suppress(Failed, Unobservable):  # The other walk reports that.
+            learn_hints(scene, peers, *learn_entries(scene, peers))
+    hints, peers.wire = peers.wire.hints, Wire(scene)
+    peers.wire.hints = hints
+    return elections.take(walk, peers.driver(), election_legs(), peers.largest)
+
+
+def _walk(scene: Scene) -> Walk:
+    walk, peers, wire, leads = Walk(scene), LogPeers(scene), None, False
+    try:
+        wire, most = learn_entries(scene, peers)
+        if has_hints(scene):
+            learn_hints(scene, peers, wire, most)
+        leads = True
+    except (Failed, Unobservable) as obstacle:
+        walk.note_obstacle(obstacle)
+    if wire:
+        peers.wire, some = wire, legs(scene.milestone or 4, leads)
+        worlds = take(walk, peers.driver(LogDriver), some, peers.largest, most)
+        if any(world.state.by_index for world in worlds):
+            scene.remark(BY_INDEX)
+    scene.stop_programs()
+    peers.stop()
+    return walk
+
+
+def judge(scene: Scene, *which: Rule, unless: Iterable[Rule] = ()) -> None:
+    """End a check by what the walk has found of its rules."""
+    scene.once(_walk).require(*which, unless=unless)

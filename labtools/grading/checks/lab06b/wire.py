@@ -1,0 +1,207 @@
+"""Lab 6b: write and read entries, in whichever form a submission has chosen for them.
+
+The grader lets the server lead and write two values. An entry of its requests, with the term, the
+key and the value taken out, is then the template for those that the played leaders send.
+"""
+
+import contextlib
+import json
+import re
+from dataclasses import dataclass
+from typing import Any
+
+from google.protobuf import text_format
+from google.protobuf.message import Message
+
+from labtools.author import Call, Scene
+from labtools.grading.checks.lab06.link import Wire
+from labtools.grading.checks.lab06.messages import build, numbers, places, renumber
+from labtools.grading.checks.lab06.server import APPEND, VOTE, described
+from labtools.grading.checks.lab06.steps import AppendEntries, Entry, Request, RequestVote
+
+_NUMBER = re.compile(r"(?<![\w\\])\d+\b")  # not in a name, and not the code of a byte
+_KEY = re.compile(r"x\d{3}")
+
+
+def items(request: Any) -> list[str]:
+    """Return each entry as the text of a request that has nothing else.
+
+    Entries stand in one list, in a list for each of their parts, in one message, or in JSON text.
+    """
+    columns = []
+    for field in sorted(request.DESCRIPTOR.fields, key=lambda it: it.number)[1:]:
+        value = getattr(request, field.name)
+        if isinstance(value, Message):
+            value = [value] if request.HasField(field.name) else []
+        elif isinstance(value, str) and value.startswith("["):
+            with contextlib.suppress(ValueError):
+                value = [json.dumps([item]) for item in json.loads(value)]
+        if hasattr(value, "append") and len(value):
+            columns.append([_as_text(field, item) for item in value])
+    return ["".join(parts) for parts in zip(*columns, strict=False)]
+
+
+def _as_text(field: Any, value: Any) -> str:
+    out = text_format.TextWriter(False)
+    text_format.PrintField(field, value, out, as_one_line=True)  # type: ignore[arg-type]
+    return str(out.getvalue())
+
+
+@dataclass
+class Template:
+    """An entry in the server's own form.
+
+    Args:
+        text: has `key`, `value` and `term` in it.
+        indexes: for those of its numbers that count the entries, what they add to the index.
+    """
+
+    text: str
+    term: int
+    key: str
+    value: str
+    indexes: dict[int, int]
+
+    def write(self, index: int, entry: Entry) -> str:
+        found = iter(range(len(self.text)))
+
+        def changed(number: re.Match[str]) -> str:
+            if (place := next(found)) in self.indexes:
+                return str(index + self.indexes[place])
+            return str(entry.term) if number[0] == str(self.term) else number[0]
+
+        text = _NUMBER.sub(changed, self.text.replace(self.key, "\0k").replace(self.value, "\0v"))
+        return text.replace("\0k", entry.key).replace("\0v", entry.value)
+
+    def term_in(self, text: str, *words: str) -> int:
+        """Return the term of an entry, which has these words as its key and value."""
+        own = numbers_in(self.text, self.key, self.value)
+        place, found = own.index(self.term), numbers_in(text, *words)
+        if len(found) != len(own):  # A number is missing, as in an empty entry; go by its label.
+            label = re.search(rf"[a-zA-Z]\w*\W*(?={self.term}\b)", self.text)
+            if named := label and re.search(rf"{re.escape(label[0])}(\d+)", text):
+                return int(named[1])
+        return found[min(place, len(found) - 1)] if found else 0
+
+
+def numbers_in(text: str, *words: str) -> list[int]:
+    """Return the numbers in the text of an entry, but for these words."""
+    for word in filter(None, words):
+        text = text.replace(word, "\0k")
+    return list(map(int, _NUMBER.findall(text)))
+
+
+class LogWire(Wire):
+    """The messages of lab 6b. Indexes are the task's here, and the server's own on the wire.
+
+    Args:
+        no_commit: its commit index before any commit.
+    """
+
+    def __init__(self, scene: Scene, template: Template, no_commit: int = 0) -> None:
+        super().__init__(scene)
+        self._template, self._no_commit = template, no_commit
+        self._values: dict[str, set[str]] = {}  # that the grader has used, by key
+        self._own: dict[tuple[int, Entry], str] = {}  # the server's entries, as it has sent them
+        self._kind = described(scene, APPEND).input_type
+        self._json = [
+            field.name
+            for _, field in places(build(self._kind, 0))
+            if f'{field.name}: "[' in template.text
+        ]
+
+    def write(self, step: Any) -> Message:
+        if isinstance(step, RequestVote):
+            end = _shifted(step.last_index, step.last_term, self.habits.empty_ballot)
+            return build(described(self.scene, VOTE).input_type, step.term, step.sender, *end)
+        if not isinstance(step, AppendEntries):
+            if hasattr(step, "key"):
+                self._values.setdefault(step.key, set()).add(getattr(step, "value", ""))
+            return super().write(step)
+        message = build(self._kind, 0)
+        lists: dict[str, list[Any]] = {name: [] for name in self._json}
+        for index, entry in enumerate(step.entries, step.previous + 1):
+            self._values.setdefault(entry.key, set()).add(entry.value)
+            text = self._own.get((index, entry)) or self._template.write(index, entry)
+            text_format.Merge(text, message)
+            for name, listed in lists.items():
+                listed += json.loads(getattr(message, name))
+        previous = _shifted(step.previous, step.previous_term, self.habits.empty_heartbeat)
+        values = [step.term, step.sender, *previous, step.commit + self._no_commit]
+        free = [i for i, (_, field) in enumerate(places(message)) if field.name not in lists]
+        renumber(message, dict(zip(free, values, strict=False)))
+        for name, listed in lists.items():
+            setattr(message, name, json.dumps(listed))
+        return message
+
+    def read(self, name: str, message: Message) -> Request:
+        term, sender, index, last_term, commit = [*numbers(message), 0, 0, 0, 0, 0][:5]
+        empty = self.habits.empty_ballot if name == VOTE else self.habits.empty_heartbeat
+        index -= empty[0]
+        last_term = 0 if not index and last_term == empty[1] else last_term
+        if name == VOTE:
+            return RequestVote(term, sender, index, last_term)
+        entries = tuple(self._entry(i, text) for i, text in enumerate(items(message), index + 1))
+        return AppendEntries(term, sender, index, last_term, entries, commit - self._no_commit)
+
+    def _entry(self, index: int, text: str) -> Entry:
+        key = next((it for it in _KEY.findall(text) if it in self._values), "")
+        values = [it for it in list(self._values.get(key, ())) if it and it in text] if key else []
+        value = next(iter(values), "")
+        entry = Entry(self._template.term_in(text, key, value), key, value)
+        self._own[index, entry] = text
+        return entry
+
+
+def _shifted(index: int, term: int, empty: tuple[int, int]) -> tuple[int, int]:
+    return index + empty[0], term if index else empty[1]
+
+
+class Hints:
+    """The further numbers in a reply to AppendEntries, by which some leaders go.
+
+    Each is learned from the server's own replies, as one of a few quantities plus a constant.
+    """
+
+    def __init__(self, wire: LogWire) -> None:
+        self._wire = wire
+        self._found: dict[bool, dict[int, tuple[str, int]]] = {True: {}, False: {}}
+
+    @staticmethod
+    def _quantities(request: AppendEntries, length: int) -> dict[str, int]:
+        return {
+            "nothing": 0,
+            "length": length,
+            "last": request.last,
+            "previous": request.previous,
+            "count": len(request.entries),
+        }
+
+    def learn(self, result: bool, samples: list[tuple[AppendEntries, int, Message]]) -> list[str]:
+        """Take (request, length of the log, reply); return the fields that nothing explains."""
+        unknown = []
+        for place, (_, field) in list(enumerate(places(samples[0][2])))[1:]:
+            rows = [
+                (self._quantities(request, length), getattr(places(reply)[place][0], field.name))
+                for request, length, reply in samples
+            ]
+            if not isinstance(rows[0][1], int):
+                continue
+            rests = {name: {value - known[name] for known, value in rows} for name in rows[0][0]}
+            if fitting := [(name, min(rest)) for name, rest in rests.items() if len(rest) == 1]:
+                self._found[result][place] = fitting[0]
+            elif "term" not in field.name.lower():  # No term is a fair hint for a short log.
+                unknown.append(field.name)
+        return unknown
+
+    def __call__(self, call: Call, result: bool, length: int | None) -> dict[int, int]:
+        if not self._found[result] or call.method is not described(self._wire.scene, APPEND):
+            return {}
+        request = self._wire.read(APPEND, call.requests[0])
+        assert isinstance(request, AppendEntries)
+        known = self._quantities(request, request.last if length is None else length)
+        found = {place: known[name] + more for place, (name, more) in self._found[result].items()}
+        # A field that has the name of one in the request, such as a request's number, is an echo.
+        sent = {field.name: getattr(it, field.name) for it, field in places(call.requests[0])[5:]}
+        names = [field.name for _, field in places(build(call.method.output_type, 0))]
+        return found | {place: sent[names[place]] for place in found if names[place] in sent}
