@@ -16,6 +16,17 @@ import raft_pb2 as pb
 from grpc import ServicerContext as Context
 
 COMMIT_TIMEOUT = 2  # s that SetVal waits for a majority
+BATCH_SIZE = 100_000  # bytes of entries in a request; gRPC refuses a message of 4 MB
+
+
+def batch(entries: list[pb.Entry]) -> list[pb.Entry]:
+    """Return as many of the first entries as fit into one request, and at least one."""
+    size = 0
+    for count, entry in enumerate(entries):
+        size += entry.ByteSize()
+        if count and size > BATCH_SIZE:
+            return entries[:count]
+    return entries
 
 
 class Server(election.Server):
@@ -58,7 +69,8 @@ class Server(election.Server):
         while self.commit_index < index:
             self.commit_index += 1
             entry = self.log[self.commit_index]
-            self.values[entry.key] = entry.value
+            if entry.key:
+                self.values[entry.key] = entry.value
         self.committed.notify_all()
         # End.
 
@@ -69,6 +81,10 @@ class Server(election.Server):
         # Milestone 2: set next_index and match_index anew for every peer (R3).
         self.next_index = dict.fromkeys(self.peers, len(self.log))
         self.match_index = dict.fromkeys(self.peers, 0)
+        # End. Starter: pass
+        # Milestone 2: if you like, append an entry without a key, which commits the older ones.
+        self.log.append(pb.Entry(term=self.current_term))
+        self.commit_what_a_majority_has()
         # End. Starter: pass
 
     def append(self, key: str, value: str) -> bool:
@@ -84,10 +100,10 @@ class Server(election.Server):
 
     def append_entries(self, peer: int) -> None:
         request = pb.AppendEntriesRequest(term=self.current_term, leader_id=self.id)
-        # Milestone 2: add the entries that this peer lacks, and the other fields (R3).
+        # Milestone 2: add a batch of the entries that this peer lacks, and the other fields (R3).
         request.prev_log_index = self.next_index[peer] - 1
         request.prev_log_term = self.log[request.prev_log_index].term
-        request.entries.extend(self.log[self.next_index[peer] :])
+        request.entries.extend(batch(self.log[self.next_index[peer] :]))
         request.leader_commit = self.commit_index
         # End. Starter: pass
         self.ask(self.peers[peer].AppendEntries, request, partial(self.appended, peer, request))
