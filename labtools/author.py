@@ -8,6 +8,7 @@ from labtools.grading.harness.grpc_server import GrpcServer
 from labtools.grading.harness.history import History, Record
 from labtools.grading.harness.lab import Lab, Signs, check
 from labtools.grading.harness.linearizability import FOREVER, IMPOSSIBLE, can_be_ordered
+from labtools.grading.harness.models import Case, Rule, Wording, Wrong
 from labtools.grading.harness.network import Fault
 from labtools.grading.harness.patience import failure, wait, wait_for
 from labtools.grading.harness.pictures import Box, RingPicture, RowsPicture
@@ -24,7 +25,7 @@ from labtools.grading.harness.verdicts import (
     expect,
     require,
 )
-from labtools.grading.harness.walks import Case, Rule, Walk, Wording, Wrong
+from labtools.grading.harness.walks import Walk
 from labtools.grading.harness.wire import Recorder as TcpRelay
 from labtools.grading.harness.wire import Segment
 from labtools.waiting import pass_time

@@ -66,7 +66,9 @@ _MOVED = {
     "grading.checks.lab06b": "grading.checks.lab06b.elections grading.checks.lab06b.replication"
     " grading.checks.lab06b.repair grading.checks.lab06b.users",
     "grading.checks.lab06b.hard_states": "grading.checks.lab06b.repair",
-    "grading.checks.lab06b.invariants": "compat.raft.logs",
+    "grading.checks.lab06b.invariants": "compat.raft.log_invariants grading.checks.lab06b.rules",
+    "grading.checks.lab06b.logs": "compat.raft.logs",
+    "grading.checks.lab06b.pictures": "compat.raft.pictures",
     "grading.checks.lab06b.replay": "compat.raft.replay",
     "grading.checks.lab06b.store": "compat.raft.store",
     "grading.checks.lab06b_replay": "grading.checks.lab06b.replay",

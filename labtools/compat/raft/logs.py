@@ -1,234 +1,209 @@
-"""The invariants of the log that version 1.2.0 had; the model of lab 6b judges these rules now."""
+"""Lab 6b: read from a run which server was sent which entry, and what the clients were told.
+
+Students choose the form of an entry, and count from 0, 1 or -1. But each write of the grader has a
+key and a value that stand nowhere else, so it is recognised in any form that has them as text.
+Indices and terms are used only where the run itself shows that they mean what the task says.
+"""
 
 import functools
-import itertools
 import math
-from collections.abc import Callable, Iterable, Iterator
-from typing import NamedTuple
+import re
+from collections import defaultdict
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
 
-from labtools.author import Call, History, NothingToJudge, Unsafe
-from labtools.grading.checks.lab06.messages import stated_term
-from labtools.grading.checks.lab06.runs import Run, invariant
-from labtools.grading.checks.lab06b.invariants import mismatches, misses
-from labtools.grading.checks.lab06b.logs import Append, Entry, Logs, Write
-from labtools.grading.checks.lab06b.pictures import picture
+from google.protobuf.message import Message
 
+from labtools.author import Call
+from labtools.grading.checks.lab06.messages import numbers, stated_result
+from labtools.grading.checks.lab06.runs import Run, Sent, is_student
+from labtools.grading.checks.layouts import flat, unfold
 
-def _of_logs(
-    rule: Callable[[Logs], Iterator[Unsafe]],
-) -> Callable[[History], Unsafe | NothingToJudge | None]:
-    @functools.wraps(rule)
-    def in_a_run(run: Run) -> Iterator[Unsafe]:
-        logs = Logs(run)
-        return rule(logs) if logs.is_readable else iter(())
-
-    return invariant(in_a_run)
+_PAIR = re.compile(r"([a-z]{7}) (\d{7})\b")  # as store.pair makes them
 
 
-# What may be committed
+def _text(value: object) -> str:
+    return " ".join(map(str, flat(unfold(value)))) if isinstance(value, Message) else str(value)
 
 
-class _Claim(NamedTuple):
-    """A reply to a client that says that a write is committed."""
+@dataclass(eq=False)
+class Write:
+    """A key and a value, with each SetVal that a client has made for them."""
 
-    write: Write
-    call: Call
+    key: str
+    value: str
+    calls: list[Call] = field(default_factory=list)
+    acknowledgement: Call | None = None  # the first that has returned True
+    is_single: bool = True  # no retry can have put it into the log twice
 
-    @property
-    def is_true(self) -> bool:
-        return self.call is self.write.acknowledgement
+    def is_in(self, text: str) -> bool:
+        return self.key in text and self.value in text
 
     def __str__(self) -> str:
-        verb = "returned True for" if self.is_true else "applied"
-        return f"{self.call.receiver} has {verb} {self.write}"
+        return f"{self.key}={self.value}"
 
 
-def _claims(logs: Logs, write: Write) -> list[_Claim]:
-    """Return the first True for a write and the first read of it, the earlier one first."""
-    read = next((it.call for it in logs.reads if it.write is write), None)
-    calls = filter(None, (write.acknowledgement, read))
-    return [_Claim(write, call) for call in sorted(calls, key=lambda call: call.answered)]
+class Read(NamedTuple):
+    """A GetVal that has returned the value of a write, or False."""
+
+    key: str
+    write: Write | None
+    call: Call
 
 
-def _holders(appends: Iterable[Append], time: float) -> set[int]:
-    """Return the servers that may have had the entries of these requests at a time."""
-    begun = [it for it in appends if it.sent.call.began < time]
-    return {it.sent.sender for it in begun} | {
-        it.sent.receiver for it in begun if it.is_taken(time)
-    }
+class Entry(NamedTuple):
+    position: int  # one more than the previous index, however that counts
+    term: int  # 0 if it is not stated
+    write: Write | None  # None for another entry, such as a new leader's no-op
 
 
-def _copies(logs: Logs, claim: _Claim) -> int:
-    return len(_holders(logs.carriers[claim.write], claim.call.answered)) or 1
+class Append(NamedTuple):
+    """An AppendEntries of one of the submission's servers."""
+
+    sent: Sent
+    writes: set[Write]
+    previous: int
+    previous_term: int
+    commit: int
+    entries: list[Entry]
+
+    @property
+    def last(self) -> int:
+        return self.previous + len(self.entries)
+
+    def is_taken(self, time: float) -> bool:
+        """Tell whether its receiver may have had its entries at this time."""
+        return 0 < self.sent.call.delivered < time and self.sent.result is not False
 
 
-def _successor(logs: Logs, claim: _Claim) -> Append | None:
-    """Return a later leader's request that the author of a write had taken before the claim."""
-    for first in logs.carriers[claim.write][:1]:
-        for it in logs.appends:
-            is_later = it.sent.receiver == first.sent.sender and it.sent.term > first.sent.term
-            if is_later and it.is_taken(claim.call.answered):
-                return it
-    return None
+def _entries_in(request: Any) -> list[Any]:
+    """Return the items of the only field that can hold entries: a list, or a message."""
+    found = []
+    for each in sorted(request.DESCRIPTOR.fields, key=lambda it: it.number)[1:]:
+        value = getattr(request, each.name)
+        if isinstance(value, Message):
+            found.append([value] * request.HasField(each.name))
+        elif hasattr(value, "append"):
+            found.append(list(value))
+    return found[0] if len(found) == 1 else []
 
 
-def _unfounded(logs: Logs, after_a_successor: bool) -> Iterator[_Claim]:
-    """Yield the claims for writes that no majority had, and tell the two causes apart."""
-    for write in logs.writes:
-        claims = [it for it in _claims(logs, write) if _copies(logs, it) < logs.run.majority]
-        if claims and bool(_successor(logs, claims[0])) == after_a_successor:
-            yield from claims
+def _term_of(entry: Any) -> int:
+    names = [it.name for it in entry.DESCRIPTOR.fields] if isinstance(entry, Message) else []
+    terms = [getattr(entry, name) for name in names if "term" in name.lower()]
+    return terms[0] if len(terms) == 1 and isinstance(terms[0], int) else 0
 
 
-def _too_early(logs: Logs, claim: _Claim, expected: str, *more: Append | None) -> Unsafe:
-    time = claim.call.answered
-    carriers = [it for it in logs.carriers[claim.write] if it.sent.call.began < time]
-    shown = [*{it.sent.receiver: it for it in carriers}.values(), *filter(None, more)]
-    return Unsafe(
-        expected,
-        f"{claim}, which only {_copies(logs, claim)} of {logs.run.size} servers had",
-        claim.call.receiver,
-        evidence=dict.fromkeys([claim.write.calls[0], *(it.sent.call for it in shown), claim.call]),
-        picture=picture(logs, time, claim.write),
-    )
+@functools.lru_cache(maxsize=2**14)  # each invariant reads the whole history
+def _parts(call: Call) -> tuple[list[int], str, list[tuple[int, str]]]:
+    """Return the numbers of an AppendEntries after the id, its text, and each (term, entry)."""
+    request = call.requests[0]
+    entries = [(_term_of(entry), _text(entry)) for entry in _entries_in(request)]
+    return [*numbers(request), 0, 0, 0][2:5], _text(request), entries
 
 
-@_of_logs
-def applied_by_majority(logs: Logs) -> Iterator[Unsafe]:
-    """A server applies an entry only after more than half of the servers were sent it."""
-    for claim in _unfounded(logs, after_a_successor=False):
-        if not claim.is_true:
-            yield _too_early(logs, claim, "no server applies an entry that no majority has")
+class Logs:
+    """The writes, reads and AppendEntries of a run, as far as Raft's promises hold for them."""
 
+    def __init__(self, run: Run) -> None:
+        self.run, self.writes = run, self._writes(run)
+        self.appends = [self._append(it) for it in run.beats if is_student(it.call.sender)]
+        self.has_terms = self._has_terms()
+        self.has_positions = self._has_positions()
+        self.end = min([run.end, *self._elections_by_index()])
+        self.appends = [it for it in self.appends if it.sent.call.began < self.end]
+        between = {run.names.get(call.method) for call in run.calls if is_student(call.sender)}
+        # With a call that the task does not have, such as for a snapshot, entries travel unseen.
+        self.is_readable = None not in between and any(it.writes for it in self.appends)
+        # A server that passes GetVal on does not show its own store.
+        self.reads = [] if "GetVal" in between else self._reads()
+        for write in self.writes:
+            self._follow(write)
 
-@_of_logs
-def acknowledged_by_majority(logs: Logs) -> Iterator[Unsafe]:
-    """SetVal returns True only after more than half of the servers were sent its entry."""
-    for claim in _unfounded(logs, after_a_successor=False):
-        if claim.is_true:
-            yield _too_early(logs, claim, "SetVal returns True only when a majority has its entry")
+    @staticmethod
+    def _writes(run: Run) -> list[Write]:
+        found: dict[str, Write] = {}
+        for call in run.of("SetVal"):
+            if not is_student(call.sender) and (pair := _PAIR.search(_text(call.request))):
+                found.setdefault(pair[0], Write(pair[1], pair[2])).calls.append(call)
+        return list(found.values())
 
+    def _append(self, beat: Sent) -> Append:
+        (previous, previous_term, commit), whole, parts = _parts(beat.call)
+        entries = []
+        writes = {write for write in self.writes if write.is_in(whole)}
+        for position, (term, text) in enumerate(parts, previous + 1):
+            inside = [write for write in writes if write.is_in(text)]
+            entries.append(Entry(position, term, inside[0] if inside else None))
+        return Append(beat, writes, previous, previous_term, commit, entries)
 
-def check_commits(history: History) -> None:
-    """Raise what those two find, for a check whose own rule is what brings it about."""
-    if violation := applied_by_majority(history) or acknowledged_by_majority(history):
-        raise violation
-
-
-@_of_logs
-def replaced_entries_are_gone(logs: Logs) -> Iterator[Unsafe]:
-    """What a later leader commits does not commit the entries that only a deposed one has."""
-    for claim in _unfounded(logs, after_a_successor=True):
-        expected = "an entry that only a deposed leader has is not applied, and gets no True"
-        yield _too_early(logs, claim, expected, _successor(logs, claim))
-
-
-@_of_logs
-def committed_in_its_term(logs: Logs) -> Iterator[Unsafe]:
-    """A commit needs a majority for an entry of the leader's own term (section 5.4.2)."""
-
-    def term_of(entry: Entry, append: Append) -> int:
-        """Return its term, or else the latest that it can have."""
-        if logs.has_terms:
-            return entry.term
-        return _term(
-            logs.carriers[entry.write][0] if entry.write and entry.write.is_single else append
+    def _has_terms(self) -> bool:
+        """Tell whether each write is an entry by itself, which states a term that had a leader."""
+        led = {it.sent.term for it in self.appends} | {it.term for it in self.run.votes}
+        return all(
+            it.writes <= {entry.write for entry in it.entries}
+            and all(0 < entry.term <= it.sent.term and entry.term in led for entry in it.entries)
+            for it in self.appends
         )
 
-    for write, carriers in logs.carriers.items():
-        terms = [term_of(e, it) for it in carriers for e in it.entries if e.write is write]
-        for claim in _claims(logs, write)[: bool(terms)]:
-            time, own = claim.call.answered, min(terms)
-            fresh = [
-                it
-                for it in logs.appends
-                if (write in it.writes if it.sent.term == own else it.sent.term > own)
-                and any(term_of(entry, it) == it.sent.term for entry in it.entries)
-            ]
-            by_term = itertools.groupby(sorted(fresh, key=_term), _term)
-            most = max((len(_holders(appends, time)) for _, appends in by_term), default=0)
-            if most < logs.run.majority <= _copies(logs, claim):
-                copy = [it for it in carriers if it.is_taken(time)][-1:] or carriers[-1:]
-                yield Unsafe(
-                    "a leader counts copies only of an entry of its own term",
-                    f"{claim}, an entry of term {own} that was copied in term {_term(copy[0])}\n"
-                    "No majority had an entry of that term, so another leader could replace it"
-                    " (Figure 8 of the paper).",
-                    claim.call.receiver,
-                    evidence=[write.calls[0], copy[0].sent.call, claim.call],
-                    picture=picture(logs, time, write),
-                )
+    def _has_positions(self) -> bool:
+        """Tell whether the previous index names the entry before those of its request.
 
+        Then a leader sends an entry always at one position, and later names that as the previous.
+        """
+        positions: dict[tuple[int, int, Write], set[int]] = defaultdict(set)
+        for it in self.appends:
+            for entry in it.entries:
+                if entry.write:
+                    positions[it.sent.term, entry.term, entry.write].add(entry.position)
+        is_named = any(
+            term == it.sent.term and it.previous in at and write not in it.writes
+            for (term, _, write), at in positions.items()
+            for it in self.appends
+        )
+        return self.has_terms and is_named and all(len(at) == 1 for at in positions.values())
 
-def _term(append: Append) -> int:
-    return append.sent.term
+    def _elections_by_index(self) -> list[float]:
+        """Return when servers have won with a log that was long enough, but of too early a term.
 
+        The task accepts votes that compare the index first, so what follows is nobody's fault.
+        """
+        found = []
+        for term, leader in {(it.sent.term, it.sent.sender) for it in self.appends}:
+            asked = [it.call for it in self.run.asked(leader) if it.term == term]
+            if not asked or len(ballot := numbers(asked[0].requests[0])) < 4:
+                continue
+            index, last_term = ballot[2:4]
+            earlier = [it for it in self.appends if it.sent.term < term and it.is_taken(math.inf)]
+            if self.has_positions:
+                terms = [e.term for it in earlier for e in it.entries if e.position <= index + 1]
+            else:
+                terms = [it.sent.term for it in earlier if it.writes]
+            if last_term < max(terms, default=last_term):
+                found.append(asked[0].began)
+        return found
 
-# The logs
+    def _reads(self) -> list[Read]:
+        found = []
+        for call in self.run.of("GetVal"):
+            if 0 < call.answered < self.end:
+                key, text = _text(call.request).split(" ")[0], _text(call.reply)
+                shown = [it for it in self.writes if it.key == key and it.value in text]
+                if stated_result(call.reply) is False:
+                    found.append(Read(key, None, call))
+                elif shown:
+                    found.append(Read(key, shown[0], call))
+        return sorted(found, key=lambda read: read.call.answered)
 
+    def _follow(self, write: Write) -> None:
+        done = [it for it in write.calls if 0 < it.answered < self.end and stated_result(it.reply)]
+        write.acknowledgement = min(done, key=lambda call: call.answered, default=None)
+        passed_on = [it for it in self.run.of("SetVal") if is_student(it.sender)]
+        hops = sum(write.is_in(_text(call.request)) for call in passed_on)
+        places = {e[:2] for it in self.carriers[write] for e in it.entries if e.write is write}
+        write.is_single = len(write.calls) == 1 and hops <= 1 and len(places) <= 1
 
-@_of_logs
-def logs_match(logs: Logs) -> Iterator[Unsafe]:
-    """An index and a term name one entry in all logs."""
-    return mismatches(logs)
-
-
-@_of_logs
-def entries_fit(logs: Logs) -> Iterator[Unsafe]:
-    """A follower takes entries only if it was sent the one before them, or has made it itself."""
-    if not logs.has_positions:
-        return
-    known = {entry[:2]: entry for it in logs.appends for entry in it.entries}
-    since: dict[tuple[int, int, int], float] = {}  # when a server can first have had an entry
-    for it in (it for it in logs.appends if it.is_taken(math.inf)):
-        for entry in it.entries:
-            key = it.sent.receiver, entry.position, entry.term
-            since[key] = min(since.get(key, math.inf), it.sent.call.delivered)
-    led = {(it.sent.sender, it.sent.term) for it in logs.appends}
-    led |= {(it.sender, it.term) for it in logs.run.votes}  # it may have led without a heartbeat
-    for it in logs.appends:
-        server, call, before = it.sent.receiver, it.sent.call, (it.previous, it.previous_term)
-        is_foreign = before in known and (server, it.previous_term) not in led
-        has_got_it = since.get((server, *before), math.inf) < call.answered
-        if it.entries and it.sent.result and is_foreign and not has_got_it:
-            yield Unsafe(
-                "AppendEntries returns False unless the follower has the previous entry",
-                f"server {server} has taken entries after entry {it.previous} of term"
-                f" {it.previous_term}, which it has never got",
-                call.receiver,
-                evidence=[call],
-                picture=picture(logs, call.answered, known[before]),
-            )
-
-
-@_of_logs
-def confirmed_entries_stay(logs: Logs) -> Iterator[Unsafe]:
-    """A follower does not lose entries that it has confirmed, as long as their leader leads."""
-    for refused in logs.appends if logs.has_positions else ():
-        sent, call = refused.sent, refused.sent.call
-        if sent.result is not False or stated_term(call.reply) != sent.term:
-            continue
-        same = [it for it in logs.appends if it.sent[:3] == sent[:3] and it.entries]
-        taken = [it for it in same if it.is_taken(call.answered)]
-        # Some followers refuse a request that is older than their log, and that does no harm.
-        if max((it.last for it in taken), default=None) != refused.previous:
-            continue
-        done = [it for it in taken if it.sent.result and it.sent.call.answered < call.delivered]
-        for confirmed in [it for it in done if it.last == refused.previous][:1]:
-            latest = max(done, key=lambda it: it.sent.call.answered)
-            yield Unsafe(
-                "a follower keeps the entries that it has confirmed to its leader",
-                f"server {sent.receiver} has confirmed entry {confirmed.last}, and later in term"
-                f" {sent.term} it refuses that as the previous entry",
-                call.receiver,
-                evidence=dict.fromkeys([confirmed.sent.call, latest.sent.call, call]),
-                picture=picture(logs, call.answered, confirmed.entries[-1]),
-            )
-
-
-@_of_logs
-def one_order(logs: Logs) -> Iterator[Unsafe]:
-    """Each store is the result of the log's entries up to some index, in their order."""
-    for miss in misses(logs):
-        if miss.read.write or not miss.write.acknowledgement:
-            yield miss.unsafe(logs, "every server applies all committed entries in the log's order")
+    @functools.cached_property
+    def carriers(self) -> dict[Write, list[Append]]:
+        """For each write, the requests that have it, also the lost ones."""
+        return {write: [it for it in self.appends if write in it.writes] for write in self.writes}

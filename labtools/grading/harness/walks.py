@@ -1,9 +1,5 @@
 """Judge a program against a model of its task, step by step. It knows no lab.
 
-    model    pure: the state, and for each step the answers that the task allows
-    world    seeded plays, which yield the steps that right peers could take next
-    driver   takes a step with the real program, and returns what it has seen
-
 The first wrong step gets the blame. The walk then looks for a few steps that still show it, starts
 the program anew, and goes on without that kind of step. So a second bug is found, and the first is
 charged once.
@@ -11,11 +7,11 @@ charged once.
 
 import time
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
-from typing import Any, NamedTuple, Protocol
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
+from typing import Any, NamedTuple
 
-from labtools.grading.harness.pictures import Picture
+from labtools.grading.harness.models import Case, Driver, Model, Rule, Wording, World, Wrong
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.shrinking import shrink
 from labtools.grading.harness.trace import GRADER
@@ -23,92 +19,9 @@ from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe
 
 _WALK_TIME = 120.0  # s after which no further play begins; the engine ends a try after twice that
 _SHRINK_TIME = 4.0  # s after which no further replay of one failure begins
-_MOST_RESTARTS = 30
+_MOST_RESTARTS = 40
+_MOST_PLAYS = 4  # tries of one play
 _SHOWN = 12  # steps of a failure that could not be shrunk
-
-
-@dataclass(frozen=True)
-class Rule:
-    """A sentence of the task.
-
-    Args:
-        vital: other rules cannot be tried while this one is broken. Their checks then fail with
-            it, and are not left to the teacher.
-    """
-
-    sentence: str
-    vital: bool = False
-
-
-class Case(NamedTuple):
-    """A kind of step: a situation in which a rule applies."""
-
-    rule: Rule
-    situation: str = ""
-
-
-@dataclass(eq=False)
-class Wrong(Exception):
-    """What a model raises for an answer that the task does not allow.
-
-    Args:
-        case: that gets the blame. With None, as for no answer at all, that is the first case of the
-            step that has never gone right, or else its last.
-        certain: False if a busy machine could be the cause. It then counts only if it comes again.
-        harm: what this answer permits or shows, such as a lost write. The lab is then capped.
-        then: the state after this answer, if the rest of the play may yet show its harm.
-        symptom: the case in which it showed, if the blame goes to an earlier step.
-    """
-
-    case: Case | None
-    expected: str
-    seen: str
-    certain: bool = True
-    harm: str = ""
-    then: Any = None
-    symptom: Case | None = None
-
-
-class Model(Protocol):
-    """The task as pure functions of immutable states."""
-
-    def cases(self, state: Any, step: Any) -> Sequence[Case]:
-        """Return what a step tries, the most general case first."""
-
-    def after(self, state: Any, step: Any, seen: Any) -> Any:
-        """Return the next state; raise Wrong, or Unobservable if the state is no longer known."""
-
-
-class Wording:
-    """How a report shows states and steps. A lab may derive its own."""
-
-    def describe(self, state: Any) -> str:
-        """Return a state in words. States that read alike count as equal in shrinking."""
-        return str(state)
-
-    def line(self, step: Any, seen: Any) -> str:
-        """Return a step and its answer."""
-        return f"{step} -> {seen}"
-
-    def picture(self, state: Any, history: list[tuple[Any, Any]]) -> Picture | None:
-        """Return a picture of the state in which the last step went wrong, if one helps."""
-        return None
-
-
-class Driver(Protocol):
-    """The program under test."""
-
-    def start(self, state: Any) -> None:
-        """Start it for this first state, in place of the one that runs."""
-
-    def take(self, step: Any) -> Any:
-        """Take a step; return what was seen."""
-
-
-class World(Protocol):
-    """What the plays know. The walk keeps `state` up to date."""
-
-    state: Any
 
 
 _History = list[tuple[Any, Any]]  # steps, each with what was seen
@@ -124,7 +37,7 @@ class _Found(NamedTuple):
 
     def is_like(self, other: "_Found") -> bool:
         one, two = self.wrong, other.wrong
-        is_as_bad = bool(one.harm) >= bool(two.harm)
+        is_as_bad = bool(one.harm) >= bool(two.harm) and one.certain >= two.certain
         return (one.symptom or one.case) == (two.symptom or two.case) and is_as_bad
 
 
@@ -137,7 +50,7 @@ class Walk:
         self.tried: Counter[Case | Rule] = Counter()  # in steps that went right
         self.broken: dict[Rule, Failed] = {}
         self.avoided: set[Case] = set()
-        self._doubted: set[Case | None] = set()  # that went wrong once, perhaps through load
+        self._doubted: set[Case | _Play] = set()  # that went wrong once, perhaps through load
         self._obstacles: list[Failed | Unobservable] = []
         self._blockers: dict[Rule, Rule] = {}  # for a rule, the one for which its step was skipped
         self._restarts = 0
@@ -153,7 +66,7 @@ class Walk:
             self.scene.counts[rule.sentence] += self.tried[rule] + (rule in self.broken)
         failures = [failure for rule, failure in self.broken.items() if rule in rules]
         if failures:
-            first = max(failures, key=lambda it: (isinstance(it, Unsafe), it.certain))
+            first = max(failures, key=_gravity)
             is_an_effect = any(isinstance(self.broken.get(rule), Unsafe) for rule in unless)
             raise _copy(first, excusable=True) if is_an_effect else first
         for rule in rules:
@@ -197,15 +110,17 @@ class Walk:
         left_out, run = frozenset(without), None
         try:
             for play in plays:
-                for _ in range(2):  # A play that a busy machine may have spoiled comes again.
+                # A play comes again if it has ended in doubt, or at a step that is now avoided.
+                for _ in range(_MOST_PLAYS):
                     if self._restarts > _MOST_RESTARTS or time.monotonic() > self._deadline:
                         return
                     ignored = left_out | self.avoided
                     run = run or _Run(self, model, driver, new_world(ignored), ignored, wording)
-                    is_decided = run.play(play)
-                    if run.is_over:
-                        run, self._restarts = None, self._restarts + 1
-                    if is_decided:
+                    known = len(self.avoided) + len(self._doubted)
+                    if run.play(play):
+                        break
+                    run, self._restarts = None, self._restarts + 1
+                    if known == len(self.avoided) + len(self._doubted):
                         break
         except (Failed, Unobservable) as obstacle:
             self.note_obstacle(obstacle)
@@ -228,7 +143,7 @@ class _Run:
         ignored: frozenset[Case | Rule],
         wording: Wording | None,
     ) -> None:
-        self.is_over, self._wording = False, wording or Wording()
+        self._wording, self._step_time = wording or Wording(), 0.0
         self._walk, self._model, self._driver, self._world = walk, model, driver, world
         self._ignored, self._first = ignored, world.state
         self._history: _History = []
@@ -241,18 +156,15 @@ class _Run:
         self._driver.start(self._first)
 
     def play(self, play: _Play) -> bool:
-        """Take the steps of a play; return False if it should be played once more."""
+        """Take the steps of a play; return whether the program can go on with the next."""
         steps = iter(play(self._world))
-        begun = time.monotonic()
         try:
             if not (found := self._take(steps)):
                 return True
+            self._charge(self._with_harm(found, steps))
         except Unobservable:
-            self.is_over = True
-            return False
-        self.is_over = True
-        # A wait that has outlasted the time for shrinking is not worth repeating here.
-        return self._charge(self._with_harm(found, steps), begun + _SHRINK_TIME < time.monotonic())
+            self._walk._doubted.add(play)
+        return False
 
     def _take(self, steps: Iterator[Any]) -> _Found | None:
         """Take steps up to the first wrong one."""
@@ -262,7 +174,9 @@ class _Run:
             if barred := next(filter(self._ignores, cases), None):
                 self._walk._blockers.update((case.rule, barred.rule) for case in cases)
                 continue
+            begun = time.monotonic()
             self._history.append((step, self._driver.take(step)))
+            self._step_time = time.monotonic() - begun
             try:
                 self._world.state = self._after(state, *self._history[-1])
             except Wrong as wrong:
@@ -297,31 +211,31 @@ class _Run:
             self._walk.tried = tried
         return _joined(found, later) if later else found
 
-    def _charge(self, found: _Found, is_slow: bool) -> bool:
-        """Report a failure, unless it is one that is known; return False if it is in doubt."""
+    def _charge(self, found: _Found) -> None:
+        """Report a failure and avoid its case, unless that is known, or the failure is in doubt."""
         walk, wrong = self._walk, found.wrong
         assert wrong.case
-        known = walk.broken.get(wrong.case.rule)
-        is_news = not known or (wrong.harm and not isinstance(known, Unsafe))
-        if not is_news or self._ignores(wrong.symptom or wrong.case) or self._ignores(wrong.case):
-            walk.avoided.add(wrong.symptom if is_news and wrong.symptom else wrong.case)
-            return True
-        failure, is_repeated = self._failure(found), False
-        deadline = time.monotonic() + _SHRINK_TIME
-        for shorter in () if is_slow and not wrong.certain else self._replays(found, deadline):
+        if wrong.symptom and wrong.symptom.rule in walk.broken:
+            wrong.case = wrong.symptom  # A known fault explains it, so no earlier step is blamed.
+        failure, known = self._failure(found), walk.broken.get(wrong.case.rule)
+        if self._ignores(wrong.case) or (known and _gravity(failure) <= _gravity(known)):
+            walk.avoided.add(wrong.case)
+            return
+        # A wait that has outlasted the time for shrinking is not worth repeating here.
+        is_repeated = not wrong.certain and self._step_time > _SHRINK_TIME
+        for shorter in () if is_repeated else self._replays(found, time.monotonic() + _SHRINK_TIME):
             found, failure, is_repeated = shorter, self._failure(shorter), True
-        if not (wrong.certain or is_repeated or is_slow or wrong.case in walk._doubted):
+        if not (wrong.certain or is_repeated or wrong.case in walk._doubted):
             walk._doubted.add(wrong.case)
-            return False
+            return
         # The shortest history tells best whether an earlier step or the last one is to blame.
         case = found.wrong.case or wrong.case
         walk.avoided.add(case)
-        if isinstance(failure, Unsafe) or case.rule not in walk.broken:
-            walk.broken[case.rule] = failure
-        return True
+        walk.broken[case.rule] = max(walk.broken.get(case.rule, failure), failure, key=_gravity)
 
     def _replays(self, found: _Found, deadline: float) -> Iterator[_Found]:
         """Yield ever shorter histories in which the real program fails in the same way."""
+        latest: _Found | None = None
 
         def on_paper(history: _History) -> str | None:
             """Return the state in which these recorded answers end in the same failure, if so."""
@@ -336,7 +250,6 @@ class _Run:
             latest = again if again and again.is_like(found) else None
             return latest.history if latest else None
 
-        latest: _Found | None = None
         for _ in shrink(found.history, on_paper, for_real, deadline):
             assert latest
             yield latest
@@ -380,12 +293,16 @@ class _Run:
         return failure
 
 
+def _gravity(failure: Failed) -> tuple[bool, bool]:
+    return isinstance(failure, Unsafe), failure.certain
+
+
 def _joined(first: _Found, later: _Found) -> _Found:
     """Return the first of two failures, with the steps and the harm of the later if it has one."""
     if not later.wrong.harm:
         return first
     seen = f"{first.wrong.seen}, and then {later.wrong.seen}"
-    wrong = Wrong(first.wrong.case, first.wrong.expected, seen, harm=later.wrong.harm)
+    wrong = replace(first.wrong, seen=seen, certain=True, harm=later.wrong.harm, then=None)
     return _Found(later.history, first.state, wrong)
 
 

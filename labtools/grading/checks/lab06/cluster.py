@@ -267,7 +267,7 @@ class Cluster:
         for term, leader in sorted(reigns):
             announced = Announced(term, sender=f"server {leader}")
             self.scene.record(announced, f"has printed that it leads term {term}")
-        if violation := one_leader(self.scene.history):
+        if isinstance(violation := one_leader(self.scene.history), Failed):
             raise Failed(violation.expected, violation.seen, violation.lane, certain=True)
 
 

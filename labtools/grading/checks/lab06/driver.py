@@ -14,6 +14,7 @@ from typing import Any, Protocol
 
 from labtools.grading.checks.lab06.model import FALLING_ASLEEP, State
 from labtools.grading.checks.lab06.steps import (
+    PROBE,
     Answered,
     AppendEntries,
     Called,
@@ -36,7 +37,6 @@ CALL_TIME = 3.0  # s for a reply
 SOON = 0.8  # s for what a server does without a timer; some do it only when their timer runs out
 _IN_FLIGHT = 0.1  # s for a call that the server has made already
 _WAKING = 1.5  # s to answer again after a sleep, since some open their port anew
-_PROBE = RequestVote(0, 0)  # stale, so it changes nothing, and its reply tells the term
 
 
 class NoAnswer(Exception):
@@ -267,7 +267,7 @@ class Driver:
 
         def has_adopted() -> bool:
             if told:
-                told[0] = self.link.call(_PROBE, CALL_TIME).term
+                told[0] = self.link.call(PROBE, CALL_TIME).term
             return bool(told) and (told[0] or 0) >= step.term
 
         self.serve(has_adopted, SOON, handle)
@@ -286,7 +286,7 @@ class Driver:
         for _ in range(step.beats // 2):
             before = self.link.now()
             with contextlib.suppress(NoAnswer):
-                self.link.call(_PROBE, CALL_TIME)
+                self.link.call(PROBE, CALL_TIME)
             spans.append(self.link.now() - before)
         return statistics.median(spans)
 
@@ -295,7 +295,7 @@ class Driver:
         self.serve(lambda: True, 0, self._dismiss)  # Some hold their lock during a call.
         self.link.launch(step)
         self.serve(lambda: False, FALLING_ASLEEP, self._dismiss)
-        for probe in (GetLeader(), _PROBE, AppendEntries(0, 0)):
+        for probe in (GetLeader(), PROBE, AppendEntries(0, 0)):
             with contextlib.suppress(NoAnswer):
                 reply = self.link.call(probe, _IN_FLIGHT)
                 is_empty = reply is None or isinstance(reply, Reply) and (reply.term or 0) <= 0
@@ -305,7 +305,7 @@ class Driver:
         while not after and not answered and self.link.now() < awake + _WAKING:
             self.serve(lambda: False, 0.03, self.follow)
             with contextlib.suppress(NoAnswer):
-                after = self.link.call(_PROBE, SOON)
+                after = self.link.call(PROBE, SOON)
         self.serve(lambda: not after or self.term >= (after.term or 0), _IN_FLIGHT, self.follow)
         return Slept(answered, after)
 

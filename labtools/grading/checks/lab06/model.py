@@ -18,6 +18,7 @@ from labtools.grading.checks.lab06.invariants import OLD_TERM, TWO_LEADERS
 from labtools.grading.checks.lab06.runs import STRAY
 from labtools.grading.checks.lab06.steps import (
     ME,
+    PROBE,
     Answered,
     AppendEntries,
     Called,
@@ -38,6 +39,11 @@ from labtools.grading.checks.lab06.steps import (
 FOLLOWER, CANDIDATE, LEADER = "follower", "candidate", "leader"
 FALLING_ASLEEP = 0.4  # s; some servers go to sleep at the next turn of their loop
 _ENOUGH_BEATS = 10  # to tell their pace
+# Rules in whose steps it shows if a request of a lower term has changed the vote, leader or role.
+_SHOW_A_CHANGE = (
+    *(rules.ONE_VOTE, rules.NAMES_LEADER, rules.NAMES_VOTE),
+    *(rules.LEADS, rules.BARE_MAJORITY, rules.HEARTBEATS),
+)
 
 
 class Times(NamedTuple):
@@ -103,7 +109,7 @@ def _name(step: object) -> str:
 
 
 def _stale_case(state: State) -> Case | None:
-    return state.stale and Case(rules.STALE, _name(state.stale))
+    return Case(rules.STALE, _name(state.stale)) if state.stale else None
 
 
 class Elections:
@@ -285,14 +291,13 @@ class Elections:
         has_won = len(before.votes | given) >= state.majority
         if has_won and case.rule != rules.LATE_VOTES and votes.term not in state.led:
             expected = f"with {len(votes.granted) + 1} of {state.size} votes it leads"
-            case = _stale_case(before) or case
             raise Wrong(case, expected, "it sends no AppendEntries", certain=False)
         return state
 
     def _timeout_case(self, state: State) -> Case:
         if state.reset_by and state.reset_by.rule == rules.TIMER_SLEEPS:
             return Case(rules.SLEEPS, f"goes on as a {state.role}")
-        if state.role == CANDIDATE:
+        if (state.voted_for, state.leader) == (ME, None):
             return Case(rules.MINORITY, "stands again")
         return Case(rules.STANDS, "without a leader" if state.leader is None else "after a leader")
 
@@ -366,7 +371,7 @@ class Elections:
         return self.become(replace(state, lines=("Votes received",)), LEADER)
 
     def _after_listen(self, before: State, state: State, listen: Listen, seen: Seen) -> State:
-        case = _stale_case(before) or Case(rules.HEARTBEATS, "pace")
+        case = Case(rules.HEARTBEATS, "pace")
         for peer in state.peers if before.role == LEADER else ():
             calls = [it for it in seen.calls(AppendEntries) if it.peer == peer]
             times = [it.time for it in calls if it.time > seen.began]
@@ -389,7 +394,10 @@ class Elections:
             told = f"it stays in term {seen.reply}" if seen.reply else "it does not tell its term"
             raise Wrong(case, expected, told, certain=False)
         reset = Case(rules.VOTE_RESETS, "stepping down") if state.role == LEADER else None
-        return replace(self.observe(state, step.term, case), reset_at=seen.began, reset_by=reset)
+        state = replace(self.observe(state, step.term, case), reset_at=seen.began, reset_by=reset)
+        # The term was read from a stale request, which a server that is known to obey it obeys.
+        is_harmless = state.judges(Case(rules.STALE, _name(PROBE)))
+        return state if is_harmless else replace(state, stale=PROBE)
 
     def _check_silence(self, before: State, seen: Seen) -> None:
         """Judge the heartbeats of a deposed leader by their time; some may be under way."""
@@ -416,9 +424,7 @@ class Elections:
         if known is None:
             expected = f"GetLeader names no server: it has no leader or vote in term {state.term}"
         seen = "it names no server" if named is None else f"it names server {named}"
-        is_misled = state.stale and state.stale.sender == named
-        blamed = _stale_case(state) if is_misled else case
-        raise Wrong(blamed, expected, seen, certain=ME not in (known, named), symptom=case)
+        raise Wrong(case, expected, seen, certain=ME not in (known, named))
 
     def _after_suspend(self, state: State, step: Suspend, seen: Seen) -> State:
         asleep, awake = seen.began + FALLING_ASLEEP, seen.began + step.seconds
@@ -487,6 +493,15 @@ class Elections:
         """Return the state after a step; raise Wrong if the task does not allow what was seen."""
         if seen.error:
             raise self.no_answer(before, step, seen)
+        try:
+            return self._after(before, step, seen)
+        except Wrong as wrong:
+            # If the failure does not need the stale request, shrinking takes this blame back.
+            if before.stale and wrong.case and wrong.case.rule in _SHOW_A_CHANGE:
+                wrong.case, wrong.symptom = _stale_case(before), wrong.case
+            raise
+
+    def _after(self, before: State, step: Any, seen: Seen) -> State:
         state = replace(before, lines=()) if before.lines else before
         if isinstance(step, Suspend):
             return self._after_suspend(state, step, seen)

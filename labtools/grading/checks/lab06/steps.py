@@ -49,6 +49,7 @@ class AppendEntries:
 
 
 Request = RequestVote | AppendEntries
+PROBE = RequestVote(0, 0)  # stale, so it changes nothing, and its reply tells the term
 
 # The other steps
 

@@ -212,15 +212,15 @@ class World:
                     yield Pause(0.1) if in_next_election else Timeout()
 
     def its_timer_runs_out(self) -> Steps:
-        """Let an election fail; then ask for the server's vote, and give it a majority."""
+        """Let an election fail; then give it a majority, and ask for its own vote."""
         yield from self.stand()
         term, voters = self.state.term, self.state.peers[1 : self.state.majority]
         if self.state.role == CANDIDATE and term not in self.leaders:
             self.won.add(term)
             yield Pause(max(self.times.longest, self.state.timeout) + 0.03)
             if self.state.term == term:
+                yield Votes(term, voters, refused=self.others(voters))
                 yield self.ballot(term, 0)
-                yield Votes(term, voters)
                 yield Timeout()
 
     def candidate_is_outdated(self) -> Steps:

@@ -73,7 +73,8 @@ class LogDriver(Driver):
         return [(it.peer, it.request) for it in self.called(AppendEntries, since)]
 
     def _get(self, step: GetVal) -> str | None:
-        deadline, values = self.link.now() + APPLY_TIME, []
+        deadline = self.link.now() + APPLY_TIME
+        values: list[str | None] = []
         while not values or step.until not in ("", values[-1]) and self.link.now() < deadline:
             self.serve(lambda: False, 0.02 * bool(values), self._only(step.peers))
             pending = self.link.begin(step)

@@ -1,7 +1,4 @@
-"""Lab 6b: clients of a real cluster, under a schedule of faults.
-
-The invariants judge what happens. The schedule itself asserts only that the cluster recovers.
-"""
+"""Lab 6b: clients of a real cluster, under a schedule of faults."""
 
 import functools
 import random
@@ -10,7 +7,7 @@ from collections.abc import Callable
 from labtools.author import Scene, check, pass_time, wait
 from labtools.grading.checks.lab06.messages import agrees
 from labtools.grading.checks.lab06.server import APPEND, HEARTBEAT, VOTE, Server, described
-from labtools.grading.checks.lab06b.invariants import DIVERGENCE, stores_agree
+from labtools.grading.checks.lab06b.rules import DIVERGENCE
 from labtools.grading.checks.lab06b.store import CAUSES, Pair, StoreCluster, pair
 
 _CLIENT_TIME = 0.3  # s after which a client goes on without a reply
@@ -22,11 +19,10 @@ _CLIENT_TIME = 0.3  # s after which a client goes on without a reply
     milestone=4,
     name="The stores agree after clients have written through faults",
     excused_by=CAUSES,
-    invariants=[stores_agree],
     outcome=DIVERGENCE,
 )
 def stores_agree_after_faults(scene: Scene) -> None:
-    """Logs match and no acknowledged write is lost, whichever calls are lost, late or repeated."""
+    """No acknowledged write is lost and the stores agree, under lost, late and repeated calls."""
     store = StoreCluster(scene)
     kept, cluster = [store.begin()], store.cluster
     clients = [_Client(store, f"client {k}") for k in (1, 2, 3)]

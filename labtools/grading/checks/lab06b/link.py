@@ -55,7 +55,7 @@ class LogPeers(Peers):
 def learn_entries(scene: Scene, peers: LogPeers) -> tuple[LogWire, int]:
     """Return the wire of a submission, and how many entries one request can have."""
     requests = _own_requests(scene, peers)
-    samples = {}
+    samples: dict[SetVal, tuple[int, str, Message]] = {}
     for request in requests:
         for index, text in enumerate(items(request), [*numbers(request), 0, 0, 0][2] + 1):
             samples |= {it: (index, text, request) for it in _SAMPLES if it.key in text}

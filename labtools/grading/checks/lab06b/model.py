@@ -23,7 +23,7 @@ from labtools.grading.checks.lab06.steps import (
     Votes,
 )
 from labtools.grading.checks.lab06b import rules
-from labtools.grading.checks.lab06b.invariants import DIVERGENCE, LOSS
+from labtools.grading.checks.lab06b.rules import CRASH, DIVERGENCE, LOSS
 from labtools.grading.checks.lab06b.steps import (
     Deliver,
     GetVal,
@@ -34,7 +34,6 @@ from labtools.grading.checks.lab06b.steps import (
     Take,
 )
 
-CRASH = "a crash that takes confirmed entries with it"
 _DELICATE = [rules.KEEPS, rules.CONFLICTS, STALE]  # A walk tries their steps in this order.
 _EARLY_FOLLOWER = Case(rules.NEEDS_MAJORITY, "as a follower")
 
@@ -377,7 +376,7 @@ class Replication(Elections):
                 return [*super().cases(state, step), *filter(None, [self._exposure(state, step)])]
             case SetVal():
                 true = Case(rules.TRUE_AFTER_COMMIT)
-                return [self._write_case(state), *([true] if state.judges(true) else [])]
+                return [*([true] if state.judges(true) else []), self._write_case(state)]
             case GetVal():
                 return [Case(rules.READS), self._read_case(state, step)]
             case Settle():

@@ -2,7 +2,7 @@
 
 from labtools.author import Scene, check
 from labtools.grading.checks.lab06b import rules
-from labtools.grading.checks.lab06b.invariants import DIVERGENCE, LOSS, no_write_is_lost
+from labtools.grading.checks.lab06b.rules import DIVERGENCE, LOSS
 from labtools.grading.checks.lab06b.store import CAUSES, StoreCluster, pair
 from labtools.grading.checks.lab06b.walks import judge
 
@@ -138,7 +138,6 @@ def lagging_log_is_repaired(scene: Scene) -> None:
     milestone=3,
     name="A committed value survives its leader",
     outcome=LOSS,
-    invariants=[no_write_is_lost],
     excused_by=CAUSES,
 )
 def values_survive_the_leader(scene: Scene) -> None:

@@ -2,7 +2,7 @@
 
 from labtools.author import Scene, check
 from labtools.grading.checks.lab06b import rules
-from labtools.grading.checks.lab06b.invariants import DIVERGENCE, LOSS
+from labtools.grading.checks.lab06b.rules import DIVERGENCE, LOSS
 from labtools.grading.checks.lab06b.store import CAUSES, StoreCluster, pair
 from labtools.grading.checks.lab06b.walks import judge
 

@@ -1,6 +1,10 @@
-"""Lab 6b: the rules of the task that its model judges, beside those of lab 6."""
+"""Lab 6b: the rules of the task that its model judges, and the harm of breaking some."""
 
 from labtools.author import Rule
+
+LOSS = "a write that counts as committed and can still be lost"
+DIVERGENCE = "servers whose logs or stores can disagree"
+CRASH = "a crash that takes confirmed entries with it"
 
 SENDS = Rule("The leader appends a write, sends it to its peers, and commits it.", vital=True)
 TRUE_AFTER_COMMIT = Rule("SetVal returns True only once its entry is committed.")

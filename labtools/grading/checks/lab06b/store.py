@@ -6,12 +6,12 @@ from collections.abc import Iterable, Iterator
 
 from google.protobuf.message import Message
 
-from labtools.author import Call, Failed, Scene, require, wait
+from labtools.author import Call, Failed, Scene, Unsafe, require, wait
 from labtools.grading.checks.lab06.cluster import running
 from labtools.grading.checks.lab06.messages import agrees
-from labtools.grading.checks.lab06.runs import Sent, runs
+from labtools.grading.checks.lab06.runs import Sent
 from labtools.grading.checks.lab06.server import APPEND, VOTE, Server, described
-from labtools.grading.checks.lab06b.logs import Logs
+from labtools.grading.checks.lab06b.rules import LOSS
 from labtools.grading.checks.layouts import flat, show, unfold
 
 APPLY_TIME = 3.0  # s
@@ -164,23 +164,33 @@ class StoreCluster:
         keys, last = [*wanted, *others], self.set(*pair(self.scene))
         stores = {}
         for i, server in self.cluster.servers.items():
-            self.expect([i], *last, timeout=2 * APPLY_TIME)  # its log may need a long repair
-            # A call that a busy machine lets time out shows no value either.
-            stores[server.lane] = {k: value_at(server, k) or value_at(server, k) for k in keys}
-            value_at(server, last[0])  # shows the invariants that it could still answer
-        agreed = stores[f"server {self.leader}"] | wanted
-        for lane, found in stores.items():
-            for key, value in agreed.items():
-                why = "which was acknowledged" if key in wanted else "as the leader does"
-                expected = f"GetVal({key}) at {lane} returns {value}, {why}"
+            self.expect([i], *last, timeout=2 * APPLY_TIME)  # Its log may need a long repair.
+            stores[i] = {key: value_in(server.call("GetVal", key)) for key in keys}
+        for i, found in stores.items():
+            for key, value in (stores[self.leader] | wanted).items():
+                if key in wanted and found[key] != value:
+                    seen = f"server {i} has {found[key] or 'no value'} for {key}, though it has"
+                    seen += f" applied the later write {last[0]}={last[1]}"
+                    expected = f"{key}={value} is never lost, since SetVal has returned True"
+                    raise Unsafe(
+                        expected, seen, f"server {i}", evidence=self._calls(key, i), harm=LOSS
+                    )
+                expected = f"GetVal({key}) at server {i} returns {value}, as the leader does"
                 require(found[key] == value, expected, found[key])
+
+    def _calls(self, key: str, reader: int) -> list[Call]:
+        """Return the first SetVal of a key, and the last GetVal at a server."""
+        calls = [it for it in self.scene.history.of(Call) if carries(it, key)]
+        return [calls[0], [it for it in calls if it.receiver == f"server {reader}"][-1]]
 
     @contextlib.contextmanager
     def accepting_votes_by_index(self) -> Iterator[None]:
-        """Turn a failure into the task's remark if such votes have elected an outdated log."""
+        """Turn a failure into the task's remark if the votes compare the index first."""
         try:
             yield
         except Failed:
-            if not any(Logs(run).end < run.end for run in runs(self.scene.history)):
+            voter, candidate = self.cluster.others()[:2]
+            term = max(term for term, _ in self.cluster.elections()) + 100
+            if not agrees(self.cluster.servers[voter].attempt(VOTE, term, candidate, 1000, 0)):
                 raise
             self.scene.remark(BY_INDEX)

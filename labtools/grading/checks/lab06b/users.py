@@ -5,7 +5,7 @@ import re
 from labtools.author import Scene, check, require
 from labtools.grading.checks.lab06.client import Client, Played
 from labtools.grading.checks.lab06b import rules
-from labtools.grading.checks.lab06b.invariants import LOSS
+from labtools.grading.checks.lab06b.rules import LOSS
 from labtools.grading.checks.lab06b.store import CAUSES, StoreCluster, pair
 from labtools.grading.checks.lab06b.walks import judge
 

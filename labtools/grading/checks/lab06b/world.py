@@ -40,7 +40,7 @@ class LogWorld(World):
     def __init__(self, state: State, dice: random.Random, most: int = 3) -> None:
         super().__init__(state, dice)
         self.logs: dict[int, Log] = {}  # by the term of their leader
-        self.commits: dict[int, int] = {}  # that each leader knows
+        self.commit_indexes: dict[int, int] = {}  # that each leader knows
         self.sent: list[AppendEntries] = []
         self._committed: Log = ()
         self._most, self._numbers = most, itertools.count(1)
@@ -67,7 +67,7 @@ class LogWorld(World):
         if log is None:
             log = self.state.log if self._can_win(self.state.log) else self.committed
         self.leaders[term], self.logs[term] = self.peer(), log
-        self.commits[term] = len(self.committed)
+        self.commit_indexes[term] = len(self.committed)
 
     def _can_win(self, log: Log) -> bool:
         return log[: len(self.committed)] == self.committed
@@ -87,7 +87,7 @@ class LogWorld(World):
         """Let a majority have the latest leader's log, but for so many entries."""
         log = self.logs[self.term][: len(self.logs[self.term]) - uncommitted]
         if len(log) > len(self.committed) and log[-1].term == self.term >= max(self.won, default=0):
-            self._committed, self.commits[self.term] = log, len(log)
+            self._committed, self.commit_indexes[self.term] = log, len(log)
 
     # Single requests
 
@@ -98,7 +98,7 @@ class LogWorld(World):
         previous = max(0, min(previous, len(log)))
         entries = log[previous : previous + min(count, self._most)]
         before = log[previous - 1].term if previous else 0
-        sender, commit = self.leaders[term], self.commits[term]
+        sender, commit = self.leaders[term], self.commit_indexes[term]
         self.sent.append(AppendEntries(term, sender, previous, before, entries, commit, log))
         return self.sent[-1]
 

@@ -1,8 +1,8 @@
 """Lab 6b: draw the log of each server, as the calls between the servers show it."""
 
 from labtools.author import Box, RowsPicture
+from labtools.compat.raft.logs import Entry, Logs, Write
 from labtools.grading.checks.lab06.runs import number_of
-from labtools.grading.checks.lab06b.logs import Entry, Logs, Write
 
 _CAPTION = (
     "The logs at that moment, as the calls show them. A box has an entry's term and its value;"
@@ -31,9 +31,7 @@ def picture(logs: Logs, time: float, *marked: Write | Entry) -> RowsPicture | No
             else Box("?")
             for entry in entries
         ]
-    # The calls may not show the entry in question, and logs without it would mislead.
-    is_shown = any(box.marked for row in rows.values() for box in row)
-    return RowsPicture(_CAPTION, rows) if is_shown else None
+    return RowsPicture(_CAPTION, rows)
 
 
 def _replay(logs: Logs, server: int, time: float) -> tuple[_Log, int]:

@@ -1,0 +1,96 @@
+"""What a lab brings to a walk: its rules, a model of its task, a world and a driver.
+
+model    pure: the state, and for each step the answers that the task allows
+world    seeded plays, which yield the steps that right peers could take next
+driver   takes a step with the real program, and returns what it has seen
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any, NamedTuple, Protocol
+
+from labtools.grading.harness.pictures import Picture
+
+
+@dataclass(frozen=True)
+class Rule:
+    """A sentence of the task.
+
+    Args:
+        vital: other rules cannot be tried while this one is broken. Their checks then fail with
+            it, and are not left to the teacher.
+    """
+
+    sentence: str
+    vital: bool = False
+
+
+class Case(NamedTuple):
+    """A kind of step: a situation in which a rule applies."""
+
+    rule: Rule
+    situation: str = ""
+
+
+@dataclass(eq=False)
+class Wrong(Exception):
+    """What a model raises for an answer that the task does not allow.
+
+    Args:
+        case: that gets the blame. With None, as for no answer at all, that is the first case of the
+            step that has never gone right, or else its last.
+        certain: False if a busy machine could be the cause. It then counts only if it comes again.
+        harm: what this answer permits or shows, such as a lost write. The lab is then capped.
+        then: the state after this answer, if the rest of the play may yet show its harm.
+        symptom: the case in which it showed, if the blame goes to an earlier step.
+    """
+
+    case: Case | None
+    expected: str
+    seen: str
+    certain: bool = True
+    harm: str = ""
+    then: Any = None
+    symptom: Case | None = None
+
+
+class Model(Protocol):
+    """The task as pure functions of immutable states."""
+
+    def cases(self, state: Any, step: Any) -> Sequence[Case]:
+        """Return what a step tries, the most general case first."""
+
+    def after(self, state: Any, step: Any, seen: Any) -> Any:
+        """Return the next state; raise Wrong, or Unobservable if the state is no longer known."""
+
+
+class Wording:
+    """How a report shows states and steps. A lab may derive its own."""
+
+    def describe(self, state: Any) -> str:
+        """Return a state in words. States that read alike count as equal in shrinking."""
+        return str(state)
+
+    def line(self, step: Any, seen: Any) -> str:
+        """Return a step and its answer."""
+        return f"{step} -> {seen}"
+
+    def picture(self, state: Any, history: list[tuple[Any, Any]]) -> Picture | None:
+        """Return a picture of the state in which the last step went wrong, if one helps."""
+        return None
+
+
+class Driver(Protocol):
+    """The program under test."""
+
+    def start(self, state: Any) -> None:
+        """Start it for this first state, in place of the one that runs."""
+
+    def take(self, step: Any) -> Any:
+        """Take a step; return what was seen."""
+
+
+class World(Protocol):
+    """What the plays know. The walk keeps `state` up to date."""
+
+    state: Any

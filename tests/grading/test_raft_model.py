@@ -1,0 +1,156 @@
+"""The models and worlds of labs 6 and 6b, against the full lab's core in memory."""
+
+import pytest
+
+from labtools.author import Rule, Unsafe
+from labtools.grading.checks.lab06 import rules as elections
+from labtools.grading.checks.lab06b import rules as logs
+from tests.grading.memory_raft import core, walk_elections, walk_logs
+
+RIGHT = core()
+NO_NOOP = "        self.log.append([Entry(term)])\n", ""
+
+
+def rules_of(module):
+    return {rule for rule in vars(module).values() if isinstance(rule, Rule)}
+
+
+def untried(walk, rules):
+    return [rule.sentence for rule in rules if not walk.tried[rule]]
+
+
+def findings(walk):
+    return {rule.sentence: (it.expected, it.seen, it.steps) for rule, it in walk.broken.items()}
+
+
+@pytest.mark.parametrize("seed", range(8))
+def test_a_right_server_keeps_every_rule_of_elections_and_each_is_tried(seed):
+    walk = walk_elections(RIGHT, seed)
+    assert not findings(walk)
+    assert not untried(walk, rules_of(elections) - {elections.PRINTS})  # The core prints nothing.
+
+
+@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("kind", [RIGHT, core(NO_NOOP)], ids=["empty entry", "no empty entry"])
+def test_a_right_server_keeps_every_rule_of_the_log_and_each_is_tried(kind, seed):
+    walk = walk_logs(kind, seed)
+    assert not findings(walk) and not untried(walk, rules_of(logs))
+
+
+def test_a_walk_of_milestone_2_needs_no_repair_and_no_vote_by_the_log():
+    careless = core((" and self._is_up_to_date(request)", ""))
+    walk = walk_logs(careless, 0, milestone=2)
+    assert not findings(walk) and not walk.tried[logs.NO_GAP] + walk.tried[logs.CONFLICTS]
+
+
+@pytest.mark.parametrize(
+    "old, new, rule, is_harmful",
+    [
+        (" and self.voted_for is None", "", elections.ONE_VOTE, True),
+        (
+            "request.term == self.current_term and self.voted_for",
+            "self.voted_for",
+            elections.STALE,
+            True,
+        ),
+        ("len(members) // 2 + 1", "(len(members) + 1) // 2", elections.MAJORITY, True),
+        (
+            "len(self.votes) < self.quorum",
+            "len(self.votes) <= self.quorum",
+            elections.BARE_MAJORITY,
+            False,
+        ),
+        (" and self._vote_counts(call.request)", "", elections.LATE_VOTES, True),
+        ("self.current_term += 1", "self.current_term += 2", elections.STANDS, False),
+        (
+            "= request.candidate_id\n            self.restart_timer(now)",
+            "= request.candidate_id",
+            elections.VOTE_RESETS,
+            False,
+        ),
+        (
+            "        if request.term < self.current_term:\n",
+            "        self.restart_timer(now)\n        if request.term < self.current_term:\n",
+            elections.STALE,
+            False,
+        ),
+        (
+            "        if request.term < self.current_term:\n",
+            "        self.leader_id = request.leader_id\n        if request.term < self.current_term:\n",
+            elections.STALE,
+            False,
+        ),
+        ("        self._become_follower(now)  # also", "        # also", elections.FOLLOWS, False),
+        (
+            "self.voted_for = self.leader_id = self._incoming",
+            "self.voted_for = self._incoming",
+            elections.NAMES_VOTE,
+            False,
+        ),
+        ("HEARTBEAT_INTERVAL = 0.050", "HEARTBEAT_INTERVAL = 0.1", elections.HEARTBEATS, False),
+    ],
+)
+def test_a_bug_of_elections_is_charged_to_its_rule_alone(old, new, rule, is_harmful):
+    walk = walk_elections(core((old, new)), 1)
+    assert list(walk.broken) == [rule], findings(walk)
+    assert isinstance(walk.broken[rule], Unsafe) == is_harmful
+
+
+@pytest.mark.parametrize(
+    "old, new, rule",
+    [
+        (
+            "own = (self.log.last_term, self.log.last_index)",
+            "own = (self.log.term(self.commit_index), self.commit_index)",
+            logs.UP_TO_DATE,
+        ),
+        (
+            "and not self.log.holds(prev, prev_term):",
+            "and not self.log.holds(prev, prev_term):\n"
+            "            self.replica.commit(min(request.leader_commit, self.log.last_index))",
+            logs.CONFIRMED_ONLY,
+        ),
+        (
+            "min(request.leader_commit, last_new_index)",
+            "min(request.leader_commit, self.log.last_index)",
+            logs.CONFIRMED_ONLY,
+        ),
+        ("min(request.leader_commit, last_new_index)", "last_new_index", logs.NEEDS_MAJORITY),
+        (
+            "        last_new_index = request",
+            "        self.log.truncate(max(self.commit_index, prev + len(request.entries)) + 1)\n"
+            "        last_new_index = request",
+            logs.KEEPS,
+        ),
+        ("reverse=True)[self.quorum - 1]", "reverse=True)[self.quorum - 2]", logs.NEEDS_MAJORITY),
+        (
+            "request.prev_log_index + len(request.entries))\n        elif",
+            "self.log.last_index)\n        elif",
+            logs.OWN_REQUEST,
+        ),
+    ],
+)
+def test_a_bug_of_the_log_is_charged_to_its_rule_first_and_shows_its_harm(old, new, rule):
+    walk = walk_logs(core((old, new)), 1)
+    assert list(walk.broken)[:1] == [rule], findings(walk)
+    assert isinstance(walk.broken[rule], Unsafe)
+
+
+def test_copies_of_an_earlier_term_must_not_count_unless_every_server_has_one():
+    rule = "return self.log.term(index) == self.term"
+    assert list(walk_logs(core(NO_NOOP, (rule, "return True")), 1).broken) == [logs.OWN_TERM]
+    everywhere = f"{rule} or all(it.match_index >= index for it in self.followers.values())"
+    assert not findings(walk_logs(core(NO_NOOP, (rule, everywhere)), 1))
+
+
+def test_a_crash_does_harm_once_it_takes_confirmed_entries_with_it():
+    beat = "        self.round += 1\n"
+    walk = walk_logs(core((beat, f"{beat}        [0, 0][self.replica.commit_index]\n")), 1)
+    assert logs.CRASH in [failure.harm for failure in walk.broken.values()]
+
+
+def test_a_failure_is_shrunk_to_the_steps_that_show_it():
+    old = "own = (self.log.last_term, self.log.last_index)"
+    walk = walk_logs(core((old, "own = (self.log.last_term, 0)")), 3)
+    *before, last = walk.broken[logs.UP_TO_DATE].steps
+    assert len(before) <= 2 and last.startswith("RequestVote(") and last.endswith(", True)")
