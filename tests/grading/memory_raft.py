@@ -46,13 +46,12 @@ class MemoryLink:
     def start(self, size):
         self.raft = self.kind(ME, range(size), lambda: self.dice.uniform(0.15, 0.3), self.time)
         self.inbox, self.writes, self.wakes = collections.deque(), {}, 0.0
-        self.is_dead = False
 
     def now(self):
         return self.time
 
     def has_ended(self):
-        return self.is_dead
+        return getattr(self.raft, "has_crashed", False)
 
     def printed(self):
         return ""
@@ -104,10 +103,7 @@ class MemoryLink:
 
     def _pass(self, seconds):
         self.time += max(seconds, 1e-6)
-        try:
-            self.raft.tick(self.time)
-        except IndexError:
-            self.is_dead = True
+        self.raft.tick(self.time)
         self._flush()
 
     def _flush(self):

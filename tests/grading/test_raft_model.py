@@ -76,7 +76,8 @@ def test_a_walk_of_milestone_2_needs_no_repair_and_no_vote_by_the_log():
         ),
         (
             "        if request.term < self.current_term:\n",
-            "        self.leader_id = request.leader_id\n        if request.term < self.current_term:\n",
+            "        self.leader_id = request.leader_id\n"
+            "        if request.term < self.current_term:\n",
             elections.STALE,
             False,
         ),
@@ -144,8 +145,8 @@ def test_copies_of_an_earlier_term_must_not_count_unless_every_server_has_one():
 
 
 def test_a_crash_does_harm_once_it_takes_confirmed_entries_with_it():
-    beat = "        self.round += 1\n"
-    walk = walk_logs(core((beat, f"{beat}        [0, 0][self.replica.commit_index]\n")), 1)
+    line = "last_new_index = request.prev_log_index + len(request.entries)"
+    walk = walk_logs(core((line, f"{line}; self.has_crashed = self.commit_index > 2")), 1)
     assert logs.CRASH in [failure.harm for failure in walk.broken.values()]
 
 

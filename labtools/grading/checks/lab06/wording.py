@@ -66,7 +66,8 @@ class ElectionWording(Wording):
             return f"(term {seen.reply.term}, {seen.reply.result})"
         if isinstance(step, GetLeader):
             return "no server" if seen.reply is None else f"server {seen.reply}"
-        calls = seen.calls(AppendEntries)[-1:] if not isinstance(step, Timeout) else []
-        calls = calls or seen.calls(RequestVote)[-1:] if not isinstance(step, Votes) else calls
-        calls = calls or seen.calls(AppendEntries)[-1:]
-        return f"it sends {self.request(calls[0].request)}" if calls else ""
+        # Of its calls, only the kind matters that the step waits for, and a heartbeat in its place.
+        kind = RequestVote if isinstance(step, Timeout | Pause | Suspend) else AppendEntries
+        calls = seen.calls(kind) or ([] if isinstance(step, Pause) else seen.calls(AppendEntries))
+        calls = [it for it in calls if it.time > seen.began]
+        return f"it sends {self.request(calls[-1].request)}" if calls else ""

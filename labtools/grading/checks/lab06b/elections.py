@@ -5,7 +5,7 @@ from labtools.grading.checks.lab06 import rules
 from labtools.grading.checks.lab06.cluster import Cluster
 from labtools.grading.checks.lab06.elections import shake_elections
 from labtools.grading.checks.lab06.invariants import TWO_LEADERS, one_leader
-from labtools.grading.checks.lab06b.walks import election_walk
+from labtools.grading.checks.lab06b.walks import judge
 
 _RULES = (
     *(rules.ONE_VOTE, rules.FOLLOWS, rules.TELLS_TERM, rules.STALE),
@@ -22,10 +22,11 @@ _RULES = (
     milestone=1,
     name="Votes and terms keep the rules of lab 6",
     outcome=TWO_LEADERS,
+    batch="walk",
 )
 def elections_keep_their_rules(scene: Scene) -> None:
     """Votes, terms, the timer's resets, heartbeats and GetLeader are as in lab 6."""
-    election_walk(scene).require(*_RULES)
+    judge(scene, *_RULES)
 
 
 @check(

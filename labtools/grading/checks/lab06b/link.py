@@ -116,16 +116,13 @@ def _guessed(kind: Any, has_key: bool) -> Template:
     raise Failed("a leader's AppendEntries carries an entry for a write", "none does")
 
 
-def has_hints(scene: Scene) -> bool:
-    """Tell whether a reply to AppendEntries has more numbers than its term."""
-    empty = places(build(described(scene, APPEND).output_type, 0))[1:]
-    return any(isinstance(getattr(holder, field.name), int) for holder, field in empty)
-
-
-def learn_hints(scene: Scene, peers: LogPeers, wire: LogWire, most: int) -> None:
-    """Let the played peers fill the further numbers of a reply as the server does."""
-    peers.wire, wire.hints = wire, Hints(wire)
+def learn_hints(scene: Scene, peers: LogPeers, wire: LogWire, most: int) -> Hints:
+    """Return how the server fills the further numbers of a reply, if it has any."""
+    hints, empty = Hints(wire), places(build(described(scene, APPEND).output_type, 0))[1:]
+    if not any(isinstance(getattr(holder, field.name), int) for holder, field in empty):
+        return hints
     scene.stop_programs()
+    peers.wire = wire
     peers.start(3)
     log = tuple(Entry(_TERM + i // 3, f"x9{i:02}", f"59{i:02}") for i in range(30))
     samples: dict[bool, list[tuple[AppendEntries, int, Message]]] = {True: [], False: []}
@@ -139,5 +136,6 @@ def learn_hints(scene: Scene, peers: LogPeers, wire: LogWire, most: int) -> None
             if agrees(reply := peers.send(peers.server, request, CALL_TIME)) == (ahead <= 0):
                 samples[ahead <= 0].append((request, length, reply))
     for result, found in samples.items():
-        if unknown := found and wire.hints.learn(result, found):
+        if unknown := found and hints.learn(result, found):
             raise Unobservable(f"the grader cannot tell what {unknown[0]} in a reply stands for")
+    return hints

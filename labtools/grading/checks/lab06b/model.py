@@ -331,7 +331,7 @@ class Replication(Elections):
         case, why = true, "its entry is not committed"
         if not term:
             case, why = self._write_case(state), "no leader has returned True for it"
-        elif not index and not state.unseen:
+        elif not index and term not in state.unseen:
             case, why = Case(rules.CONFLICTS, "True"), "another entry has replaced its own"
         if not state.judges(case):
             return state

@@ -19,7 +19,7 @@ BY_INDEX = (
     "RequestVote compares the last index first. That is accepted, but it can elect a leader"
     " that lacks committed entries: Raft compares the last term first (section 5.4.1)."
 )
-# What one server shows by itself. A cluster needs all of it, so each of these excuses its checks.
+# A cluster needs all that these checks are about, so each of them excuses the checks of one.
 CAUSES = (
     *("elections_keep_their_rules", "value_is_set_and_read", "followers_apply_in_order"),
     *("majority_is_enough", "waiting_entries_are_committed_later", "lagging_log_is_repaired"),
@@ -27,7 +27,7 @@ CAUSES = (
     *("true_means_committed", "earlier_terms_are_not_counted", "no_vote_for_a_shorter_log"),
     *("follower_refuses_a_gap", "follower_compares_the_previous_term"),
     *("repeated_request_deletes_nothing", "conflicting_entries_are_replaced"),
-    "follower_commits_only_confirmed_entries",
+    *("follower_commits_only_confirmed_entries", "leader_is_elected_and_replaced"),
 )
 Pair = tuple[str, int | str]
 

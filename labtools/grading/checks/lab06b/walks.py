@@ -4,7 +4,6 @@ Each leg adds a kind of request that is easily stored wrongly. So a fault that n
 found first, and a later one is blamed on the kind that is new.
 """
 
-import contextlib
 import functools
 import random
 from collections.abc import Iterable, Iterator
@@ -17,7 +16,7 @@ from labtools.grading.checks.lab06.walks import Leg
 from labtools.grading.checks.lab06.world import Play
 from labtools.grading.checks.lab06b import rules
 from labtools.grading.checks.lab06b.driver import LogDriver
-from labtools.grading.checks.lab06b.link import LogPeers, has_hints, learn_entries, learn_hints
+from labtools.grading.checks.lab06b.link import LogPeers, learn_entries, learn_hints
 from labtools.grading.checks.lab06b.model import Replication, State
 from labtools.grading.checks.lab06b.store import BY_INDEX
 from labtools.grading.checks.lab06b.wording import LogWording
@@ -76,32 +75,23 @@ def take(
     return worlds
 
 
-def election_walk(scene: Scene) -> Walk:
-    """Return a walk without writes. It runs beside the other, since both mostly wait."""
-    walk, peers = Walk(scene), LogPeers(scene)
-    if has_hints(scene):
-        with contextlib.suppress(Failed, Unobservable):  # The other walk reports that.
-            learn_hints(scene, peers, *learn_entries(scene, peers))
-    hints, peers.wire = peers.wire.hints, Wire(scene)
-    peers.wire.hints = hints
-    return elections.take(walk, peers.driver(), election_legs(), peers.largest)
-
-
 def _walk(scene: Scene) -> Walk:
-    walk, peers, wire, leads = Walk(scene), LogPeers(scene), None, False
+    walk, peers, milestone = Walk(scene), LogPeers(scene), scene.milestone or 4
+    wire, leads, plain = None, False, Wire(scene)
     try:
-        wire, most = learn_entries(scene, peers)
-        if has_hints(scene):
-            learn_hints(scene, peers, wire, most)
-        leads = True
+        if milestone >= 2:
+            wire, most = learn_entries(scene, peers)
+            plain.hints = wire.hints = learn_hints(scene, peers, wire, most)
+            leads = True
     except (Failed, Unobservable) as obstacle:
         walk.note_obstacle(obstacle)
+    peers.wire = plain
+    elections.take(walk, peers.driver(), election_legs(), peers.largest)
     if wire:
-        peers.wire, some = wire, legs(scene.milestone or 4, leads)
-        worlds = take(walk, peers.driver(LogDriver), some, peers.largest, most)
+        peers.wire = wire
+        worlds = take(walk, peers.driver(LogDriver), legs(milestone, leads), peers.largest, most)
         if any(world.state.by_index for world in worlds):
             scene.remark(BY_INDEX)
-    scene.stop_programs()
     peers.stop()
     return walk
 

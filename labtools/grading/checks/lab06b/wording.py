@@ -7,14 +7,12 @@ from labtools.grading.checks.lab06.steps import (
     ME,
     Answered,
     AppendEntries,
-    Entry,
     Log,
     Request,
     RequestVote,
     Seen,
 )
 from labtools.grading.checks.lab06.wording import ElectionWording, servers
-from labtools.grading.checks.lab06b.model import shared
 from labtools.grading.checks.lab06b.steps import (
     Deliver,
     GetVal,
@@ -31,8 +29,11 @@ _CAPTION = (
 )
 
 
-def _row(log: Log, commit: int) -> list[Box]:
-    return [Box(f"t{it.term} {it}", it.term, solid=i <= commit) for i, it in enumerate(log, 1)]
+def _row(log: Log, commit: int, keys: set[str]) -> list[Box]:
+    return [
+        Box(f"t{it.term} {it}", it.term, solid=index <= commit, marked=it.key in keys)
+        for index, it in enumerate(log, 1)
+    ]
 
 
 class LogWording(ElectionWording):
@@ -44,25 +45,23 @@ class LogWording(ElectionWording):
         return f"{super().describe(state)}; {log if state.log else 'its log is empty'}"
 
     def picture(self, state: Any, history: list[tuple[Any, Seen]]) -> RowsPicture | None:
-        step, seen = history[-1]
-        log = state.log
+        (step, seen), log = history[-1], state.log
         # The wrong step itself may be the first to show an entry of the server's own.
-        for _, _, sent in seen.calls(AppendEntries):
-            assert isinstance(sent, AppendEntries)
-            if sent.term in state.unseen and sent.previous <= len(log) < sent.last:
-                log += sent.entries[len(log) - sent.previous :]
-        unsent = [it for it, term in state.writes if term in state.unseen]
-        unsent += [step] if isinstance(step, SetVal) else []
-        known = {entry[1:] for entry in log}
-        log += tuple(
-            Entry(state.term, it.key, it.value) for it in unsent if (it.key, it.value) not in known
-        )
-        rows = {f"server {ME}": _row(log, state.commit)}
-        requests = [it for it, _ in history if isinstance(it, AppendEntries) and it.log]
-        for it in requests[-1:]:
-            if it.term >= state.term and shared(log, it.log) < max(len(log), len(it.log)):
-                rows[f"server {it.sender}, the leader"] = _row(it.log, it.commit)
-        return RowsPicture(_CAPTION, rows) if any(rows.values()) else None
+        sent: list[Any] = [it.request for it in seen.calls(AppendEntries)]
+        for it in sent:
+            if it.term in state.unseen and it.previous <= len(log) < it.last:
+                log += it.entries[len(log) - it.previous :]
+        logs = {f"server {ME}": (log, state.commit)}
+        for it in [it for it, _ in history if isinstance(it, AppendEntries)][-1:]:
+            if it.term >= state.term and it.log != log:
+                logs[f"server {it.sender}, the leader"] = it.log, it.commit
+        # Logs that lack the entry in question would mislead.
+        keys = {it.write.key for it in seen.events if isinstance(it, Returned) and it.result}
+        keys |= {it.key for it in (step, getattr(step, "write", None)) if hasattr(it, "key")}
+        drawn = {entry.key for each, _ in logs.values() for entry in each}
+        if not drawn or not keys <= drawn:
+            return None
+        return RowsPicture(_CAPTION, {title: _row(*each, keys) for title, each in logs.items()})
 
     def request(self, request: Request) -> str:
         if isinstance(request, RequestVote):

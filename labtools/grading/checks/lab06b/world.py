@@ -362,8 +362,8 @@ class LogWorld(World):
             yield Take(peers[:count])
             yield from self._overwrite(1)
             yield from self.elect()
-            yield Release()
             if self.state.role == LEADER:
-                yield from self._set(peers, Deliver(peers[-count:]))
+                yield self.write()
+                yield from self._set(peers, Release(), Deliver(peers[-count:]))
 
         yield from self._reign(*([play] if count else []))
