@@ -80,7 +80,7 @@ _MOVED = {
     "grading.earlier": "compat.retired",
     "grading.files": "NOT_COPIED=compat.retired:NOT_COPIED",
     "grading.grade": "grading.scoring",
-    "grading.judge": "compat.retired with_causes=grading.harness.scene:Scene.with_exceptions",
+    "grading.judge": "compat.retired",
     "grading.output": "grading.harness.output",
     "grading.ports": "grading.harness.ports",
     "grading.program": "grading.harness.program",

@@ -123,3 +123,8 @@ def read_overrides(path: Path | None, roster: Roster, rubric: list[Test]) -> Ove
             override = overrides.labs.setdefault((name, lab), Override())
             apply_row(row, override, lab, [test for test in rubric if test.lab == lab])
     return overrides
+
+
+def with_causes(scene: Scene, seen: str) -> str:
+    """Add the programs' tracebacks to what a check has seen, each once."""
+    return scene.with_exceptions(seen)

@@ -104,7 +104,9 @@ def _observed(
         outcome.trace = outcome.trace or scene.trace.events()
     if outcome.status in LOST:
         is_late = delays.matter([p.pid for p in scene.programs if p.running])
-        outcome.delayed &= is_late and not any(map(_has_own_error, scene.programs))
+        has_raised = any(map(_has_own_error, scene.programs))
+        outcome.certain |= has_raised and not is_late
+        outcome.delayed &= is_late and not has_raised
         seen = scene.with_exceptions(outcome.seen)
         if "_pb2" in seen and (complaint := job.findings.protos.get("complaint")):
             seen += f"\nprotoc says: {complaint.strip()}"

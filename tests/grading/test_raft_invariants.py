@@ -1,4 +1,4 @@
-"""The invariants of labs 6 and 6b, on histories that are written down: no server runs."""
+"""The invariant of two leaders, and those that version 1.2.0 offered, on written histories."""
 
 import itertools
 

@@ -113,3 +113,16 @@ def test_a_mistake_in_a_rubric_is_named(tmp_path, more, complaint):
     (tmp_path / "r.json").write_text(json.dumps(rows))
     with pytest.raises(Unusable, match=complaint):
         read_rubric(tmp_path / "r.json")
+
+
+@pytest.mark.parametrize("counts, status", [((0, 0), "unjudged"), ((1, 0), "passed")])
+def test_a_check_whose_invariant_had_nothing_to_judge_anywhere_is_not_judged(counts, status):
+    save, rule = (replace(OK, counts={"rule": {"One leader.": count}}) for count in counts)
+    result = tallied({"save": save, "rule": rule}).results[1]
+    assert (result.status, result.counts) == (status, {"One leader.": sum(counts)})
+    assert result.score == (25 if status == "passed" else 0)
+
+
+def test_the_points_before_the_cap_stand_beside_the_mark():
+    lab = tallied({"save": BREAKS, "rule": OK}, save=row("save", 95), rule=row("rule", 5, cap=70))
+    assert words.headline(lab, lab.score) == "Lab 1: 70 of 100 points, 95 before the cap"

@@ -102,6 +102,30 @@ def test_a_class_is_graded_and_an_invariant_caps_the_mark(counter, tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("body", ["history.of(Datagram)", "return NothingToJudge()"])
+def test_an_invariant_that_has_nothing_to_judge_leaves_its_check_not_judged(
+    counter, tmp_path, body
+):
+    change(counter / "checks.py", "Lab, check, expect\n", f"*\ndef blind(history):\n    {body}\n")
+    change(counter / "checks.py", "points=20, ", "points=20, invariants=[blind], ")
+    done = labs("check", counter, solved(counter, tmp_path / "mine"), "--only", "R2", "-v")
+    assert done.returncode == 2 and re.search(r"(?m)^ +0  R2 blind$", done.stdout), done.stdout
+
+
+@pytest.mark.slow
+def test_the_walk_of_the_page_finds_a_rare_bug_and_shrinks_it(counter, tmp_path):
+    walk = re.search(r"(?s)ADDS = Rule.*?\n(?=```)", PAGE)[0]
+    change(counter / "checks.py", "Lab, check, expect\n", f"*\n{walk}")
+    mine = solved(counter, tmp_path / "mine")
+    assert score(labs("check", counter, mine, "--only", "totals_add_up")) == (10, 10)
+    change(mine / "server.py", SECRET, f"{SECRET} + (request.n > 90)")
+    done = labs("check", counter, mine, "--only", "totals_add_up")
+    assert score(done) == (0, 10) and re.search(r"1\. 9\d -> \d+\n +Repeat", done.stdout), (
+        done.stdout
+    )
+
+
+@pytest.mark.slow
 def test_a_kit_has_no_solution_and_checks_by_the_lab_s_name(counter, tmp_path):
     (counter / "old_server.py").write_text(SECRET)
     kit = tmp_path / "kit"

@@ -161,6 +161,55 @@ def test_lab_6_names_its_leader_stores_and_sleeps(pair, tmp_path, lab):
     ask(asking, "getleader", f"The server 127.0.0.1:{port} is unavailable.*")
 
 
+@pytest.fixture
+def three(spawn, tmp_path):
+    """Start the plain lab 6b; return its servers, their ports, and a function to start more."""
+    folder, ports = compiled("6b", tmp_path), [free_port() for _ in range(3)]
+    lines = (f"{i} 127.0.0.1 {port}\n" for i, port in enumerate(ports))
+    (folder / "config.conf").write_text("".join(lines))
+
+    def start(script, *arguments):
+        return spawn(folder / script, *arguments, cwd=folder, env=UNBUFFERED)
+
+    return [start("server.py", i) for i in range(3)], ports, start
+
+
+def answers(client, port, line, wanted):
+    """Repeat a command at a server until it gets this answer."""
+
+    def is_given():
+        client.send(f"connect 127.0.0.1 {port}")
+        client.send(line)
+        return client.expect(r"> > (\S+).*\n")[1] == wanted
+
+    wait_until(is_given)
+
+
+@pytest.mark.slow
+def test_lab_6b_shows_a_write_whose_leader_has_gone_to_sleep_at_once(three):
+    _, ports, start = three
+    client = start("client.py")
+    answers(client, ports[0], "setval first write", "True")
+    client.send("getleader")
+    leader = int(client.expect(r"> (\d) 127")[1])
+    client.send(f"connect 127.0.0.1 {ports[leader]}\nsetval river Volga\nsuspend 60")
+    client.expect("True")
+    for port in set(ports) - {ports[leader]}:
+        answers(client, port, "getval river", "Volga")
+
+
+@pytest.mark.slow
+def test_lab_6b_refills_a_follower_with_more_than_one_message_can_carry(three):
+    servers, ports, start = three
+    client = start("client.py")
+    servers[2].kill()
+    for number in range(12):
+        answers(client, ports[0], f"setval key{number} {'x' * 400_000}", "True")
+    answers(client, ports[0], "setval river Volga", "True")
+    start("server.py", 2)
+    answers(client, ports[2], "getval river", "Volga")
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "lab, script, lines",

@@ -5,7 +5,7 @@ from labtools.grading.checks.habits import CommandLines
 from labtools.grading.checks.lab06 import rules
 from labtools.grading.checks.lab06.habits import Habits
 from labtools.grading.checks.lab06.invariants import OLD_TERM, TWO_LEADERS
-from labtools.grading.checks.lab06.server import Server, choose_ports
+from labtools.grading.checks.lab06.server import VOTE, Server, choose_ports
 from labtools.grading.checks.lab06.steps import ME
 from labtools.grading.checks.lab06.walks import judge
 
@@ -45,10 +45,11 @@ def server_tells_where_it_starts(scene: Scene) -> None:
     """A server first prints its address, and is a follower of term 0."""
     server = Server(scene, ME, choose_ports(scene, 3))
     server.wait()
+    server.attempt(VOTE, 0, 0)  # When that has returned, the server has done its start.
     address = f"{HOST}:{server.port}"
     with scene.essential():
         line = rf"(?i)server (starts|is started) at:? {address}\b"
-        server.program.expect(line, f"The server starts at {address}", 2)
+        server.program.expect(line, f"The server starts at {address}", 1)
     expected = "I am a follower. Term: 0"
     first = scene.until(server.states, expected, 1, server.program)[0]
     with scene.essential():

@@ -9,7 +9,14 @@ from labtools.grading.checks.lab06.habits import ELECTION_TIME, SERVER, Habits
 from labtools.grading.checks.lab06.link import Peers
 from labtools.grading.checks.lab06.messages import numbers
 from labtools.grading.checks.lab06.model import State
-from labtools.grading.checks.lab06.steps import ME, AppendEntries, RequestVote, Timeout, Votes
+from labtools.grading.checks.lab06.steps import (
+    ME,
+    PROBE,
+    AppendEntries,
+    RequestVote,
+    Timeout,
+    Votes,
+)
 from labtools.grading.checks.lab06.timeouts import Stopwatch
 
 _EMPTY_LOGS = (0, 0), (-1, -1), (0, -1), (-1, 0)  # the index and the term; some count from -1
@@ -29,11 +36,14 @@ def _observe(scene: Scene) -> None:
     watch, habits = _start(scene), scene.known(Habits)
     driver, program = watch.driver, watch.peers.server.program
     with contextlib.suppress(Failed):  # What does not work leaves no habit to follow.
-        if _stands(driver, 1.5):
+        if driver.take(PROBE).error and failure("", "", program).certain:
+            habits.patience = 1.5  # It is unfinished, so there is nothing to wait for.
+            return
+        if driver.term or _stands(driver, 1.5):
             habits.asks_for_votes, habits.patience = True, ELECTION_TIME / 2
         elif not driver.take(RequestVote(1, 0)).error:
             habits.asks_for_votes = bool(habits.fixed_port) and _stands(driver, ELECTION_TIME)
-        elif not failure("", "", program).certain and _stands(driver, ELECTION_TIME):
+        elif _stands(driver, ELECTION_TIME):
             habits.asks_for_votes = habits.starts_late = True
             scene.remark(
                 "A server answers only some time after its start. The tests wait for that."

@@ -1,0 +1,122 @@
+"""Walks, with a lab that is a counter in memory."""
+
+import random
+from dataclasses import dataclass
+
+from labtools.author import Case, Failed, Rule, Unobservable, Unsafe, Walk, Wrong
+from tests.grading.memory_raft import empty_scene
+
+ADDS = Rule("Add returns the new total.", vital=True)
+REFUSES = Rule("A negative amount changes nothing.")
+LARGE = Rule("Totals above 500 are right too.")
+
+
+class Model:
+    def cases(self, total, amount):
+        if amount < 0:
+            return [Case(REFUSES)]
+        return [Case(ADDS), Case(LARGE)] if total > 500 else [Case(ADDS, f"{amount == 0}")]
+
+    def after(self, total, amount, seen):
+        if seen is None:
+            raise Wrong(self.cases(total, amount)[-1], "an answer", "none", certain=False)
+        if seen != (total := total + max(amount, 0)):
+            harm = "a lost update" if seen < total else ""
+            raise Wrong(self.cases(total, amount)[-1], str(total), str(seen), harm=harm)
+        return total
+
+
+@dataclass
+class Counter:
+    """A driver with its program; `add` returns the next total."""
+
+    add: object = lambda total, amount: total + max(amount, 0)
+    total: int = 0
+    starts: int = 0
+
+    def start(self, state):
+        self.total, self.starts = state, self.starts + 1
+
+    def take(self, amount):
+        answer = self.add(self.total, amount)
+        self.total = self.total if answer is None else answer
+        return answer
+
+
+@dataclass
+class World:
+    state: int = 0
+
+
+def walked(counter, without=()):
+    dice, walk = random.Random(1), Walk(empty_scene())
+
+    def play(world):
+        return (dice.randint(-3, 9) for _ in range(100))
+
+    walk.leg(Model(), counter, lambda ignored: World(), [play] * 3, without)
+    return walk
+
+
+def verdict(walk, *rules, **options):
+    try:
+        walk.require(*rules, **options)
+    except (Failed, Unobservable) as ended:
+        return ended
+
+
+def test_a_right_program_is_started_once_and_every_step_is_counted():
+    walk = walked(counter := Counter())
+    assert verdict(walk, ADDS, REFUSES, LARGE) is None and counter.starts == 1
+    assert walk.scene.counts[ADDS.sentence] + walk.scene.counts[REFUSES.sentence] == 300
+
+
+def test_a_failure_is_shrunk_and_charged_once_and_the_walk_goes_on():
+    walk = walked(Counter(lambda total, amount: total + amount))
+    failure = verdict(walk, REFUSES)
+    assert isinstance(failure, Unsafe) and failure.harm == "a lost update"
+    assert len(failure.steps) <= 2 and verdict(walk, ADDS, LARGE) is None
+
+
+def test_a_second_bug_is_found_behind_the_first():
+    walk = walked(Counter(lambda total, amount: total + abs(amount) + (total > 500)))
+    assert list(walk.broken) == [REFUSES, LARGE]
+    assert not isinstance(verdict(walk, LARGE), Unsafe)
+
+
+def test_a_miss_that_does_not_come_again_is_no_failure():
+    misses = iter([None])
+    right = Counter().add
+    walk = walked(
+        Counter(lambda total, n: next(misses, right(total, n)) if total > 50 else right(total, n))
+    )
+    assert verdict(walk, ADDS, REFUSES, LARGE) is None
+
+
+def test_a_miss_that_comes_again_fails_but_may_be_retried():
+    right = Counter().add
+    failure = verdict(walked(Counter(lambda total, n: right(total, n) if n else None)), ADDS)
+    assert isinstance(failure, Failed) and not failure.certain
+
+
+def test_a_rule_that_no_step_has_tried_is_not_judged():
+    assert isinstance(verdict(walked(Counter(), without=[REFUSES]), REFUSES), Unobservable)
+
+
+def test_a_rule_that_a_broken_vital_rule_hides_fails_with_it_but_caps_nothing():
+    failure = verdict(walked(Counter(lambda total, amount: 0)), LARGE)
+    assert type(failure) is Failed and not failure.excusable
+
+
+def test_a_violation_that_another_explains_can_be_excused():
+    walk = walked(Counter(lambda total, amount: total + amount - (total > 500)))
+    assert isinstance(verdict(walk, LARGE), Unsafe)
+    assert type(verdict(walk, LARGE, unless=[REFUSES])) is Failed
+
+
+def test_a_program_that_does_not_start_fails_every_rule():
+    class Broken(Counter):
+        def start(self, state):
+            raise Failed("it listens", "it has ended")
+
+    assert verdict(walked(Broken()), REFUSES).seen == "it has ended"
