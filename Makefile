@@ -100,7 +100,7 @@ soak: $(VENV)/ready
 bench: $(VENV)/bench
 	$(RUN) -m tests.benchmarks $(BENCH)
 
-# Only the grader, beside that of fd99408: make bench-grader, or make bench-grader BENCH=class CLASS=6
+# Only the grader, beside that of version 1.2.0: make bench-grader, or make bench-grader BENCH=class CLASS=6
 bench-grader: $(VENV)/ready
 	$(RUN) -m tests.benchmarks grader --only "$(BENCH)"
 

@@ -46,7 +46,7 @@ _MOVED = {
     " grading.checks.lab06.leader grading.checks.lab06.elections grading.checks.lab06.asking"
     " grading.checks.lab06.commands",
     "grading.checks.lab06.asking": "grading.checks.lab06.elections"
-    " FALLING_ASLEEP=grading.checks.lab06.model:FALLING_ASLEEP",
+    " FALLING_ASLEEP=grading.checks.lab06.waits:FALLING_ASLEEP",
     "grading.checks.lab06.candidate": "grading.checks.lab06.follower",
     "grading.checks.lab06.invariants": "compat.raft.elections",
     "grading.checks.lab06.peers": "compat.raft.peers",

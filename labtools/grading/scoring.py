@@ -45,12 +45,21 @@ class Tally:
 
     def is_excused(self, test: Test, outcome: Outcome) -> bool:
         """Tell whether a failure is excused already, so that another try would change no mark."""
-        return any(map(_excuses, filter(None, map(self.results.get, self._causes(test, outcome)))))
+        causes = filter(None, map(self.results.get, self._causes(test, outcome)))
+        return any(self._excuses(cause, outcome) for cause in causes)
+
+    def _excuses(self, cause: Result, outcome: Outcome) -> bool:
+        """Tell whether a fault has been paid for: by this test, or by the one that excuses it."""
+        root = self.results[cause.excused_by] if cause.excused_by else cause
+        has_paid = root.status in LOST and root.test.points > 0 and not GAP.search(root.seen)
+        # Only what has capped the lab can excuse a violation, so that the cap stays.
+        has_capped = root.status == "unsafe" and root.test.cap is not None
+        return has_paid and cause.test.points > 0 and (has_capped or outcome.status != "unsafe")
 
     def _causes(self, test: Test, outcome: Outcome) -> list[str]:
         """Return the chosen tests that could excuse this outcome. Work not yet done has none."""
         check = self._checks.get(test.test)
-        is_open = outcome.status == "failed" and outcome.excusable and not GAP.search(outcome.seen)
+        is_open = outcome.status in LOST and outcome.excusable and not GAP.search(outcome.seen)
         return (
             [name for name in check.excused_by if name in self._tests] if check and is_open else []
         )
@@ -68,7 +77,7 @@ class Tally:
             return None
         result = scored(test, outcome)
         causes = [self._settle(name) for name in self._causes(test, outcome)]
-        if cause := next(filter(_excuses, filter(None, causes)), None):
+        if cause := next((it for it in causes if it and self._excuses(it, outcome)), None):
             root = cause.excused_by or cause.test.test
             result = replace(result, status="excused", score=test.points, excused_by=root, trace=[])
         elif not all(causes):
@@ -81,12 +90,6 @@ class Tally:
             seen = f"cannot be observed: no run had anything to judge by this rule: {untried[0]}"
             return replace(result, status="unjudged", score=0, seen=seen)
         return result
-
-
-def _excuses(cause: Result) -> bool:
-    """Tell whether a fault has been paid for: by this test, or by the one that excuses it."""
-    has_paid = cause.status in LOST and cause.test.points > 0 and not GAP.search(cause.seen)
-    return has_paid or bool(cause.excused_by and cause.test.points)
 
 
 def _in_words(outcome: Outcome) -> str:

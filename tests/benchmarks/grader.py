@@ -1,6 +1,7 @@
 """The grader beside that of an earlier release, on the same files, each with its own rubric.
 
 Right work is that release's plain solutions. Work with bugs has the zoo's first bug in each lab.
+Processor time is that of the whole machine, since the grader's programs are not its children.
 """
 
 import contextlib
@@ -22,13 +23,15 @@ from tests.benchmarks.measure import Goal, Row
 from tests.benchmarks.processes import earlier_release, folder
 from tests.grading.zoo import specimens
 
-RELEASE = specimens.BASE
+RELEASE = "6aaaec8"
 CLASS_SIZE = int(os.environ.get("CLASS", 30))  # make bench-grader CLASS=6 is quicker
+RIGHT = {5: (13, 20), 6: (0, 12), REPLICATION: (0, 12)}  # goals in s, and in s of a processor
 LATE_BUGS = {1: "client_gives_up", 5: "keys_move_from_a_node_that_leaves"}  # of the last milestones
 
 
 class Run(NamedTuple):
     seconds: float
+    processor_seconds: float
     megabytes: float  # the most that all its processes had at once
 
 
@@ -38,13 +41,21 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
         contestants |= {name: lambda limit=limit: limit for name, limit in limits.items()}
         return Row("grader", what, unit, better, contestants, list(goals), rounds=1)
 
-    for lab in 5, 6, REPLICATION:
-        work = functools.partial(check_right, lab)
-        yield row(f"labs check of a right lab {label(lab)}", "s", "lower", work, Goal(RELEASE, 1))
+    def timed(what, work, most):
+        goals = [Goal(f"{most} s", 1)] if most else []
+        return row(what, "s", "lower", work, *goals, **({f"{most} s": most} if most else {}))
+
+    for lab, (seconds, processor_seconds) in RIGHT.items():
+        what, run = f"labs check of a right lab {label(lab)}", functools.partial(check_right, lab)
+        yield timed(what, lambda root, run=run: run(root).seconds, seconds)
+        what = f"processor time of {what}"
+        yield timed(what, lambda root, run=run: run(root).processor_seconds, processor_seconds)
+    for lab in 5, 6:
+        what = f"labs check --milestone 1 of the starter of lab {lab}"
+        yield timed(what, functools.partial(check_starter, lab), 3)
     for lab in LATE_BUGS:
         what = f"labs check -x of lab {lab}, to a failure that is still there"
-        work = functools.partial(check_again, lab)
-        yield row(what, "s", "lower", work, Goal("3 s", 1), **{"3 s": 3})
+        yield timed(what, functools.partial(check_again, lab), 3)
     what = f"a class of {CLASS_SIZE} with six labs, a third with bugs"
     rate, memory = {"120 an hour": 120}, {"1 GB": 1000}
     yield row(what, "1/h", "higher", class_rate, Goal(*rate, 1), **rate)
@@ -55,14 +66,19 @@ def labs(root: Path, *arguments, statuses=(0,), sample_memory=False) -> Run:
     """Run the `labs` command of a checkout."""
     command = [sys.executable, "-m", "labtools", *map(str, arguments)]
     with folder() as scratch, (scratch / "log").open("w+") as log:
-        begun, most = time.monotonic(), 0
+        begun, used, most = time.monotonic(), processor_time(), 0
         with subprocess.Popen(command, cwd=root, stdout=log, stderr=log) as process:
             while sample_memory and process.poll() is None:
                 most = max(most, memory_of(process.pid))
                 time.sleep(1)
         if process.returncode not in statuses:
             raise Failure(f"{command} in {root}:\n{(scratch / 'log').read_text()}")
-    return Run(time.monotonic() - begun, most / 1e6)
+    return Run(time.monotonic() - begun, processor_time() - used, most / 1e6)
+
+
+def processor_time() -> float:
+    times = psutil.cpu_times()
+    return times.user + times.system
 
 
 def memory_of(pid: int) -> int:
@@ -76,9 +92,17 @@ def memory_of(pid: int) -> int:
     return total
 
 
-def check_right(lab: int, root: Path) -> float:
+@functools.cache
+def check_right(lab: int, root: Path) -> Run:
     with folder() as scratch:
-        return labs(root, "check", label(lab), specimens.plant({"lab": lab}, scratch)).seconds
+        work = specimens.plant({"lab": lab, "base": RELEASE}, scratch)
+        return labs(root, "check", label(lab), work)
+
+
+def check_starter(lab: int, root: Path) -> float:
+    with folder() as scratch:
+        labs(root, "new", lab, scratch / "lab")
+        return labs(root, "check", lab, scratch / "lab", "--milestone", 1, statuses=[1]).seconds
 
 
 def check_again(lab: int, root: Path) -> float:
@@ -105,7 +129,8 @@ def graded_class(root: Path) -> Run:
         subs, out = scratch / "subs", scratch / "out"
         for student in range(CLASS_SIZE):
             for lab in REQUIRED:
-                row = specimens.read("bugs", [lab])[0] if student % 3 == 0 else {"lab": lab}
+                right = {"lab": lab, "base": RELEASE}
+                row = specimens.read("bugs", [lab])[0] if student % 3 == 0 else right
                 work = specimens.plant(row, subs / f"student{student:03}")
                 (work / "NAME").write_text(str(student))  # or the grader could skip a twin
         run = labs(root, "grade", subs, out, sample_memory=True)

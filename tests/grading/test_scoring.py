@@ -67,6 +67,12 @@ def test_a_failure_is_excused_only_by_a_check_that_has_paid(outcomes, status):
     assert (words.status(last), last.score) == (status, 0 if "failed" in status else 25)
 
 
+@pytest.mark.parametrize("cap, status", [(70, "excused"), (None, "unsafe")])
+def test_a_violation_is_excused_only_by_one_that_has_capped_the_lab(cap, status):
+    lab = tallied(dict.fromkeys(["save", "find"], Outcome("unsafe")), save=row("save", cap=cap))
+    assert lab.results[1].status == status
+
+
 def test_a_check_without_points_excuses_nothing():
     assert tallied({"save": FAILED, "find": FAILED}, save=row("save", 0)).score == 0
 

@@ -58,9 +58,9 @@ def walked(counter, without=()):
     return walk
 
 
-def verdict(walk, *rules, **options):
+def verdict(walk, *rules):
     try:
-        walk.require(*rules, **options)
+        walk.require(*rules)
     except (Failed, Unobservable) as ended:
         return ended
 
@@ -106,12 +106,6 @@ def test_a_rule_that_no_step_has_tried_is_not_judged():
 def test_a_rule_that_a_broken_vital_rule_hides_fails_with_it_but_caps_nothing():
     failure = verdict(walked(Counter(lambda total, amount: 0)), LARGE)
     assert type(failure) is Failed and not failure.excusable
-
-
-def test_a_violation_that_another_explains_can_be_excused():
-    walk = walked(Counter(lambda total, amount: total + amount - (total > 500)))
-    assert isinstance(verdict(walk, LARGE), Unsafe)
-    assert type(verdict(walk, LARGE, unless=[REFUSES])) is Failed
 
 
 def test_a_program_that_does_not_start_fails_every_rule():

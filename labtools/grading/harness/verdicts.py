@@ -46,7 +46,10 @@ class Failed(Exception):
 
 
 class Unsafe(Failed):
-    """A violation of safety, which the record proves: no retry and no excuse takes it back."""
+    """A violation of safety, which the record proves: no retry takes it back.
+
+    If a check raises it, only a cause that has capped the lab itself can excuse it.
+    """
 
 
 class Unobservable(Exception):

@@ -56,19 +56,13 @@ class Walk:
         self._restarts = 0
         self._deadline = time.monotonic() + _WALK_TIME
 
-    def require(self, *rules: Rule, unless: Iterable[Rule] = ()) -> None:
-        """End a check by the verdicts of its rules: return only if all were tried, and held.
-
-        Args:
-            unless: rules whose violation would show here too. The check may then be excused.
-        """
+    def require(self, *rules: Rule) -> None:
+        """End a check by the verdicts of its rules: return only if all were tried, and held."""
         for rule in rules:
             self.scene.counts[rule.sentence] += self.tried[rule] + (rule in self.broken)
         failures = [failure for rule, failure in self.broken.items() if rule in rules]
         if failures:
-            first = max(failures, key=_gravity)
-            is_an_effect = any(isinstance(self.broken.get(rule), Unsafe) for rule in unless)
-            raise _copy(first, excusable=True) if is_an_effect else first
+            raise max(failures, key=_gravity)
         for rule in rules:
             if not self.scene.counts[rule.sentence]:
                 raise self._why_untried(rule)
@@ -84,7 +78,7 @@ class Walk:
         blocker = self._blockers.get(rule)
         broken = sorted(self.broken, key=lambda each: each != blocker)
         for cause in [*self._obstacles, *(self.broken[each] for each in broken if each.vital)]:
-            return _copy(cause, excusable=False) if isinstance(cause, Failed) else cause
+            return _as_obstacle(cause) if isinstance(cause, Failed) else cause
         if broken:
             return Unobservable(f"first mend what breaks this rule: {broken[0].sentence}")
         why = Unobservable(f"no step has tried this rule: {rule.sentence}")
@@ -306,8 +300,8 @@ def _joined(first: _Found, later: _Found) -> _Found:
     return _Found(later.history, first.state, wrong)
 
 
-def _copy(failure: Failed, excusable: bool) -> Failed:
-    """Return a failure for another check than its own: it costs points there, but caps nothing."""
+def _as_obstacle(failure: Failed) -> Failed:
+    """Return a failure as that of a check that it has blocked, where it caps nothing."""
     copy = Failed(failure.expected, failure.seen)
-    vars(copy).update(vars(failure), harm="", excusable=excusable)
+    vars(copy).update(vars(failure), harm="", excusable=False)
     return copy

@@ -12,7 +12,7 @@ from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-from labtools.grading.checks.lab06.model import FALLING_ASLEEP, State
+from labtools.grading.checks.lab06.state import State
 from labtools.grading.checks.lab06.steps import (
     PROBE,
     Answered,
@@ -32,6 +32,7 @@ from labtools.grading.checks.lab06.steps import (
     Timeout,
     Votes,
 )
+from labtools.grading.checks.lab06.waits import FALLING_ASLEEP
 
 CALL_TIME = 3.0  # s for a reply
 SOON = 0.8  # s for what a server does without a timer; some do it only when their timer runs out

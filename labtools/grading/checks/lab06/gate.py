@@ -8,7 +8,7 @@ from labtools.grading.checks.lab06.driver import Driver
 from labtools.grading.checks.lab06.habits import ELECTION_TIME, SERVER, Habits
 from labtools.grading.checks.lab06.link import Peers
 from labtools.grading.checks.lab06.messages import numbers
-from labtools.grading.checks.lab06.model import State
+from labtools.grading.checks.lab06.state import State
 from labtools.grading.checks.lab06.steps import (
     ME,
     PROBE,

@@ -17,7 +17,7 @@ from labtools.grading.checks.lab06.walks import judge
 )
 def five_servers_need_three(scene: Scene) -> None:
     """A majority is more than half of the lines of config.conf, in one election."""
-    judge(scene, rules.MAJORITY, unless=[rules.MINORITY])
+    judge(scene, rules.MAJORITY)
 
 
 @check(
@@ -31,7 +31,7 @@ def five_servers_need_three(scene: Scene) -> None:
 )
 def late_votes_do_not_count(scene: Scene) -> None:
     """An election ends when the timer runs out or a higher term arrives."""
-    judge(scene, rules.LATE_VOTES, unless=[rules.MAJORITY, rules.MINORITY])
+    judge(scene, rules.LATE_VOTES)
 
 
 @check(

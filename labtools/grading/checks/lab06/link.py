@@ -182,14 +182,15 @@ class Peers:
         if (name := self._names.get(call.method)) not in (VOTE, APPEND):
             # A forwarded write gets False, and an RPC of the student's own an empty reply.
             return None if name == "GetVal" else fill(call.method.output_type, [])
-        ended, replies = threading.Event(), []
+        ended = threading.Event()
+        replies: list[Message | None] = []
 
         def end(reply: Reply | None, length: int | None) -> bool:
             if reply and name == VOTE and reply.result and self.habits.counts_only_refusals:
                 reply = reply._replace(result=False)
-            replies.append(reply and self.wire.reply(call, peer, reply, length))
+            replies.append(message := reply and self.wire.reply(call, peer, reply, length))
             ended.set()
-            return not call.done
+            return replies[0] is message
 
         if stopped.is_set():
             return None
@@ -199,4 +200,5 @@ class Peers:
         while not ended.wait(_BLOCKED / 2) and not stopped.is_set():
             if self.now() > (self._calling_since or self.now()) + _BLOCKED:
                 break  # The server may hold its lock until this call ends.
-        return replies[0] if replies else None
+        replies.append(None)  # Whichever thread comes first decides.
+        return replies[0]

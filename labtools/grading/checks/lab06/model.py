@@ -5,17 +5,18 @@ It has no socket, clock or student. Three things differ from a server's own code
 - The timer is an input that may come at any time: the model takes it when a RequestVote shows it.
 - Where the task leaves a choice, there are two allowed answers, and the model follows the server.
 - An answer that an unseen timer or a late message could explain is not `certain`.
+
+waits.py has the rules that rest on time.
 """
 
-import itertools
-import statistics
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any, NamedTuple
 
-from labtools.author import Case, Rule, Wrong
-from labtools.grading.checks.lab06 import rules
+from labtools.author import Case, Wrong
+from labtools.grading.checks.lab06 import rules, waits
 from labtools.grading.checks.lab06.invariants import OLD_TERM, TWO_LEADERS
 from labtools.grading.checks.lab06.runs import STRAY
+from labtools.grading.checks.lab06.state import CANDIDATE, FOLLOWER, LEADER, State, Times
 from labtools.grading.checks.lab06.steps import (
     ME,
     PROBE,
@@ -36,60 +37,11 @@ from labtools.grading.checks.lab06.steps import (
     Votes,
 )
 
-FOLLOWER, CANDIDATE, LEADER = "follower", "candidate", "leader"
-FALLING_ASLEEP = 0.4  # s; some servers go to sleep at the next turn of their loop
-_ENOUGH_BEATS = 10  # to tell their pace
 # Rules in whose steps it shows if a request of a lower term has changed the vote, leader or role.
 _SHOW_A_CHANGE = (
     *(rules.ONE_VOTE, rules.NAMES_LEADER, rules.NAMES_VOTE),
     *(rules.LEADS, rules.BARE_MAJORITY, rules.HEARTBEATS),
 )
-
-
-class Times(NamedTuple):
-    """The task's election timeouts, and the accepted time between two heartbeats."""
-
-    shortest: float = 0.150
-    longest: float = 0.300
-    fastest_beat: float = 0.040
-    slowest_beat: float = 0.070
-
-
-@dataclass(frozen=True)
-class State:
-    size: int
-    ignored: frozenset[Case | Rule] = frozenset()  # found broken already, or not built yet
-    # The server's own state
-    role: str = FOLLOWER
-    term: int = 0
-    voted_for: int | None = None
-    leader: int | None = None
-    votes: frozenset[int] = frozenset()  # in this term, its own included
-    # What it has done
-    stood: frozenset[int] = frozenset()  # terms
-    led: frozenset[int] = frozenset()
-    strays: tuple[int, ...] = ()  # peers that got a heartbeat of a term that it has not won
-    lines: tuple[str, ...] = ()  # that the latest step must print
-    # Its timer
-    reset_at: float = 0.0  # the latest time at which it may have been reset
-    reset_by: Case | None = None  # the step that had to reset it then
-    timeout: float = 0.0  # as last measured, or longer
-    # Earlier steps, which get the blame for what shows only later
-    asked: Case | None = None  # the latest answers to its RequestVote
-    deposed: Case | None = None  # what has ended its reign, until it stands again
-    met_leader: bool = False  # a heartbeat has ended its election, and nothing has come since
-    stale: Request | None = None  # the latest request of a lower term, in this role and term
-
-    @property
-    def majority(self) -> int:
-        return self.size // 2 + 1
-
-    @property
-    def peers(self) -> tuple[int, ...]:
-        return tuple(i for i in range(self.size) if i != ME)
-
-    def judges(self, case: Case | None) -> bool:
-        return bool(case) and not self.ignored & {case, case and case.rule}
 
 
 class Allowed(NamedTuple):
@@ -106,10 +58,6 @@ class Allowed(NamedTuple):
 
 def _name(step: object) -> str:
     return type(step).__name__
-
-
-def _stale_case(state: State) -> Case | None:
-    return Case(rules.STALE, _name(state.stale)) if state.stale else None
 
 
 class Elections:
@@ -222,7 +170,7 @@ class Elections:
             raise Wrong(self._adoption(before, request), expected, seen)
         if is_right:
             is_stale = request.term < before.term
-            stale = Case(rules.STALE, _name(request)) if is_stale else _stale_case(before)
+            stale = Case(rules.STALE, _name(request)) if is_stale else before.stale_case
             raise Wrong(stale or tells, expected, seen)
 
     # The candidate (R6 to R8)
@@ -267,70 +215,6 @@ class Elections:
             return replace(state, votes=state.votes | {event.peer})
         return state
 
-    def _votes_case(self, state: State, votes: Votes) -> Case:
-        if (state.role, state.term) != (CANDIDATE, votes.term):
-            return Case(rules.LATE_VOTES, f"at a {state.role}, {min(state.term - votes.term, 1)}")
-        if len(votes.granted) == len(state.peers):
-            return Case(rules.LEADS)
-        if len(state.votes | {*votes.granted}) >= state.majority:
-            return Case(rules.BARE_MAJORITY, f"of {state.size}")
-        if votes.granted or votes.refused:
-            return Case(rules.MAJORITY, "too few" if votes.granted else "refusals")
-        return Case(rules.MINORITY, "lost calls")
-
-    def _after_votes(self, before: State, state: State, votes: Votes, seen: Seen) -> State:
-        case = self._votes_case(before, votes)
-        if state.term == before.term and case.rule != rules.LATE_VOTES and not votes.granted:
-            asked = {it.peer for it in seen.events if isinstance(it, Answered)}
-            is_whole = len(votes.refused) == len(state.peers)
-            if is_whole and asked and (left := set(state.peers) - asked):
-                seen_text = f"none has reached server {min(left)}"
-                case = Case(rules.STANDS, "every peer")
-                raise Wrong(case, "RequestVote to every peer", seen_text, certain=False)
-        given = {it.peer for it in seen.events if isinstance(it, Answered) and it.result}
-        has_won = len(before.votes | given) >= state.majority
-        if has_won and case.rule != rules.LATE_VOTES and votes.term not in state.led:
-            expected = f"with {len(votes.granted) + 1} of {state.size} votes it leads"
-            raise Wrong(case, expected, "it sends no AppendEntries", certain=False)
-        return state
-
-    def _timeout_case(self, state: State) -> Case:
-        if state.reset_by and state.reset_by.rule == rules.TIMER_SLEEPS:
-            return Case(rules.SLEEPS, f"goes on as a {state.role}")
-        if (state.voted_for, state.leader) == (ME, None):
-            return Case(rules.MINORITY, "stands again")
-        return Case(rules.STANDS, "without a leader" if state.leader is None else "after a leader")
-
-    def _after_timeout(self, before: State, state: State, seen: Seen) -> State:
-        asked = [it for it in seen.calls(RequestVote) if it.request.term > before.term]
-        if not asked:
-            expected = f"its timer runs out, and it sends RequestVote for term {before.term + 1}"
-            stray = before.deposed if seen.calls(AppendEntries) else None
-            raise Wrong(stray, expected, f"none in {seen.ended - seen.began:.1f} s", certain=False)
-        first, next_term = asked[0], Case(rules.STANDS, "next term")
-        if first.request.term != before.term + 1 and state.judges(next_term):
-            expected = f"an election for the next term, {before.term + 1}"
-            raise Wrong(next_term, expected, f"one for term {first.request.term}", certain=False)
-        # A candidate needs two timeouts for its next election, and a follower one.
-        waited, follows = first.time - before.reset_at, Case(rules.FOLLOWS, f"as a {CANDIDATE}")
-        limit = max(self.times.longest, before.timeout + self.times.shortest * 0.75)
-        if before.met_leader and before.timeout and waited > limit and state.judges(follows):
-            expected = "a heartbeat of its term makes a candidate a follower"
-            seen_text = f"it stands after {waited * 1000:.0f} ms, as a candidate does"
-            seen_text += f"; as a follower it has taken {before.timeout * 1000:.0f} ms"
-            raise Wrong(follows, expected, seen_text, certain=False)
-        return state
-
-    def _after_pause(self, state: State, seen: Seen) -> State:
-        waited, timeout = seen.ended - state.reset_at, max(self.times.longest, state.timeout)
-        if state.role == CANDIDATE and waited > timeout:
-            return replace(state, role=FOLLOWER, reset_at=seen.ended)  # Its election has failed.
-        if state.role == FOLLOWER and state.stale and state.timeout and waited > 3 * timeout:
-            expected = "a request with a lower term does not reset the timer"
-            seen_text = f"no election in {waited:.1f} s, in which only such requests have come"
-            raise Wrong(_stale_case(state), expected, seen_text, certain=False)
-        return state
-
     # The leader (R8, R9)
 
     def beat(self, state: State, called: Called) -> State:
@@ -354,7 +238,7 @@ class Elections:
             return self.lead(state)
         if case.rule == rules.LATE_VOTES:
             # Late votes of the same term are a real majority, and a late timer could excuse them.
-            is_unsafe = not case.situation.endswith("0") and term in (state.term, state.term + 1)
+            is_unsafe = case != waits.EXPIRED and term >= state.term
             expected, seen = case.rule.sentence, f"it leads term {term}"
             raise Wrong(case, expected, seen, is_unsafe, TWO_LEADERS if is_unsafe else "")
         if case.rule in (rules.LEADS, rules.BARE_MAJORITY) and not is_current:
@@ -370,23 +254,6 @@ class Elections:
         state = replace(state, leader=ME, led=state.led | {state.term}, strays=())
         return self.become(replace(state, lines=("Votes received",)), LEADER)
 
-    def _after_listen(self, before: State, state: State, listen: Listen, seen: Seen) -> State:
-        case = Case(rules.HEARTBEATS, "pace")
-        for peer in state.peers if before.role == LEADER else ():
-            calls = [it for it in seen.calls(AppendEntries) if it.peer == peer]
-            times = [it.time for it in calls if it.time > seen.began]
-            expected = f"a leader sends heartbeats to server {peer}, one every 50 ms"
-            if len(times) < listen.beats:
-                seen_text = f"{len(times)} in {seen.ended - seen.began:.1f} s"
-                raise Wrong(case, expected, seen_text, certain=False)
-            if listen.beats >= _ENOUGH_BEATS:
-                # Many sleep between two rounds of calls, which a busy machine makes slow.
-                slowest = self.times.slowest_beat + min(4 * seen.reply, 0.025)
-                short, gap, _ = statistics.quantiles(b - a for a, b in itertools.pairwise(times))
-                if gap < self.times.fastest_beat or short > slowest:
-                    raise Wrong(case, expected, f"one every {gap * 1000:.0f} ms", certain=False)
-        return state
-
     def _after_outdate(self, state: State, step: Outdate, seen: Seen) -> State:
         case = Case(rules.ADOPTS_FROM_REPLY, state.role)
         if (seen.reply or 0) < step.term:
@@ -398,13 +265,6 @@ class Elections:
         # The term was read from a stale request, which a server that is known to obey it obeys.
         is_harmless = state.judges(Case(rules.STALE, _name(PROBE)))
         return state if is_harmless else replace(state, stale=PROBE)
-
-    def _check_silence(self, before: State, seen: Seen) -> None:
-        """Judge the heartbeats of a deposed leader by their time; some may be under way."""
-        late = [it for it in seen.calls(AppendEntries) if it.time > before.reset_at + 0.15]
-        if before.deposed and len(late) > STRAY * len(before.peers) / 2:
-            seen_text = f"it goes on with heartbeats of term {late[-1].request.term}"
-            raise Wrong(before.deposed, "it stops leading", seen_text, certain=False)
 
     # Commands (R11 to R13)
 
@@ -424,36 +284,21 @@ class Elections:
         if known is None:
             expected = f"GetLeader names no server: it has no leader or vote in term {state.term}"
         seen = "it names no server" if named is None else f"it names server {named}"
-        raise Wrong(case, expected, seen, certain=ME not in (known, named))
+        blamed = state.deposed if named == ME and state.deposed else case
+        raise Wrong(blamed, expected, seen, certain=ME not in (known, named), symptom=case)
 
     def _after_suspend(self, state: State, step: Suspend, seen: Seen) -> State:
-        asleep, awake = seen.began + FALLING_ASLEEP, seen.began + step.seconds
-        sleeps, timer = Case(rules.SLEEPS, state.role), Case(rules.TIMER_SLEEPS, state.role)
+        asleep = seen.began + waits.FALLING_ASLEEP
         state = self._events(state, [it for it in seen.events if it.time < asleep])
-        if seen.reply.answered:
-            seen_text = f"it answers {seen.reply.answered}"
-            raise Wrong(sleeps, f"no answer for {step.seconds} s", seen_text, certain=False)
-        for it in seen.events:
-            if isinstance(it, Called) and asleep <= it.time < awake:
-                seen_text = f"{_name(it.request)} after {it.time - seen.began:.2f} s"
-                case = timer if isinstance(it.request, RequestVote) else sleeps
-                raise Wrong(case, f"no request for {step.seconds} s", seen_text, certain=False)
-        if not seen.reply.after:
-            expected = f"it answers again after {step.seconds} s"
-            raise Wrong(sleeps, expected, "it does not", certain=False)
-        state = replace(state, reset_at=awake, reset_by=timer, timeout=0.0)
-        later = [it for it in seen.events if it.time >= awake]
-        terms = [state.term, *(it.request.term for it in later if isinstance(it, Called))]
-        if max(seen.reply.after.term or 0, *terms) > state.term + len(
-            set(terms[1:]) - {state.term}
-        ):
-            expected = f"it keeps its term, {state.term}, during the sleep"
-            raise Wrong(timer, expected, "it has raised it", certain=False)
+        waits.check_sleep(state, step, seen)
+        woken = Case(rules.TIMER_SLEEPS, state.role)
+        state = replace(state, reset_at=seen.began + step.seconds, reset_by=woken, timeout=0.0)
+        state = self._events(state, [it for it in seen.events if it.time >= asleep])
         lines = (
             f"Command from client: suspend {step.seconds}",
             f"Sleeping for {step.seconds} seconds",
         )
-        return replace(self._events(state, later), lines=lines)
+        return replace(state, lines=lines)
 
     # What a walk asks
 
@@ -471,13 +316,13 @@ class Elections:
                 more = [adoption, own] if step.term > state.term else [own]
                 return [Case(rule), *aside(Case(rules.TELLS_TERM, _name(step))), *more]
             case Timeout():
-                return [Case(rules.STANDS), *aside(state.reset_by), self._timeout_case(state)]
+                return [Case(rules.STANDS), *aside(state.reset_by), waits.timeout_case(state)]
             case Pause():
                 return aside(state.reset_by)
             case Votes():
-                every = [Case(rules.STANDS, "every peer")] * (len(step.refused) == state.size - 1)
+                every = [waits.EVERY_PEER] if step.refused == state.peers else []
                 leads = [Case(rules.HEARTBEATS, "term")] if step.may_lead else []
-                return [self._votes_case(state, step), *every, *leads]
+                return [waits.votes_case(state, step), *every, *leads]
             case Outdate():
                 return [Case(rules.ADOPTS_FROM_REPLY, state.role)]
             case Listen():
@@ -498,7 +343,7 @@ class Elections:
         except Wrong as wrong:
             # If the failure does not need the stale request, shrinking takes this blame back.
             if before.stale and wrong.case and wrong.case.rule in _SHOW_A_CHANGE:
-                wrong.case, wrong.symptom = _stale_case(before), wrong.case
+                wrong.case, wrong.symptom = before.stale_case, wrong.case
             raise
 
     def _after(self, before: State, step: Any, seen: Seen) -> State:
@@ -515,22 +360,22 @@ class Elections:
             state = respond(state, step, seen)
             return self._events(state, [it for it in seen.events if it not in early])
         if isinstance(step, Votes):
-            state = replace(state, asked=self._votes_case(state, step))
+            state = replace(state, asked=waits.votes_case(state, step))
         state = self._events(state, seen.events)
-        self._check_silence(before, seen)
+        waits.check_silence(before, seen)
         return self.after_waiting(before, state, step, seen)
 
     def after_waiting(self, before: State, state: State, step: Any, seen: Seen) -> State:
         """Judge a step whose events have led from one state to the other."""
         match step:
             case Timeout():
-                return self._after_timeout(before, state, seen)
+                return waits.after_timeout(self.times, before, state, seen)
             case Pause():
-                return self._after_pause(state, seen)
+                return waits.after_pause(self.times, state, seen)
             case Votes():
-                return self._after_votes(before, state, step, seen)
+                return waits.after_votes(before, state, step, seen)
             case Listen():
-                return self._after_listen(before, state, step, seen)
+                return waits.after_listen(self.times, before, state, step, seen)
             case GetLeader() if state.term == before.term:
                 return self._after_get_leader(state, seen.reply)
             case Lines() if seen.reply:

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from labtools.author import Scene, failure
 from labtools.grading.checks.lab06.link import Peers
-from labtools.grading.checks.lab06.model import State
+from labtools.grading.checks.lab06.state import State
 from labtools.grading.checks.lab06.steps import AppendEntries, Pause, RequestVote, Timeout, Votes
 
 TICK = 0.05  # s; some servers look at their timer only so often

@@ -9,7 +9,8 @@ from labtools.author import Rule, Scene, Walk
 from labtools.grading.checks.lab06 import rules
 from labtools.grading.checks.lab06.driver import Driver
 from labtools.grading.checks.lab06.link import Peers
-from labtools.grading.checks.lab06.model import Elections, State
+from labtools.grading.checks.lab06.model import Elections
+from labtools.grading.checks.lab06.state import State
 from labtools.grading.checks.lab06.wording import ElectionWording
 from labtools.grading.checks.lab06.world import Play, World
 
@@ -68,6 +69,6 @@ def commands_walk(scene: Scene) -> Walk:
     return walked(scene, Leg(3, [World.prints, World.sleeps]))
 
 
-def judge(scene: Scene, *which: Rule, unless: Iterable[Rule] = ()) -> None:
+def judge(scene: Scene, *which: Rule) -> None:
     """End a check by what the main walk has found of its rules."""
-    scene.once(main_walk).require(*which, unless=unless)
+    scene.once(main_walk).require(*which)

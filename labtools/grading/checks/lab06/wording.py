@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from labtools.author import Wording
-from labtools.grading.checks.lab06.model import State
+from labtools.grading.checks.lab06.state import State
 from labtools.grading.checks.lab06.steps import (
     ME,
     AppendEntries,

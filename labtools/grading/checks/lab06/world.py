@@ -8,7 +8,7 @@ import random
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from labtools.grading.checks.lab06.model import CANDIDATE, FOLLOWER, LEADER, State, Times
+from labtools.grading.checks.lab06.state import CANDIDATE, FOLLOWER, LEADER, State, Times
 from labtools.grading.checks.lab06.steps import (
     AppendEntries,
     GetLeader,
@@ -99,7 +99,6 @@ class World:
     def falls_silent(self) -> Steps:
         """See that a leader that has stepped down sends no further heartbeats."""
         if self.state.role == FOLLOWER:
-            yield GetLeader()
             yield Timeout()
 
     # Plays of a follower
@@ -239,6 +238,7 @@ class World:
             yield GetLeader()
             yield Listen(10)
             yield Outdate(self.next_term())
+            yield GetLeader()
             yield from self.falls_silent()
 
     def leader_is_deposed(self) -> Steps:

@@ -76,7 +76,7 @@ class LogDriver(Driver):
         deadline = self.link.now() + APPLY_TIME
         values: list[str | None] = []
         while not values or step.until not in ("", values[-1]) and self.link.now() < deadline:
-            self.serve(lambda: False, 0.02 * bool(values), self._only(step.peers))
+            self.serve(lambda: False, 0.02 if values else 0, self._only(step.peers))
             pending = self.link.begin(step)
             self.serve(pending.done, math.inf, self._only(step.peers))
             values.append(pending.result())

@@ -10,8 +10,8 @@ from labtools.author import Failed, Scene, Unobservable
 from labtools.grading.checks.lab06.driver import CALL_TIME, NoAnswer
 from labtools.grading.checks.lab06.link import Peers, Wire
 from labtools.grading.checks.lab06.messages import agrees, build, numbers, places
-from labtools.grading.checks.lab06.model import State
 from labtools.grading.checks.lab06.server import APPEND, described
+from labtools.grading.checks.lab06.state import State
 from labtools.grading.checks.lab06.steps import AppendEntries, Entry, RequestVote, Timeout, Votes
 from labtools.grading.checks.lab06b.driver import APPLY_TIME
 from labtools.grading.checks.lab06b.steps import GetVal, Returned, SetVal

@@ -5,25 +5,24 @@ never goes back. A leader may add entries without a key, send its log in any pie
 again; the model learns each new entry from the first request that carries it.
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any
 
 from labtools.author import Case, Unobservable, Wrong
-from labtools.grading.checks.lab06 import model as elections
-from labtools.grading.checks.lab06.model import LEADER, Allowed, Elections
+from labtools.grading.checks.lab06.model import Allowed, Elections
 from labtools.grading.checks.lab06.rules import STALE
+from labtools.grading.checks.lab06.state import LEADER
 from labtools.grading.checks.lab06.steps import (
-    ME,
     Answered,
     AppendEntries,
     Called,
-    Log,
     RequestVote,
     Seen,
     Votes,
 )
 from labtools.grading.checks.lab06b import rules
 from labtools.grading.checks.lab06b.rules import CRASH, DIVERGENCE, LOSS
+from labtools.grading.checks.lab06b.state import State, shared
 from labtools.grading.checks.lab06b.steps import (
     Deliver,
     GetVal,
@@ -36,49 +35,6 @@ from labtools.grading.checks.lab06b.steps import (
 
 _DELICATE = [rules.KEEPS, rules.CONFLICTS, STALE]  # A walk tries their steps in this order.
 _EARLY_FOLLOWER = Case(rules.NEEDS_MAJORITY, "as a follower")
-
-
-@dataclass(frozen=True)
-class State(elections.State):
-    log: Log = ()
-    unseen: frozenset[int] = frozenset()  # terms of its own, of which it may have further entries
-    commit: int = 0  # it may have committed so many entries
-    due: int = 0  # it must commit so many
-    applied: int = 0  # its store has shown so many
-    confirmed: int = 0  # to the leader of this term
-    by_index: bool | None = None  # whether its votes compare the index first, once that has shown
-    # As the leader; pairs are (peer, index)
-    match: frozenset[tuple[int, int]] = frozenset()  # confirmed in this term
-    earlier: frozenset[tuple[int, int]] = frozenset()  # confirmed in its earlier terms
-    told: frozenset[tuple[int, int]] = frozenset()  # commit indexes that it has sent
-    heard: frozenset[int] = frozenset()  # peers that have returned True since the latest write
-    behind: frozenset[int] = frozenset()  # peers that lacked entries at its election
-    # Writes
-    writes: frozenset[tuple[SetVal, int]] = frozenset()  # with the term that it led then, or 0
-    results: frozenset[tuple[SetVal, bool]] = frozenset()
-    waited: str = ""  # why the latest has had to wait for a majority
-    # Earlier steps, which get the blame for what shows only later
-    delicate: Case | None = None  # a request whose entries are easily stored wrongly
-    exposed: Case | None = None  # a request whose commit index covered entries of a dead leader
-
-    def term_at(self, index: int) -> int | None:
-        if index > len(self.log) or index < 0:
-            return None
-        return self.log[index - 1].term if index else 0
-
-    def index_of(self, key: str, value: str | None) -> int | None:
-        found = (i for i, entry in enumerate(self.log, 1) if entry[1:] == (key, value))
-        return next(found, None)
-
-    def holders(self, index: int, pairs: frozenset[tuple[int, int]] | None = None) -> set[int]:
-        """Return the servers that the leader knows to have an entry, itself included."""
-        return {ME, *(peer for peer, last in pairs or self.match if last >= index)}
-
-
-def shared(one: Log, other: Log) -> int:
-    """Return how many entries two logs have in common."""
-    differing = (i for i, pair in enumerate(zip(one, other, strict=False)) if pair[0] != pair[1])
-    return next(differing, min(len(one), len(other)))
 
 
 def _end(state: State) -> str:

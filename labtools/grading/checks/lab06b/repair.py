@@ -7,7 +7,6 @@ from labtools.grading.checks.lab06b.store import CAUSES, StoreCluster, pair
 from labtools.grading.checks.lab06b.walks import judge
 
 # A server that commits too early also applies entries that are later replaced.
-_EARLY = rules.NEEDS_MAJORITY, rules.OWN_REQUEST
 _COMMITS_EARLY = "no_commit_without_a_majority", "reply_counts_only_for_what_was_sent"
 
 
@@ -35,7 +34,7 @@ def follower_refuses_a_gap(scene: Scene) -> None:
 )
 def follower_compares_the_previous_term(scene: Scene) -> None:
     """AppendEntries fails when the previous entry has another term."""
-    judge(scene, rules.PREVIOUS_TERM, unless=[rules.NO_GAP])
+    judge(scene, rules.PREVIOUS_TERM)
 
 
 @check(
@@ -49,7 +48,7 @@ def follower_compares_the_previous_term(scene: Scene) -> None:
 )
 def follower_commits_only_confirmed_entries(scene: Scene) -> None:
     """A follower's commit index stops at the last entry that the request confirms."""
-    judge(scene, rules.CONFIRMED_ONLY, unless=[rules.NEEDS_MAJORITY])
+    judge(scene, rules.CONFIRMED_ONLY)
 
 
 @check(
@@ -63,7 +62,7 @@ def follower_commits_only_confirmed_entries(scene: Scene) -> None:
 )
 def repeated_request_deletes_nothing(scene: Scene) -> None:
     """A follower keeps entries that do not conflict, and appends none twice."""
-    judge(scene, rules.KEEPS, unless=[rules.APPLIES])
+    judge(scene, rules.KEEPS)
 
 
 @check(
@@ -77,7 +76,7 @@ def repeated_request_deletes_nothing(scene: Scene) -> None:
 )
 def conflicting_entries_are_replaced(scene: Scene) -> None:
     """An entry that conflicts with the leader's is deleted, with all after it."""
-    judge(scene, rules.CONFLICTS, unless=[*_EARLY, rules.APPLIES, rules.KEEPS])
+    judge(scene, rules.CONFLICTS)
 
 
 @check(
@@ -104,7 +103,7 @@ def no_vote_for_a_shorter_log(scene: Scene) -> None:
 )
 def earlier_terms_are_not_counted(scene: Scene) -> None:
     """A leader commits only by copies of an entry of its own term, and by replies of that term."""
-    judge(scene, rules.OWN_TERM, unless=_EARLY)
+    judge(scene, rules.OWN_TERM)
 
 
 @check(

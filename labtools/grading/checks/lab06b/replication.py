@@ -31,7 +31,7 @@ def no_commit_without_a_majority(scene: Scene) -> None:
 )
 def true_means_committed(scene: Scene) -> None:
     """SetVal returns True only after its entry is committed."""
-    judge(scene, rules.TRUE_AFTER_COMMIT, unless=[rules.NEEDS_MAJORITY, rules.OWN_REQUEST])
+    judge(scene, rules.TRUE_AFTER_COMMIT)
 
 
 @check(
@@ -118,4 +118,4 @@ def waiting_entries_are_committed_later(scene: Scene) -> None:
 )
 def reply_counts_only_for_what_was_sent(scene: Scene) -> None:
     """Success moves the match index to the last entry that the request carried."""
-    judge(scene, rules.OWN_REQUEST, unless=[rules.NEEDS_MAJORITY])
+    judge(scene, rules.OWN_REQUEST)

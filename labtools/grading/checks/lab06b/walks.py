@@ -17,7 +17,8 @@ from labtools.grading.checks.lab06.world import Play
 from labtools.grading.checks.lab06b import rules
 from labtools.grading.checks.lab06b.driver import LogDriver
 from labtools.grading.checks.lab06b.link import LogPeers, learn_entries, learn_hints
-from labtools.grading.checks.lab06b.model import Replication, State
+from labtools.grading.checks.lab06b.model import Replication
+from labtools.grading.checks.lab06b.state import State
 from labtools.grading.checks.lab06b.store import BY_INDEX
 from labtools.grading.checks.lab06b.wording import LogWording
 from labtools.grading.checks.lab06b.world import LogWorld as World
@@ -96,6 +97,6 @@ def _walk(scene: Scene) -> Walk:
     return walk
 
 
-def judge(scene: Scene, *which: Rule, unless: Iterable[Rule] = ()) -> None:
+def judge(scene: Scene, *which: Rule) -> None:
     """End a check by what the walk has found of its rules."""
-    scene.once(_walk).require(*which, unless=unless)
+    scene.once(_walk).require(*which)

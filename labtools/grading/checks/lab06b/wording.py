@@ -57,7 +57,8 @@ class LogWording(ElectionWording):
                 logs[f"server {it.sender}, the leader"] = it.log, it.commit
         # Logs that lack the entry in question would mislead.
         keys = {it.write.key for it in seen.events if isinstance(it, Returned) and it.result}
-        keys |= {it.key for it in (step, getattr(step, "write", None)) if hasattr(it, "key")}
+        subject = step.write if isinstance(step, Settle) else step
+        keys |= {subject.key} if isinstance(subject, SetVal | GetVal) else set()
         drawn = {entry.key for each, _ in logs.values() for entry in each}
         if not drawn or not keys <= drawn:
             return None

@@ -9,7 +9,7 @@ import random
 from typing import Any
 
 from labtools.author import Case
-from labtools.grading.checks.lab06.model import FOLLOWER, LEADER
+from labtools.grading.checks.lab06.state import FOLLOWER, LEADER
 from labtools.grading.checks.lab06.steps import (
     AppendEntries,
     Entry,
@@ -21,7 +21,7 @@ from labtools.grading.checks.lab06.steps import (
 )
 from labtools.grading.checks.lab06.world import Steps, World
 from labtools.grading.checks.lab06b import rules
-from labtools.grading.checks.lab06b.model import State, shared
+from labtools.grading.checks.lab06b.state import State, shared
 from labtools.grading.checks.lab06b.steps import Deliver, GetVal, Release, Settle, SetVal, Take
 
 UNKNOWN_KEY = "x000"
