@@ -14,12 +14,20 @@ class Delays:
     """Measures from its creation on how late a sleeping thread wakes."""
 
     def __init__(self) -> None:
-        self._begun = self._woke = time.monotonic()
-        self._latest = 0.0
+        self.restart()
+        self._stopped = False
         threading.Thread(target=self._tick, daemon=True).start()
 
+    def restart(self) -> None:
+        """Forget the delays so far."""
+        self._begun = self._woke = time.monotonic()
+        self._latest = 0.0
+
+    def stop(self) -> None:
+        self._stopped = True
+
     def _tick(self) -> None:
-        while True:
+        while not self._stopped:
             time.sleep(TICK)
             self._latest, self._woke = self._lateness(), time.monotonic()
 

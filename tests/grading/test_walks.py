@@ -3,7 +3,10 @@
 import random
 from dataclasses import dataclass
 
+import pytest
+
 from labtools.author import Case, Failed, Rule, Unobservable, Unsafe, Walk, Wrong
+from labtools.grading.delays import Delays
 from tests.grading.memory_raft import empty_scene
 
 ADDS = Rule("Add returns the new total.", vital=True)
@@ -93,10 +96,12 @@ def test_a_miss_that_does_not_come_again_is_no_failure():
     assert verdict(walk, ADDS, REFUSES, LARGE) is None
 
 
-def test_a_miss_that_comes_again_fails_but_may_be_retried():
+@pytest.mark.parametrize("is_busy", [False, True])
+def test_a_miss_that_comes_again_fails_and_is_retried_only_on_a_busy_machine(is_busy, monkeypatch):
+    monkeypatch.setattr(Delays, "matter", lambda self, pids: is_busy)
     right = Counter().add
     failure = verdict(walked(Counter(lambda total, n: right(total, n) if n else None)), ADDS)
-    assert isinstance(failure, Failed) and not failure.certain
+    assert isinstance(failure, Failed) and failure.certain != is_busy
 
 
 def test_a_rule_that_no_step_has_tried_is_not_judged():

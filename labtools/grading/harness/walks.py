@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from typing import Any, NamedTuple
 
+from labtools.grading.delays import Delays
 from labtools.grading.harness.models import Case, Driver, Model, Rule, Wording, World, Wrong
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.shrinking import shrink
@@ -101,7 +102,7 @@ class Walk:
                 and rules that are left out, so that the model need not judge those on the side.
             without: rules that no step may try, such as those of a later milestone.
         """
-        left_out, run = frozenset(without), None
+        left_out, run, self._delays = frozenset(without), None, Delays()
         try:
             for play in plays:
                 # A play comes again if it has ended in doubt, or at a step that is now avoided.
@@ -120,6 +121,7 @@ class Walk:
             self.note_obstacle(obstacle)
             self._deadline = 0  # The program does not start, so neither would a further leg.
         finally:
+            self._delays.stop()
             self.scene.stop_programs()
             self.scene.tried.clear()  # A failure has its own steps and trace.
             self.scene.trace.clear()
@@ -148,6 +150,7 @@ class _Run:
         scene.stop_programs()
         scene.trace.clear()
         self._driver.start(self._first)
+        self._walk._delays.restart()
 
     def play(self, play: _Play) -> bool:
         """Take the steps of a play; return whether the program can go on with the next."""
@@ -218,7 +221,10 @@ class _Run:
         # A wait that has outlasted the time for shrinking is not worth repeating here.
         is_repeated = not wrong.certain and self._step_time > _SHRINK_TIME
         for shorter in () if is_repeated else self._replays(found, time.monotonic() + _SHRINK_TIME):
+            # A miss that has come again on an idle machine needs no further try of the check.
+            is_certain = failure.certain
             found, failure, is_repeated = shorter, self._failure(shorter), True
+            failure.certain |= is_certain or not failure.may_be_late
         if not (wrong.certain or is_repeated or wrong.case in walk._doubted):
             walk._doubted.add(wrong.case)
             return
@@ -282,7 +288,8 @@ class _Run:
             steps=steps,
             harm=wrong.harm,
         )
-        failure.may_be_late = not wrong.certain
+        pids = [program.pid for program in scene.programs if program.running]
+        failure.may_be_late = not wrong.certain and self._walk._delays.matter(pids)
         failure.trace = scene.trace.events(failure=(GRADER, wrong.expected))
         return failure
 

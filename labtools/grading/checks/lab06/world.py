@@ -127,7 +127,7 @@ class World:
 
     def keep_resetting(self, request: Callable[[], Request | None]) -> Steps:
         yield from self.follow()
-        for _ in range(int(self.times.longest / _OFTEN) + 2):
+        for _ in range(int(2 * self.times.longest / _OFTEN)):
             yield from filter(None, [request()])
             yield Pause(_OFTEN)
 
