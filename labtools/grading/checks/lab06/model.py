@@ -117,13 +117,13 @@ class Elections:
         if not result or state.voted_for is not None:
             return replace(state, reset_at=now, reset_by=None)
         lines = (*state.lines, f"Voted for node {request.sender}")
-        reset = Case(rules.VOTE_RESETS, "vote")
+        reset = Case(rules.VOTE_RESETS, "each vote that it gives")
         return replace(state, voted_for=request.sender, lines=lines, reset_at=now, reset_by=reset)
 
     def appended(self, state: State, request: AppendEntries, result: bool, now: float) -> State:
         if state.role == CANDIDATE:
             state = replace(self.become(state, FOLLOWER), met_leader=True)
-        reset = Case(rules.HEARTBEAT_RESETS, str(result))
+        reset = Case(rules.HEARTBEAT_RESETS, f"each heartbeat that gets {result}")
         return replace(state, leader=request.sender, reset_at=now, reset_by=reset)
 
     def _adoption(self, state: State, request: Request) -> Case:
@@ -186,8 +186,9 @@ class Elections:
         is_early = term == state.term + 1 and waited < self.times.shortest / 2
         if is_early and state.judges(state.reset_by):
             assert state.reset_by
-            seen = f"it stands for election {max(waited, 0) * 1000:.0f} ms after that"
-            raise Wrong(state.reset_by, state.reset_by.rule.sentence, seen, certain=False)
+            expected = f"the timer begins anew at {state.reset_by.situation}"
+            seen = f"it stands for election only {max(waited, 0) * 1000:.0f} ms later"
+            raise Wrong(state.reset_by, expected, seen, certain=False)
         is_measured = state.role == FOLLOWER and state.reset_by and not state.met_leader
         state = replace(
             state,
@@ -260,7 +261,7 @@ class Elections:
             expected = f"a reply with the term {step.term} makes it a follower of that term"
             told = f"it stays in term {seen.reply}" if seen.reply else "it does not tell its term"
             raise Wrong(case, expected, told, certain=False)
-        reset = Case(rules.VOTE_RESETS, "stepping down") if state.role == LEADER else None
+        reset = Case(rules.VOTE_RESETS, "the end of its reign") if state.role == LEADER else None
         state = replace(self.observe(state, step.term, case), reset_at=seen.began, reset_by=reset)
         # The term was read from a stale request, which a server that is known to obey it obeys.
         is_harmless = state.judges(Case(rules.STALE, _name(PROBE)))
@@ -291,7 +292,7 @@ class Elections:
         asleep = seen.began + waits.FALLING_ASLEEP
         state = self._events(state, [it for it in seen.events if it.time < asleep])
         waits.check_sleep(state, step, seen)
-        woken = Case(rules.TIMER_SLEEPS, state.role)
+        woken = Case(rules.TIMER_SLEEPS, f"the end of its sleep as a {state.role}")
         state = replace(state, reset_at=seen.began + step.seconds, reset_by=woken, timeout=0.0)
         state = self._events(state, [it for it in seen.events if it.time >= asleep])
         lines = (
@@ -378,7 +379,7 @@ class Elections:
                 return waits.after_listen(self.times, before, state, step, seen)
             case GetLeader() if state.term == before.term:
                 return self._after_get_leader(state, seen.reply)
-            case Lines() if seen.reply:
+            case Lines() if seen.reply and step.lines == before.lines:
                 expected = f"it prints: {seen.reply[0]}"
                 raise Wrong(Case(rules.PRINTS), expected, "no such line", certain=False)
         return state
