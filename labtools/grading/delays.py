@@ -3,6 +3,7 @@
 import contextlib
 import threading
 import time
+from collections.abc import Iterable
 from pathlib import Path
 
 TICK = 0.025  # s
@@ -18,8 +19,9 @@ class Delays:
         self._stopped = False
         threading.Thread(target=self._tick, daemon=True).start()
 
-    def restart(self) -> None:
-        """Forget the delays so far."""
+    def restart(self, pids: Iterable[int] = ()) -> None:
+        """Forget the delays so far, also those of these processes."""
+        self._before = {pid: _waited(pid) for pid in pids}
         self._begun = self._woke = time.monotonic()
         self._latest = 0.0
 
@@ -36,7 +38,7 @@ class Delays:
 
     def matter(self, pids: list[int]) -> bool:
         """Tell whether the machine has stalled, or has kept one of these processes waiting."""
-        waited = max(map(_waited, pids), default=0)
+        waited = max((_waited(pid) - self._before.get(pid, 0) for pid in pids), default=0)
         return too_much(self._lateness(), waited, time.monotonic() - self._begun)
 
 

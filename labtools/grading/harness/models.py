@@ -37,8 +37,8 @@ class Wrong(Exception):
     """What a model raises for an answer that the task does not allow.
 
     Args:
-        case: that gets the blame. With None, as for no answer at all, that is the first case of the
-            step that has never gone right, or else its last.
+        case: that gets the blame. With None, as for no answer at all, that is the step's last case,
+            or its first if that has never gone right.
         certain: False if a busy machine could be the cause. It then counts only if it comes again.
         harm: what this answer permits or shows, such as a lost write. The lab is then capped.
         then: the state after this answer, if the rest of the play may yet show its harm.

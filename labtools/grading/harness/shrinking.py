@@ -16,8 +16,8 @@ def shrink(
     on_paper: Callable[[list[_T]], str | None],
     for_real: Callable[[list[_T]], list[_T] | None],
     deadline: float,
-) -> Iterator[list[_T]]:
-    """Yield ever shorter histories that a replay has shown to fail. One replay is always made.
+) -> list[_T] | None:
+    """Return the shortest history that a replay has shown to fail. One replay is always made.
 
     Args:
         on_paper: returns the model's state at the failure; None if it finds no such failure.
@@ -27,22 +27,14 @@ def shrink(
     for candidate in _candidates(history, on_paper):
         if (best := for_real(candidate)) or time.monotonic() > deadline:
             break
-    if not best:
-        return
-    yield best
-    size = len(best) // 2
-    while size and time.monotonic() < deadline:
-        for candidate in _without_a_run(best, size, kept=1):
-            if (
-                time.monotonic() < deadline
-                and on_paper(candidate)
-                and (found := for_real(candidate))
-            ):
-                yield (best := found)
-                size = min(size, len(best) // 2)
-                break
+    size = len(best) // 2 if best else 0
+    while best and size and time.monotonic() < deadline:
+        due = (it for it in _without_a_run(best, size) if time.monotonic() < deadline)
+        if shorter := next(filter(None, map(for_real, filter(on_paper, due))), None):
+            best, size = shorter, min(size, len(shorter) // 2)
         else:
             size //= 2
+    return best
 
 
 def _candidates(
@@ -80,6 +72,6 @@ def _reduced(history: list[_T], still_fails: Callable[[list[_T]], bool], kept: i
     return history
 
 
-def _without_a_run(history: list[_T], size: int, kept: int) -> Iterator[list[_T]]:
-    end = len(history) - kept
+def _without_a_run(history: list[_T], size: int) -> Iterator[list[_T]]:
+    end = len(history) - 1
     return (history[:at] + history[min(at + size, end) :] for at in range(0, end, size))

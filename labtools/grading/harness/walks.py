@@ -21,6 +21,7 @@ from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe
 _WALK_TIME = 120.0  # s after which no further play begins; the engine ends a try after twice that
 _SHRINK_TIME = 4.0  # s after which no further replay of one failure begins
 _MOST_RESTARTS = 40
+_MOST_REPEATS = 4  # of a miss, while the machine is busy
 _MOST_PLAYS = 4  # tries of one play
 _SHOWN = 12  # steps of a failure that could not be shrunk
 
@@ -150,7 +151,10 @@ class _Run:
         scene.stop_programs()
         scene.trace.clear()
         self._driver.start(self._first)
-        self._walk._delays.restart()
+        self._walk._delays.restart(self._pids())
+
+    def _pids(self) -> list[int]:
+        return [program.pid for program in self._walk.scene.programs if program.running]
 
     def play(self, play: _Play) -> bool:
         """Take the steps of a play; return whether the program can go on with the next."""
@@ -191,7 +195,7 @@ class _Run:
             if not wrong.case:
                 if not (cases := self._model.cases(state, step)):
                     raise Unobservable(wrong.seen) from None
-                wrong.case = next((it for it in cases if not self._walk.tried[it]), cases[-1])
+                wrong.case = cases[-1] if self._walk.tried[cases[0]] else cases[0]
             raise
 
     def _with_harm(self, found: _Found, rest: Iterator[Any]) -> _Found:
@@ -220,11 +224,10 @@ class _Run:
             return
         # A wait that has outlasted the time for shrinking is not worth repeating here.
         is_repeated = not wrong.certain and self._step_time > _SHRINK_TIME
-        for shorter in () if is_repeated else self._replays(found, time.monotonic() + _SHRINK_TIME):
-            # A miss that has come again on an idle machine needs no further try of the check.
-            is_certain = failure.certain
-            found, failure, is_repeated = shorter, self._failure(shorter), True
-            failure.certain |= is_certain or not failure.may_be_late
+        if is_repeated:
+            failure.certain = not failure.may_be_late
+        elif shortest := self._shrunk(found):
+            (found, failure), is_repeated = shortest, True
         if not (wrong.certain or is_repeated or wrong.case in walk._doubted):
             walk._doubted.add(wrong.case)
             return
@@ -233,9 +236,9 @@ class _Run:
         walk.avoided.add(case)
         walk.broken[case.rule] = max(walk.broken.get(case.rule, failure), failure, key=_gravity)
 
-    def _replays(self, found: _Found, deadline: float) -> Iterator[_Found]:
-        """Yield ever shorter histories in which the real program fails in the same way."""
-        latest: _Found | None = None
+    def _shrunk(self, found: _Found) -> tuple[_Found, Failed] | None:
+        """Return the shortest replay in which the program has failed in the same way, if any."""
+        repeats: list[tuple[_Found, Failed]] = []
 
         def on_paper(history: _History) -> str | None:
             """Return the state in which these recorded answers end in the same failure, if so."""
@@ -244,15 +247,25 @@ class _Run:
             return self._wording.describe(again.state) if again and is_same else None
 
         def for_real(history: _History) -> _History | None:
-            nonlocal latest
             self._start()
             again = self._judge((step, self._driver.take(step)) for step, _ in history)
-            latest = again if again and again.is_like(found) else None
-            return latest.history if latest else None
+            if not again or not again.is_like(found):
+                return None
+            repeats.append((again, self._failure(again)))
+            return again.history
 
-        for _ in shrink(found.history, on_paper, for_real, deadline):
-            assert latest
-            yield latest
+        def is_beyond_doubt() -> bool:
+            return any(not failure.may_be_late for _, failure in repeats)
+
+        shortest = shrink(found.history, on_paper, for_real, time.monotonic() + _SHRINK_TIME)
+        if not shortest:
+            return None
+        # A miss that comes again on an idle machine needs no further try of the whole check.
+        while not is_beyond_doubt() and len(repeats) < _MOST_REPEATS and for_real(shortest):
+            pass
+        again, failure = min(repeats, key=lambda it: len(it[0].history))
+        failure.certain = is_beyond_doubt()
+        return again, failure
 
     def _judge(self, history: Iterator[tuple[Any, Any]]) -> _Found | None:
         """Return the first failure in a history, with the harm that its later steps show."""
@@ -288,8 +301,7 @@ class _Run:
             steps=steps,
             harm=wrong.harm,
         )
-        pids = [program.pid for program in scene.programs if program.running]
-        failure.may_be_late = not wrong.certain and self._walk._delays.matter(pids)
+        failure.may_be_late = not wrong.certain and self._walk._delays.matter(self._pids())
         failure.trace = scene.trace.events(failure=(GRADER, wrong.expected))
         return failure
 

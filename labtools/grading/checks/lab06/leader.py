@@ -17,7 +17,7 @@ from labtools.grading.checks.lab06.walks import judge
 )
 def five_servers_need_three(scene: Scene) -> None:
     """A majority is more than half of the lines of config.conf, in one election."""
-    judge(scene, rules.MAJORITY)
+    judge(scene, rules.MAJORITY, rules.LEADS)
 
 
 @check(
@@ -31,7 +31,7 @@ def five_servers_need_three(scene: Scene) -> None:
 )
 def late_votes_do_not_count(scene: Scene) -> None:
     """An election ends when the timer runs out or a higher term arrives."""
-    judge(scene, rules.LATE_VOTES)
+    judge(scene, rules.LATE_VOTES, rules.LEADS)
 
 
 @check(

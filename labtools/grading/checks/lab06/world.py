@@ -212,15 +212,18 @@ class World:
 
     def its_timer_runs_out(self) -> Steps:
         """Let an election fail; then give it a majority, and ask for its own vote."""
-        yield from self.stand()
-        term, voters = self.state.term, self.state.peers[1 : self.state.majority]
-        if self.state.role == CANDIDATE and term not in self.leaders:
+        voters = self.state.peers[1 : self.state.majority]
+        for _ in range(4):  # Its next election may begin before the pause is over.
+            yield from self.stand()
+            if self.state.role != CANDIDATE or (term := self.state.term) in self.leaders:
+                return
             self.won.add(term)
             yield Pause(max(self.times.longest, self.state.timeout) + 0.03)
             if self.state.term == term:
                 yield Votes(term, voters, refused=self.others(voters))
                 yield self.ballot(term, 0)
                 yield Timeout()
+                return
 
     def candidate_is_outdated(self) -> Steps:
         yield from self.stand()

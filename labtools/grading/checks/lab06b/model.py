@@ -329,7 +329,8 @@ class Replication(Elections):
         leads = [Case(rules.SENDS)]
         match step:
             case AppendEntries() if step.term >= state.term:
-                return [*super().cases(state, step), *filter(None, [self._exposure(state, step)])]
+                *general, own = super().cases(state, step)
+                return [*general, *filter(None, [self._exposure(state, step)]), own]
             case SetVal():
                 true = Case(rules.TRUE_AFTER_COMMIT)
                 return [*([true] if state.judges(true) else []), self._write_case(state)]
@@ -338,11 +339,11 @@ class Replication(Elections):
             case Settle():
                 return [*leads, Case(rules.APPLIES, "told"), self._settle_case(state, step)]
             case Deliver() if len(step.peers) + 1 < state.majority:
-                return [Case(rules.NEEDS_MAJORITY, "too few"), *leads]
+                return [*leads, Case(rules.NEEDS_MAJORITY, "too few")]
             case Deliver() if state.term_at(state.commit + 1) not in (None, state.term):
-                return [Case(rules.OWN_TERM, "copies"), *leads]
+                return [*leads, Case(rules.OWN_TERM, "copies")]
             case Release():
-                return [Case(rules.OWN_REQUEST, "late replies"), *leads]
+                return [*leads, Case(rules.OWN_REQUEST, "late replies")]
         return leads if isinstance(step, Deliver | Take) else super().cases(state, step)
 
     def after(self, before: Any, step: Any, seen: Seen) -> Any:
