@@ -19,8 +19,8 @@ from labtools.grading.harness.trace import GRADER
 from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe
 
 _WALK_TIME = 120.0  # s after which no further play begins; the engine ends a try after twice that
-_SHRINK_TIME = 4.0  # s after which no further replay of one failure begins
-_MOST_RESTARTS = 40
+_SHRINK_TIME = 4.0  # s after which no further replay of the first failure begins
+_MOST_RESTARTS = 30
 _MOST_REPEATS = 4  # of a miss, while the machine is busy
 _MOST_PLAYS = 4  # tries of one play
 _SHOWN = 12  # steps of a failure that could not be shrunk
@@ -257,7 +257,9 @@ class _Run:
         def is_beyond_doubt() -> bool:
             return any(not failure.may_be_late for _, failure in repeats)
 
-        shortest = shrink(found.history, on_paper, for_real, time.monotonic() + _SHRINK_TIME)
+        # Starts are dear, and a report explains only the first few failures.
+        deadline = time.monotonic() + _SHRINK_TIME / (1 + len(self._walk.broken))
+        shortest = shrink(found.history, on_paper, for_real, deadline)
         if not shortest:
             return None
         # A miss that comes again on an idle machine needs no further try of the whole check.

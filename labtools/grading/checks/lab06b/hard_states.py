@@ -20,6 +20,7 @@ _CLIENT_TIME = 0.3  # s after which a client goes on without a reply
     name="The stores agree after clients have written through faults",
     excused_by=CAUSES,
     outcome=DIVERGENCE,
+    batch="cluster",
 )
 def stores_agree_after_faults(scene: Scene) -> None:
     """No acknowledged write is lost and the stores agree, under lost, late and repeated calls."""
