@@ -242,7 +242,8 @@ class Replication(Elections):
         have = state.holders(index) if index else set()
         told = state.holders(index, state.told) if index and state.told else set()
         result = dict(state.results).get(write)
-        if told >= {*step.peers} and (result or before.waited):
+        true = Case(rules.TRUE_AFTER_COMMIT, "after the commit")
+        if told >= {*step.peers} and (result or before.waited or not state.judges(true)):
             return state
         called = {it.peer for it in seen.calls(AppendEntries) if it.time > seen.began}
         is_cut_off = before.waited and not called >= {*step.peers}
@@ -259,7 +260,9 @@ class Replication(Elections):
             raise Wrong(case, expected, "the commit index stays below it", certain=False)
         if not result:
             seen_text = "it has not returned" if result is None else "it returns False"
-            raise Wrong(case, f"SetVal({name}) returns True", seen_text, certain=False)
+            raise Wrong(
+                true, f"SetVal({name}) returns True after its commit", seen_text, certain=False
+            )
         expected = f"the leader sends the commit index {index} to its peers"
         raise Wrong(Case(rules.APPLIES, "told"), expected, "a lower one", certain=False)
 

@@ -30,7 +30,7 @@ def no_commit_without_a_majority(scene: Scene) -> None:
     excused_by=["no_commit_without_a_majority", "reply_counts_only_for_what_was_sent"],
 )
 def true_means_committed(scene: Scene) -> None:
-    """SetVal returns True only after its entry is committed."""
+    """SetVal returns True when its entry is committed, and not before."""
     judge(scene, rules.TRUE_AFTER_COMMIT)
 
 

@@ -7,7 +7,7 @@ DIVERGENCE = "servers whose logs or stores can disagree"
 CRASH = "a crash that takes confirmed entries with it"
 
 SENDS = Rule("The leader appends a write, sends it to its peers, and commits it.", vital=True)
-TRUE_AFTER_COMMIT = Rule("SetVal returns True only once its entry is committed.")
+TRUE_AFTER_COMMIT = Rule("SetVal returns True when its entry is committed, and not before.")
 OWN_REQUEST = Rule("A reply confirms only the entries of its request.")
 NEEDS_MAJORITY = Rule("Nothing is committed or applied before a majority has it.")
 BARE_MAJORITY = Rule("An entry that a majority has is committed, whether the others run or not.")
