@@ -1,10 +1,11 @@
 """Lab 6b: take the steps of clients and followers with a server."""
 
+import contextlib
 import math
 from collections.abc import Callable
 from typing import Any
 
-from labtools.grading.checks.lab06.driver import SOON, Driver, OpenCall
+from labtools.grading.checks.lab06.driver import SOON, Driver, NoAnswer, OpenCall
 from labtools.grading.checks.lab06.steps import AppendEntries
 from labtools.grading.checks.lab06b.steps import (
     Deliver,
@@ -106,17 +107,24 @@ class LogDriver(Driver):
         self.serve(each_has_two, _ROUND, handle)
 
     def _settle(self, step: Settle) -> None:
-        began, term = self.link.now(), self.term
+        began, term, handle = self.link.now(), self.term, self._only(step.peers)
 
-        def is_over() -> bool:
+        def is_known() -> bool:
             index = self._indexes.get(step.write, math.inf)
             told = {peer for peer, request in self._sent() if request.commit >= index}
-            have = all(self.lengths.get(peer, 0) >= index for peer in told & {*step.peers})
-            if told >= {*step.peers} and have and step.write not in self._waiting:
-                return True
-            called = {peer for peer, _ in self._sent(began)}
-            return (
-                self.term > term or self.link.now() > began + SOON and not called >= {*step.peers}
-            )
+            return all(peer in told and self.lengths.get(peer, 0) >= index for peer in step.peers)
 
-        self.serve(is_over, APPLY_TIME, self._only(step.peers))
+        def has_given_up() -> bool:
+            called = {peer for peer, _ in self._sent(began)}
+            is_silent = self.link.now() > began + SOON and not called >= {*step.peers}
+            return is_silent or self.term > term
+
+        def has_returned() -> bool:
+            return step.write not in self._waiting
+
+        self.serve(lambda: is_known() or has_given_up(), APPLY_TIME, handle)
+        self.serve(has_returned, _ROUND, handle)
+        if is_known() and not has_returned():  # SetVal may wait for a store that lags.
+            with contextlib.suppress(NoAnswer):
+                self._get(GetVal(step.write.key, step.write.value, step.peers))
+            self.serve(has_returned, SOON + _ROUND * 4, handle)

@@ -259,7 +259,11 @@ class Replication(Elections):
             expected = f"{name} is committed: {len(have)} of {state.size} servers have it"
             raise Wrong(case, expected, "the commit index stays below it", certain=False)
         if not result:
-            seen_text = "it has not returned" if result is None else "it returns False"
+            seen_text = (
+                "it still waits, a second after the store has the value"
+                if result is None
+                else "it returns False"
+            )
             raise Wrong(
                 true, f"SetVal({name}) returns True after its commit", seen_text, certain=False
             )
