@@ -11,6 +11,7 @@ VERSION = 3  # of the grader; the results of version 1 name none
 PASSED = "passed", "unsteady", "excused", "remarked"  # statuses that bring all points
 LOST = "failed", "unsafe"
 BUSY = "The machine was busy during each try: repeat this check on a calm one."
+BLOCKED = "This fault has kept the check from its own steps."
 GAP = re.compile(r"NotImplementedError: milestone (\d)")  # of a starter; see course/gaps.py
 
 

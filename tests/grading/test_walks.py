@@ -118,4 +118,4 @@ def test_a_program_that_does_not_start_fails_every_rule():
         def start(self, state):
             raise Failed("it listens", "it has ended")
 
-    assert verdict(walked(Broken()), REFUSES).seen == "it has ended"
+    assert verdict(walked(Broken()), REFUSES).seen.startswith("it has ended")

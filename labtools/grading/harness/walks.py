@@ -17,6 +17,7 @@ from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.shrinking import shrink
 from labtools.grading.harness.trace import GRADER
 from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe
+from labtools.grading.results import BLOCKED
 
 _WALK_TIME = 120.0  # s after which no further play begins; the engine ends a try after twice that
 _SHRINK_TIME = 4.0  # s after which no further replay of the first failure begins
@@ -325,4 +326,6 @@ def _as_obstacle(failure: Failed) -> Failed:
     """Return a failure as that of a check that it has blocked, where it caps nothing."""
     copy = Failed(failure.expected, failure.seen)
     vars(copy).update(vars(failure), harm="", excusable=False)
+    first, _, rest = failure.seen.partition("\n")
+    copy.seen = "\n".join(filter(None, [first, BLOCKED, rest]))
     return copy

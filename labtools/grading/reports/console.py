@@ -82,7 +82,7 @@ def terminal(lab: LabResult, most: int | None = None, command: str = "") -> str:
     python = lab.python and f", Python {lab.python}"
     lines += filter(None, [words.capped(lab)])
     seed = "" if lab.seed is None else f" (seed {lab.seed}{python})"
-    lines.append(words.headline(lab, lab.score) + seed)
+    lines.append(words.headline(lab, lab.score, lab.judged) + seed)
     if step := words.first_step(lab):
         lines.append(f"First thing to do: {step}.")
     return plain("\n" + "\n\n".join([*blocks, "\n".join(lines)]))

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from labtools.catalog import label
 from labtools.grading.harness.trace import Event
 from labtools.grading.reports.pictures import layout
-from labtools.grading.results import GAP, LOST, PASSED, LabResult, Result, gaps_due
+from labtools.grading.results import BLOCKED, GAP, LOST, PASSED, LabResult, Result, gaps_due
 
 STATUS = {
     "passed": "passed",
@@ -208,7 +208,8 @@ def by_urgency(lab: LabResult) -> list[Result]:
         test, milestone = result.test, result.test.milestone or float("inf")
         cost = test.points - result.score + sum(r.test.points for r in _excused(lab, result))
         is_open = result.status == "unjudged"
-        return result is not cap, is_open, milestone if in_order else 0, -cost, milestone
+        place, is_an_effect = milestone if in_order else 0, BLOCKED in result.seen
+        return result is not cap, is_open, place, is_an_effect, -cost, milestone
 
     return sorted((r for r in lab.results if r.status in (*LOST, "blocked", "unjudged")), key=rank)
 

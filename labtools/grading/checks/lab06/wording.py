@@ -32,7 +32,7 @@ class ElectionWording(Wording):
 
     def describe(self, state: State) -> str:
         vote = {None: "has not voted", ME: "has voted for itself"}.get(state.voted_for)
-        text = f"server {ME} of {state.size} is a {state.role} of term {state.term}"
+        text = f"server {ME}, in a cluster of {state.size}, is a {state.role} of term {state.term}"
         return f"{text}, and {vote or f'has voted for server {state.voted_for}'}"
 
     def request(self, request: Request) -> str:

@@ -17,9 +17,10 @@ from labtools.grading.checks.lab06b.driver import APPLY_TIME
 from labtools.grading.checks.lab06b.steps import GetVal, Returned, SetVal
 from labtools.grading.checks.lab06b.store import value_in
 from labtools.grading.checks.lab06b.wire import Hints, LogWire, Template, items, numbers_in
-from labtools.grading.checks.layouts import fill
+from labtools.grading.checks.layouts import fill, unfold
 
 _WRITE_TIME = 60.0  # s; the task lets a write wait without a limit
+_ELECTIONS = 4  # for one leader, since a busy machine can make the votes late
 _TERM = 731  # in which the samples are written: no other number of an entry is that
 _SAMPLES = SetVal("x901", "5901"), SetVal("x902", "5902")
 
@@ -71,10 +72,9 @@ def learn_entries(scene: Scene, peers: LogPeers) -> tuple[LogWire, int]:
     if first[1] <= 0:
         peers.habits.empty_heartbeat = min(first[0], 0), first[1]
     index -= peers.habits.empty_heartbeat[0]
-    later = [numbers_in(it[1], other.key, other.value) for other, it in samples.items()][-1]
-    pairs = enumerate(zip(own, later, strict=False))
-    indexes = {place: one - index for place, (one, two) in pairs if two == one + 1}
-    template = Template(text, term, write.key, write.value, indexes)
+    template = Template(text, term, write.key, write.value)
+    for other, (_, later, _) in list(samples.items())[1:]:
+        template.compare(index, later, other.key, other.value)
     wire = LogWire(scene, template, min(first[2], 0))
     two = AppendEntries(1, 0, entries=(Entry(1, "x001", "5001"), Entry(1, "x002", "5002")))
     return wire, 3 if len(items(wire.write(two))) == 2 else 1
@@ -84,13 +84,16 @@ def _own_requests(scene: Scene, peers: LogPeers) -> list[Message]:
     """Let a server lead, and write the samples; return its AppendEntries."""
     peers.wire, driver, state = Wire(scene), peers.driver(), State(3)
     driver.start(state)
-    driver.take(RequestVote(_TERM - 1, 0))
-    if driver.take(Timeout()).calls(RequestVote):
-        driver.take(Votes(driver.term, state.peers, may_lead=True))
 
     def requests() -> list[Message]:
         return [it.requests[0] for it in peers.calls if it.method is described(scene, APPEND)]
 
+    for _ in range(_ELECTIONS):
+        driver.take(RequestVote(max(driver.term + 1, _TERM), 0))
+        if not driver.take(Timeout()).calls(RequestVote) and not requests():
+            break
+        if driver.take(Votes(driver.term, state.peers, may_lead=True)).calls(AppendEntries):
+            break
     for write in _SAMPLES if requests() else ():
 
         def is_sent(key: bytes = write.key.encode()) -> bool:
@@ -98,21 +101,20 @@ def _own_requests(scene: Scene, peers: LogPeers) -> list[Message]:
             return any(key in it.SerializeToString() for it in requests()[-4:]) or any(ends)
 
         peers.launch(write)
-        driver.serve(is_sent, APPLY_TIME / 2, driver.follow)
+        driver.serve(is_sent, APPLY_TIME, driver.follow)
     return requests()
 
 
 def _guessed(kind: Any, has_key: bool) -> Template:
     """Return the template for a server that sends no entry, if its .proto has the starter's."""
+    if has_key:
+        raise Unobservable("the entries of an AppendEntries are no `repeated` field")
     write, request = _SAMPLES[0], build(kind, 0)
     for field in kind.fields:
         if field.message_type and hasattr(listed := getattr(request, field.name), "append"):
             listed.append(fill(field.message_type, [_TERM, write.key, write.value]))
-    for text in items(request):
-        if not has_key and write.key in text and numbers_in(text, write.value) == [_TERM]:
-            return Template(text, _TERM, write.key, write.value, {})
-    if has_key:
-        raise Unobservable("the grader cannot tell the entries of an AppendEntries apart")
+            if unfold(listed[0]) == [_TERM, write.key, write.value]:
+                return Template(items(request)[0], _TERM, write.key, write.value)
     raise Failed("a leader's AppendEntries carries an entry for a write", "none does")
 
 

@@ -5,9 +5,9 @@ key and the value taken out, is then the template for those that the played lead
 """
 
 import contextlib
+import itertools
 import json
 import re
-from dataclasses import dataclass
 from typing import Any
 
 from google.protobuf import text_format
@@ -47,41 +47,46 @@ def _as_text(field: Any, value: Any) -> str:
     return str(out.getvalue())
 
 
-@dataclass
 class Template:
-    """An entry in the server's own form.
+    """An entry in the server's own form: a text that has this term, key and value in it."""
 
-    Args:
-        text: has `key`, `value` and `term` in it.
-        indexes: for those of its numbers that count the entries, what they add to the index.
-    """
+    def __init__(self, text: str, term: int, key: str, value: str) -> None:
+        self.text, self._term = _without(text, key, value), term
+        self._indexes: dict[int, int] = {}  # for numbers that count the entries: what they add
+        self._ids: list[str] = []  # words that differ in each entry, such as a request's id
 
-    text: str
-    term: int
-    key: str
-    value: str
-    indexes: dict[int, int]
+    def compare(self, index: int, text: str, key: str, value: str) -> None:
+        """Learn from the next entry what else varies. `index` is that of this one."""
+        later = _without(text, key, value)
+        pairs = enumerate(zip(numbers_in(self.text), numbers_in(later), strict=False))
+        self._indexes = {place: one - index for place, (one, two) in pairs if two == one + 1}
+        self._ids = [word for word in re.findall(r"\w{8,}", self.text) if word not in later]
 
     def write(self, index: int, entry: Entry) -> str:
-        found = iter(range(len(self.text)))
+        places = itertools.count()
 
         def changed(number: re.Match[str]) -> str:
-            if (place := next(found)) in self.indexes:
-                return str(index + self.indexes[place])
-            return str(entry.term) if number[0] == str(self.term) else number[0]
+            if (place := next(places)) in self._indexes:
+                return str(index + self._indexes[place])
+            return str(entry.term) if number[0] == str(self._term) else number[0]
 
-        text = _NUMBER.sub(changed, self.text.replace(self.key, "\0k").replace(self.value, "\0v"))
+        text = _NUMBER.sub(changed, self.text)
+        for word in self._ids:
+            text = text.replace(word, word[:-3] + entry.value[-3:])
         return text.replace("\0k", entry.key).replace("\0v", entry.value)
 
-    def term_in(self, text: str, *words: str) -> int:
-        """Return the term of an entry, which has these words as its key and value."""
-        own = numbers_in(self.text, self.key, self.value)
-        place, found = own.index(self.term), numbers_in(text, *words)
-        if len(found) != len(own):  # A number is missing, as in an empty entry; go by its label.
-            label = re.search(rf"[a-zA-Z]\w*\W*(?={self.term}\b)", self.text)
-            if named := label and re.search(rf"{re.escape(label[0])}(\d+)", text):
-                return int(named[1])
+    def term_in(self, text: str, key: str, value: str) -> int:
+        """Return the term of an entry: by the label that it has here, or else by its place."""
+        label = re.search(rf"\b[a-zA-Z]\w*\W*(?={self._term}\b)", self.text)
+        named = label and re.search(rf"\b{re.escape(label[0])}(\d+)", text)
+        if label and named and self.text.count(label[0]) == 1:
+            return int(named[1])
+        place, found = numbers_in(self.text).index(self._term), numbers_in(text, key, value)
         return found[min(place, len(found) - 1)] if found else 0
+
+
+def _without(text: str, key: str, value: str) -> str:
+    return text.replace(key, "\0k").replace(value, "\0v")
 
 
 def numbers_in(text: str, *words: str) -> list[int]:

@@ -24,8 +24,8 @@ from labtools.grading.checks.lab06b.steps import (
 )
 
 _CAPTION = (
-    "The logs at the wrong step, as the steps require them. A box has an entry's term, key and"
-    " value; it is solid if that server may take it for committed."
+    "The logs at the wrong step, as the steps require them. t2 x=5 is an entry of term 2 that"
+    " sets x to 5. A box is solid if that server may take it for committed, and else open."
 )
 
 
