@@ -296,7 +296,7 @@ class Driver:
         self.serve(lambda: True, 0, self._dismiss)  # Some hold their lock during a call.
         self.link.launch(step)
         self.serve(lambda: False, FALLING_ASLEEP, self._dismiss)
-        for probe in (GetLeader(), PROBE, AppendEntries(0, 0)):
+        for probe in (GetLeader(), PROBE, AppendEntries(0, 0), *step.probes):
             with contextlib.suppress(NoAnswer):
                 reply = self.link.call(probe, _IN_FLIGHT)
                 is_empty = reply is None or isinstance(reply, Reply) and (reply.term or 0) <= 0

@@ -113,6 +113,7 @@ class Suspend:
     """Call Suspend, try each RPC during the sleep, and wait for its end. The reply is a Slept."""
 
     seconds: int
+    probes: tuple[Any, ...] = ()  # further calls to try
 
 
 @dataclass(frozen=True)

@@ -256,6 +256,11 @@ class World:
 
     # Plays of the commands
 
+    def follower_sleeps(self) -> Steps:
+        yield from self.follow()
+        yield Suspend(1)
+        yield Timeout()
+
     def sleeps(self) -> Steps:
         """Suspend it in each role."""
         for begin, seconds in ((self.follow, 1), (self.stand, 1), (self.elect, 3)):

@@ -12,7 +12,7 @@ _RULES = (
     *(rules.ADOPTS, rules.ADOPTS_FROM_REPLY, rules.STEPS_DOWN),
     *(rules.STANDS, rules.HEARTBEAT_RESETS, rules.VOTE_RESETS, rules.HEARTBEATS),
     *(rules.LEADS, rules.BARE_MAJORITY, rules.MAJORITY, rules.MINORITY, rules.LATE_VOTES),
-    *(rules.NAMES_LEADER, rules.NAMES_VOTE),
+    *(rules.NAMES_LEADER, rules.NAMES_VOTE, rules.SLEEPS, rules.TIMER_SLEEPS),
 )
 
 
@@ -25,7 +25,7 @@ _RULES = (
     batch="walk",
 )
 def elections_keep_their_rules(scene: Scene) -> None:
-    """Votes, terms, the timer's resets, heartbeats and GetLeader are as in lab 6."""
+    """Votes, terms, the timer's resets, heartbeats, GetLeader and Suspend are as in lab 6."""
     judge(scene, *_RULES)
 
 

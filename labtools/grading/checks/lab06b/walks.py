@@ -29,7 +29,8 @@ _REPAIR = [rules.NO_GAP, rules.PREVIOUS_TERM, rules.UP_TO_DATE, rules.CONFIRMED_
 
 def election_legs() -> Iterator[Leg]:
     first, *rest = elections.legs(chatter=8)
-    yield first._replace(plays=[*first.plays, elections.World.heartbeats_come])
+    more: list[Play] = [elections.World.heartbeats_come, elections.World.follower_sleeps]
+    yield first._replace(plays=first.plays + more)
     yield from rest
 
 
@@ -44,7 +45,7 @@ def legs(milestone: int = 4, leads: bool = True) -> Iterator[Leg]:
         return [*plays] if leads else []
 
     traffic: list[Play] = [World.traffic]
-    first = [World.entries_commit_together, *traffic * 2, World.catches_up]
+    first = [World.entries_commit_together, *traffic * 2, World.sleeps_with_a_value]
     first += as_leader(World.commits, World.too_few_confirm, World.a_majority_commits)
     yield Leg(4, first + as_leader(World.replies_are_slow, World.peers_are_away), _REPAIR)
     if milestone < 3:

@@ -204,7 +204,10 @@ class Hints:
             return {}
         request = self._wire.read(APPEND, call.requests[0])
         assert isinstance(request, AppendEntries)
-        known = self._quantities(request, request.last if length is None else length)
+        length = request.last if length is None else length
+        if result and not request.entries and request.previous_term != request.term:
+            length += 2  # A follower may still have a dead leader's entries after those that agree.
+        known = self._quantities(request, length)
         found = {place: known[name] + more for place, (name, more) in self._found[result].items()}
         # A field that has the name of one in the request, such as a request's number, is an echo.
         sent = {field.name: getattr(it, field.name) for it, field in places(call.requests[0])[5:]}

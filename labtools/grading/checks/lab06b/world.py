@@ -17,6 +17,7 @@ from labtools.grading.checks.lab06.steps import (
     Log,
     Pause,
     RequestVote,
+    Suspend,
     Timeout,
 )
 from labtools.grading.checks.lab06.world import Steps, World
@@ -253,6 +254,11 @@ class LogWorld(World):
             return self.request(len(self.state.log) + 1)
 
         yield from self.keep_resetting(too_far)
+
+    def sleeps_with_a_value(self) -> Steps:
+        yield from self.catches_up()
+        yield Suspend(1, tuple(GetVal(entry.key) for entry in self.state.log[-1:]))
+        yield Timeout()
 
     def clients_miss_the_leader(self) -> Steps:
         """Write at a follower, whose leader returns False, and at a server that knows none."""
