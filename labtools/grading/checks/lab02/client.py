@@ -105,7 +105,7 @@ def ask_others(scene: Scene, numbers: list[int]) -> None:
 )
 def other_numbers_are_right(scene: Scene) -> None:
     """The server decides whether each number is prime, and sends the verdict back."""
-    ask_others(scene, primes.tricky(scene.random))
+    ask_others(scene, primes.tricky(scene.random, digits=8))
 
 
 @check(points=0, requirement="R5", milestone=2, name="1 is not prime")

@@ -50,6 +50,11 @@ def results(output: str, numbers: list[int] = primes.TWELVE) -> list[bool | None
     return [*listed[-12:]] if len(listed) >= 12 else found
 
 
+def _time_for(number: int) -> float:
+    """Return the seconds that a server may compute for a number; 0 for the usual time."""
+    return NUMBER_TIME if number > 10**6 else 0.0
+
+
 def wrong_among(numbers: list[int], found: list[bool | None]) -> list[int]:
     """Return the numbers whose verdict is wrong or missing."""
     return [n for n, said in zip(numbers, found, strict=True) if said != primes.is_prime(n)]
@@ -148,7 +153,7 @@ class Run:
     def wait(self) -> None:
         """Wait until the client ends, or no more messages pass."""
         programs, count = (self.client, self.server.program), 0
-        busy = NUMBER_TIME if self.numbers == primes.TWELVE else 0.0  # or the usual time
+        busy = _time_for(max(self.numbers))
 
         def goes_on() -> bool:
             return len(self.relay.pieces) > count or not self.client.running
@@ -221,7 +226,10 @@ class LearnedClient:
 
     def _receive(self, sock: socket.socket, number: int) -> str:
         """Return a reply's shape: everything until it equals a known one, or until a pause."""
-        wait(lambda: select.select([sock], [], [], 0.02)[0], self.program, idle=PAUSE_TIME)
+        busy = _time_for(number)
+        wait(
+            lambda: select.select([sock], [], [], 0.02)[0], self.program, idle=PAUSE_TIME, busy=busy
+        )
         reply, shape = b"", ""
         while shape not in self.dialect.replies and len(reply) < 4096:
             if not (data := self._read(sock, 0.1)):

@@ -8,7 +8,7 @@ from labtools.author import Program, Scene, check, failure, wait
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import Role
 from labtools.grading.checks.lab03.peers import CLIENT, GCD, NUDGE, POLL_TIME, PRIME, SERVER, Habits
-from labtools.grading.checks.lab03.systems import Together, any_answer, working
+from labtools.grading.checks.lab03.systems import Together, any_answer, any_pairs, working
 
 _EACH = 3  # commands of each client at the same time
 _UNHEARD = 5  # commands of one client, while nothing is typed in the other
@@ -16,10 +16,9 @@ _UNHEARD = 5  # commands of one client, while nothing is typed in the other
 
 def _commands(scene: Scene, workers: list[Role], count: int) -> list[str]:
     """Return commands whose answers differ, some with zero or a negative number."""
-    commands = []
-    for k, n in enumerate(primes.easy(scene.random, count)):
-        pair = [f"0 {n}", f"-{n} 18", f"{n} -12", f"{n} 0"][k // len(workers) % 4]
-        commands.append(f"isprime {n}" if workers[k % len(workers)] is PRIME else f"gcd {pair}")
+    pairs = any_pairs(scene) if GCD in workers else []
+    numbers = primes.easy(scene.random, count - len(pairs))
+    commands = pairs + [f"isprime {n}" if PRIME in workers else f"gcd {n} {2 * n}" for n in numbers]
     return scene.random.sample(commands, count)
 
 

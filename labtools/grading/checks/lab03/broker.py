@@ -3,6 +3,7 @@
 import functools
 
 from labtools.author import Scene, check
+from labtools.grading.checks import primes
 from labtools.grading.checks.habits import CommandLines, check_command_lines
 from labtools.grading.checks.lab03.habits import (
     ROLES,
@@ -15,13 +16,11 @@ from labtools.grading.checks.lab03.peers import CLIENT, GCD, PRIME, SERVER, Habi
 from labtools.grading.checks.lab03.systems import (
     Bench,
     Together,
+    any_pairs,
     some_command,
     system,
     working,
 )
-
-# Whoever carries a command must not judge its numbers.
-_UNUSUAL = "gcd 0 5", "gcd -12 18", "gcd 12 -18", "isprime 0"
 
 
 @check(points=5, requirement="R11", milestone=4, name="All programs take the task's arguments")
@@ -47,7 +46,9 @@ def _ask_both(scene: Scene, programs: Bench | Together) -> None:
 def _check_carries(scene: Scene, programs: Bench | Together) -> None:
     _ask_both(scene, programs)
     if isinstance(programs, Bench):  # where no worker of the submission has to answer them
-        for command in _UNUSUAL:
+        # A program that carries a command must not judge its numbers.
+        numbers = 0, 1, max(primes.spread(scene.random))
+        for command in (*any_pairs(scene), *(f"isprime {n}" for n in numbers)):
             programs.ask(command)
 
 

@@ -1,5 +1,6 @@
 """Lab 3: two ways to ask a submission, which give the checks the same verbs."""
 
+import itertools
 import math
 import re
 from collections.abc import Sequence
@@ -38,6 +39,19 @@ def some_command(scene: Scene, worker: Role) -> str:
         return f"isprime {primes.easy(scene.random, 2)[0]}"
     factor = scene.random.randint(2, 30)
     return "gcd {} {}".format(*(factor * k for k in scene.random.sample([3, 4, 5, 7, 11, 13], 2)))
+
+
+def any_pairs(scene: Scene) -> list[str]:
+    """Return commands for gcd with every combination of signs, with numbers of any length."""
+    dice, commands = scene.random, []
+    for signs in itertools.product((1, -1, 0), repeat=2):
+        length = dice.randint(1, primes.DIGITS - 1)
+        common = dice.randrange(2, 10**length)
+        a, b = (
+            sign * common * primes.of_any_length(dice, primes.DIGITS - length) for sign in signs
+        )
+        commands.append(f"gcd {a} {b}")
+    return commands
 
 
 def any_answer(command: str) -> str:

@@ -13,6 +13,7 @@ from labtools.grading.checks.lab03.peers import GCD, PRIME
 from labtools.grading.checks.lab03.systems import (
     Bench,
     Together,
+    any_pairs,
     right_answer,
     some_command,
     system,
@@ -85,16 +86,17 @@ def answers_have_the_given_words(scene: Scene) -> None:
 @check(points=9, requirement="R2", milestone=2, name="gcd is answered")
 def gcd_is_answered(scene: Scene) -> None:
     """gcd.py answers gcd A B with the greatest common divisor of the two integers."""
-    _check_divisors(
-        scene, ["gcd 12 18", "gcd 17 5", some_command(scene, GCD), some_command(scene, GCD)]
-    )
+    coprime = scene.random.sample(list(filter(primes.is_prime, range(100))), 2)
+    commands = [some_command(scene, GCD) for _ in range(3)]
+    _check_divisors(scene, [*commands, f"gcd {max(coprime)} {min(coprime)}"])
 
 
 @check(points=3, requirement="R2", milestone=2, name="gcd takes negative integers and zero")
 def gcd_takes_any_two_integers(scene: Scene) -> None:
     """gcd.py answers gcd A B with the greatest common divisor of the two integers."""
-    pairs = (8, 8), (1, 9), (7, 21), (123456, 789012), (0, 5), (5, 0), (-12, 18), (12, -18)
-    _check_divisors(scene, [f"gcd {a} {b}" for a, b in pairs])
+    n, *long = (scene.random.randrange(10 ** (k - 1), 10**k) for k in (3, *[primes.DIGITS] * 2))
+    pairs = (n, n), (1, n), (n, n * scene.random.randint(2, 99)), long
+    _check_divisors(scene, [*(f"gcd {a} {b}" for a, b in pairs), *any_pairs(scene)])
 
 
 @check(points=5, requirement="R4", milestone=2, name="Lines of another format do not stop a worker")

@@ -137,8 +137,8 @@ def client_asks_for_primes(scene: Scene) -> None:
     """
     with scene.essential():
         client = Client(scene, "isprime")
-        _isprime(client, [2, 10, 5555, 14567])
-    _isprime(client, primes.easy(scene.random, 7))
+        _isprime(client, primes.easy(scene.random, 4))
+    _isprime(client, primes.spread(scene.random))
 
 
 @check(points=5, requirement="R9", milestone=4, name="exit ends the client")

@@ -63,8 +63,15 @@ def server_splits_by_the_delimiter(scene: Scene) -> None:
     require(len(fields) >= 2, "split takes a text and a delimiter", fields, certain=True)
     server = Server(scene)
     _check_split(server, ",".join(some_words(scene, 3)), ",", with_number=False)
-    for text, delimiter in (("a--b-c--d", "--"), ("a.b", "."), ("no", ";"), ("a;;b c;", ";")):
-        _check_split(server, text, delimiter, with_number=False)
+    # A dot or a bar is special in a regular expression, and the last text has empty parts.
+    long, special, other = (scene.random.choice(marks) for marks in ("-=:", ".|", ";/#"))
+    for form, delimiter in (
+        (f"a{{0}}b{long}c{{0}}d", long * scene.random.randint(2, 4)),
+        ("a{0}b", special),
+        ("no", other),
+        ("{0}a{0}{0}b c{0}", other),
+    ):
+        _check_split(server, form.format(delimiter), delimiter, with_number=False)
 
 
 def _check_streams(scene: Scene) -> None:
@@ -137,7 +144,7 @@ def each_number_has_an_answer_in_order(scene: Scene) -> None:
 )
 def small_numbers_and_squares_are_right(scene: Scene) -> None:
     """isprime gives one answer for each number, in order: N is prime or N is not prime."""
-    _check_verdicts(scene, *([number] for number in [*primes.tricky(scene.random), 5555, 14567]))
+    _check_verdicts(scene, *([number] for number in primes.tricky(scene.random)))
 
 
 @check(points=1, requirement="R4", milestone=3, name="0 and 1 are not prime")
