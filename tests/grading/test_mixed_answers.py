@@ -3,7 +3,7 @@
 import pytest
 from google.protobuf.wrappers_pb2 import Int64Value, StringValue
 
-from labtools.author import Call, History
+from labtools.author import Call, History, NothingToJudge
 from labtools.grading.checks.lab02.invariants import Answer, Question, answers_are_the_clients_own
 from labtools.grading.checks.lab04.invariants import replies_are_the_clients_own
 
@@ -56,3 +56,12 @@ def call(client, request, *replies):
 def test_lab_4_knows_a_foreign_reply_by_its_word_or_its_number(second, is_mixed):
     history = History([call("a", "w1abcdz"), call("a", 1009), second])
     assert bool(replies_are_the_clients_own(history)) == is_mixed
+
+
+def test_answers_to_one_client_or_of_an_unknown_form_leave_nothing_to_judge():
+    one, unread = turn("a", 1009, b"Y", True), turn("b", 1002, b"?", None)
+    assert isinstance(answers_are_the_clients_own(History(one + unread)), NothingToJudge)
+    assert answers_are_the_clients_own(History(one + turn("b", 1002, b"N", False))) is None
+    calls = [call("a", 1009, "1009 is prime"), call("b", 1002, "no")]
+    assert isinstance(replies_are_the_clients_own(History(calls)), NothingToJudge)
+    assert replies_are_the_clients_own(History([*calls, call("b", "w1abcdz", "zdcba1w")])) is None

@@ -3,7 +3,7 @@
 import re
 from dataclasses import dataclass
 
-from labtools.author import History, Record, Unsafe, show_bytes
+from labtools.author import History, NothingToJudge, Record, Unsafe, show_bytes
 
 MIXED = "answers that are mixed up between clients"
 _VERDICT = re.compile(rb"\D*(\d{4,}) is (?:not )?(?:a )?prime\D*")
@@ -25,7 +25,7 @@ class Answer(Record):
     verdict: bool | None
 
 
-def answers_are_the_clients_own(history: History) -> Unsafe | None:
+def answers_are_the_clients_own(history: History) -> Unsafe | NothingToJudge | None:
     """No reply is about another client's number, and a number has one verdict for all clients."""
     questions = history.of(Question)
     first: dict[int, Answer] = {}
@@ -47,4 +47,5 @@ def answers_are_the_clients_own(history: History) -> Unsafe | None:
                 other = f"the {earlier.receiver} got `{show_bytes(earlier.reply)}`"
                 seen = f"`{shown}`, but for the same number {other}"
                 return Unsafe(expected, seen, answer.sender, evidence=[earlier, answer])
-    return None
+    understood = {each.receiver for each in history.of(Answer) if each.verdict is not None}
+    return None if len(understood) > 1 else NothingToJudge()

@@ -150,6 +150,15 @@ class Run:
     def results(self) -> list[bool | None]:
         return results(self.client.out, self.numbers)
 
+    def record_results(self) -> None:
+        """Put the printed verdicts into the history, unless the client may have made some up."""
+        if all(reply for _, reply in self.relay.exchanges()[: len(self.numbers)]):
+            server, client = self.server.program.lane, self.client.lane
+            for number, verdict in zip(self.numbers, self.results(), strict=True):
+                said = {True: b"prime", False: b"not prime", None: b""}[verdict]
+                answer = Answer(number, said, verdict, sender=server, receiver=client)
+                self.server.scene.history.add(answer)
+
     def wait(self) -> None:
         """Wait until the client ends, or no more messages pass."""
         programs, count = (self.client, self.server.program), 0

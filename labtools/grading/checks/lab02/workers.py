@@ -61,7 +61,9 @@ def two_working_clients(scene: Scene) -> None:
     if not server.dialect:
         scene.note_step("let two clients ask at the same time")
         runs = [Run(server, numbers[:12]) for _ in range(2)]
-        if runs[0].finish().results() != runs[1].finish().results():
+        for run in runs:
+            run.finish().record_results()
+        if runs[0].results() != runs[1].results():
             raise runs[0].failure("both get the same results", runs[1].client.tail())
         return
     # What it says to one client alone is the measure, so a wrong test of primes does not count.

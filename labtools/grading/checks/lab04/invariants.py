@@ -2,7 +2,7 @@
 
 import re
 
-from labtools.author import Call, History, Unsafe
+from labtools.author import Call, History, NothingToJudge, Unsafe
 from labtools.grading.checks.lab04.messages import texts, values
 
 MIXED = "answers that are mixed up between clients"
@@ -11,7 +11,7 @@ _WORD = re.compile(r"w\d+[a-z]{4}z")
 _VERDICT = re.compile(r"\D*(\d{4,}) is (?:not )?(?:a )?prime\D*")
 
 
-def replies_are_the_clients_own(history: History) -> Unsafe | None:
+def replies_are_the_clients_own(history: History) -> Unsafe | NothingToJudge | None:
     """No reply has a word, or is about a number, that only another client has sent."""
     calls = history.of(Call)
     # Replies are read first, so the request of each is among those that are read next.
@@ -30,7 +30,8 @@ def replies_are_the_clients_own(history: History) -> Unsafe | None:
                 call.receiver,
                 evidence=[other, call],
             )
-    return None
+    understood = {call.sender for call, subject in told if subject in askers}
+    return None if len(understood) > 1 else NothingToJudge()
 
 
 def _subjects(replies: list[str]) -> list[str]:
