@@ -63,6 +63,7 @@ class Outcome:
     findings: Findings = field(default_factory=Findings)
     tries: int = 1
     excusable: bool = True  # the failure of another check may be its cause
+    causes: list[str] = field(default_factory=list)  # if any: only one of these checks
     picture: dict[str, Any] = field(default_factory=dict)
     witness: str = ""  # of a violation: the test in which it was seen
     notes: list[str] = field(default_factory=list)  # for the teacher

@@ -194,6 +194,7 @@ def _outcome_of(scene: Scene, failure: Failed) -> Outcome:
         certain=is_unsafe or failure.certain,
         delayed=failure.may_be_late,  # `observe` then asks whether the machine was busy
         excusable=failure.excusable,
+        causes=list(failure.causes),
         picture=pictures.as_json(failure.picture),
         steps=failure.steps,
         harm=failure.harm,

@@ -60,9 +60,8 @@ class Tally:
         """Return the chosen tests that could excuse this outcome. Work not yet done has none."""
         check = self._checks.get(test.test)
         is_open = outcome.status in LOST and outcome.excusable and not GAP.search(outcome.seen)
-        return (
-            [name for name in check.excused_by if name in self._tests] if check and is_open else []
-        )
+        names = [name for name in check.excused_by if name in self._tests] if check else []
+        return [name for name in names if is_open and name in (outcome.causes or names)]
 
     def _settle(self, name: str) -> Result | None:
         if name not in self.results and (result := self._final(self._tests[name])):

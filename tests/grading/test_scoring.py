@@ -27,6 +27,7 @@ CHECKS = {
     "save": declared(),
     "find": declared(excused_by="save"),
     "move": declared(excused_by="find"),
+    "list": declared(excused_by=("save", "find")),
     "rule": declared(invariants=[print]),
 }
 
@@ -132,3 +133,9 @@ def test_a_check_whose_invariant_had_nothing_to_judge_anywhere_is_not_judged(cou
 def test_the_points_before_the_cap_stand_beside_the_mark():
     lab = tallied({"save": BREAKS, "rule": OK}, save=row("save", 95), rule=row("rule", 5, cap=70))
     assert words.headline(lab, lab.score) == "Lab 1: 70 of 100 points, 95 before the cap"
+
+
+@pytest.mark.parametrize("causes, status", [([], "excused"), (["save"], "failed")])
+def test_a_failure_that_names_its_causes_is_excused_by_no_other(causes, status):
+    lab = tallied({"save": OK, "find": FAILED, "list": replace(FAILED, causes=causes)})
+    assert lab.results[-1].status == status

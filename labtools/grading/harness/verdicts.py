@@ -19,6 +19,7 @@ class Failed(Exception):
     """
 
     excusable = True  # see Scene.essential
+    causes: tuple[str, ...] = ()  # if any: only these checks of `excused_by` explain what was seen
     may_be_late = True  # a busy machine could be the cause
     trace: list[Event] | None = None  # of the run that showed it, if the scene has gone on since
 

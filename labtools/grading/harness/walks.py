@@ -45,10 +45,14 @@ class _Found(NamedTuple):
 
 
 class Walk:
-    """The verdicts of all rules, from one or more legs of plays. A leg starts the program anew."""
+    """The verdicts of all rules, from one or more legs of plays. A leg starts the program anew.
 
-    def __init__(self, scene: Scene) -> None:
-        self.scene = scene
+    Args:
+        shrinks: False for plays of a few long waits, which a replay would only take again.
+    """
+
+    def __init__(self, scene: Scene, shrinks: bool = True) -> None:
+        self.scene, self.shrinks = scene, shrinks
         self.seed = scene.random.getrandbits(32)  # from which a world may draw its steps
         self.tried: Counter[Case | Rule] = Counter()  # in steps that went right
         self.broken: dict[Rule, Failed] = {}
@@ -225,7 +229,9 @@ class _Run:
             return
         # A wait that has outlasted the time for shrinking is not worth repeating here.
         is_repeated = not wrong.certain and self._step_time > _SHRINK_TIME
-        if is_repeated:
+        if not walk.shrinks:
+            is_repeated = True  # If it is in doubt, the engine tries the whole check again.
+        elif is_repeated:
             failure.certain = not failure.may_be_late
         elif shortest := self._shrunk(found):
             (found, failure), is_repeated = shortest, True
