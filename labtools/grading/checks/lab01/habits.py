@@ -3,21 +3,25 @@
 import copy
 import re
 import time
+from dataclasses import replace
 from pathlib import Path
 
-from labtools.author import Failed, Scene, require, wait
+from labtools.author import HOST, Failed, Scene, Wrong, failure, require, wait
 from labtools.grading.checks.habits import CommandLines, attempt, note_broken, sources
-from labtools.grading.checks.lab01.peers import CLIENT, SERVER, Server
-from labtools.grading.checks.lab01.played_client import RawClient
-from labtools.grading.checks.lab01.played_server import RawServer, own_file
-from labtools.grading.checks.lab01.protocol import SAVE_TIME, Dialect, Habits
+from labtools.grading.checks.lab01 import protocol, rules
+from labtools.grading.checks.lab01 import sender_model as sender
+from labtools.grading.checks.lab01.peers import CLIENT, SERVER, own_file, start_server
+from labtools.grading.checks.lab01.protocol import ACK, ALL, SAVE_TIME, Dialect, Habits
+from labtools.grading.checks.lab01.receiver_driver import ReceiverDriver
+from labtools.grading.checks.lab01.receiver_model import File, Look, Send
+from labtools.grading.checks.lab01.sender_driver import SenderDriver, first_state
 
 DISK_TIME = 1.5  # s for the file of a server that does not put off writing it
 
 
 def gate(scene: Scene) -> None:
     """The server listens, or the client sends a start message."""
-    of_server, of_client = SERVER.learn(scene, Server), learn_client(scene)
+    of_server, of_client = SERVER.learn(scene, start_server), learn_client(scene)
     if of_server and of_client:
         raise of_server
     learn(scene)
@@ -28,30 +32,40 @@ def learn_client(scene: Scene) -> Failed | None:
     """Learn how the client starts, and whether it opens a fixed file, or its file as a picture."""
     habits, lines = scene.known(Habits), scene.known(CommandLines)
     code = b"".join(path.read_bytes() for path in sources(scene.folder))
-    if re.search(rb"Image\.open|imread", code) and attempt(scene, RawServer):
+    if re.search(rb"Image\.open|imread", code) and attempt(scene, client_begins):
         habits.takes_pictures = True
-    failure = CLIENT.learn(scene, RawServer)
+    failed = CLIENT.learn(scene, client_begins)
     learned = copy.deepcopy(vars(lines))
-    for name in _fixed_names(scene, code, failure):
+    for name in _fixed_names(scene, code, failed):
         habits.own_file = name
         if not CLIENT.learn(scene, _check_size):
             return None
         habits.own_file = ""
         vars(lines).update(copy.deepcopy(learned))
-    return failure
+    return failed
+
+
+def client_begins(scene: Scene, host: str = HOST, sends: bool = False) -> bool:
+    """Have the client begin, and perhaps send its file; return whether it tells the right size."""
+    driver, ignored = SenderDriver(scene, host), frozenset([rules.ANNOUNCES, rules.IN_ORDER])
+    driver.start(state := replace(first_state(scene), ignored=ignored))
+    try:
+        for step in [sender.Step(sender.BEGIN), sender.Step(sender.ACK, ALL)][: 2 if sends else 1]:
+            state = sender.Sender().after(state, step, driver.take(step))
+    except Wrong as wrong:
+        raise failure(wrong.expected, wrong.seen, driver.program) from None
+    driver.program.stop()  # It may have bound a fixed port of its own.
+    return driver.taken[0].strip().endswith(b"%d" % state.size)
 
 
 def _check_size(scene: Scene) -> None:
-    server = RawServer(scene)
-    require(
-        server.start[2].strip().endswith(b"%d" % server.size), "the file's size", server.start[0]
-    )
+    require(client_begins(scene), "the file's size in the start message", "another")
 
 
-def _fixed_names(scene: Scene, code: bytes, failure: Failed | None) -> list[str]:
+def _fixed_names(scene: Scene, code: bytes, failed: Failed | None) -> list[str]:
     """Return what may be the name of the file that a client opens whatever it is given."""
-    if failure:
-        names = re.findall(r"FileNotFoundError: .*: '([\w./ -]{1,80})'", failure.seen)[:1]
+    if failed:
+        names = re.findall(r"FileNotFoundError: .*: '([\w./ -]{1,80})'", failed.seen)[:1]
     elif attempt(scene, _check_size):
         folder = (scene.folder / scene.scripts["client"]).parent
         names = sorted(path.relative_to(folder).as_posix() for path in folder.rglob("*.*"))
@@ -68,9 +82,7 @@ def learn(scene: Scene) -> None:
         learn_server(scene)
 
     def receive(scene: Scene) -> None:
-        server = RawServer(scene)
-        habits.client_binds = b".bind(" in (scene.folder / scene.scripts["client"]).read_bytes()
-        server.check_file()
+        client_begins(scene, sends=True)
         habits.client_sends_a_file = not habits.takes_pictures
 
     steps = habits.dialect.start_step, habits.dialect.data_step
@@ -80,56 +92,41 @@ def learn(scene: Scene) -> None:
             habits.client_steps = Habits.client_steps
 
 
+def _transfer(scene: Scene) -> None:
+    """Send a file, and note what the server does on the way; raise Failed unless it saves it."""
+    habits, driver = scene.known(Habits), ReceiverDriver(scene)
+    file = File(protocol.new_name(scene), protocol.content(scene, 1400), dialect=habits.dialect)
+    driver.start()
+    for number in 0, 1:
+        if not (ack := ACK.fullmatch(driver.take(Send(file, number, number)).reply)):
+            raise failure("an ack", "", driver.server)
+        habits.first_acks += (ack[0],)
+        start_step = habits.dialect.start_step if number else int(ack[1])
+        habits.dialect = Dialect(
+            file.dialect.delimiter, start_step, int(ack[1]) - 1 if number else 1
+        )
+        habits.buf_size = habits.buf_size if number else int(ack[2] or 0)
+    begun, seen, sent = time.monotonic(), driver.take(Send(file, 2, ALL)), time.monotonic()
+    require(seen.asks == seen.number + 1, "an ack to each message", "none")
+    habits.acks_a_file, habits.ack_time = True, (sent - begun) / (seen.number - 1)
+    if wait(driver.clients[file].target.saved, driver.server, idle=SAVE_TIME):
+        habits.save_time = SAVE_TIME if time.monotonic() - sent > 0.4 else DISK_TIME
+        stem, names = Path(file.name).stem, driver.take(Look(file)).disk.names or [file.name]
+        habits.saved_as = min(names, key=lambda n: (stem not in n, len(n))).replace(stem, "{}")
+    # Each copy of the file is a new client: one opens a session, and one has none.
+    driver.take(Send(replace(file, name="other.txt"), 0, 0, 0.4))
+    habits.has_one_session = driver.take(Send(replace(file), 1, 1, 0.15)).asks >= 0
+    habits.only_saving_fails = not (habits.saved_as or habits.has_one_session)
+    require(habits.saved_as, "a saved file", "none")
+
+
 def learn_server(scene: Scene) -> None:
     """Send a file with each delimiter, and keep the one with which the server gets further."""
     habits = scene.known(Habits)
-    reached: list[tuple[int, Dialect]] = [(0, Dialect())]
-
-    def transfer(scene: Scene) -> None:
-        client = RawClient(Server(scene))
-        ack = client.any_ack(client.start)
-        habits.buf_size = client.buf_size = int(ack[2] or 0)
-        client.dialect = client.dialect._replace(start_step=int(ack[1]))
-        reached.append((1, client.dialect))
-        first, *rest = client.pieces()
-        client.replies(0.05)  # a repeated ack
-        client.dialect = client.dialect._replace(data_step=int(client.any_ack(first)[1]) - 1)
-        begun = time.monotonic()
-        client.deliver(rest)
-        reached.append((2, client.dialect))
-        sent = time.monotonic()
-        habits.ack_time = (sent - begun) / len(rest)
-        require(client.gets_saved(), "a saved file", "none")
-        reached.append((3, client.dialect))
-        habits.save_time = SAVE_TIME if time.monotonic() - sent > 0.4 else DISK_TIME
-        stem = Path(client.name).stem
-        # The file may still have a temporary name, which the next look no longer finds.
-        wait(lambda: client.name in (path.name for path in client.saved()), timeout=0.3)
-        names = [path.name.strip() for path in client.saved()] or [client.name]
-        habits.saved_as = min(names, key=lambda n: (stem not in n, len(n))).replace(stem, "{}")
-
-    for delimiter in (" | ", "|"):
-        habits.dialect = Dialect(delimiter)
-        if not attempt(scene, transfer):
-            break
-    stage, habits.dialect = max(reached, key=lambda pair: pair[0])
-    habits.acks_a_file = stage >= 2
-    habits.has_one_session = habits.acks_a_file and bool(attempt(scene, check_second_start))
-    habits.only_saving_fails = stage == 2 and not attempt(scene, check_sessions)
-
-
-def check_second_start(scene: Scene) -> None:
-    """Raise Failed if the start message of another client ends a session."""
-    client = RawClient(Server(scene))
-    messages = client.begin()
-    client.exchange(messages[0])
-    client.server.probe()
-    client.deliver(messages[1:])
-    if client.habits.saved_as:  # some acknowledge any number
-        client.check_saved()
-
-
-def check_sessions(scene: Scene) -> None:
-    """Raise Failed if the server merely answers each number with the next."""
-    stranger = RawClient(Server(scene))
-    require(not stranger.is_acked(stranger.pieces()[2]), "sessions", "an ack without a session")
+    before, tries = replace(habits), []
+    for delimiter in " | ", "|":
+        vars(habits).update(vars(before), dialect=Dialect(delimiter))
+        if not attempt(scene, _transfer):
+            return
+        tries.append(replace(habits))
+    vars(habits).update(vars(max(tries, key=lambda it: (it.acks_a_file, len(it.first_acks)))))

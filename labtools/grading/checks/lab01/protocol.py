@@ -1,17 +1,19 @@
 """Lab 1's messages, and what the gate has learned about a submission's reading of them."""
 
+import random
 import re
 import string
 from dataclasses import dataclass
-from typing import NamedTuple
-
-from labtools.author import Scene
+from typing import NamedTuple, Protocol
 
 ABANDON_AFTER = 3.0  # s of silence
 KEEP_FINISHED = 1.0  # s
 RETRIES = 5
+ALL = 10**6  # messages; more than any file has
 MAX_DATAGRAM = 65507  # bytes
 SAVE_TIME = 4.5  # s; some servers write the file when they remove its session
+RETRY_TIME = 6.0  # s for a retry, where another check is about the timeout
+PICTURE_HEADER, PICTURE_SIZE = b"P6 160 160 255\n", 160 * 160 * 3  # in the format PPM
 ACK = re.compile(rb"\s*a\s*\|\s*(\d+)\s*(?:\|\s*(\d+)\s*)?")
 START = re.compile(rb"s\s*\|\s*(\d+)\s*\|(.*)", re.S)
 # A blank after the second | belongs to the data if there is none before it.
@@ -25,6 +27,9 @@ class Dialect(NamedTuple):
     start_step: int = 1  # next_seqno less seqno, in the ack to a start message
     data_step: int = 1
 
+    def step(self, is_start: bool) -> int:
+        return self.start_step if is_start else self.data_step
+
     def join(self, *parts: object) -> bytes:
         return self.delimiter.join(map(str, parts)).encode()
 
@@ -34,18 +39,33 @@ class Habits:
     """What the gate has seen of the two programs on a network without faults."""
 
     dialect: Dialect = Dialect()  # the server's
+    first_acks: tuple[bytes, ...] = ()  # to `s | 0` and to `d | 1`
     buf_size: int = 0
     acks_a_file: bool = False
     ack_time: float = 0.0  # s; some servers sleep between messages
     saved_as: str = ""  # the name of a saved file, with "{}" for the stem of the name that was sent
     save_time: float = SAVE_TIME
     only_saving_fails: bool = False  # it saves nothing, but has sessions, as no mere echo has
-    has_one_session: bool = False
+    has_one_session: bool = False  # or none: it acknowledges the data of any address
     client_steps: tuple[int, int] = 1, 1  # those of a Dialect
     client_sends_a_file: bool = False
-    client_binds: bool = False  # perhaps a fixed port, so that two cannot run at once
+    client_binds: bool = False  # unused, and kept for checks of version 1.2.0
     takes_pictures: bool = False  # only
     own_file: str = ""  # which the client opens, whatever it is given
+
+    @property
+    def is_slow(self) -> bool:
+        return self.save_time == SAVE_TIME or self.ack_time > 0.05
+
+
+class Disk(NamedTuple):
+    """What a server has made of a file."""
+
+    names: tuple[str, ...] = ()  # of the files that have its data
+    left: tuple[str, ...] = ()  # files that are named like it, and are not empty
+    found: bytes | None = None  # under its name, if no file has its data
+    older: bytes | None = None  # under its name before the transfer
+    is_final: bool = False  # the server has closed it, and has since ended or answered a client
 
 
 def ack_number(datagram: bytes) -> int | None:
@@ -60,15 +80,19 @@ def show(datagram: bytes) -> str:
     return repr(datagram[:80])[2:-1] or "an empty datagram"
 
 
-def content(scene: Scene, size: int) -> bytes:
+class _Seeded(Protocol):
+    random: random.Random
+
+
+def content(scene: _Seeded, size: int) -> bytes:
     """Return random letters: only the checks about raw data need more than text."""
     return bytes(scene.random.choices(string.ascii_letters.encode(), k=size))
 
 
-def binary(scene: Scene) -> bytes:
+def binary(scene: _Seeded) -> bytes:
     """Return data that a program changes if it decodes, strips or splits it."""
     return b" | d | 2 | " + bytes(range(256)) + scene.random.randbytes(1500) + b"| |\r\n | 7 | \n"
 
 
-def new_name(scene: Scene) -> str:
+def new_name(scene: _Seeded) -> str:
     return f"{content(scene, 6).decode().lower()}.txt"

@@ -1,238 +1,147 @@
-"""The checks of how the server acknowledges and saves."""
+"""The checks of how the server acknowledges and saves. One walk judges them all."""
 
-from labtools.author import Scene, check, require
-from labtools.grading.checks.lab01 import invariants
-from labtools.grading.checks.lab01.peers import Server
-from labtools.grading.checks.lab01.played_client import RawClient
-from labtools.grading.checks.lab01.protocol import (
-    MAX_DATAGRAM,
-    Dialect,
-    Habits,
-    binary,
-    content,
-    show,
-)
+from collections.abc import Iterable
+from functools import partial
+
+from labtools.author import Rule, Scene, Unsafe, require
+from labtools.grading.checks.lab01 import rules
+from labtools.grading.checks.lab01.protocol import ACK, Habits, show
+from labtools.grading.checks.lab01.walks import as_effect, declare, judge, server_walk
+
+_walked = partial(declare, batch="server", outcome=rules.CORRUPT)
+GOES_ON = "server_works_with_the_reference"
 
 
-@check(
-    points=4,
-    requirement="R1",
-    milestone=1,
-    name="A start message is acknowledged with the next number and a buf_size",
-)
+def require_work(scene: Scene) -> None:
+    """Acks alone show nothing if the server merely answers each number with the next."""
+    habits, seen = scene.known(Habits), "it saves no file, and acknowledges data without a session"
+    with scene.essential():
+        require(habits.saved_as or habits.only_saving_fails, "a server that takes data", seen)
+
+
+def _judge(scene: Scene, *which: Rule, after: Iterable[Rule] = ()) -> None:
+    judge(scene.once(server_walk), *which, after=after)
+    require_work(scene)
+
+
+def _check_form(scene: Scene, number: int, expected: str) -> None:
+    """The walk follows a server's own form of acks, so the gate's first two are judged here."""
+    for ack in filter(None, map(ACK.fullmatch, scene.known(Habits).first_acks[number:][:1])):
+        is_right = int(ack[1]) == number + 1 and bool(int(ack[2] or 0)) == (number == 0)
+        require(is_right, expected, f"`{show(ack[0])}`", certain=True)
+
+
+@_walked(4, "R1", 1, "A start message is acknowledged with the next number and a buf_size")
 def start_is_acked(scene: Scene) -> None:
-    """The server answers a start message with a | next_seqno | buf_size, where next_seqno is
-    seqno0 + 1.
-    """
-    client = RawClient(Server(scene))
-    client.dialect = Dialect(client.dialect.delimiter)
-    ack = client.exchange(client.start)
-    require(int(ack[2] or 0), "a | 1 | buf_size", show(ack[0]), certain=True)
+    """The server answers a start message with a | seqno0 + 1 | buf_size."""
+    _check_form(scene, 0, "`a | 1 | buf_size` for a start message with the seqno0 0")
+    judge(scene.once(server_walk), rules.ACKS_START)
 
 
-@check(
-    points=4,
-    requirement="R2",
-    milestone=2,
-    name="A data message is acknowledged with the next number",
-)
+@_walked(4, "R2", 2, "A data message is acknowledged with the next number")
 def data_is_acked(scene: Scene) -> None:
-    """Data messages are numbered from seqno0 + 1, for any seqno0. The server stores only the
-    message that it awaits, and answers with a | next_seqno.
-    """
-    client = RawClient(Server(scene))
-    client.dialect = client.dialect._replace(data_step=1)
-    for message in client.begin():
-        ack = client.exchange(message)
-        require(not ack[2], f"a | {int(ack[1])}", show(ack[0]), certain=True)
+    """The server answers the data message that it awaits with a | next_seqno."""
+    _check_form(scene, 1, "`a | 2` for the data message with the seqno 1")
+    judge(scene.once(server_walk), rules.ACKS_DATA)
 
 
-@check(
-    points=7,
-    requirement="R3",
-    milestone=2,
-    name="A file of several messages is saved under its name",
-)
+@_walked(7, "R3", 2, "A file of several messages is saved under its name")
 def file_is_saved(scene: Scene) -> None:
-    """Once total_size bytes have come, the server saves them under the name from the start
-    message, and goes on serving.
-    """
-    RawClient(Server(scene)).transfer().check_name()
+    """Once total_size bytes have come, they are saved under the name from the start message."""
+    _judge(scene, rules.SAVES, rules.NAMES)
 
 
-@check(
-    points=2,
-    requirement="R2",
-    milestone=2,
-    name="A transfer may begin with any seqno0",
-    excused_by=file_is_saved,
-)
+@_walked(2, "R2", 2, "A transfer may begin with any seqno0")
 def numbers_begin_at_seqno0(scene: Scene) -> None:
-    """Data messages are numbered from seqno0 + 1, for any seqno0. The server stores only the
-    message that it awaits, and answers with a | next_seqno.
-    """
-    with scene.essential():
-        client = RawClient(Server(scene), seqno0=scene.random.randint(20, 98)).transfer()
-    client.check_received()
+    """Data messages are numbered from seqno0 + 1, for any seqno0."""
+    _judge(scene, rules.ANY_SEQNO0)
 
 
-@check(
-    points=4,
-    requirement="R4",
-    milestone=2,
-    name="A file with delimiters and every byte value arrives unchanged",
-)
+@_walked(4, "R4", 2, "A file with delimiters and every byte value arrives unchanged")
 def data_is_raw(scene: Scene) -> None:
-    """A file may have any bytes and any size, and a data message may be as long as buf_size."""
-    RawClient(Server(scene), binary(scene)).transfer().check_saved()
+    """A file may have any bytes."""
+    _judge(scene, rules.RAW, rules.SAVES)
 
 
-@check(
-    points=3,
-    requirement="R4",
-    milestone=2,
-    name="Data messages of the whole buf_size are taken",
-    excused_by=file_is_saved,
-)
+@_walked(3, "R4", 2, "Data messages of the whole buf_size are taken")
 def datagram_of_buf_size(scene: Scene) -> None:
-    """A file may have any bytes and any size, and a data message may be as long as buf_size."""
-    size = min(scene.known(Habits).buf_size or 100, MAX_DATAGRAM)
-    with scene.essential():
-        client = RawClient(Server(scene), content(scene, 3 * size))
-        client.begin()
-        scene.note_step(f"fill each data message to {size} bytes")
-        client.deliver(client.pieces(size))
-    client.check_received()
+    """A data message may be as long as buf_size."""
+    _judge(scene, rules.FULL)
 
 
-@check(points=1, requirement="R4", milestone=2, name="An empty file is saved")
+@_walked(1, "R4", 2, "An empty file is saved")
 def empty_file_is_saved(scene: Scene) -> None:
-    """A file may have any bytes and any size, and a data message may be as long as buf_size."""
-    RawClient(Server(scene), b"").transfer().check_saved()
+    """An empty file is complete with its start message."""
+    judge(scene.once(server_walk), rules.EMPTY, rules.SAVES)
 
 
-@check(
-    points=2,
-    requirement="R4",
-    milestone=2,
-    name="Files of one byte and of over a thousand messages are saved",
-)
+@_walked(2, "R4", 2, "Files of one byte and of over a thousand messages are saved")
 def small_and_large_files_are_saved(scene: Scene) -> None:
-    """A file may have any bytes and any size, and a data message may be as long as buf_size."""
-    for size in (1, 350_000):
-        RawClient(Server(scene), content(scene, size)).transfer().check_saved()
+    """A file may have any size."""
+    _judge(scene, rules.SIZES, rules.SAVES)
 
 
-@check(
-    points=3,
-    requirement="R5",
-    milestone=2,
-    name="A start message that comes twice is acknowledged twice",
-    excused_by=file_is_saved,
-    invariants=[invariants.lost_start_ack_is_survived],
-    outcome=invariants.STALLED,
-)
+@_walked(3, "R5", 2, "A start message that comes twice is acknowledged twice")
 def duplicate_start_is_acked(scene: Scene) -> None:
-    """A duplicate of a start or data message is acknowledged again and changes nothing, however
-    late in the transfer it comes.
-    """
-    with scene.essential():
-        client = RawClient(Server(scene))
-        messages = client.begin()
-        ack = client.repeat(client.start)
-        is_whole = ack[2] or not client.buf_size
-        require(is_whole, "the buf_size in this ack too", show(ack[0]), certain=True)
-        client.deliver(messages)
-    client.check_received()
+    """A duplicate of a start message is acknowledged again and changes nothing."""
+    _judge(scene, rules.START_AGAIN)
 
 
-@check(
-    points=4,
-    requirement="R5",
-    milestone=2,
-    name="A data message that comes twice is acknowledged twice and saved once",
-    excused_by=file_is_saved,
-    invariants=[invariants.lost_data_ack_is_survived],
-    outcome=invariants.STALLED,
-)
+@_walked(4, "R5", 2, "A data message that comes twice is acknowledged twice and saved once")
 def duplicate_data_is_acked_once_saved(scene: Scene) -> None:
-    """A duplicate of a start or data message is acknowledged again and changes nothing, however
-    late in the transfer it comes.
-    """
-    with scene.essential():
-        client = RawClient(Server(scene))
-        messages = client.begin()
-        client.deliver(messages[:2])
-        client.repeat(messages[1])
-        client.deliver(messages[2:])
-    client.check_received()
+    """A duplicate of a data message is acknowledged again and changes nothing."""
+    _judge(scene, rules.DATA_AGAIN)
 
 
-@check(
-    points=1,
-    requirement="R5",
-    milestone=2,
-    name="Duplicates of earlier messages do not damage the file",
-    excused_by=(file_is_saved, duplicate_data_is_acked_once_saved),
-    invariants=[invariants.duplicates_are_survived],
-    outcome=invariants.STALLED,
+@_walked(
+    1,
+    "R5",
+    2,
+    "Duplicates of earlier messages do not damage the file",
+    excused_by=duplicate_data_is_acked_once_saved,
 )
 def late_duplicates_change_nothing(scene: Scene) -> None:
-    """A duplicate of a start or data message is acknowledged again and changes nothing, however
-    late in the transfer it comes.
-    """
-    with scene.essential():
-        client = RawClient(Server(scene))
-        messages = client.begin()
-        client.deliver(messages[:3])
-    scene.trace.fault(client.lane, "delayed duplicates arrive")
-    client.retries = True
-    for message in (messages[0], client.start):
-        client.udp.send(message)
-    client.deliver(messages[3:])
-    client.check_saved()
+    """A duplicate is acknowledged again and changes nothing, however late it comes."""
+    _judge(scene, rules.LATE, after=[rules.DATA_AGAIN])
 
 
-@check(
-    points=1,
-    requirement="R2",
-    milestone=2,
-    name="A data message with a later number than the awaited one is not saved",
-    excused_by=file_is_saved,
-)
+@_walked(1, "R2", 2, "A data message with a later number than the awaited one is not saved")
 def early_data_is_not_taken(scene: Scene) -> None:
-    """Data messages are numbered from seqno0 + 1, for any seqno0. The server stores only the
-    message that it awaits, and answers with a | next_seqno.
-    """
-    with scene.essential():
-        client = RawClient(Server(scene))
-        messages = client.begin()
-        client.exchange(messages[0])
-        scene.trace.fault(client.lane, "message 3 overtakes message 2")
-        is_taken = client.is_acked(messages[2])
-        expected = "the server goes on waiting for message 2"
-        require(not is_taken, expected, "it has acknowledged message 3", certain=True)
-        client.deliver(messages[1:])
-    client.check_received()
+    """The server stores and acknowledges only the message that it awaits."""
+    _judge(scene, rules.EARLY)
 
 
-@check(
-    points=5,
-    requirement="R6",
-    milestone=2,
-    name="Two clients send files at the same time, message by message in turns",
-    excused_by=file_is_saved,
+@_walked(
+    5,
+    "R6",
+    2,
+    "Two clients send files at the same time, message by message in turns",
+    excused_by=GOES_ON,
 )
 def two_clients_at_once(scene: Scene) -> None:
     """The server keeps a session for each client address, so several clients can send at once."""
-    with scene.essential():
-        server = Server(scene)
-        queues = {client: client.begin() for client in (RawClient(server), RawClient(server))}
-        scene.note_step("let the two clients take turns")
-        for k in range(max(map(len, queues.values())) - 1):
-            for client, messages in queues.items():
-                client.deliver(messages[:-1][k : k + 1])
-    for client, messages in queues.items():
-        with scene.essential():
-            client.exchange(messages[-1])
-        client.check_received()
+    walk = scene.once(server_walk)
+    # A server that mixes up files in a row does so with files at the same time too.
+    if rules.SEVERAL in walk.broken and isinstance(walk.broken.get(rules.GOES_ON), Unsafe):
+        raise as_effect(walk.broken[rules.GOES_ON])
+    _judge(scene, rules.SEVERAL)
+
+
+@_walked(1, "R8", 2, "Data without a session does not stop the server")
+def data_without_a_session_is_survived(scene: Scene) -> None:
+    """Data of a session that the server does not have gets no ack, and does not stop it."""
+    _judge(scene, rules.NO_SESSION)
+
+
+@_walked(
+    5,
+    "R5",
+    2,
+    "Files arrive whole although datagrams are lost, repeated and late",
+    excused_by=GOES_ON,
+)
+def files_survive_a_bad_network(scene: Scene) -> None:
+    """Files are saved as they were sent, under all faults together and with several clients."""
+    _judge(scene, rules.RECEIVES_ANYHOW, after=[rules.GOES_ON])
+    if later := scene.once(server_walk).broken.get(rules.GOES_ON):
+        raise as_effect(later)  # It may have gone wrong only after many files.

@@ -1,183 +1,67 @@
-"""The checks of how long the server keeps its sessions."""
+"""The checks of the server over time. Each mostly waits, so each has a walk of its own."""
 
-from labtools.author import Scene, check, require
-from labtools.grading.checks.lab01.peers import Server
-from labtools.grading.checks.lab01.played_client import RawClient
-from labtools.grading.checks.lab01.protocol import ABANDON_AFTER, KEEP_FINISHED, Habits, content
-from labtools.grading.checks.lab01.server import duplicate_data_is_acked_once_saved, file_is_saved
+from functools import partial
 
-SWEEP_TIME = 1.3  # s by which a server may be late: many look for old sessions once a second
-_GOES_ON = "server_works_with_the_reference"  # charges a server that ends after one file
+from labtools.author import Rule, Scene, require
+from labtools.grading.checks.lab01 import rules
+from labtools.grading.checks.lab01.protocol import Habits
+from labtools.grading.checks.lab01.receiver_world import Play, World
+from labtools.grading.checks.lab01.server import GOES_ON, require_work
+from labtools.grading.checks.lab01.walks import as_effect, declare, judge, timed_server_walk
 
-
-def _wake(server: Server) -> None:
-    """Let another client speak: some servers remove old sessions only after a message."""
-    if not server.scene.known(Habits).has_one_session:  # which the other client would replace
-        server.probe().listen(0.4)
+_ABANDONS, _AGAIN = "silent_session_is_abandoned", "duplicate_data_is_acked_once_saved"
+_timed = partial(declare, excused_by=(_ABANDONS, GOES_ON), outcome=rules.CORRUPT)
 
 
-def _check_runs_on(server: Server, expected: str) -> None:
-    """Only an end on purpose, as after one file, is excusable."""
-    program = server.program
-    with server.scene.essential():
-        require(program.running or "Traceback" not in program.tail(), expected, program.tail())
-    require(program.running, expected, program.tail())
+def _judge(scene: Scene, rule: Rule, play: Play, like: str = "") -> None:
+    """Judge a rule by one play. `like` is the check that a violation of it would fail too."""
+    walk = timed_server_walk(scene, play)
+    if end := walk.broken.get(rules.STAYS):
+        # An exception in a pause comes from the removal of sessions.
+        raise as_effect(end, _ABANDONS if "Traceback" in end.seen else GOES_ON)
+    if like and rule in walk.broken:
+        raise as_effect(walk.broken[rule], like)
+    judge(walk, rule)
+    require_work(scene)
 
 
-def _check_abandoned(client: RawClient, rest: list[bytes]) -> None:
-    expected = f"the session is abandoned after {ABANDON_AFTER:g} s of silence"
-    left = [path.name for path in client.namesakes() if path.stat().st_size]
-    _check_runs_on(client.server, f"{expected}, and the server runs on")
-    with client.scene.essential():
-        if client.is_acked(rest[0]):
-            # A server may acknowledge data of no session, as long as it makes no file of it.
-            require(client.habits.saved_as, expected, "its next message is acknowledged")
-            has_gone_on = all(map(client.is_acked, rest[1:])) and client.gets_saved()
-            require(not has_gone_on, expected, "the transfer went on, and the file was saved")
-        require(not left, "nothing is left of an abandoned file", f"there is {', '.join(left)}")
-
-
-@check(
-    points=3,
-    requirement="R7",
-    milestone=3,
-    name="A session whose client is silent is abandoned",
-    excused_by=_GOES_ON,
-)
+@_timed(3, "R7", 3, "A session whose client is silent is abandoned", excused_by=GOES_ON)
 def silent_session_is_abandoned(scene: Scene) -> None:
-    """An unfinished session is abandoned when its client has been silent for more than 3 s, and
-    nothing of its file is left.
-    """
-    with scene.essential():
-        client = RawClient(server := Server(scene))
-        messages = client.begin()
-        client.deliver(messages[:2])
-    server.pause(ABANDON_AFTER + SWEEP_TIME)
-    _wake(server)
-    _check_abandoned(client, messages[2:])
+    """An unfinished session is abandoned after 3 s of silence, and nothing of its file is left."""
+    _judge(scene, rules.ABANDONS, partial(World.falls_silent, is_busy=False))
 
 
-@check(
-    points=1,
-    requirement="R7",
-    milestone=3,
-    name="A silent session is abandoned while another client sends",
-    excused_by=_GOES_ON,
-)
+@_timed(1, "R7", 3, "A silent session is abandoned while another client sends")
 def busy_server_abandons_sessions(scene: Scene) -> None:
-    """An unfinished session is abandoned when its client has been silent for more than 3 s, and
-    nothing of its file is left.
-    """
-    with scene.essential():
-        client = RawClient(server := Server(scene))
-        messages = client.begin()
-    other = RawClient(server, content(scene, 30_000))
-    scene.note_step("send no data, while another client sends a message every 0.2 s")
-    scene.trace.fault(client.lane, "falls silent")
-    for message in [other.start, *other.pieces()][: round((ABANDON_AFTER + SWEEP_TIME) / 0.2)]:
-        other.send(message)
-        server.program.ends(0.2)
-    _check_abandoned(client, messages)
+    """An unfinished session is abandoned after 3 s of silence, also while others are sending."""
+    _judge(scene, rules.ABANDONS, partial(World.falls_silent, is_busy=True), like=_ABANDONS)
 
 
-@check(
-    points=2,
-    requirement="R7",
-    milestone=3,
-    name="Pauses of less than 3 s do not end a session",
-    excused_by=file_is_saved,
-)
+@_timed(2, "R7", 3, "Pauses of less than 3 s do not end a session")
 def short_silence_is_survived(scene: Scene) -> None:
-    """An unfinished session is abandoned when its client has been silent for more than 3 s, and
-    nothing of its file is left.
-    """
-    with scene.essential():
-        client = RawClient(server := Server(scene))
-        messages = client.begin()
-        for message, seconds in zip(messages, (1.7, ABANDON_AFTER - 0.4), strict=False):
-            server.pause(seconds)
-            client.exchange(message, f" after {seconds:g} s of silence")
-        client.deliver(messages[2:])
-    client.check_received()
+    """An unfinished session lasts until its client has been silent for more than 3 s."""
+    _judge(scene, rules.PATIENT, World.hesitates)
 
 
-@check(
-    points=1,
-    requirement="R8",
-    milestone=2,
-    name="Data without a session does not stop the server",
-    excused_by=file_is_saved,
-)
-def data_without_a_session_is_survived(scene: Scene) -> None:
-    """Data of a session that the server does not have, or no longer has, does not stop the
-    server.
-    """
-    with scene.essential():
-        stranger = RawClient(server := Server(scene))
-        scene.note_step("send no start message, like a client whose session was abandoned")
-        stranger.udp.send(stranger.pieces()[2])
-        client = RawClient(server).transfer()
-    client.check_received()
-
-
-@check(
-    points=3,
-    requirement="R9",
-    milestone=3,
-    name="The last data message is acknowledged again after the end",
-    excused_by=(file_is_saved, duplicate_data_is_acked_once_saved),
-)
+@_timed(3, "R9", 3, "The last data message is acknowledged again after the end", excused_by=_AGAIN)
 def finished_session_is_kept(scene: Scene) -> None:
-    """A finished session is kept for 1 s, so that a duplicate of its last message still gets an
-    ack. Then it is removed.
-    """
-    with scene.essential():
-        client = RawClient(server := Server(scene)).transfer()
-    server.pause(KEEP_FINISHED - 0.35)
-    client.listen(0)  # a server may send each ack twice
-    client.any_ack(client.pieces()[-1])
-    client.check_saved()
+    """A finished session is kept for 1 s, so that a duplicate of its last message gets an ack."""
+    play = partial(World.repeats_the_end, is_late=False)
+    _judge(scene, rules.KEEPS, play, like=_AGAIN)
 
 
-@check(
-    points=2,
-    requirement="R9",
-    milestone=3,
-    name="A finished session is removed",
-    excused_by=(file_is_saved, _GOES_ON),
-)
+@_timed(2, "R9", 3, "A finished session is removed")
 def finished_session_is_removed(scene: Scene) -> None:
-    """A finished session is kept for 1 s, so that a duplicate of its last message still gets an
-    ack. Then it is removed.
-    """
-    with scene.essential():
-        client = RawClient(server := Server(scene)).transfer()
-    last = client.pieces()[-1]
-    server.pause(KEEP_FINISHED + SWEEP_TIME)
-    _wake(server)
-    _check_runs_on(server, "the server runs on after a transfer")
-    with scene.essential():
-        if client.is_acked(last):
-            scene.note_step("see whether the server acknowledges that for any client")
-            expected = f"the finished session is removed after {KEEP_FINISHED:g} s"
-            seen = "its last message is still acknowledged"
-            require(RawClient(server).is_acked(last), expected, seen)
-    client.check_received()
+    """A finished session is removed after 1 s."""
+    _judge(scene, rules.REMOVES, partial(World.repeats_the_end, is_late=True))
 
 
-@check(
-    points=1,
-    requirement="R3",
-    milestone=2,
-    name="Several files in a row: a name with a blank, and a name that exists",
+@_timed(
+    1, "R3", 2, "Several files in a row: a name with a blank, and a name that exists", excused_by=()
 )
 def server_works_with_the_reference(scene: Scene) -> None:
-    """Once total_size bytes have come, the server saves them under the name from the start
-    message, and goes on serving.
-    """
-    client = RawClient(server := Server(scene)).transfer()
-    client.check_saved()
-    server.pause(KEEP_FINISHED + SWEEP_TIME)
-    RawClient(server, name=f"my {client.name}.bak").transfer().check_name(exact=False)
-    scene.note_step(f"send another {client.name}, which must replace the older file")
-    RawClient(server, name=client.name).transfer().check_name(exact=False)
+    """After a file, and after an idle time, the server goes on serving. It replaces older files."""
+    walk = timed_server_walk(scene, partial(World.serves_on, idles=scene.milestone != 2))
+    judge(walk, rules.GOES_ON, *walk.broken)
+    with scene.essential():
+        require(scene.known(Habits).saved_as, "a saved file", "none, even of the first transfer")

@@ -7,9 +7,6 @@ from dataclasses import dataclass, field
 from labtools.author import Box, Datagram, History, Record, RowsPicture, Unsafe
 from labtools.grading.checks.lab01.protocol import ABANDON_AFTER, DATA, START, ack_number, show
 
-CORRUPT = "a corrupt file"
-INCOMPLETE = "a client that leaves out a piece of the file"
-STALLED = "a transfer that one lost or repeated message stalls for good"
 _MOST_BOXES = 20
 
 

@@ -2,13 +2,16 @@
 
 import re
 import socket
-from pathlib import Path
 
-from labtools.author import GRADER, HOST, Program, Scene, failure, wait, wait_for
-from labtools.grading.checks.lab01.invariants import Saved
-from labtools.grading.checks.lab01.peers import CLIENT, Peer, note_end
+from labtools.author import GRADER, HOST, Scene, failure, wait, wait_for
+from labtools.compat.udp.invariants import Saved
+from labtools.compat.udp.peers import Peer, note_end
+from labtools.grading.checks.lab01.peers import start_client
 from labtools.grading.checks.lab01.protocol import (
     DATA,
+    PICTURE_HEADER,
+    PICTURE_SIZE,
+    RETRY_TIME,
     START,
     Dialect,
     Habits,
@@ -17,29 +20,8 @@ from labtools.grading.checks.lab01.protocol import (
     show,
 )
 
-RETRY_TIME = 6.0  # s for a retry, where another check is about the timeout
-PICTURE_HEADER, PICTURE_SIZE = b"P6 160 160 255\n", 160 * 160 * 3  # in the format PPM
 _MOST_IN_VAIN = 40  # datagrams in a row that bring nothing new; some clients retry for ever
 _Message = re.Match[bytes]
-
-
-def own_file(scene: Scene, name: str) -> Path | None:
-    """Return a file that the client opens by a fixed name, unless that leads out of its copy."""
-    path = ((scene.folder / scene.scripts.get("client", "")).parent / name).resolve()
-    is_inside = path.is_relative_to(scene.folder.resolve())
-    return path if name and is_inside and path.suffix != ".py" and not path.is_dir() else None
-
-
-def start_client(
-    scene: Scene, port: int, data: bytes, name: str, host: str = HOST, lane: str = ""
-) -> Program:
-    """Start the submission's client with a file of this data."""
-    path = scene.work() / new_name(scene)
-    path.write_bytes(data)
-    if own := own_file(scene, scene.known(Habits).own_file):
-        own.parent.mkdir(parents=True, exist_ok=True)
-        own.write_bytes(data)
-    return CLIENT.start(scene, port, host=host, lane=lane, path=path, name=name)
 
 
 class RawServer(Peer):

@@ -5,8 +5,8 @@ import time
 from collections.abc import Callable
 
 from labtools.author import GRADER, require, wait
-from labtools.grading.checks.lab01.invariants import GaveUp
-from labtools.grading.checks.lab01.peers import Peer, Server, Upload, note_end
+from labtools.compat.udp.invariants import GaveUp
+from labtools.compat.udp.peers import Peer, Server, Upload, note_end
 from labtools.grading.checks.lab01.protocol import ACK, RETRIES, ack_number, content, show
 
 _TIMEOUT = 0.12  # s for an ack before a retry; one that is merely slow costs only a duplicate

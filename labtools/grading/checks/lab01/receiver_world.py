@@ -1,0 +1,122 @@
+"""Lab 1: what right clients and a bad network can send to a server. Each play yields steps."""
+
+import random
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Any
+
+from labtools.grading.checks.lab01 import protocol, rules
+from labtools.grading.checks.lab01.protocol import ABANDON_AFTER, ALL, KEEP_FINISHED, Habits
+from labtools.grading.checks.lab01.receiver_model import SWEEP_TIME, File, Look, Pause, Send, State
+
+Steps = Iterator[Send | Look | Pause]
+Play = Callable[["World"], Iterable[Send | Look | Pause]]
+# For the awaited number, those of the messages that a fault of the network can bring instead.
+_Fault = Callable[[int], Sequence[int]]
+FAULTS: dict[str, _Fault] = {
+    "start again": lambda awaited: [0] if awaited == 1 else [],
+    "data again": lambda awaited: [awaited - 1] if awaited > 1 else [],
+    "late start": lambda awaited: [0] if awaited > 1 else [],
+    "late data": lambda awaited: range(1, awaited - 1),
+    "early data": lambda awaited: [awaited + 1, awaited + 2],
+}
+_IDLE_TIME = 5.3  # s; more than a socket's timeout of 5 s
+
+
+class World:
+    """The clients of one server."""
+
+    def __init__(self, state: State, dice: random.Random, habits: Habits) -> None:
+        self.state, self.random, self._habits = state, dice, habits
+
+    def file(self, size: int | None = None, **more: Any) -> File:
+        data = protocol.content(self, self.random.randint(1300, 1500) if size is None else size)
+        usual: dict[str, Any] = {"name": protocol.new_name(self), "data": data}
+        return File(**usual | more, dialect=self._habits.dialect)
+
+    def _transfer(self, file: File, *faults: _Fault, turns: bool) -> Steps:
+        """Send a file; before each piece, at most one fault strikes.
+
+        So the first piece never follows a late start message, which would look like a new upload.
+        """
+        yield Send(file, 0, 0)
+        while (session := self.state.sessions.get(file)) and not session.is_finished:
+            awaited, last = session.awaited, session.count - 1
+            others = [n for n in self.random.choice(faults)(awaited) if n <= last] if faults else []
+            if others and not session.is_suspect:
+                other = self.random.choice(others)
+                yield Send(file, other, other, 0.03 if other > awaited else 0.0)
+            # A few dozen faults say as much as thousands, if a small buf_size makes many pieces.
+            yield Send(file, awaited, min(awaited + last // 20, last) if faults or turns else last)
+            if self.state.sessions[file].awaited == awaited:
+                return
+
+    def _look(self, *files: File) -> Steps:
+        sessions = self.state.sessions
+        return (Look(file) for file in files if file in sessions and sessions[file].is_finished)
+
+    def opens(self) -> Steps:
+        yield Send(self.file(), 0, 0)
+
+    def uploads(self, fault: _Fault | None = None, **traits: Any) -> Steps:
+        yield from self._transfer(file := self.file(**traits), *filter(None, [fault]), turns=False)
+        yield from self._look(file)
+
+    def stranger_comes(self) -> Steps:
+        number = self.random.randint(1, 3)
+        yield Send(self.file(), number, number, 0.1)
+        yield from self.uploads()
+
+    def _at_once(self, files: list[File], *faults: _Fault) -> Steps:
+        """Let clients take turns. None waits for another's file if the server is slow to save."""
+        going = {file: self._transfer(file, *faults, turns=True) for file in files}
+        while going:
+            for file in self.random.sample([*going], len(going)) if faults else [*going]:
+                if step := next(going[file], None):
+                    yield step
+                session = self.state.sessions.get(file)
+                if not step or (session and session.is_finished):
+                    del going[file]
+                    yield from () if self._habits.is_slow else self._look(file)
+        yield from self._look(*files) if self._habits.is_slow else ()
+
+    def take_turns(self) -> Steps:
+        return self._at_once([self.file(1400, client=k) for k in (1, 2)])
+
+    def anything(self) -> Steps:
+        """Mix all faults, for up to three clients whose numbers gain a digit."""
+        ignored, dice = self.state.ignored, self.random
+        count = 1 if ignored & {rules.SEVERAL, rules.GOES_ON} else dice.randint(2, 3)
+        firsts = [0] if rules.ANY_SEQNO0 in ignored else [0, 7, dice.randint(92, 98)]
+        files = [
+            self.file(dice.randint(1500, 3500), seqno0=dice.choice(firsts), client=k + 1)
+            for k in range(count)
+        ]
+        return self._at_once(files, *FAULTS.values())
+
+    def serves_on(self, idles: bool) -> Steps:
+        yield from self.uploads(name=(name := self.file().name))
+        yield from self.uploads(name=f"my {name}.bak")
+        yield from self.uploads(size=1000, name=name)
+        if idles:
+            yield Pause(_IDLE_TIME)
+            yield from self.uploads()
+
+    def falls_silent(self, is_busy: bool) -> Steps:
+        yield Send(file := self.file(), 0, 0)
+        if not is_busy:  # The other play leaves a session without any data.
+            yield Send(file, 1, 2)
+        yield Pause(ABANDON_AFTER + SWEEP_TIME, is_busy, wakes=True)
+        yield Send(file, self.state.sessions[file].awaited, ALL, 0.4)
+        yield Look(file)
+
+    def hesitates(self) -> Steps:
+        yield Send(file := self.file(), 0, 0)
+        yield from (Pause(1.7), Send(file, 1, 1), Pause(ABANDON_AFTER - 0.4))
+        yield from (Send(file, 2, ALL), Look(file))
+
+    def repeats_the_end(self, is_late: bool) -> Steps:
+        yield from self._transfer(file := self.file(), turns=False)
+        yield Pause(KEEP_FINISHED + SWEEP_TIME if is_late else KEEP_FINISHED - 0.35, wakes=is_late)
+        last = self.state.sessions[file].count - 1
+        yield Send(file, last, last, 0.4 if is_late else 0.0)
+        yield from () if is_late else self._look(file)
