@@ -5,10 +5,10 @@ from unittest.mock import Mock
 
 import pytest
 
+from labtools.compat.udp.played_server import RawServer
 from labtools.grading import grade, reports
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import FIXED_PORT
-from labtools.grading.checks.lab01.played_server import RawServer
 from labtools.grading.checks.lab01.protocol import DATA, START
 from labtools.grading.checks.lab02.habits import used_names
 from labtools.grading.checks.lab02.peers import Dialect, results

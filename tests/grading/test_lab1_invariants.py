@@ -1,4 +1,4 @@
-"""Lab 1's invariants accuse only where the record proves it; its schedule can be survived."""
+"""Lab 1 of version 1.2.0: its invariants accuse only with proof; its schedule can be survived."""
 
 import random
 from types import SimpleNamespace
@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import pytest
 
 from labtools.author import Datagram, History
-from labtools.grading.checks.lab01 import invariants
-from labtools.grading.checks.lab01.bad_network import Schedule
-from labtools.grading.checks.lab01.invariants import Ended, GaveUp, Saved
+from labtools.compat.udp import invariants
+from labtools.compat.udp.invariants import Ended, GaveUp, Saved
+from labtools.compat.udp.trials import Schedule
 from labtools.grading.harness.network import Network
 
 START, FIRST, SECOND = b"s | 0 | a | 4", b"d | 1 | ab", b"d | 2 | cd"

@@ -99,7 +99,7 @@ def declare(points: int, requirement: str, milestone: int, name: str, **more: An
 
 
 def judge(walk: Walk, *which: Rule, after: Iterable[Rule] = ()) -> None:
-    """End a check by its rules. It may be excused only if a rule of `after` has left one untried."""
+    """End a check by its rules. It has an excuse only if a rule of `after` left one untried."""
     try:
         with walk.scene.essential():
             walk.require(*which)

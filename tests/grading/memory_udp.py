@@ -1,0 +1,155 @@
+"""Lab 1's plain programs in memory and in virtual time, as drivers of its walks."""
+
+import random
+from collections import Counter
+from pathlib import PurePath
+from types import SimpleNamespace
+from unittest.mock import MagicMock
+
+from labtools.author import Scene
+from labtools.catalog import PLAIN
+from labtools.grading.checks.lab01.protocol import ACK, Disk, Habits
+from labtools.grading.checks.lab01.receiver_driver import ReceiverDriver
+from labtools.grading.checks.lab01.receiver_model import Look, Pause, Seen
+from labtools.grading.checks.lab01.sender_driver import SenderDriver
+
+
+class Blocked(BaseException):
+    """A program waits for what has not happened yet."""
+
+
+def compiled(script, edits):
+    source = (PLAIN / "lab1" / script).read_text("utf-8")
+    for old, new in edits:
+        assert source.count(old) == 1, old
+        source = source.replace(old, new)
+    return compile(source, script, "exec")
+
+
+class MemoryServer:
+    """Runs the server's loop for one datagram at a time. It is its own socket."""
+
+    def __init__(self, edits):
+        kept = "    sessions: Sessions = {}\n", "    sessions = sock.sessions\n"
+        self._code = compiled("server.py", [kept, *edits])
+
+    def start(self, state):
+        self.now, self.sessions, self.disk, self.has_ended, self._cut = 0.0, {}, {}, False, {}
+
+        def path(name):
+            def write(data):
+                self.disk[name] = bytes(data)
+
+            return SimpleNamespace(name=PurePath(name).name, write_bytes=write)
+
+        self._names = {"__name__": __name__, "print": lambda *_: None}
+        exec(self._code, self._names)
+        clock = SimpleNamespace(monotonic=lambda: self.now)
+        self._names.update(time=clock, Path=path, traceback=MagicMock())
+
+    def recvfrom(self, size):
+        if not self._inbox:
+            raise Blocked
+        message, client = self._inbox.pop()
+        return message[:size], client
+
+    def sendto(self, reply, client):
+        self._reply = reply
+
+    def _serve(self, *inbox):
+        self._inbox, self._reply, known = [*inbox], b"", list(self.sessions.values())
+        try:
+            self.has_ended = self.has_ended or not self._names["serve"](self)
+        except Blocked:
+            # The default of this field has bound the real clock, so a new session is dated here.
+            for session in (it for it in self.sessions.values() if all(it is not k for k in known)):
+                session.last_heard = self.now
+        except Exception:
+            self.has_ended = True
+        return self._reply
+
+    def take(self, step):
+        if isinstance(step, Pause):
+            self.now += step.seconds
+            self._serve()
+            return Seen(has_ended=self.has_ended)
+        if isinstance(step, Look):
+            found = self.disk.get(step.file.name)
+            names = tuple(name for name, data in self.disk.items() if data == step.file.data)
+            return Seen(disk=Disk(names, (step.file.name,) if found else (), found, None, True))
+        messages, seen = self._cut.setdefault(step.file, step.file.messages(1024)), Seen()
+        for number in range(step.first, min(step.last + 1, len(messages))):
+            reply = self._serve((messages[number], step.file))
+            seen = Seen(number, messages[number], reply, passed_after=0, has_ended=self.has_ended)
+            if ack := ACK.fullmatch(reply):
+                seen = seen._replace(asks=int(ack[1]) - step.file.seqno0, buf_size=int(ack[2] or 0))
+            if seen.asks != number + 1:
+                break
+        return seen
+
+
+class MemoryClient(SenderDriver):
+    """The real driver, on a client that is run anew on all inputs so far to get its next output."""
+
+    def __init__(self, scene, edits):
+        super().__init__(scene)
+        self._names = {"__name__": __name__}
+        exec(compiled("client.py", edits), self._names)
+        self._names["time"] = SimpleNamespace(monotonic=lambda: self._now)
+
+    def start(self, state):
+        self._state, self.taken, self._inputs, self._read = state, [], [], 0
+        self._udp = SimpleNamespace(lane="", post=self._post, listen=self._listen)
+        self.program = MagicMock(running=True, err="", **{"tail.return_value": ""})
+        self._run()
+
+    def _run(self):
+        self._now, self._sent, inputs = 0.0, [], self._inputs[::-1]
+
+        def recv(size):
+            if not inputs:
+                raise Blocked
+            if ack := inputs.pop():
+                return ack
+            self._now += sock.timeout
+            raise TimeoutError
+
+        sock = SimpleNamespace(recv=recv, sendto=lambda message, _: self._sent.append(message))
+        sock.settimeout = lambda seconds: setattr(sock, "timeout", seconds)
+        try:
+            self._names["send_file"](sock, None, self._state.data, self._state.name)
+        except Blocked:
+            return
+        except (SystemExit, Exception):
+            pass
+        self.program.running = False
+
+    def _post(self, ack, lost):
+        if not lost:
+            self._inputs.append(ack)
+            self._run()
+
+    def _listen(self, seconds):
+        unread, self._read = self._sent[self._read :], len(self._sent)
+        return unread
+
+    def _next(self, idle=0):
+        begun = self._now
+        if self._read == len(self._sent):
+            self._post(None, lost=False)  # Its timeout comes.
+        self._waits.append(self._now - begun)
+        found = self._sent[self._read : self._read + 1]
+        self._got, self._read = self._got + found, self._read + len(found)
+        return b"".join(found)
+
+
+def scene_with(seed, *edits, role="server", milestone=0):
+    """Return a scene whose driver of this role is the plain program with these edits."""
+    habits = Habits(buf_size=1024, acks_a_file=True, saved_as="{}.txt", save_time=1)
+    scene = MagicMock(random=random.Random(seed), milestone=milestone, counts=Counter())
+    scene.known, scene.with_exceptions = lambda _: habits, str
+    scene.essential = lambda: Scene.essential(scene)
+    kind = ReceiverDriver if role == "server" else SenderDriver
+    shared = {kind: MemoryServer(edits) if role == "server" else MemoryClient(scene, edits)}
+    scene.once = lambda make: shared.get(make) or shared.setdefault(make, make(scene))
+    return scene

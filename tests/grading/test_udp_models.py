@@ -1,0 +1,160 @@
+"""The models and worlds of lab 1, against the plain programs in memory."""
+
+import pytest
+
+from labtools.author import Failed, Rule, Unobservable, Unsafe, Wrong
+from labtools.grading import known
+from labtools.grading.checks.lab01 import receiver_model, rules
+from labtools.grading.checks.lab01.protocol import Disk
+from labtools.grading.checks.lab01.receiver_model import File, Look, Receiver, Seen, Send, Session
+from tests.grading.memory_udp import scene_with
+
+CHECKS = known.get(1).checks
+NEED_PROCESSES = "command_lines", "own_programs_survive_a_bad_network"
+
+
+def verdicts(seed, *edits, role="server"):
+    """Return the checks of a program that fail without a possible excuse, and the scene."""
+    scene, failed = scene_with(seed, *edits, role=role), {}
+    for name, check in CHECKS.items():
+        if name.startswith("client_") == (role == "client") and name not in NEED_PROCESSES:
+            try:
+                check.function(scene)
+            except Failed as failure:
+                failed[name] = failure
+    return {name: it for name, it in failed.items() if not is_excused(name, failed)}, scene
+
+
+def is_excused(name, failed):
+    causes = set(failed[name].causes or failed) & set(CHECKS[name].excused_by)
+    return failed[name].excusable and not isinstance(failed[name], Unsafe) and causes & {*failed}
+
+
+@pytest.mark.parametrize("seed", range(8))
+def test_the_right_programs_keep_every_rule_and_each_is_tried(seed):
+    (of_server, one), (of_client, two) = verdicts(seed), verdicts(seed, role="client")
+    assert not of_server and not of_client
+    every = {rule for rule in vars(rules).values() if isinstance(rule, Rule)}
+    # The rule of pauses is tried by each play that has one, but no check has it as its own.
+    assert {rule for rule in every if not (one.counts + two.counts)[rule.sentence]} == {rules.STAYS}
+
+
+AWAITED = "int(seqno) == session.next_seqno"
+AGAIN = "duplicate_data_is_acked_once_saved"
+
+
+@pytest.mark.parametrize(
+    "old, new, check, is_harmful",
+    [
+        (AWAITED, "int(seqno) <= session.next_seqno", AGAIN, True),
+        (AWAITED, "int(seqno) >= session.next_seqno", "early_data_is_not_taken", True),
+        (
+            AWAITED,
+            "seqno == b'%d' % (session.next_seqno % 10**5)",
+            "numbers_begin_at_seqno0",
+            False,
+        ),
+        (
+            "client not in sessions or sessions[client].start != message",
+            "True",
+            "late_duplicates_change_nothing",
+            True,
+        ),
+        ("session.data += data", "session.data += data.replace(b'\\r', b'-')", "data_is_raw", True),
+        ("sock.recvfrom(BUF_SIZE)", "sock.recvfrom(BUF_SIZE - 1)", "datagram_of_buf_size", False),
+        ("save_if_whole(sessions[client])", "", "empty_file_is_saved", False),
+        ("ABANDON_AFTER = 3.0", "ABANDON_AFTER = 2.0", "short_silence_is_survived", False),
+        ("ABANDON_AFTER = 3.0", "ABANDON_AFTER = 5.0", "silent_session_is_abandoned", False),
+        ("KEEP_FINISHED = 1.0", "KEEP_FINISHED = 0.5", "finished_session_is_kept", False),
+        ("KEEP_FINISHED = 1.0", "KEEP_FINISHED = 3.0", "finished_session_is_removed", False),
+        (
+            "        except TimeoutError:\n",
+            "            else:\n                sock.sendto(b'a | 1', client)\n        except TimeoutError:\n",
+            "data_without_a_session_is_survived",
+            False,
+        ),
+        (
+            "            del sessions[client]\n",
+            "            del sessions[client]\n            assert time.monotonic() - session.last_heard < 5\n",
+            "server_works_with_the_reference",
+            False,
+        ),
+    ],
+)
+def test_a_bug_of_the_server_costs_the_check_of_its_rule_alone(old, new, check, is_harmful):
+    failed, _ = verdicts(0, (old, new))
+    assert {name: isinstance(it, Unsafe) for name, it in failed.items()} == {check: is_harmful}
+
+
+@pytest.mark.parametrize(
+    "old, new, check, is_harmful",
+    [
+        (
+            'ack[:2] == [b"a", b"%d" % (seqno + 1)]',
+            "True",
+            "client_takes_the_awaited_ack_only",
+            True,
+        ),
+        (
+            'ack[:2] == [b"a", b"%d" % (seqno + 1)]',
+            'ack[1] >= b"%d" % (seqno + 1)',
+            "client_takes_the_awaited_ack_only",
+            True,
+        ),
+        ("buf_size - len(header)]", "buf_size - 8]", "client_keeps_to_buf_size", False),
+        ("header + piece,", "header + piece.replace(b'\\r', b'-'),", "client_sends_any_file", True),
+        ("{len(data)}", "{len(data) + 1}", "client_sends_start", False),
+        ("seqno, sent = 1, 0", "seqno, sent = 2, 0", "client_sends_file", False),
+        ("TIMEOUT = 0.5", "TIMEOUT = 1.0", "client_waits_half_a_second", False),
+        ("RETRIES = 5", "RETRIES = 0", "client_repeats_what_is_not_acked", False),
+        ("RETRIES = 5", "RETRIES = 6", "client_gives_up", False),
+    ],
+)
+def test_a_bug_of_the_client_costs_the_check_of_its_rule_alone(old, new, check, is_harmful):
+    failed, _ = verdicts(0, (old, new), role="client")
+    assert {name: isinstance(it, Unsafe) for name, it in failed.items()} == {check: is_harmful}
+
+
+def test_a_second_bug_is_found_too():
+    edits = (AWAITED, "int(seqno) <= session.next_seqno"), ("save_if_whole(sessions[client])", "")
+    assert verdicts(0, *edits)[0].keys() == {AGAIN, "empty_file_is_saved"}
+
+
+FILE = File("a.txt", b"abcd")
+
+
+def wrong_after(session, step, seen):
+    with pytest.raises(Wrong) as caught:
+        Receiver().after(receiver_model.State(sessions={FILE: session}), step, seen)
+    return caught.value
+
+
+@pytest.mark.parametrize(
+    "found, older, is_final, is_corrupt",
+    [
+        (b"abab", None, False, True),
+        (b"ab", None, True, True),
+        (b"ab", None, False, False),
+        (b"ab\0\0", None, False, False),
+        (b"wxyz", b"wxyz", True, False),
+        (b"abyz", b"wxyz", False, False),
+        (b"wxyzabcd", b"wxyz", True, True),
+    ],
+)
+def test_a_file_that_may_still_be_written_is_not_corrupt(found, older, is_final, is_corrupt):
+    seen = Seen(disk=Disk((), (), found, older, is_final))
+    assert bool(wrong_after(Session(2, 1024, awaited=2), Look(FILE), seen).harm) == is_corrupt
+
+
+@pytest.mark.parametrize(
+    "number, passed_after, is_stalled", [(2, 1.0, True), (2, 3.1, False), (1, 1.0, False)]
+)
+def test_only_a_later_answer_within_the_session_proves_a_stall(number, passed_after, is_stalled):
+    seen = Seen(number, passed_after=passed_after)
+    wrong = wrong_after(Session(5, 1024, awaited=3), Send(FILE, number, number), seen)
+    assert bool(wrong.harm) == wrong.certain == is_stalled
+
+
+def test_a_session_that_a_busy_grader_has_let_run_out_accuses_no_server():
+    with pytest.raises(Unobservable):
+        wrong_after(Session(5, 1024, awaited=3), Send(FILE, 3, 3), Seen(3, sent_after=3.2))
