@@ -63,7 +63,6 @@ class Outcome:
     findings: Findings = field(default_factory=Findings)
     tries: int = 1
     excusable: bool = True  # the failure of another check may be its cause
-    causes: list[str] = field(default_factory=list)  # if any: only one of these checks
     picture: dict[str, Any] = field(default_factory=dict)
     witness: str = ""  # of a violation: the test in which it was seen
     notes: list[str] = field(default_factory=list)  # for the teacher
@@ -74,6 +73,7 @@ class Outcome:
     # How often each rule or invariant had something to judge, by the check that states it.
     counts: dict[str, dict[str, int]] = field(default_factory=dict)
     batch: dict[str, "Outcome"] = field(default_factory=dict)  # of a batch: that of each check
+    causes: list[str] = field(default_factory=list)  # if any: only these checks may excuse it
 
 
 def encode(message: Job | Outcome) -> bytes:
