@@ -16,7 +16,7 @@ _MOVED = {
     "grading.checks": "compat.retired",
     "grading.checks.grpc_relay": "grading.harness.grpc_relay",
     "grading.checks.lab01": "grading.checks.lab01.server grading.checks.lab01.sessions"
-    " grading.checks.lab01.client grading.checks.lab01.habits",
+    " grading.checks.lab01.client grading.checks.lab01.habits grading.checks.lab01.protocol",
     "grading.checks.lab01.bad_network": "grading.checks.lab01.server grading.checks.lab01.client"
     " compat.udp.trials",
     "grading.checks.lab01.client": "SENDS=grading.checks.lab01.sender_model:SENDS",

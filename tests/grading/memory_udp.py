@@ -104,7 +104,7 @@ class MemoryClient(SenderDriver):
         self._run()
 
     def _run(self):
-        self._now, self._sent, inputs = 0.0, [], self._inputs[::-1]
+        self._now, self._out, inputs = 0.0, [], self._inputs[::-1]
 
         def recv(size):
             if not inputs:
@@ -114,7 +114,7 @@ class MemoryClient(SenderDriver):
             self._now += sock.timeout
             raise TimeoutError
 
-        sock = SimpleNamespace(recv=recv, sendto=lambda message, _: self._sent.append(message))
+        sock = SimpleNamespace(recv=recv, sendto=lambda message, _: self._out.append(message))
         sock.settimeout = lambda seconds: setattr(sock, "timeout", seconds)
         try:
             self._names["send_file"](sock, None, self._state.data, self._state.name)
@@ -130,22 +130,22 @@ class MemoryClient(SenderDriver):
             self._run()
 
     def _listen(self, seconds):
-        unread, self._read = self._sent[self._read :], len(self._sent)
+        unread, self._read = self._out[self._read :], len(self._out)
         return unread
 
     def _next(self, idle=0):
         begun = self._now
-        if self._read == len(self._sent):
+        if self._read == len(self._out):
             self._post(None, lost=False)  # Its timeout comes.
         self._waits.append(self._now - begun)
-        found = self._sent[self._read : self._read + 1]
+        found = self._out[self._read : self._read + 1]
         self._got, self._read = self._got + found, self._read + len(found)
         return b"".join(found)
 
 
 def scene_with(seed, *edits, role="server", milestone=0):
     """Return a scene whose driver of this role is the plain program with these edits."""
-    habits = Habits(buf_size=1024, acks_a_file=True, saved_as="{}.txt", save_time=1)
+    habits = Habits(buf_size=1024, acks_a_file=True, saved_as="{}.txt", is_slow=False)
     scene = MagicMock(random=random.Random(seed), milestone=milestone, counts=Counter())
     scene.known, scene.with_exceptions = lambda _: habits, str
     scene.essential = lambda: Scene.essential(scene)

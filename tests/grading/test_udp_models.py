@@ -68,14 +68,14 @@ AGAIN = "duplicate_data_is_acked_once_saved"
         ("KEEP_FINISHED = 1.0", "KEEP_FINISHED = 0.5", "finished_session_is_kept", False),
         ("KEEP_FINISHED = 1.0", "KEEP_FINISHED = 3.0", "finished_session_is_removed", False),
         (
-            "        except TimeoutError:\n",
-            "            else:\n                sock.sendto(b'a | 1', client)\n        except TimeoutError:\n",
+            "        except TimeoutError:",
+            "            else: sock.sendto(b'a | 1', client)\n        except TimeoutError:",
             "data_without_a_session_is_survived",
             False,
         ),
         (
-            "            del sessions[client]\n",
-            "            del sessions[client]\n            assert time.monotonic() - session.last_heard < 5\n",
+            "del sessions[client]",
+            "assert time.monotonic() - sessions.pop(client).last_heard < 5",
             "server_works_with_the_reference",
             False,
         ),

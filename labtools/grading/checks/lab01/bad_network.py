@@ -7,6 +7,7 @@ from labtools.grading.checks.lab01.protocol import DATA, MAX_DATAGRAM, Habits, a
 from labtools.grading.checks.lab01.walks import declare
 
 _OWN_ACK, _LOSSES = "client_takes_the_awaited_ack_only", "client_survives_a_bad_network"
+_TIMEOUT = "client_waits_half_a_second"
 _STORES = "duplicate_data_is_acked_once_saved", "late_duplicates_change_nothing"
 # For the first thing that goes wrong, the checks whose fault could be its cause.
 _CAUSES = {
@@ -16,11 +17,8 @@ _CAUSES = {
     "the client takes the server's ack": ("start_is_acked", "data_is_acked"),
     "the client ends after the last ack": ("client_works_with_the_reference",),
     "the server acknowledges the start message": ("duplicate_start_is_acked",),
-    "the server acknowledges the data": (*_STORES, "datagram_of_buf_size"),
-    "the session outlasts a lost last ack": (
-        "finished_session_is_kept",
-        "client_waits_half_a_second",
-    ),
+    "the server acknowledges the data message": (*_STORES, "datagram_of_buf_size"),
+    "the server acknowledges the last message": ("finished_session_is_kept", _TIMEOUT),
     "the server saves the file": (*_STORES, "file_is_saved", "datagram_of_buf_size"),
 }
 
@@ -30,7 +28,8 @@ def _carry(scene: Scene, front: UdpPeer, client: Program, server: Program, left:
     habits, dice, back = scene.known(Habits), scene.random, UdpPeer(scene, server, show=show)
     first, second = dice.sample(range(2, 8), 2)
     plan = {0: ["lose ack"], first: ["lose", "lose ack"], second: ["late", "lose ack"]}
-    sent, acks, faults, passed = [b""], list[bytes](), list[str](), 1
+    sent, acks, faults = [b""], list[bytes](), list[str]()
+    passed = 1  # acks to the latest message that have reached the client
     while passed < 9 and (message := next_datagram(front, client, protocol.RETRY_TIME)):
         data = DATA.fullmatch(message)
         if message != sent[-1]:
@@ -48,13 +47,8 @@ def _carry(scene: Scene, front: UdpPeer, client: Program, server: Program, left:
         if fault in ("", "lose ack"):
             due = int(message.split(b"|")[1]) + habits.dialect.step(is_start=not data)
             if not (ack := _ack(back, server, due)):
-                kind = "the data" if data else "the start message"
-                is_end = left <= 0 and not fault
-                return (
-                    "the session outlasts a lost last ack"
-                    if is_end
-                    else f"the server acknowledges {kind}"
-                )
+                kind = "start" if not data else "data" if left > 0 or fault else "last"
+                return f"the server acknowledges the {kind} message"
             front.post(ack, lost=bool(fault))
             acks, passed = [*acks, ack], passed if fault else passed + 1
     if not passed:
@@ -71,7 +65,7 @@ def _ack(back: UdpPeer, server: Program, due: int) -> bytes | None:
     "R14",
     5,
     "The two programs copy files although datagrams are lost, repeated and late",
-    excused_by=sorted({name for names in _CAUSES.values() for name in names}),
+    *sorted({name for names in _CAUSES.values() for name in names}),
 )
 def own_programs_survive_a_bad_network(scene: Scene) -> None:
     """Client and server together copy a file intact when datagrams are lost, repeated or late."""

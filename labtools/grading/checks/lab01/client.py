@@ -11,7 +11,8 @@ from labtools.grading.checks.lab01.protocol import Habits
 from labtools.grading.checks.lab01.walks import as_effect, client_leg, client_walk, declare, judge
 
 _walked = partial(declare, batch="client", outcome=rules.INCOMPLETE)
-_timed = partial(declare, excused_by="client_repeats_what_is_not_acked")
+_WAITS, _OWN_ACK = "client_waits_for_each_ack", "client_takes_the_awaited_ack_only"
+_REPEATS = "client_repeats_what_is_not_acked"
 _BEFORE_RETRIES = rules.WAITS, rules.RETRIES
 
 
@@ -68,26 +69,13 @@ def client_waits_for_each_ack(scene: Scene) -> None:
     judge(scene.once(client_walk), rules.WAITS, rules.SENDS_ON)
 
 
-@_walked(
-    2,
-    "R13",
-    5,
-    "An ack that comes again is not taken for the next one",
-    excused_by=client_waits_for_each_ack,
-)
+@_walked(2, "R13", 5, "An ack that comes again is not taken for the next one", _WAITS)
 def client_takes_the_awaited_ack_only(scene: Scene) -> None:
     """An ack with another number than the awaited one does not count."""
     judge(scene.once(client_walk), rules.OWN_ACK, after=[rules.WAITS])
 
 
-@_timed(
-    3,
-    "R14",
-    5,
-    "The client sends a message again when no ack comes",
-    batch="retries",
-    excused_by=client_waits_for_each_ack,
-)
+@declare(3, "R14", 5, "The client sends a message again when no ack comes", _WAITS, batch="retries")
 def client_repeats_what_is_not_acked(scene: Scene) -> None:
     """If the ack to a start or data message does not come, the client sends the same again."""
     walk = scene.once(_waits)
@@ -96,25 +84,19 @@ def client_repeats_what_is_not_acked(scene: Scene) -> None:
     judge(walk, rules.RETRIES, rules.SENDS_ON)
 
 
-@_timed(2, "R14", 5, "The client's timeout is 0.5 s", batch="retries")
+@declare(2, "R14", 5, "The client's timeout is 0.5 s", _REPEATS, batch="retries")
 def client_waits_half_a_second(scene: Scene) -> None:
     """The client waits 0.5 s for the ack to a start or data message."""
     judge(scene.once(_waits), rules.PACE, after=_BEFORE_RETRIES)
 
 
-@_timed(3, "R15", 4, "The client ends after 5 retries when no server answers")
+@declare(3, "R15", 4, "The client ends after 5 retries when no server answers", _REPEATS)
 def client_gives_up(scene: Scene) -> None:
     """After 5 retries of its start message without an ack, the client ends."""
     judge(_waits(scene, sender_world.SILENCE), rules.GIVES_UP, after=_BEFORE_RETRIES)
 
 
-@_timed(
-    2,
-    "R15",
-    5,
-    "The client ends when the server falls silent",
-    excused_by=(client_repeats_what_is_not_acked, client_gives_up),
-)
+@declare(2, "R15", 5, "The client ends when the server falls silent", _REPEATS, "client_gives_up")
 def client_gives_up_in_the_middle(scene: Scene) -> None:
     """After 5 retries of one data message without an ack, the client ends."""
     walk = _waits(scene, sender_world.LATER_SILENCE)
@@ -137,7 +119,8 @@ def client_works_with_the_reference(scene: Scene) -> None:
     "R13",
     5,
     "The client's file arrives whole although datagrams are lost, repeated and late",
-    excused_by=(client_takes_the_awaited_ack_only, client_repeats_what_is_not_acked),
+    _OWN_ACK,
+    _REPEATS,
 )
 def client_survives_a_bad_network(scene: Scene) -> None:
     """The client repeats each message until its own ack comes, under losses and late acks."""

@@ -111,6 +111,7 @@ def _transfer(scene: Scene) -> None:
     habits.acks_a_file, habits.ack_time = True, (sent - begun) / (seen.number - 1)
     if wait(driver.clients[file].target.saved, driver.server, idle=SAVE_TIME):
         habits.save_time = SAVE_TIME if time.monotonic() - sent > 0.4 else DISK_TIME
+        habits.is_slow = habits.save_time == SAVE_TIME or habits.ack_time > 0.05
         stem, names = Path(file.name).stem, driver.take(Look(file)).disk.names or [file.name]
         habits.saved_as = min(names, key=lambda n: (stem not in n, len(n))).replace(stem, "{}")
     # Each copy of the file is a new client: one opens a session, and one has none.

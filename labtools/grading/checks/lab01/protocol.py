@@ -39,7 +39,6 @@ class Habits:
     """What the gate has seen of the two programs on a network without faults."""
 
     dialect: Dialect = Dialect()  # the server's
-    first_acks: tuple[bytes, ...] = ()  # to `s | 0` and to `d | 1`
     buf_size: int = 0
     acks_a_file: bool = False
     ack_time: float = 0.0  # s; some servers sleep between messages
@@ -52,10 +51,8 @@ class Habits:
     client_binds: bool = False  # unused, and kept for checks of version 1.2.0
     takes_pictures: bool = False  # only
     own_file: str = ""  # which the client opens, whatever it is given
-
-    @property
-    def is_slow(self) -> bool:
-        return self.save_time == SAVE_TIME or self.ack_time > 0.05
+    first_acks: tuple[bytes, ...] = ()  # to `s | 0` and to `d | 1`
+    is_slow: bool = True  # to acknowledge or to save
 
 
 class Disk(NamedTuple):
@@ -80,7 +77,7 @@ def show(datagram: bytes) -> str:
     return repr(datagram[:80])[2:-1] or "an empty datagram"
 
 
-class _Seeded(Protocol):
+class _Seeded(Protocol):  # a scene or a world
     random: random.Random
 
 

@@ -17,7 +17,7 @@ from labtools.grading.checks.lab01.protocol import ABANDON_AFTER, KEEP_FINISHED,
 
 SWEEP_TIME = 1.3  # s by which a server may be late: many look for old sessions once a second
 LARGE = 350_000  # bytes
-_DUPLICATES = {rules.START_AGAIN, rules.DATA_AGAIN, rules.LATE}
+_AGAIN = {False: rules.START_AGAIN, True: rules.DATA_AGAIN}  # by whether it is a data message
 
 
 @dataclass(eq=False)
@@ -121,10 +121,6 @@ def _traits(state: State, file: File) -> list[Rule]:
     return [*state.marks, *(rule for rule, applies in facts.items() if applies)]
 
 
-def _again(step: Send) -> Rule:
-    return rules.DATA_AGAIN if step.first else rules.START_AGAIN
-
-
 def _marks(state: State, step: Send | Look) -> tuple[Rule, ...]:
     """Return the marks of a step's session, with those that the step adds."""
     session = state.sessions.get(step.file)
@@ -138,7 +134,7 @@ def _marks(state: State, step: Send | Look) -> tuple[Rule, ...]:
         elif step.first > session.awaited:
             marks.append(rules.EARLY)
         elif step.first < session.awaited:
-            marks.append(rules.LATE if step.first < session.awaited - 1 else _again(step))
+            marks.append(rules.LATE if step.first < session.awaited - 1 else _AGAIN[step.first > 0])
     return tuple(dict.fromkeys(marks))
 
 
@@ -152,14 +148,14 @@ class Receiver:
         if session and session.is_gone:
             return [Case(rules.REMOVES if session.is_finished else rules.ABANDONS)]
         if isinstance(step, Look):
-            basic = (
-                [rules.NAMES, rules.SAVES] if rules.NAMES not in state.ignored else [rules.SAVES]
-            )
+            basic = [rules.SAVES] if rules.NAMES in state.ignored else [rules.NAMES, rules.SAVES]
         elif step.first and not session:
             return [Case(rules.NO_SESSION)]
         else:
             basic = [rules.ACKS_DATA if step.first else rules.ACKS_START]
-            basic += [_again(step)] if session and step.first < session.awaited - 1 else []
+            basic += (
+                [_AGAIN[step.first > 0]] if session and step.first < session.awaited - 1 else []
+            )
         marks = _marks(state, step)
         if len(marks) > 1:
             marks += (rules.RECEIVES_ANYHOW,)
@@ -170,20 +166,18 @@ class Receiver:
     def after(self, state: State, step: Send | Look | Pause, seen: Seen) -> State:
         case = self.cases(state, step)[-1]
         if isinstance(step, Pause):
-            return _pause(state, step, seen, case)
+            if seen.has_ended:
+                raise Wrong(case, "the server runs until it is stopped", "it has ended")
+            older = state.sessions.items()
+            sessions = {file: replace(it, silence=it.silence + step.seconds) for file, it in older}
+            return replace(state, sessions=sessions)
+        session = state.sessions.get(step.file)
+        if not session and (isinstance(step, Look) or (step.first and not step.listens)):
+            return state  # Shrinking has left out its start message, and so the whole upload.
         if isinstance(step, Look):
             return _look(state, step.file, seen.disk, case)
-        session = state.sessions.get(step.file)
         has_none = session.is_gone if session else step.first
         return (_send_without_a_session if has_none else _send)(state, step, seen, case)
-
-
-def _pause(state: State, step: Pause, seen: Seen, case: Case) -> State:
-    if seen.has_ended:
-        raise Wrong(case, "the server runs until it is stopped", "it has ended")
-    older = state.sessions.items()
-    sessions = {file: replace(it, silence=it.silence + step.seconds) for file, it in older}
-    return replace(state, sessions=sessions)
 
 
 def _send_without_a_session(state: State, step: Send, seen: Seen, case: Case) -> State:
@@ -210,7 +204,7 @@ def _send(state: State, step: Send, seen: Seen, case: Case) -> State:
     new = replace(old, awaited=awaited, silence=0.0, marks=_marks(state, step))
     then = None if old.is_suspect else state.having(file, replace(new, is_suspect=True))
     if seen.asks > awaited and then:
-        expected = f"no ack to {shown} beyond the awaited number, {file.seqno0 + awaited}"
+        expected = f"the server answers {shown} with next_seqno {file.seqno0 + awaited} at most"
         raise Wrong(case, expected, answer(seen), then=then)
     if not step.listens and seen.asks <= seen.number:
         if seen.sent_after > old.lifetime:
@@ -218,8 +212,9 @@ def _send(state: State, step: Send, seen: Seen, case: Case) -> State:
         expected = f"an ack with next_seqno {file.seqno0 + seen.number + 1} to {shown}"
         # A client can do without the ack to a late duplicate, but not without any other.
         is_needed = not old.is_finished and (seen.number == awaited - 1 or seen.has_ended)
-        if is_needed and _DUPLICATES & {*new.marks} and seen.passed_after < ABANDON_AFTER:
-            said = f"{answer(seen)}, also to its retries, though the session was still due"
+        after_duplicates = {*_AGAIN.values(), rules.LATE} & {*new.marks}
+        if is_needed and after_duplicates and seen.passed_after < ABANDON_AFTER:
+            said = f"{answer(seen)}; 5 retries get no ack either, well within the session's 3 s"
             raise Wrong(case, expected, said, harm=rules.STALLED)
         certain = seen.has_ended or bool(seen.reply and not old.awaited)
         raise Wrong(case, expected, answer(seen), certain, then=None if is_needed else then)
@@ -230,8 +225,7 @@ def _send(state: State, step: Send, seen: Seen, case: Case) -> State:
 
 def _look(state: State, file: File, disk: Disk, case: Case) -> State:
     """R3, R4 and R7."""
-    session = state.sessions.get(file)
-    if not session or session.is_finished == session.is_gone:
+    if (session := state.sessions[file]).is_finished == session.is_gone:
         raise Unobservable("the task says nothing about the disk at this time")
     if session.is_gone:
         if left := ", ".join(disk.names or disk.left):
@@ -244,7 +238,7 @@ def _look(state: State, file: File, disk: Disk, case: Case) -> State:
         same = len(commonprefix([file.data, found]))
         # A file that is being written is a beginning of the data, perhaps in reserved space.
         is_corrupt = disk.is_final or (disk.older is None and same < len(found.rstrip(b"\0")))
-        said = f"it has {len(found)} bytes, of which the first {same} are right"
+        said = f"the file has {len(found)} bytes, of which the first {same} are right"
         raise Wrong(case, expected, said, is_corrupt, rules.CORRUPT if is_corrupt else "")
     elif file.name not in disk.names:
         is_near = " " not in file.name or PurePath(file.name).stem in " ".join(disk.names)

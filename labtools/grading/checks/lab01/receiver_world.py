@@ -54,9 +54,6 @@ class World:
         sessions = self.state.sessions
         return (Look(file) for file in files if file in sessions and sessions[file].is_finished)
 
-    def opens(self) -> Steps:
-        yield Send(self.file(), 0, 0)
-
     def uploads(self, fault: _Fault | None = None, **traits: Any) -> Steps:
         yield from self._transfer(file := self.file(**traits), *filter(None, [fault]), turns=False)
         yield from self._look(file)
@@ -87,10 +84,7 @@ class World:
         ignored, dice = self.state.ignored, self.random
         count = 1 if ignored & {rules.SEVERAL, rules.GOES_ON} else dice.randint(2, 3)
         firsts = [0] if rules.ANY_SEQNO0 in ignored else [0, 7, dice.randint(92, 98)]
-        files = [
-            self.file(dice.randint(1500, 3500), seqno0=dice.choice(firsts), client=k + 1)
-            for k in range(count)
-        ]
+        files = [self.file(2500, seqno0=dice.choice(firsts), client=k + 1) for k in range(count)]
         return self._at_once(files, *FAULTS.values())
 
     def serves_on(self, idles: bool) -> Steps:

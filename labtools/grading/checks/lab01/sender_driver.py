@@ -28,7 +28,7 @@ class SenderDriver:
 
     def __init__(self, scene: Scene, host: str = HOST) -> None:
         self._scene, self._host, self._steps = scene, host, scene.known(Habits).client_steps
-        self.taken: list[bytes] = []
+        self.taken, self._sent = list[bytes](), b""
 
     def start(self, state: State) -> None:
         scene, host, port = self._scene, self._host, self._scene.new_port(socket.SOCK_DGRAM)
@@ -37,8 +37,7 @@ class SenderDriver:
         self._udp.program, self._state, self.taken = self.program, state, []
 
     def take(self, step: Step) -> Seen:
-        self._got: list[bytes] = []
-        self._waits: list[float] = []
+        self._got, self._waits = list[bytes](), list[float]()
         if step.kind == model.BEGIN:
             self.taken = list(filter(START.fullmatch, [self._next(idle=3)]))
         elif self.taken:
@@ -46,7 +45,7 @@ class SenderDriver:
             (steps | {model.INSIST: self._insist}).get(step.kind, self._hold)(step.number)
         has_ended = not self.program.running
         is_hopeless = has_ended and failure("", "", self.program).certain
-        return Seen(tuple(self._got), tuple(self._waits), has_ended, is_hopeless)
+        return Seen(tuple(self._got), tuple(self._waits), has_ended, is_hopeless, self._sent)
 
     def _next(self, idle: float = 2.0) -> bytes:
         begun, message = time.monotonic(), next_datagram(self._udp, self.program, idle)
@@ -60,7 +59,8 @@ class SenderDriver:
         dialect = Dialect(" | " if b" | " in self.taken[0] else "|", *self._steps)
         more = [self._state.buf_size] if message is self.taken[0] else []
         number = int(message.split(b"|")[1]) + dialect.step(is_start=bool(more))
-        self._udp.post(dialect.join("a", number, *more), lost)
+        self._sent = dialect.join("a", number, *more)
+        self._udp.post(self._sent, lost)
 
     def _follow(self, count: int) -> None:
         pieces = (data[2] for each in self.taken if (data := DATA.fullmatch(each)))

@@ -28,9 +28,9 @@ BEGIN = "wait for the start message"
 ACK = "acknowledge each message"  # so many, but not the last
 FINISH = "acknowledge the last message"
 HOLD = "hold back the ack"
-OLD_ACK = "repeat the ack to the message that is {} before the one in flight"
+OLD_ACK = "send the old ack `{}` again"  # that of so many messages before
 LOSE = "lose the ack"  # until so many retries have come
-INSIST = "take that message as lost, and answer all others with the last ack"
+INSIST = "lose the message in flight, and so answer all later ones with `{}`"
 _MARKS = {HOLD: rules.WAITS, OLD_ACK: rules.OWN_ACK, LOSE: rules.RETRIES}
 
 
@@ -39,6 +39,7 @@ class Seen(NamedTuple):
     waits: tuple[float, ...] = ()  # s before each message, and before the client's end
     has_ended: bool = False
     is_hopeless: bool = False  # It has ended for a reason that no other try avoids.
+    ack: bytes = b""  # the server's last
 
 
 @dataclass(frozen=True)
@@ -81,11 +82,8 @@ class Sender:
         aside = {BEGIN: [rules.ANNOUNCES], ACK: [rules.IN_ORDER, rules.INTACT]}.get(step.kind, [])
         basic = {BEGIN: [rules.BEGINS], ACK: [rules.SENDS_ON], FINISH: [rules.ENDS]}
         marks = _marks(state, step)
-        found = [
-            *(rule for rule in aside if rule not in state.ignored),
-            *basic.get(step.kind, []),
-            *marks,
-        ]
+        aside = [rule for rule in aside if rule not in state.ignored]
+        found = [*aside, *basic.get(step.kind, []), *marks]
         if len(marks) > 1:
             found.append(rules.SENDS_ANYHOW)
         elif step.kind == LOSE and step.number >= TIMED:
@@ -97,9 +95,11 @@ class Sender:
         is_legal |= {OLD_ACK: step.number <= state.count, INSIST: state.has_skipped}
         if (step.kind == BEGIN) == bool(state.in_flight) or not is_legal.get(step.kind, True):
             raise Unobservable("no right server does this here")
-        judge = {BEGIN: _begin, ACK: _ack, FINISH: _finish, INSIST: _insist}.get(step.kind, _no_ack)
-        marked = replace(state, marks=_marks(state, step))
-        return judge(marked, step, seen, self.cases(state, step)[-1])
+        case, state = self.cases(state, step)[-1], replace(state, marks=_marks(state, step))
+        if step.kind == FINISH and not seen.has_ended:  # A last, empty piece is allowed.
+            raise _missing(case, "the client ends after the last ack", seen)
+        judge = {BEGIN: _begin, ACK: _ack, INSIST: _insist}.get(step.kind, _no_ack)
+        return state if step.kind == FINISH else judge(state, step, seen, case)
 
 
 def _missing(case: Case, expected: str, seen: Seen) -> Wrong:
@@ -145,25 +145,19 @@ def _ack(state: State, step: Step, seen: Seen, case: Case) -> State:
     return state
 
 
-def _finish(state: State, step: Step, seen: Seen, case: Case) -> State:
-    """R11. A last, empty piece is allowed."""
-    if not seen.has_ended:
-        raise _missing(case, "the client ends after the last ack", seen)
-    return state
-
-
 def _no_ack(state: State, step: Step, seen: Seen, case: Case) -> State:
     """R13 to R15."""
     shown, sends = f"`{show(state.in_flight)}`", state.sends + len(seen.messages)
     basic = Case(rules.RETRIES) if case.rule in (rules.PACE, rules.GIVES_UP) else case
     if other := next((each for each in seen.messages if each != state.in_flight), None):
-        said = f"`{show(other)}`{', with other data' if f'`{show(other)}`' == shown else ''}"
+        said = f"`{show(other)}`, another message"
         expected = f"no other message before the ack to {shown}"
         case = Case(rules.WAITS) if basic.rule is rules.RETRIES else case
         raise Wrong(case, expected, said, then=replace(state, has_skipped=True))
     if step.kind != LOSE and seen.has_ended:
         raise _missing(case, f"the client waits for the ack to {shown}", seen)
     if step.kind == LOSE and not seen.messages:
+        # Giving up after one timeout is a missing retry; ending at once or never is more.
         has_waited = seen.has_ended and sum(seen.waits) > 0.3
         case = case if step.number == ALL and not has_waited else basic
         raise _missing(case, f"{shown} again, since its ack was lost", seen)

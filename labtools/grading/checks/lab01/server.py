@@ -9,7 +9,7 @@ from labtools.grading.checks.lab01.protocol import ACK, Habits, show
 from labtools.grading.checks.lab01.walks import as_effect, declare, judge, server_walk
 
 _walked = partial(declare, batch="server", outcome=rules.CORRUPT)
-GOES_ON = "server_works_with_the_reference"
+AGAIN, GOES_ON = "duplicate_data_is_acked_once_saved", "server_works_with_the_reference"
 
 
 def require_work(scene: Scene) -> None:
@@ -93,13 +93,7 @@ def duplicate_data_is_acked_once_saved(scene: Scene) -> None:
     _judge(scene, rules.DATA_AGAIN)
 
 
-@_walked(
-    1,
-    "R5",
-    2,
-    "Duplicates of earlier messages do not damage the file",
-    excused_by=duplicate_data_is_acked_once_saved,
-)
+@_walked(1, "R5", 2, "Duplicates of earlier messages do not damage the file", AGAIN)
 def late_duplicates_change_nothing(scene: Scene) -> None:
     """A duplicate is acknowledged again and changes nothing, however late it comes."""
     _judge(scene, rules.LATE, after=[rules.DATA_AGAIN])
@@ -112,11 +106,7 @@ def early_data_is_not_taken(scene: Scene) -> None:
 
 
 @_walked(
-    5,
-    "R6",
-    2,
-    "Two clients send files at the same time, message by message in turns",
-    excused_by=GOES_ON,
+    5, "R6", 2, "Two clients send files at the same time, message by message in turns", GOES_ON
 )
 def two_clients_at_once(scene: Scene) -> None:
     """The server keeps a session for each client address, so several clients can send at once."""
@@ -133,13 +123,7 @@ def data_without_a_session_is_survived(scene: Scene) -> None:
     _judge(scene, rules.NO_SESSION)
 
 
-@_walked(
-    5,
-    "R5",
-    2,
-    "Files arrive whole although datagrams are lost, repeated and late",
-    excused_by=GOES_ON,
-)
+@_walked(5, "R5", 2, "Files arrive whole although datagrams are lost, repeated and late", GOES_ON)
 def files_survive_a_bad_network(scene: Scene) -> None:
     """Files are saved as they were sent, under all faults together and with several clients."""
     _judge(scene, rules.RECEIVES_ANYHOW, after=[rules.GOES_ON])

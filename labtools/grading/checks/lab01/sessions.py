@@ -6,11 +6,11 @@ from labtools.author import Rule, Scene, require
 from labtools.grading.checks.lab01 import rules
 from labtools.grading.checks.lab01.protocol import Habits
 from labtools.grading.checks.lab01.receiver_world import Play, World
-from labtools.grading.checks.lab01.server import GOES_ON, require_work
+from labtools.grading.checks.lab01.server import AGAIN, GOES_ON, require_work
 from labtools.grading.checks.lab01.walks import as_effect, declare, judge, timed_server_walk
 
-_ABANDONS, _AGAIN = "silent_session_is_abandoned", "duplicate_data_is_acked_once_saved"
-_timed = partial(declare, excused_by=(_ABANDONS, GOES_ON), outcome=rules.CORRUPT)
+_ABANDONS = "silent_session_is_abandoned"
+_timed = partial(declare, outcome=rules.CORRUPT)
 
 
 def _judge(scene: Scene, rule: Rule, play: Play, like: str = "") -> None:
@@ -25,40 +25,37 @@ def _judge(scene: Scene, rule: Rule, play: Play, like: str = "") -> None:
     require_work(scene)
 
 
-@_timed(3, "R7", 3, "A session whose client is silent is abandoned", excused_by=GOES_ON)
+@_timed(3, "R7", 3, "A session whose client is silent is abandoned", GOES_ON)
 def silent_session_is_abandoned(scene: Scene) -> None:
     """An unfinished session is abandoned after 3 s of silence, and nothing of its file is left."""
     _judge(scene, rules.ABANDONS, partial(World.falls_silent, is_busy=False))
 
 
-@_timed(1, "R7", 3, "A silent session is abandoned while another client sends")
+@_timed(1, "R7", 3, "A silent session is abandoned while another client sends", _ABANDONS, GOES_ON)
 def busy_server_abandons_sessions(scene: Scene) -> None:
     """An unfinished session is abandoned after 3 s of silence, also while others are sending."""
     _judge(scene, rules.ABANDONS, partial(World.falls_silent, is_busy=True), like=_ABANDONS)
 
 
-@_timed(2, "R7", 3, "Pauses of less than 3 s do not end a session")
+@_timed(2, "R7", 3, "Pauses of less than 3 s do not end a session", _ABANDONS, GOES_ON)
 def short_silence_is_survived(scene: Scene) -> None:
     """An unfinished session lasts until its client has been silent for more than 3 s."""
     _judge(scene, rules.PATIENT, World.hesitates)
 
 
-@_timed(3, "R9", 3, "The last data message is acknowledged again after the end", excused_by=_AGAIN)
+@_timed(3, "R9", 3, "The last data message is acknowledged again after the end", AGAIN)
 def finished_session_is_kept(scene: Scene) -> None:
     """A finished session is kept for 1 s, so that a duplicate of its last message gets an ack."""
-    play = partial(World.repeats_the_end, is_late=False)
-    _judge(scene, rules.KEEPS, play, like=_AGAIN)
+    _judge(scene, rules.KEEPS, partial(World.repeats_the_end, is_late=False), like=AGAIN)
 
 
-@_timed(2, "R9", 3, "A finished session is removed")
+@_timed(2, "R9", 3, "A finished session is removed", _ABANDONS, GOES_ON)
 def finished_session_is_removed(scene: Scene) -> None:
     """A finished session is removed after 1 s."""
     _judge(scene, rules.REMOVES, partial(World.repeats_the_end, is_late=True))
 
 
-@_timed(
-    1, "R3", 2, "Several files in a row: a name with a blank, and a name that exists", excused_by=()
-)
+@_timed(1, "R3", 2, "Several files in a row: a name with a blank, and a name that exists")
 def server_works_with_the_reference(scene: Scene) -> None:
     """After a file, and after an idle time, the server goes on serving. It replaces older files."""
     walk = timed_server_walk(scene, partial(World.serves_on, idles=scene.milestone != 2))

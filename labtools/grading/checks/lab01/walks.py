@@ -33,7 +33,7 @@ def server_walk(scene: Scene) -> Walk:
     """Try all that takes no waiting, on as few servers as their faults allow."""
     walk, habits, uploads = Walk(scene), scene.known(Habits), World.uploads
     if scene.milestone == 1:
-        return _server_leg(walk, [World.opens])
+        return _server_leg(walk, [lambda world: [receiver_model.Send(world.file(), 0, 0)]])
     if not habits.acks_a_file:
         return _server_leg(_server_leg(walk, [uploads]), [partial(uploads, size=0)])
     _server_leg(walk, [uploads, uploads, World.take_turns])
@@ -94,8 +94,10 @@ def client_walk(scene: Scene) -> Walk:
     return walk
 
 
-def declare(points: int, requirement: str, milestone: int, name: str, **more: Any) -> Any:
-    return check(points=points, requirement=requirement, milestone=milestone, name=name, **more)
+def declare(points: int, label: str, milestone: int, name: str, *excuses: str, **more: Any) -> Any:
+    """Return `check` for a requirement; the checks that may excuse it follow its name."""
+    more |= {"requirement": label, "milestone": milestone, "excused_by": excuses}
+    return check(points=points, name=name, **more)
 
 
 def judge(walk: Walk, *which: Rule, after: Iterable[Rule] = ()) -> None:

@@ -1,5 +1,7 @@
 """Lab 1: states, and steps with their answers, in the words of a report."""
 
+from typing import Any
+
 from labtools.author import Wording
 from labtools.grading.checks.lab01 import receiver_model as receiver
 from labtools.grading.checks.lab01 import sender_model as sender
@@ -8,16 +10,11 @@ from labtools.grading.checks.lab01.protocol import show
 
 class ReceiverWording(Wording):
     def describe(self, state: receiver.State) -> str:
-        said = [
-            f"the session of {file.name} "
-            + ("is finished" if it.is_finished else f"awaits number {file.seqno0 + it.awaited}")
-            for file, it in state.sessions.items()
-        ]
-        return ", and ".join(said[-3:]) or "the server has no session"
+        begun = [(file, it) for file, it in state.sessions.items() if not it.is_finished]
+        said = (f"number {file.seqno0 + it.awaited} of {file.name}" for file, it in begun)
+        return f"the server awaits {' and '.join(said) or 'no data'}"
 
-    def line(
-        self, step: receiver.Send | receiver.Look | receiver.Pause, seen: receiver.Seen
-    ) -> str:
+    def line(self, step: Any, seen: receiver.Seen) -> str:
         if isinstance(step, receiver.Pause):
             who = "only another client sends" if step.is_busy else "no client sends"
             return f"{who} for {step.seconds:g} s"
@@ -35,4 +32,4 @@ class SenderWording(Wording):
         return f"the client {has}; its file has {len(state.data)} bytes"
 
     def line(self, step: sender.Step, seen: sender.Seen) -> str:
-        return f"{step.kind.format(step.number)} -> {sender.answer(seen)}"
+        return f"{step.kind.format(show(seen.ack))} -> {sender.answer(seen)}"
