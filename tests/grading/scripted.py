@@ -30,6 +30,11 @@ class ScriptedMachine:
         pass
 
     def run(self, job, rank, alone, owner):
+        if job.batch and job.test not in self.outcomes:  # Its checks are scripted one by one.
+            jobs = [replace(job, test=name, batch=[]) for name in job.batch]
+            return Outcome(
+                "passed", batch={it.test: self.run(it, rank, alone, owner) for it in jobs}
+            )
         self.jobs[job.test].append(job)
         self.alone[job.test].append(alone)
         left = self.outcomes[job.test]
