@@ -80,7 +80,7 @@ def test_an_unclear_map_is_refused_with_the_cause(file, content, complaint):
 def test_every_form_of_a_rubric_gives_the_same(file, text):
     for encoding in ENCODINGS:
         (test,) = submissions.read_rubric(file(text.encode(encoding)))
-        assert test == type(test)(**ROW, milestone=test.milestone)
+        assert test == type(test)(**ROW, milestone=test.milestone, outcome=test.outcome)
 
 
 def test_a_row_with_only_points_has_the_words_of_the_default_rubric(file):

@@ -37,19 +37,19 @@ def _waits(scene: Scene, *plans: sender_world.Plan) -> Walk:
     return walk
 
 
-@_walked(3, "R10", 4, "The client begins with a start message of name and size")
+@_walked(3, "R10", 4, "The client begins with a start message of name and size", outcome="")
 def client_sends_start(scene: Scene) -> None:
     """The client begins with s | seqno0 | filename | total_size; filename is its last argument."""
     judge(scene.once(client_walk), rules.BEGINS, rules.ANNOUNCES)
 
 
-@_walked(5, "R11", 5, "The client sends the whole file, numbered one by one")
+@_walked(5, "R11", 5, "The client sends the whole file, numbered one by one", outcome="")
 def client_sends_file(scene: Scene) -> None:
     """The client sends the whole file, in data messages numbered from seqno0 + 1."""
     judge(scene.once(client_walk), rules.SENDS_ON, rules.IN_ORDER, rules.INTACT)
 
 
-@_walked(2, "R11", 5, "The client sends tiny, binary and large files")
+@_walked(2, "R11", 5, "The client sends tiny, binary and large files", outcome=rules.CORRUPT)
 def client_sends_any_file(scene: Scene) -> None:
     """The client sends the whole file, whatever its bytes and size."""
     seen = "it takes pictures only"
@@ -105,7 +105,9 @@ def client_gives_up_in_the_middle(scene: Scene) -> None:
     judge(walk, rules.GIVES_UP, after=_BEFORE_RETRIES)
 
 
-@_walked(1, "R11", 5, "The client completes a transfer to the grader's server, and ends")
+@_walked(
+    1, "R11", 5, "The client completes a transfer to the grader's server, and ends", outcome=""
+)
 def client_works_with_the_reference(scene: Scene) -> None:
     """The client takes the task's acks, and ends after the last one."""
     is_right = scene.known(Habits).client_steps == Habits.client_steps

@@ -31,14 +31,16 @@ def _check_form(scene: Scene, number: int, expected: str) -> None:
         require(is_right, expected, f"`{show(ack[0])}`", certain=True)
 
 
-@_walked(4, "R1", 1, "A start message is acknowledged with the next number and a buf_size")
+@_walked(
+    4, "R1", 1, "A start message is acknowledged with the next number and a buf_size", outcome=""
+)
 def start_is_acked(scene: Scene) -> None:
     """The server answers a start message with a | seqno0 + 1 | buf_size."""
     _check_form(scene, 0, "`a | 1 | buf_size` for a start message with the seqno0 0")
     judge(scene.once(server_walk), rules.ACKS_START)
 
 
-@_walked(4, "R2", 2, "A data message is acknowledged with the next number")
+@_walked(4, "R2", 2, "A data message is acknowledged with the next number", outcome="")
 def data_is_acked(scene: Scene) -> None:
     """The server answers the data message that it awaits with a | next_seqno."""
     _check_form(scene, 1, "`a | 2` for the data message with the seqno 1")
