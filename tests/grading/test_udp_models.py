@@ -1,5 +1,7 @@
 """The models and worlds of lab 1, against the plain programs in memory."""
 
+from collections import Counter
+
 import pytest
 
 from labtools.author import Failed, Rule, Unobservable, Unsafe, Wrong
@@ -14,15 +16,16 @@ NEED_PROCESSES = "command_lines", "own_programs_survive_a_bad_network"
 
 
 def verdicts(seed, *edits, role="server"):
-    """Return the checks of a program that fail without a possible excuse, and the scene."""
-    scene, failed = scene_with(seed, *edits, role=role), {}
+    """Return the checks of a program that fail without an excuse, and the rules' counts."""
+    scene, failed, counts = scene_with(seed, *edits, role=role), {}, Counter()
     for name, check in CHECKS.items():
         if name.startswith("client_") == (role == "client") and name not in NEED_PROCESSES:
             try:
                 check.function(scene)
             except Failed as failure:
                 failed[name] = failure
-    return {name: it for name, it in failed.items() if not is_excused(name, failed)}, scene
+            counts, scene.counts = counts + scene.counts, Counter()
+    return {name: it for name, it in failed.items() if not is_excused(name, failed)}, counts
 
 
 def is_excused(name, failed):
@@ -36,7 +39,7 @@ def test_the_right_programs_keep_every_rule_and_each_is_tried(seed):
     assert not of_server and not of_client
     every = {rule for rule in vars(rules).values() if isinstance(rule, Rule)}
     # The rule of pauses is tried by each play that has one, but no check has it as its own.
-    assert {rule for rule in every if not (one.counts + two.counts)[rule.sentence]} == {rules.STAYS}
+    assert {rule for rule in every if not (one + two)[rule.sentence]} == {rules.STAYS}
 
 
 AWAITED = "int(seqno) == session.next_seqno"
@@ -108,6 +111,7 @@ def test_a_bug_of_the_server_costs_the_check_of_its_rule_alone(old, new, check, 
         ("TIMEOUT = 0.5", "TIMEOUT = 1.0", "client_waits_half_a_second", False),
         ("RETRIES = 5", "RETRIES = 0", "client_repeats_what_is_not_acked", False),
         ("RETRIES = 5", "RETRIES = 6", "client_gives_up", False),
+        ('sys.exit("The server does not answer")', "", "client_gives_up_in_the_middle", False),
     ],
 )
 def test_a_bug_of_the_client_costs_the_check_of_its_rule_alone(old, new, check, is_harmful):
