@@ -85,8 +85,8 @@ class Target:
         idle = self._habits.save_time if is_due else 0
         if wait(self.saved, self._server, idle=idle) and self._habits.saved_as in ("", "{}.txt"):
             wait(lambda: self.name in (path.name for path in self.saved()), timeout=0.3)
-        path = self._path() if is_due and not self.saved() else None
-        is_final = bool(path and self._is_done_with(path))
+        path = None if self.saved() else self._path()
+        is_final = bool(is_due and path and self._is_done_with(path))
         found, names = _read(path), tuple(each.name.strip() for each in self.saved())
         left = tuple(each.name for each in self.namesakes() if _read(each, 1))
         return Disk(names, left, found, self._older, is_final)

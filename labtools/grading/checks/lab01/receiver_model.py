@@ -18,6 +18,7 @@ from labtools.grading.checks.lab01.protocol import ABANDON_AFTER, KEEP_FINISHED,
 SWEEP_TIME = 1.3  # s by which a server may be late: many look for old sessions once a second
 LARGE = 350_000  # bytes
 _AGAIN = {False: rules.START_AGAIN, True: rules.DATA_AGAIN}  # by whether it is a data message
+_DUPLICATES = {*_AGAIN.values(), rules.LATE}
 
 
 @dataclass(eq=False)
@@ -212,12 +213,13 @@ def _send(state: State, step: Send, seen: Seen, case: Case) -> State:
         expected = f"an ack with next_seqno {file.seqno0 + seen.number + 1} to {shown}"
         # A client can do without the ack to a late duplicate, but not without any other.
         is_needed = not old.is_finished and (seen.number == awaited - 1 or seen.has_ended)
-        after_duplicates = {*_AGAIN.values(), rules.LATE} & {*new.marks}
-        if is_needed and after_duplicates and seen.passed_after < ABANDON_AFTER:
+        if is_needed and _DUPLICATES & {*new.marks} and seen.passed_after < ABANDON_AFTER:
             said = f"{answer(seen)}; 5 retries get no ack either, well within the session's 3 s"
             raise Wrong(case, expected, said, harm=rules.STALLED)
         certain = seen.has_ended or bool(seen.reply and not old.awaited)
-        raise Wrong(case, expected, answer(seen), certain, then=None if is_needed else then)
+        if is_needed and then:  # It may have saved a wrong file early, so the play looks for that.
+            then = state.having(file, replace(new, awaited=new.count, is_suspect=True))
+        raise Wrong(case, expected, answer(seen), certain, then=then if old.awaited else None)
     if awaited == old.awaited == 1 and not step.first and old.buf_size and not seen.buf_size:
         raise Wrong(case, "the buf_size in this ack too", answer(seen))
     return state.having(file, new)

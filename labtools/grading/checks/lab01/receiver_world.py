@@ -41,10 +41,9 @@ class World:
         yield Send(file, 0, 0)
         while (session := self.state.sessions.get(file)) and not session.is_finished:
             awaited, last = session.awaited, session.count - 1
-            others = [n for n in self.random.choice(faults)(awaited) if n <= last] if faults else []
+            others = [k for k in self.random.choice(faults)(awaited) if k <= last] if faults else []
             if others and not session.is_suspect:
-                other = self.random.choice(others)
-                yield Send(file, other, other, 0.03 if other > awaited else 0.0)
+                yield Send(file, n := self.random.choice(others), n, 0.03 if n > awaited else 0.0)
             # A few dozen faults say as much as thousands, if a small buf_size makes many pieces.
             yield Send(file, awaited, min(awaited + last // 20, last) if faults or turns else last)
             if self.state.sessions[file].awaited == awaited:
@@ -59,8 +58,7 @@ class World:
         yield from self._look(file)
 
     def stranger_comes(self) -> Steps:
-        number = self.random.randint(1, 3)
-        yield Send(self.file(), number, number, 0.1)
+        yield Send(self.file(), number := self.random.randint(1, 3), number, 0.1)
         yield from self.uploads()
 
     def _at_once(self, files: list[File], *faults: _Fault) -> Steps:
