@@ -162,3 +162,10 @@ def test_only_a_later_answer_within_the_session_proves_a_stall(number, passed_af
 def test_a_session_that_a_busy_grader_has_let_run_out_accuses_no_server():
     with pytest.raises(Unobservable):
         wrong_after(Session(5, 1024, awaited=3), Send(FILE, 3, 3), Seen(3, sent_after=3.2))
+
+
+def test_an_end_while_older_sessions_run_out_is_not_blamed_on_the_step():
+    older = {File(name, b""): Session(1, 1024, awaited=1) for name in "bc"}
+    state = receiver_model.State(sessions=older)
+    with pytest.raises(Unobservable):
+        Receiver().after(state, Send(FILE, 0, 0), Seen(has_ended=True))

@@ -123,8 +123,7 @@ def _transfer(scene: Scene) -> None:
 
 def learn_server(scene: Scene) -> None:
     """Send a file with each delimiter, and keep the one with which the server gets further."""
-    habits = scene.known(Habits)
-    before, tries = replace(habits), []
+    before, tries = replace(habits := scene.known(Habits)), []
     for delimiter in " | ", "|":
         vars(habits).update(vars(before), dialect=Dialect(delimiter))
         if not attempt(scene, _transfer):

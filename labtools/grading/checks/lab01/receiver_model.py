@@ -172,6 +172,9 @@ class Receiver:
             older = state.sessions.items()
             sessions = {file: replace(it, silence=it.silence + step.seconds) for file, it in older}
             return replace(state, sessions=sessions)
+        finished = sum(each.is_finished for each in state.sessions.values())
+        if seen.has_ended and finished > 1 and rules.GOES_ON not in _marks(state, step):
+            raise Unobservable("the removal of an older session may have ended it; try a new one")
         session = state.sessions.get(step.file)
         if not session and (isinstance(step, Look) or (step.first and not step.listens)):
             return state  # Shrinking has left out its start message, and so the whole upload.

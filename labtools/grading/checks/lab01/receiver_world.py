@@ -50,8 +50,7 @@ class World:
                 return
 
     def _look(self, *files: File) -> Steps:
-        sessions = self.state.sessions
-        return (Look(file) for file in files if file in sessions and sessions[file].is_finished)
+        return (Look(f) for f, it in self.state.sessions.items() if f in files and it.is_finished)
 
     def uploads(self, fault: _Fault | None = None, **traits: Any) -> Steps:
         yield from self._transfer(file := self.file(**traits), *filter(None, [fault]), turns=False)

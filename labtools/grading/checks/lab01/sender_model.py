@@ -110,9 +110,8 @@ def _begin(state: State, step: Step, seen: Seen, case: Case) -> State:
     """R10."""
     if not (start := seen.messages and START.fullmatch(seen.messages[0])):
         raise _missing(case, "a start message `s | seqno0 | filename | total_size`", seen)
-    size = size_of(state, start[0])
     fields = [field.strip() for field in start[2].decode("latin-1").split("|")]
-    wanted = [state.name or fields[0], str(size)]
+    wanted = [state.name or fields[0], str(size := size_of(state, start[0]))]
     if fields != wanted and rules.ANNOUNCES not in state.ignored:
         case = case if state.marks else Case(rules.ANNOUNCES)
         raise Wrong(case, " | ".join(["s", "seqno0", *wanted]), answer(seen))

@@ -18,7 +18,7 @@ def _judge(scene: Scene, rule: Rule, play: Play, like: str = "") -> None:
     walk = timed_server_walk(scene, play)
     if end := walk.broken.get(rules.STAYS):
         # An exception in a pause comes from the removal of sessions.
-        raise as_effect(end, _ABANDONS if "Traceback" in end.seen else GOES_ON)
+        raise as_effect(end, _ABANDONS if "had an exception" in end.seen else GOES_ON)
     if like and rule in walk.broken:
         raise as_effect(walk.broken[rule], like)
     judge(walk, rule)

@@ -41,7 +41,7 @@ def server_walk(scene: Scene) -> Walk:
     plays: list[Play] = [partial(uploads, size=n) for n in (0, 1, receiver_model.LARGE)]
     plays += [partial(uploads, seqno0=10**k - scene.random.randint(1, 4)) for k in (1, 2, 5)]
     plays += [partial(uploads, data=binary(scene)), partial(uploads, size=full, fills=True)]
-    plays += [partial(uploads, fault=fault) for fault in FAULTS.values()]
+    plays += [World.take_turns, *(partial(uploads, fault=fault) for fault in FAULTS.values())]
     plays += [World.stranger_comes, *[World.anything] * (1 if habits.is_slow else 4)]
     is_spent = rules.GOES_ON in walk.broken or rules.SEVERAL in walk.broken
     for leg in [[play] for play in plays] if is_spent else [plays]:
@@ -74,9 +74,9 @@ def client_leg(walk: Walk, plan: sender_world.Plan, finishes: bool = True, **fil
 
 def client_walk(scene: Scene) -> Walk:
     """Try all that takes no timeout of the client."""
-    walk = client_leg(Walk(scene), {}, finishes=scene.milestone != 4)
     if scene.milestone == 4:
-        return walk
+        return client_leg(Walk(scene), {}, finishes=False)
+    walk = client_leg(Walk(scene), {})
     # A client that does not wait for acks would seem to take an old one too.
     if rules.WAITS not in client_leg(walk, sender_world.HELD_ACKS).broken:
         client_leg(walk, sender_world.OLD_ACKS)
