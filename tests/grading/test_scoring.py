@@ -113,6 +113,15 @@ def test_only_a_rubric_that_names_a_cap_has_one(tmp_path):
         assert read_rubric(tmp_path / "r.csv") == [replace(capping, points=5, cap=cap)]
 
 
+def test_a_row_that_says_nothing_of_harm_has_the_cap_that_the_rubric_gives_its_harm(tmp_path):
+    first, *others = (it for it in read_rubric(DEFAULT_RUBRIC) if it.outcome == "a corrupt file")
+    rows = [{"lab": 1, "test": test.test, "points": 5} for test in (first, *others[:2])]
+    rows[0] |= {"outcome": first.outcome, "cap": 50}
+    rows[2] |= {"outcome": first.outcome}
+    (tmp_path / "r.json").write_text(json.dumps(rows))
+    assert [test.cap for test in read_rubric(tmp_path / "r.json")] == [50, 50, None]
+
+
 @pytest.mark.parametrize("more, complaint", [([{}], "twice"), ([{"cap": 120}], "0 to 100")])
 def test_a_mistake_in_a_rubric_is_named(tmp_path, more, complaint):
     first = {"lab": 1, "test": "file_is_saved", "points": 1}

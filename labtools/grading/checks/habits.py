@@ -196,7 +196,7 @@ def changed_copy(scene: Scene, numbers: dict[int, int]) -> Path:
     if not numbers:
         return scene.folder
     scene.note_step(f"in a copy of the source, replace {[*numbers]} by {[*numbers.values()]}")
-    folder = scene.copy_folder(f"copy{len(scene.programs)}")
+    folder = scene.copy_folder(f"changed{len(list(scene.sandbox.home.glob('changed*')))}")
     pattern = re.compile(rb"\b(?:%b)\b" % b"|".join(b"%d" % number for number in numbers))
     for path in sources(folder):
         path.write_bytes(pattern.sub(lambda old: b"%d" % numbers[int(old[0])], path.read_bytes()))

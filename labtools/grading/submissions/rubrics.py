@@ -23,13 +23,15 @@ YES, NO = ("true", "yes", "1"), ("false", "no", "0")
 def read_rubric(path: Path) -> list[Test]:
     """Return the tests in a file, or in a folder of JSON files; raise Unusable for a mistake.
 
-    A row that has no name, sentence or milestone gets that of its check, but never its cap. Rows of
-    a teacher's lab that this run does not know are left out.
+    A row that has no name, sentence or milestone gets that of its check, but a cap only from the
+    rubric. Rows of a teacher's lab that this run does not know are left out.
     """
     default = {(test.lab, test.test): test for lab in known.every() for test in lab.rubric()}
     if path == DEFAULT_RUBRIC and not path.exists():
         return list(default.values())
     tests: dict[tuple[LabId, str], Test] = {}
+    silent = []  # rows that say nothing of harm
+    caps: dict[tuple[LabId, str], float | None] = {}  # by lab and stated outcome
     for place, row in _all_rows(path):
         with tables.located(place):
             lab, name = key = _key(row)
@@ -37,10 +39,17 @@ def read_rubric(path: Path) -> list[Test]:
                 raise ValueError(f"lab {label(lab)} has the test {name!r} twice")
             if key in default:
                 tests[key] = _parse(row, default[key])
+                if "outcome" in row:
+                    caps.setdefault((lab, row["outcome"]), tests[key].cap)
+                elif "cap" not in row:
+                    silent.append(tests[key])
             elif any(lab == other for other, _ in default):
                 raise ValueError(f"lab {label(lab)} has no test {name!r}")
     if not tests:
         raise Unusable(f"the rubric {path} has no tests")
+    # A check may show a harm today that only other checks showed when the rubric was written.
+    for test in silent:
+        test.cap = caps.get((test.lab, test.outcome))
     return list(tests.values())
 
 
