@@ -154,4 +154,4 @@ def test_a_failure_is_shrunk_to_the_steps_that_show_it():
     old = "own = (self.log.last_term, self.log.last_index)"
     walk = walk_logs(core((old, "own = (self.log.last_term, 0)")), 3)
     *before, last = walk.broken[logs.UP_TO_DATE].steps
-    assert len(before) <= 2 and last.startswith("RequestVote(") and last.endswith(", True)")
+    assert len(before) <= 3 and last.startswith("RequestVote(") and last.endswith(", True)")

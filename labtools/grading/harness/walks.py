@@ -5,6 +5,7 @@ the program anew, and goes on without that kind of step. So a second bug is foun
 charged once.
 """
 
+import contextlib
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
@@ -116,7 +117,7 @@ class Walk:
                     if self._restarts > _MOST_RESTARTS or time.monotonic() > self._deadline:
                         return
                     ignored = left_out | self.avoided
-                    run = run or _Run(self, model, driver, new_world(ignored), ignored, wording)
+                    run = run or _Run(self, model, driver, new_world, ignored, wording)
                     known = len(self.avoided) + len(self._doubted)
                     if run.play(play):
                         break
@@ -141,13 +142,18 @@ class _Run:
         walk: Walk,
         model: Model,
         driver: Driver,
-        world: World,
+        new_world: Callable[[frozenset[Case | Rule]], World],
         ignored: frozenset[Case | Rule],
         wording: Wording | None,
     ) -> None:
         self._wording, self._step_time = wording or Wording(), 0.0
-        self._walk, self._model, self._driver, self._world = walk, model, driver, world
-        self._ignored, self._first = ignored, world.state
+        self._walk, self._model, self._driver = walk, model, driver
+        self._new_world, self._ignored = new_world, ignored
+        self._begin()
+
+    def _begin(self) -> None:
+        self._world = self._new_world(self._ignored)
+        self._first = self._world.state
         self._history: _History = []
         self._start()
 
@@ -163,11 +169,11 @@ class _Run:
 
     def play(self, play: _Play) -> bool:
         """Take the steps of a play; return whether the program can go on with the next."""
-        steps = iter(play(self._world))
+        steps, is_first = iter(play(self._world)), not self._history
         try:
             if not (found := self._take(steps)):
                 return True
-            self._charge(self._with_harm(found, steps))
+            self._charge(self._with_harm(found, steps), None if is_first else play)
         except Unobservable:
             self._walk._doubted.add(play)
         return False
@@ -217,7 +223,7 @@ class _Run:
             self._walk.tried = tried
         return _joined(found, later) if later else found
 
-    def _charge(self, found: _Found) -> None:
+    def _charge(self, found: _Found, play: _Play | None) -> None:
         """Report a failure and avoid its case, unless that is known, or the failure is in doubt."""
         walk, wrong = self._walk, found.wrong
         assert wrong.case
@@ -233,7 +239,7 @@ class _Run:
             is_repeated = True  # If it is in doubt, the engine tries the whole check again.
         elif is_repeated:
             failure.certain = not failure.may_be_late
-        elif shortest := self._shrunk(found):
+        elif shortest := self._shrunk(found, play):
             (found, failure), is_repeated = shortest, True
         if not (wrong.certain or is_repeated or wrong.case in walk._doubted):
             walk._doubted.add(wrong.case)
@@ -243,15 +249,23 @@ class _Run:
         walk.avoided.add(case)
         walk.broken[case.rule] = max(walk.broken.get(case.rule, failure), failure, key=_gravity)
 
-    def _shrunk(self, found: _Found) -> tuple[_Found, Failed] | None:
-        """Return the shortest replay in which the program has failed in the same way, if any."""
+    def _shrunk(self, found: _Found, play: _Play | None) -> tuple[_Found, Failed] | None:
+        """Return the shortest replay in which the program has failed in the same way, if any.
+
+        Args:
+            play: in which it has failed, if others came before. It is first tried by itself.
+        """
         repeats: list[tuple[_Found, Failed]] = []
+        if play and len(found.history) > _SHOWN and (alone := self._alone(play, found)):
+            repeats.append((found := alone, self._failure(alone)))
 
         def on_paper(history: _History) -> str | None:
-            """Return the state in which these recorded answers end in the same failure, if so."""
+            """Return the state and the blame, if these recorded answers end in the same failure."""
             again = self._judge(iter(history))
             is_same = again and again.is_like(found) and len(again.history) == len(history)
-            return self._wording.describe(again.state) if again and is_same else None
+            if not again or not is_same:
+                return None
+            return f"{self._wording.describe(again.state)} {again.wrong.case}"
 
         def for_real(history: _History) -> _History | None:
             self._start()
@@ -266,8 +280,8 @@ class _Run:
 
         # Starts are dear, and a report explains only the first few failures.
         deadline = time.monotonic() + _SHRINK_TIME / (1 + len(self._walk.broken))
-        shortest = shrink(found.history, on_paper, for_real, deadline)
-        if not shortest:
+        shortest = shrink(found.history, on_paper, for_real, deadline) or found.history
+        if not repeats:
             return None
         # A miss that comes again on an idle machine needs no further try of the whole check.
         while not is_beyond_doubt() and len(repeats) < _MOST_REPEATS and for_real(shortest):
@@ -275,6 +289,19 @@ class _Run:
         again, failure = min(repeats, key=lambda it: len(it[0].history))
         failure.certain = is_beyond_doubt()
         return again, failure
+
+    def _alone(self, play: _Play, found: _Found) -> _Found | None:
+        """Return the same failure in a new program that has taken only this play, if it comes."""
+        first = self._first
+        self._begin()
+        steps = iter(play(self._world))
+        with contextlib.suppress(Unobservable):
+            if (again := self._take(steps)) and (again := self._with_harm(again, steps)).is_like(
+                found
+            ):
+                return again
+        self._first = first
+        return None
 
     def _judge(self, history: Iterator[tuple[Any, Any]]) -> _Found | None:
         """Return the first failure in a history, with the harm that its later steps show."""

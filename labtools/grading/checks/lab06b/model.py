@@ -219,6 +219,8 @@ class Replication(Elections):
             why = f"no majority has an entry of term {state.term}, so another leader can replace it"
         elif len(have | state.holders(index, state.earlier)) >= state.majority:
             case = Case(rules.OWN_TERM, "reply")
+            why = f"only {len(have)} of {state.size} servers have it; replies of an earlier term"
+            why += " were about other entries"
         elif len(have | state.heard) >= state.majority:
             case = Case(rules.OWN_REQUEST)
         else:

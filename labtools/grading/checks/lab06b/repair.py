@@ -69,7 +69,7 @@ def repeated_request_deletes_nothing(scene: Scene) -> None:
     points=5,
     requirement="R9",
     milestone=3,
-    name="A deposed leader drops its uncommitted entry",
+    name="Conflicting entries are replaced",
     outcome=LOSS,
     batch="walk",
     excused_by=[*_COMMITS_EARLY, "followers_apply_in_order", repeated_request_deletes_nothing],

@@ -11,7 +11,7 @@ from labtools.grading.checks.lab06b.walks import judge
     points=8,
     requirement="R4",
     milestone=2,
-    name="Two servers of four commit nothing",
+    name="Nothing is committed without a majority",
     outcome=LOSS,
     batch="walk",
 )
