@@ -81,7 +81,11 @@ class Wording:
 
 
 class Driver(Protocol):
-    """The program under test."""
+    """The program under test.
+
+    The walk stops all programs before each start. A driver with `keeps_programs = True` decides
+    that itself, so that its runs can share programs that are slow to start.
+    """
 
     def start(self, state: Any) -> None:
         """Start it for this first state, in place of the one that runs."""

@@ -159,7 +159,8 @@ class _Run:
 
     def _start(self) -> None:
         scene = self._walk.scene
-        scene.stop_programs()
+        if not getattr(self._driver, "keeps_programs", False):
+            scene.stop_programs()
         scene.trace.clear()
         self._driver.start(self._first)
         self._walk._delays.restart(self._pids())
