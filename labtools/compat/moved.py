@@ -44,14 +44,21 @@ _MOVED = {
     " grading.checks.lab04.watched_client",
     "grading.checks.lab05": "grading.checks.lab05.commands grading.checks.lab05.fingers"
     " grading.checks.lab05.keys grading.checks.lab05.handoffs",
+    "grading.checks.lab05.invariants": "compat.chord.invariants",
+    "grading.checks.lab05.keys": "require_one_dictionary=compat.chord.invariants"
+    ":require_one_dictionary",
+    "grading.checks.lab05.members": "compat.chord.members grading.checks.lab05.cluster",
+    "grading.checks.lab05.records": "compat.chord.records",
+    "grading.checks.lab05.ring": "compat.chord.ring",
+    "grading.checks.lab05.routes": "compat.chord.routes",
     "grading.checks.lab05_client": "grading.checks.lab05.client grading.checks.lab05.answers"
     " grading.checks.lab05.programs RPCS=grading.checks.lab05.client:_RPCS",
     "grading.checks.lab05_registry": "grading.checks.lab05.registry"
     " EXAMPLE_IDS=grading.checks.lab05.registry:_EXAMPLE_IDS",
     "grading.checks.lab05_ring": "grading.checks.lab05.ring grading.checks.lab05.members"
     " grading.checks.lab05.programs compat.retired"
-    " JOIN_TIME=grading.checks.lab05.members:_JOIN_TIME"
-    " POLL_TIME=grading.checks.lab05.members:_POLL_TIME",
+    " JOIN_TIME=grading.checks.lab05.cluster:_JOIN_TIME"
+    " POLL_TIME=grading.checks.lab05.cluster:_POLL_TIME",
     "grading.checks.lab06": "grading.checks.lab06.follower grading.checks.lab06.candidate"
     " grading.checks.lab06.leader grading.checks.lab06.elections grading.checks.lab06.asking"
     " grading.checks.lab06.commands",

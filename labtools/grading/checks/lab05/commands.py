@@ -15,8 +15,8 @@ from labtools.grading.checks.lab05.answers import (
     verdict,
 )
 from labtools.grading.checks.lab05.client import Client
+from labtools.grading.checks.lab05.cluster import Cluster
 from labtools.grading.checks.lab05.programs import QUOTES, REGISTRY, Habits
-from labtools.grading.checks.lab05.ring import Ring
 
 
 @check(
@@ -30,7 +30,7 @@ def command_lines_are_as_assigned(scene: Scene) -> None:
     known = scene.known(CommandLines)
     known.forms = {role: it for role, it in known.forms.items() if it in REGISTRY.forms[:2]}
     known.fixed = {}
-    Ring(scene, 0).join()
+    Cluster(scene, 0).join()
 
 
 @check(
@@ -44,7 +44,7 @@ def client_tells_registry_from_node(scene: Scene) -> None:
     on.
     """
     scene.known(Habits).separator = ":"
-    ring = Ring(scene, 0)
+    ring = Cluster(scene, 0)
     ring.join()
     client = Client(scene)
     program = client.program
@@ -73,7 +73,7 @@ def client_tells_registry_from_node(scene: Scene) -> None:
 )
 def client_lists_nodes_and_quits(scene: Scene) -> None:
     """get_info prints id and address of each node in the reply; quit ends the client."""
-    ring = Ring(scene, 2)
+    ring = Cluster(scene, 2)
     for relay in (ring.front, ring.nodes[1].front):
         result = ring.client.type(relay, "get_info")
         ports = {node.port for node in ring.nodes if str(node.port) in result.wire}
@@ -98,7 +98,7 @@ def client_lists_nodes_and_quits(scene: Scene) -> None:
 )
 def client_prints_the_results(scene: Scene) -> None:
     """Each command calls the connected node, and prints the owner's id or the failure."""
-    ring = Ring(scene, 1)
+    ring = Cluster(scene, 1)
     (owner,) = ring.nodes
     key = ring.key_at(owner.id)
     commands: dict[str, str] = {}  # by RPC
@@ -127,7 +127,7 @@ def _check_printed(result: Result, command: str, owner: int) -> None:
 @check(points=2, requirement="R12", milestone=3, name="A key and a text may have blanks")
 def key_and_text_may_have_blanks(scene: Scene) -> None:
     """The key of save stands in quotes; the rest of the line is the text, quotes included."""
-    ring = Ring(scene, 0)
+    ring = Cluster(scene, 0)
     client, relay = ring.client, ring.join().front
     client.quotes = client.quotes or QUOTES[0]
     left, right = client.quotes[0], client.quotes[1]

@@ -7,8 +7,8 @@ from labtools.author import Call, Failed, GrpcRelay, Scene
 from labtools.grading.checks.habits import attempt
 from labtools.grading.checks.lab05.answers import Result, has_key, peers_in, replied
 from labtools.grading.checks.lab05.client import Client, request_for
+from labtools.grading.checks.lab05.cluster import Cluster
 from labtools.grading.checks.lab05.programs import NODE, QUOTES, REGISTRY, Habits
-from labtools.grading.checks.lab05.ring import Ring
 
 _KEY, _TEXT = "probe", "sample"
 
@@ -17,7 +17,7 @@ def gate(scene: Scene) -> None:
     """The registry listens. All else that fails here costs only the checks that need it."""
     if not attempt(scene, _learn_all):  # most work needs no search
         return
-    if failed := REGISTRY.learn(scene, lambda scene: Ring(scene, 0)):
+    if failed := REGISTRY.learn(scene, lambda scene: Cluster(scene, 0)):
         raise failed
     if failed := NODE.learn(scene, _learn_all):
         scene.known(Habits).no_node = failed.expected, failed.seen
@@ -27,7 +27,7 @@ def _learn_all(scene: Scene) -> None:
     client = Client(scene)
     has_client = "client" in scene.scripts
     ring = scene.concurrently(lambda: _lone_node(scene), lambda: has_client and client.program)[0]
-    assert isinstance(ring, Ring)
+    assert isinstance(ring, Cluster)
     ring.client, habits = client, scene.known(Habits)
     if has_client:
         _learn_syntax(client, ring.nodes[0].front)
@@ -37,8 +37,8 @@ def _learn_all(scene: Scene) -> None:
     habits.wants_nodes = is_calling or not _takes_any_address(ring)
 
 
-def _lone_node(scene: Scene) -> Ring:
-    ring = Ring(scene, 0)
+def _lone_node(scene: Scene) -> Cluster:
+    ring = Cluster(scene, 0)
     ring.join()
     return ring
 
@@ -53,7 +53,7 @@ def _learn_syntax(client: Client, relay: GrpcRelay) -> None:
     habits.broken.add("save")
 
 
-def _ask(ring: Ring, relay: GrpcRelay, command: str, *values: str) -> Result:
+def _ask(ring: Cluster, relay: GrpcRelay, command: str, *values: str) -> Result:
     """Return the result of a command; an empty one if there is no way to give it."""
     try:
         return ring.client.ask(relay, command, *values)
@@ -67,7 +67,7 @@ def _is_plain(result: Result, *values: str) -> bool:
     return bool(call and call.replies and call.requests == [request_for(call.method, values)])
 
 
-def _learn_lists(ring: Ring) -> None:
+def _learn_lists(ring: Cluster) -> None:
     habits, (node,) = ring.scene.known(Habits), ring.nodes
     for name, relay in (("list", ring.front), ("get_info", node.front)):
         result = _ask(ring, relay, "get_info")
@@ -85,7 +85,7 @@ def _learn_lists(ring: Ring) -> None:
             habits.other_lists = [it for it in fields if getattr(reply, it) in ([], {})]
 
 
-def _learn_keys(ring: Ring) -> None:
+def _learn_keys(ring: Cluster) -> None:
     """Note each command whose reply says True in a field of its own."""
     habits, relay = ring.scene.known(Habits), ring.nodes[0].front
 
@@ -108,7 +108,7 @@ def _learn_keys(ring: Ring) -> None:
     learn("remove", _KEY)
 
 
-def _takes_any_address(ring: Ring) -> bool:
+def _takes_any_address(ring: Cluster) -> bool:
     try:
         call = ring.register(ring.spare_port())
     except Failed:

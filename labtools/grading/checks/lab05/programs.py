@@ -55,3 +55,8 @@ class Habits:
     broken: set[str] = field(default_factory=set)
     direct: dict[str, str] = field(default_factory=dict)
     other_lists: list[str] = field(default_factory=list)
+
+    @property
+    def read(self) -> str:
+        """The command that tells most about a key."""
+        return "get" if "get" in self.direct else "find"

@@ -5,14 +5,13 @@ import re
 
 from labtools.author import Scene, check, require
 from labtools.grading.checks.lab05.answers import is_refusal, replied
-from labtools.grading.checks.lab05.members import M
+from labtools.grading.checks.lab05.cluster import Cluster, M
 from labtools.grading.checks.lab05.programs import Habits
-from labtools.grading.checks.lab05.ring import Ring
 
 _EXAMPLE_IDS = [24, 26, 2, 16, 31, 25]
 
 
-def _populate(ring: Ring, count: int) -> dict[int, int]:
+def _populate(ring: Cluster, count: int) -> dict[int, int]:
     """Register addresses without nodes where that works: their faults then cost nothing here."""
     return ring.populate(count, ring.scene.known(Habits).wants_nodes)
 
@@ -20,7 +19,7 @@ def _populate(ring: Ring, count: int) -> dict[int, int]:
 @check(points=6, requirement="R4", milestone=1, name="The registry lists all nodes with their ids")
 def registry_lists_all_nodes(scene: Scene) -> None:
     """The registry knows every node's address, each under another id."""
-    ring = Ring(scene, 0, m=3)  # so few ids that the draws collide
+    ring = Cluster(scene, 0)
     ports = sorted(_populate(ring, 6))
     result = ring.client.ask(ring.front, "get_info")
     expected = f"a line `id: address` for each of the ports {ports}"
@@ -32,8 +31,13 @@ def registry_lists_all_nodes(scene: Scene) -> None:
 @check(points=3, requirement="R2", milestone=1, name="The six nodes get the ids of the example")
 def ids_are_those_of_the_example(scene: Scene) -> None:
     """Ids are drawn at random with seed 0, which gives 24, 26, 2, 16, 31 and 25 for m=5."""
-    ring = Ring(scene, 0)
+    ring = Cluster(scene, 0)
     ids = list(_populate(ring, 6).values())
+    # Only a ring that is filled shows the whole range of the draws, and draws that collide.
+    m = 2 if ring.nodes else scene.random.choice([2, 3, 4])
+    drawn = list(_populate(Cluster(scene, 0, m), 2**m).values())
+    expected = f"with m={m}, {2**m} nodes get the ids from 0 to {2**m - 1}, each once"
+    require(sorted(drawn) == list(range(2**m)), expected, drawn, certain=True)
     if ids != _EXAMPLE_IDS and ids in _other_draws():
         scene.remark(f"The ids {ids} come from seed 0, but not from random.randint.")
     else:
@@ -55,9 +59,9 @@ def _other_draws() -> list[list[int]]:
 @check(points=2, requirement="R3", milestone=1, name="A full ring admits no further node")
 def full_ring_takes_no_node(scene: Scene) -> None:
     """With 2^m nodes in the ring, register returns -1 and a reason."""
-    ring = Ring(scene, 0, m=1)
+    ring = Cluster(scene, 0, m=1)
     ids = sorted(_populate(ring, 2).values())
-    require(ids == [0, 1], "the ids 0 and 1 for m=1", ids, certain=True)
+    require(len(set(ids)) == 2, "two different ids for m=1", ids, certain=True)
     before, expected = ring.listed(), "register returns -1 and a reason: the ring is full"
     if ring.nodes:
         third = ring.start_node()
@@ -74,8 +78,10 @@ def full_ring_takes_no_node(scene: Scene) -> None:
 @check(points=1, requirement="R15", milestone=4, name="deregister refuses an unknown id")
 def unknown_id_is_not_deregistered(scene: Scene) -> None:
     """deregister returns False for an id that no node has."""
-    ring = Ring(scene, 0)
-    unknown = (min(_populate(ring, 1).values()) + 1) % 2**M
-    result = ring.deregister(unknown)
-    seen = (result.call and result.call.error) or result.wire or "an empty reply"
-    require(result.success is False, f"deregister({unknown}) returns False", seen)
+    ring = Cluster(scene, 0)
+    (known,) = _populate(ring, 1).values()
+    for node_id in ((known + 1) % 2**M, *([] if ring.nodes else [known])):
+        result, wanted = ring.deregister(node_id), node_id == known
+        seen = (result.call and result.call.error) or result.wire or "an empty reply"
+        is_right = (result.flag is not False) if wanted else (result.success is False)
+        require(is_right, f"deregister({node_id}) returns {wanted}", seen)

@@ -8,8 +8,8 @@ import math
 from collections.abc import Iterator
 
 from labtools.author import Call, History, Unsafe
+from labtools.compat.chord.records import Change, Layout, Operation
 from labtools.grading.checks.lab05.answers import ports_in
-from labtools.grading.checks.lab05.records import Change, Layout, Operation
 
 # A node may take a slow peer for dead, and go round it for a while. These times can only acquit.
 _SLOW, _AVOIDED = 0.25, 1.0  # s

@@ -1,7 +1,7 @@
 """A registry and its nodes: start them, let them join and leave, and wait until all know."""
 
+import contextlib
 import time
-from collections.abc import Iterator
 from dataclasses import dataclass
 
 from labtools.author import (
@@ -15,13 +15,14 @@ from labtools.author import (
     require,
     wait,
 )
-from labtools.grading.checks.lab05.answers import Result, ids_in, ports_in, replied, text_of
+from labtools.grading.checks.lab05.answers import Result, ids_in, ports_in, replied
 from labtools.grading.checks.lab05.client import Client, call_past
 from labtools.grading.checks.lab05.links import Links
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY, Habits
-from labtools.grading.checks.lab05.records import Change, Layout
+from labtools.grading.checks.lab05.topology import Topology
 
 M = 5
+_LETTERS = "bcdfghjklmnpqrstvwxyzBCDFGHJKLMNPQRSTVWXYZ"  # They make no word of an answer.
 _JOIN_TIME = 3.0  # s for a node that listens to be in the ring
 _POLL_TIME = 11.0  # s; some ask for their finger table every 10 s
 _ROUND_TIME = 2.5  # s in which a node that keeps to the task asks at least once
@@ -58,7 +59,7 @@ class Node:
         )
 
 
-class Members:
+class Cluster:
     """A registry and `count` nodes that know of each other."""
 
     def __init__(self, scene: Scene, count: int, m: int = M, port: int = 0) -> None:
@@ -81,9 +82,19 @@ class Members:
                 self.settle()
 
     @property
-    def layout(self) -> Layout:
-        lanes = {node.lane: node.id for node in self.nodes}
-        return Layout(self.m, lanes, {node.port: node.id for node in self.nodes})
+    def topology(self) -> Topology:
+        return Topology(self.m, tuple(node.id for node in self.nodes))
+
+    def node(self, node_id: int) -> Node:
+        return next(node for node in self.nodes if node.id == node_id)
+
+    def word(self) -> str:
+        return "".join(self.scene.random.choices(_LETTERS, k=8))
+
+    def key_at(self, k: int) -> str:
+        """Return a random key with this id."""
+        ring = self.topology
+        return next(key for key in iter(self.word, None) if ring.key_id(key) == k)
 
     def spare_port(self) -> int:
         return self.scene.new_port()
@@ -170,7 +181,7 @@ class Members:
             self.scene.trace.rename(node.lane, f"node {node.id}")
         self._changed = time.perf_counter()
 
-    def grow(self) -> Node:
+    def grow(self, sure: bool = True) -> Node:
         """Add a node to a ring that has keys, and wait until all know of it.
 
         A successor that hears of the new node from the registry first may hand over the wrong arc.
@@ -194,9 +205,9 @@ class Members:
         held.lift()
         self.admit(node)
         self.learn()
-        self.settle(sure=True)
+        self.settle(sure=sure)
         self.is_orderly &= bool(is_first or not own_calls())
-        self._record(node, began, is_join=True)
+        self._end_change(node, began, is_join=True)
         return node
 
     def leave(self, node: Node) -> None:
@@ -206,30 +217,26 @@ class Members:
         self.is_orderly &= node.program.ends(_POLL_TIME)  # some wait for the thread that polls
         self._changed = time.perf_counter()
 
-    def shrink(self, node: Node) -> None:
-        """Take a node out of a ring that has keys, if need be by force; wait until all know."""
-        began = time.perf_counter()
-        self.leave(node)
+    def drop(self, node: Node, began: float, sure: bool = True) -> str:
+        """Finish a leave, if need be by force, and wait until all know; return what was amiss."""
+        fault = f"it did not end\n{node.program.tail()}" if node.program.running else ""
         node.program.stop()
         if "list" not in self.scene.known(Habits).broken and node.port in self.listed():
-            self.deregister(node.id)
+            fault = fault or f"the registry still lists it\n{node.program.tail()}"
+            with contextlib.suppress(Failed):
+                self.deregister(node.id)
             self.is_orderly &= node.port not in self.listed()
             self._changed = time.perf_counter()
-        self.settle(sure=True)
-        self._record(node, began, is_join=False)
+        self.settle(sure=sure)
+        self._end_change(node, began, is_join=False)
+        return fault
 
-    def _record(self, node: Node, began: float, is_join: bool) -> None:
+    def _end_change(self, node: Node, began: float, is_join: bool) -> None:
         # A handoff that gets no reply counts as a crash, and a busy machine can be its cause.
         late = "DEADLINE_EXCEEDED", "CANCELLED", "UNAVAILABLE"
         calls = self.calls_between_nodes(began)
         calls = [call for call in calls if is_join or call.sender == node.lane]
         self.is_orderly &= not any(not call.done or call.error in late for call in calls)
-        change = Change(is_join, node.id, began, time.perf_counter(), sender=node.lane)
-        self.scene.record(change, f"{change}, and all nodes know")
-        if calls:  # the longest is most likely the handoff
-            change.events += max(
-                calls, key=lambda it: len(text_of(it.requests + it.replies))
-            ).events
 
     def calls_between_nodes(self, since: float) -> list[Call]:
         calls = self.scene.history.of(Call)
@@ -252,22 +259,9 @@ class Members:
         if not wait(have_asked, timeout=self._patience):
             self._patience = _ROUND_TIME  # they ask only when they need a table, or never
         # Nothing but its next poll shows that a node has read a reply.
-        wait(lambda: not nodes and self.is_steady(), timeout=_ROUND_TIME if sure else 0.1)
+        can_tell = sure and all(it.program.running and it.polls(since) for it in self.nodes)
+        wait(lambda: not nodes and self.is_steady(), timeout=self._patience if can_tell else 0.1)
 
     def is_steady(self) -> bool:
         """Tell whether it is proven that all nodes run, and know of the last join or leave."""
         return all(node.program.running and node.has_learned(self._changed) for node in self.nodes)
-
-    def has_right_tables(self) -> bool:
-        """Tell whether the registry has named to each node its fingers, and no nodes further."""
-        layout = self.layout
-
-        def tables(node: Node) -> Iterator[set[int]]:
-            for call in node.polls(self._changed)[:4]:
-                yield {layout.ports.get(port, node.id) for port in ports_in(call.replies)}
-
-        def is_right(node: Node, table: set[int]) -> bool:
-            fingers = layout.fingers(node.id)
-            return fingers <= table <= fingers | {node.id, layout.predecessor(node.id)}
-
-        return all(any(is_right(node, table) for table in tables(node)) for node in self.nodes)

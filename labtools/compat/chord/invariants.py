@@ -10,9 +10,18 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
-from labtools.author import FOREVER, IMPOSSIBLE, Call, History, Unsafe, can_be_ordered
+from labtools.author import (
+    FOREVER,
+    IMPOSSIBLE,
+    Call,
+    Failed,
+    History,
+    Scene,
+    Unsafe,
+    can_be_ordered,
+)
+from labtools.compat.chord.records import Change, Operation
 from labtools.grading.checks.lab05.answers import text_of
-from labtools.grading.checks.lab05.records import Change, Operation
 
 LOST = "a lost key or text"  # an outcome
 _WRITES = "save", "remove"
@@ -101,6 +110,14 @@ def wrong_answers(operations: Iterable[Operation]) -> Iterator[WrongAnswer]:
         done = [op for op in writes if op.returned < wrong.called]
         rivals = [op for op in writes if op not in done and op.called < wrong.returned]
         yield WrongAnswer(wrong, done[-1] if done else None, rivals)
+
+
+def require_one_dictionary(scene: Scene) -> None:
+    """Judge all answers, also those that prove nothing for the invariant."""
+    for wrong in wrong_answers(scene.history.of(Operation)):
+        found = wrong.verdict()
+        evidence, picture = found.evidence, found.picture
+        raise Failed(found.expected, found.seen, found.lane, evidence=evidence, picture=picture)
 
 
 def _by_key(operations: Iterable[Operation]) -> dict[str, list[Operation]]:

@@ -6,12 +6,13 @@ import time
 from collections.abc import Iterable, Sequence
 
 from labtools.author import Call, Failed, Scene, require, wait
+from labtools.compat.chord.members import Members
+from labtools.compat.chord.records import Operation
+from labtools.compat.chord.routes import is_same_hop
 from labtools.grading.checks.lab05.answers import Result, is_about, is_refusal
 from labtools.grading.checks.lab05.client import Client
-from labtools.grading.checks.lab05.members import M, Members, Node
+from labtools.grading.checks.lab05.cluster import M, Node
 from labtools.grading.checks.lab05.programs import Habits
-from labtools.grading.checks.lab05.records import Operation
-from labtools.grading.checks.lab05.routes import is_same_hop
 
 _LETTERS = re.sub("(?i)[aeiou]", "", string.ascii_letters)  # they make no word of an answer
 _FETCH_TIME = 3.0  # s that a node may take for its keys once all know of it
@@ -55,13 +56,10 @@ class Ring(Members):
 
     def successor(self, k: int) -> Node:
         """Return the first node at or after k on the ring."""
-        return self._node(self.layout.successor(k))
+        return self.node(self.layout.successor(k))
 
     def predecessor(self, node: Node) -> Node:
-        return self._node(self.layout.predecessor(node.id))
-
-    def _node(self, node_id: int) -> Node:
-        return next(node for node in self.nodes if node.id == node_id)
+        return self.node(self.layout.predecessor(node.id))
 
     def arc(self, node: Node) -> list[int]:
         """Return the ids that a node owns, its own last."""
@@ -83,24 +81,14 @@ class Ring(Members):
     def owner(self, key: str) -> Node:
         return self.successor(self.key_id(key))
 
-    def key_at(self, k: int) -> str:
-        """Return a random key with this id."""
-        layout = self.layout
-        while layout.key_id(key := self._word()) != k:
-            pass
-        return key
-
     def key_of(self, node: Node) -> str:
         """Return a random key from the middle of a node's ids."""
         arc = self.arc(node)
         return self.key_at(arc[(len(arc) - 1) // 2])
 
-    def _word(self) -> str:
-        return "".join(self.scene.random.choices(_LETTERS, k=8))
-
     def fingers(self, node: Node) -> list[tuple[int, int]]:
         """Return the (id, port) of a node's right finger table, sorted, without its own."""
-        return sorted((it, self._node(it).port) for it in self.layout.fingers(node.id))
+        return sorted((it, self.node(it).port) for it in self.layout.fingers(node.id))
 
     def table(self, node: Node) -> list[tuple[int, int]]:
         """Return the finger table that a node shows, in the form of `fingers`."""
@@ -118,7 +106,7 @@ class Ring(Members):
         self, command: str, key: str, node: Node, client: Client | None = None
     ) -> tuple[Operation, Result]:
         """Give a command, and record it. Each save has a text of its own."""
-        values = [key, self._word()] if command == "save" else [key]
+        values = [key, self.word()] if command == "save" else [key]
         is_steady, called = self.is_orderly and self.is_steady(), time.perf_counter()
         self._began = self._began if self._asking else called
         self._asking.append(key)

@@ -1,0 +1,1 @@
+"""The scripts and invariants that the model of lab 5 has replaced."""

@@ -1,0 +1,279 @@
+"""The task as a pure model: the ring is one dictionary, and each key is on its owner.
+
+A walk leaves some rules to other walks. A step of such a rule only prepares later ones: if it goes
+wrong, the model forgets its key.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from labtools.author import Case, Rule, Unobservable, Wrong
+from labtools.grading.checks.lab05 import concurrency, rules
+from labtools.grading.checks.lab05.steps import (
+    Answer,
+    Ask,
+    Change,
+    Fingers,
+    Join,
+    Key,
+    Leave,
+    Table,
+    Together,
+)
+from labtools.grading.checks.lab05.topology import Topology
+from labtools.grading.checks.lab05.wording import command, outcome
+
+NAMES_OWNER = Case(rules.SAVES, "the id in the reply")
+KEEPS_TEXT = Case(rules.REFUSES, "the text after a refused save")
+
+
+@dataclass(frozen=True)
+class Entry:
+    """What the model knows of a key."""
+
+    text: str | None = None  # None if it is not stored
+    named: frozenset[int] = frozenset()  # A reply names one of these nodes, if there are any.
+    is_misplaced: bool = False  # Its save has named another node than its owner.
+    was_removed: bool = False
+    refused: str = ""  # the text of a save that has returned False
+    is_read: bool = False  # A read has confirmed all this since the last write, join or leave.
+    change: Rule | None = None  # of the last join or leave, which the next write ends
+    carried: str | None = None  # the text with which it came to its owner
+
+
+@dataclass(frozen=True)
+class State:
+    ring: Topology
+    ignored: frozenset[Case | Rule] = frozenset()
+    keys: Mapping[Key, Entry | None] = field(default_factory=dict)  # None: forgotten
+    changes: int = 0
+    gone: frozenset[int] = frozenset()  # the nodes that have left
+    names_owners: bool = True  # Each reply so far has named the right one.
+
+    def judges(self, case: Case) -> bool:
+        return case not in self.ignored and case.rule not in self.ignored
+
+    def broken(self, *which: Rule) -> list[Case]:
+        """Return the cases of these rules that have gone wrong in an earlier run."""
+        return [it for it in self.ignored if isinstance(it, Case) and it.rule in which]
+
+    def with_key(self, key: Key, entry: Entry | None) -> "State":
+        return replace(self, keys={**self.keys, key: entry})
+
+    def __str__(self) -> str:
+        return f"m={self.ring.m}, and the nodes are {', '.join(map(str, sorted(self.ring.nodes)))}"
+
+
+class Chord:
+    """The model."""
+
+    def cases(self, state: State, step: Any) -> list[Case]:
+        match step:
+            case Ask():
+                return [it for it in _cases(state, step) if it.rule not in state.ignored]
+            case Together():
+                return [Case(rules.ONE_DICTIONARY, step.fault)]
+            case Join():
+                return [Case(rules.JOINS)]
+            case Leave():
+                tried = [rules.LEAVES, rules.TELLS] if step.probe else [rules.LEAVES]
+            case _:
+                tried = [rules.FINGERS, rules.ONCE]
+        # Later steps need this one, so it is taken even if one of its rules is broken.
+        return [Case(rule) for rule in tried if state.judges(Case(rule))]
+
+    def after(self, state: State, step: Any, seen: Any) -> State:
+        # A replay may leave out any step but a join or a leave, on which the later ids depend.
+        if seen is None or (isinstance(step, Join | Leave) and step.number != state.changes):
+            raise Unobservable("the step is for another ring")
+        judge: Any = {Ask: _ask, Table: _table, Join: _join, Leave: _leave}.get(type(step))
+        try:
+            if judge:
+                return judge(state, step, seen)  # type: ignore[no-any-return]
+            # A fault that one client has shown is not charged again as a harm.
+            concurrency.judge(step, seen.each, may_harm=not state.broken(*rules.DICTIONARY))
+            return state
+        except Wrong as wrong:
+            if seen.is_hasty:
+                raise Unobservable("a node may not have read its new table yet") from wrong
+            raise
+
+
+# Keys
+
+
+def _cases(state: State, step: Ask) -> list[Case]:
+    """Return what a request tries. Once all of that has gone right, the last gets the blame."""
+    ring, key = state.ring, step.key
+    if not (entry := state.keys.get(key, Entry())):
+        return []
+    is_stored, is_local = entry.text is not None, step.node == ring.successor(key.id)
+    situation = f"{step.command} at {'the owner' if is_local else 'another node'}"
+    if entry.change and step.command in ("find", "get"):
+        return [Case(entry.change, situation)]
+    others = [it for other, it in state.keys.items() if other.id == key.id and other != key]
+    if rules.SAVES in state.ignored and key.id == ring.plainest() and not others:
+        return [Case(rules.STORES)] if not entry.is_read and not entry.was_removed else []
+    held = any(not it or it.text is not None for it in others)
+    shared = [*state.broken(rules.SHARES), Case(rules.SHARES, f"{step.command} {is_stored} {held}")]
+    if step.command == "save":
+        rule = rules.REFUSES if is_stored else rules.ROUTES if step.is_traced else rules.SAVES
+    else:
+        rule = rules.REMOVES if step.command == "remove" else rules.FINDS
+        rule = rule if is_stored else rules.MISSES
+    cases = [*(shared if others else []), Case(rule, situation)]
+    if entry.was_removed:
+        cases.append(Case(rules.REMOVES, f"{step.command} after a remove"))
+    return [*cases, KEEPS_TEXT] if entry.refused and step.command == "get" else cases
+
+
+def _ask(state: State, step: Ask, answer: Answer) -> State:
+    if not (entry := state.keys.get(step.key, Entry())):
+        return state
+    if wrong := _wrong_verdict(state, entry, answer) or _wrong_text(state, entry, answer):
+        if not any(map(state.judges, [wrong.case] if wrong.case else _cases(state, step))):
+            return state.with_key(step.key, None)
+        raise wrong
+    owner, named = state.ring.successor(step.key.id), entry.named
+    is_misnamed = bool(answer.success) and owner not in answer.ids
+    if step.command == "save" and answer.success:
+        entry = Entry(answer.text, answer.ids if is_misnamed else frozenset([owner]), is_misnamed)
+    elif step.command == "save":
+        entry = replace(entry, refused=answer.text)
+    elif step.command == "remove":
+        entry = (
+            Entry(was_removed=True, is_misplaced=entry.is_misplaced) if answer.success else entry
+        )
+    else:
+        entry = replace(entry, is_read=True)
+    after = state.with_key(step.key, entry)
+    after = replace(after, names_owners=False) if is_misnamed else after
+    expected = f"{command(answer)}: True, and node {min(named or [owner])}"
+    if step.command == "save" and is_misnamed and state.judges(NAMES_OWNER):
+        # The rest of the play shows whether the key can be found.
+        raise Wrong(NAMES_OWNER, expected, outcome(answer), answer.is_proof, then=after)
+    is_judged = any(
+        case.rule != rules.STORES and state.judges(case) for case in _cases(state, step)
+    )
+    if answer.success and named and not named & answer.ids and is_judged:
+        raise Wrong(None, expected, outcome(answer), answer.is_proof)
+    _route(state, answer)
+    return after
+
+
+def _wrong_verdict(state: State, entry: Entry, answer: Answer) -> Wrong | None:
+    """R11: save succeeds for a key that is not stored, and the other commands for one that is."""
+    step = answer.step
+    wanted = (step.command == "save") == (entry.text is None)
+    if answer.success is wanted:
+        return None
+    why = "was removed" if entry.was_removed else "was never saved"
+    why = why if entry.text is None else "is stored"
+    expected = f"{command(answer)}: {wanted}, since the key {why}"
+    if answer.success is None or answer.is_doubtful:
+        return Wrong(None, expected, outcome(answer), answer.is_proof and answer.has_looped)
+    harm = rules.CAME_BACK if entry.was_removed else rules.IMPOSSIBLE_ANSWERS
+    harm = harm if entry.text is None else rules.LOST
+    is_refusal = step.command == "save" and wanted  # It loses nothing.
+    harm = harm if _proves_harm(state, entry, answer) and not is_refusal else ""
+    return Wrong(None, expected, outcome(answer), answer.is_proof, harm)
+
+
+def _wrong_text(state: State, entry: Entry, answer: Answer) -> Wrong | None:
+    """A key keeps its text. Without `get`, the text shows only in a handoff."""
+    step, text = answer.step, entry.text
+    if step.command == "get" and text and text not in answer.text:
+        case, seen = None, outcome(answer)
+    elif step.command == "find" and text and entry.carried not in (None, text) and not answer.hops:
+        case = KEEPS_TEXT if entry.refused and entry.carried == entry.refused else None
+        came = f"with the text {entry.carried}" if entry.carried else "without a text"
+        seen = f"the key came to node {step.node} {came}"
+    else:
+        return None
+    harm = rules.LOST if _proves_harm(state, entry, answer) else ""
+    return Wrong(case, f"the key {answer.key} keeps its text {text}", seen, answer.is_proof, harm)
+
+
+def _proves_harm(state: State, entry: Entry, answer: Answer) -> bool:
+    """Tell whether a wrong answer shows a harm of its own, and not a known fault of routing."""
+    is_local = answer.step.node == state.ring.successor(answer.step.key.id)
+    is_astray = entry.is_misplaced and not state.judges(NAMES_OWNER)
+    return answer.is_proof and not is_astray and (is_local or not entry.change)
+
+
+def _route(state: State, answer: Answer) -> None:
+    """R10. A node may avoid a peer that was slow, so one wrong hop is not certain."""
+    ring, k, case = state.ring, answer.step.key.id, Case(rules.ROUTES)
+    if rules.ROUTES in state.ignored or state.broken(rules.ROUTES):
+        return
+    is_arrived = len(answer.route) > 1 and answer.route[-1] == ring.successor(k)
+    for sender, receiver in answer.hops if is_arrived and state.judges(NAMES_OWNER) else ():
+        if (right := ring.next_hops(sender, k)) and receiver not in right:
+            best = k if k in right else right[0]
+            expected = f"node {sender} passes a request for the id {k} to its finger {best}"
+            seen = f"it chose node {receiver}; its fingers are {ring.fingers(sender)}"
+            raise Wrong(case, expected, seen, certain=False)
+    if answer.step.is_traced and len(answer.route) < 2:
+        if answer.asked_registry:
+            raise Wrong(case, f"{command(answer)}: a call to a finger", "a call to the registry")
+        raise Unobservable("no call between nodes shows the key")
+
+
+# Nodes
+
+
+def _table(state: State, step: Table, seen: Fingers) -> State:
+    """R6, and R15: a node that has left is in no table."""
+    wanted = state.ring.fingers(step.node)
+    expected = f"node {step.node} lists the fingers {wanted}, each once and with its address"
+    # The last node to join has a table even if it never asks again.
+    is_empty = not seen.ids and wanted and step.node == state.ring.nodes[-1]
+    faults = {
+        rules.LEAVES: state.gone & set(seen.ids),
+        rules.FINGERS: set(seen.ids) != set(wanted),
+        rules.ONCE: is_empty or any(seen.ids.count(it) > 1 for it in seen.ids if it is not None),
+    }
+    for rule, is_broken in faults.items():
+        if is_broken and state.judges(Case(rule)):
+            raise Wrong(Case(rule), expected, seen.words, certain=False)
+    return state
+
+
+def _join(state: State, step: Join, seen: Change) -> State:
+    """R13."""
+    if seen.words:
+        raise Wrong(None, "a new node joins the ring", seen.words, certain=False)
+    ring = Topology(state.ring.m, (*state.ring.nodes, seen.node))
+    state = replace(state, gone=state.gone - {seen.node})
+    return _changed(state, ring, seen, rules.FETCHES, rules.JOIN_KEEPS)
+
+
+def _leave(state: State, step: Leave, seen: Change) -> State:
+    """R14 and R15."""
+    if seen.words and state.judges(case := Case(rules.LEAVES)):
+        raise Wrong(case, f"node {step.node} deregisters and ends", seen.words, certain=False)
+    if (probe := seen.probe) and state.judges(case := Case(rules.TELLS)):
+        # A node that keeps one key of an id may refuse it. A loop can end with the next poll.
+        if probe.success is None or probe.is_doubtful or probe.has_looped:
+            expected = f"{command(probe)}: True, right after node {step.node} has left"
+            raise Wrong(case, expected, outcome(probe), certain=False)
+    ring = Topology(state.ring.m, tuple(it for it in state.ring.nodes if it != step.node))
+    state = replace(state, gone=state.gone | {step.node})
+    return _changed(state, ring, seen, rules.HANDS_OVER, rules.LEAVE_KEEPS)
+
+
+def _changed(state: State, ring: Topology, seen: Change, moves: Rule, stays: Rule) -> State:
+    """Return the state after a change. It answers only for keys that were right just before it."""
+
+    def after(key: Key, entry: Entry | None) -> Entry | None:
+        if not entry or not entry.is_read or not ring.nodes:
+            return None
+        owner = ring.successor(key.id)
+        rule = stays if owner == state.ring.successor(key.id) else moves
+        rule = rules.STAYS_GONE if entry.text is None else rule
+        named = frozenset([owner] if state.names_owners and entry.text else [])
+        return replace(entry, named=named, is_read=False, change=rule, carried=seen.texts.get(key))
+
+    keys = {key: after(key, entry) for key, entry in state.keys.items()}
+    return replace(state, ring=ring, keys=keys, changes=state.changes + 1)

@@ -1,0 +1,99 @@
+"""Give commands for keys to the nodes of a ring, and read their answers and routes."""
+
+import re
+import time
+from collections import defaultdict
+
+from labtools.author import Call, Failed, wait
+from labtools.grading.checks.lab05 import traffic
+from labtools.grading.checks.lab05.answers import Result, has_key, is_about, is_refusal, ports_in
+from labtools.grading.checks.lab05.client import ANSWER_TIME, Client
+from labtools.grading.checks.lab05.cluster import Cluster
+from labtools.grading.checks.lab05.programs import Habits
+from labtools.grading.checks.lab05.steps import Answer, Ask, Key
+
+_TIMEOUT = 0.9  # s after which a False may mean that a node has given up on a call
+_TROUBLE = r"(?i)unavail|unreach|deadline|time.?out|timed out|connect|rpc|busy|ready|retry|again"
+
+
+class Requests:
+    """The requests of all clients of one ring."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster, self._habits = cluster, cluster.scene.known(Habits)
+        self.words: dict[Key, str] = {}
+        self.stored: dict[Key, list[str]] = {}  # the texts of its saves, the accepted one first
+        self.has_hung = False
+        self._in_flight: list[tuple[float, str]] = []
+        self._told: dict[str, set[int]] = defaultdict(set)  # ports that lookups gave to each lane
+        cluster.scene.network.lose(self._is_circling, "a request that goes in circles is dropped")
+
+    def _is_circling(self, call: Call) -> bool:
+        """Tell whether a hop is taken a third time. A loop would take up all threads of a ring."""
+        cluster, request = self._cluster, call.request
+        askers = [at for at, key in list(self._in_flight) if request and is_about(request, key)]
+        if not askers or not cluster.is_orderly or not cluster.links.is_between_nodes(call):
+            return False
+        hop = call.sender, call.receiver, call.requests
+        calls = (it for it in cluster.calls_between_nodes(min(askers)) if not it.done)
+        return sum((it.sender, it.receiver, it.requests) == hop for it in calls) > 2 * len(askers)
+
+    def remove_all(self) -> None:
+        """Take the keys out of the ring as far as that works, and spell all keys anew."""
+        for key in list(self.stored):
+            if not self.has_hung:
+                self.ask(Ask("remove", key, self._cluster.topology.successor(key.id)))
+        self.words, self.stored = {}, {}
+
+    def ask(self, step: Ask, client: Client | None = None) -> Answer:
+        """Give a command. Each save has a text of its own."""
+        cluster, node = self._cluster, self._cluster.node(step.node)
+        key = self.words.get(step.key) or self.words.setdefault(
+            step.key, cluster.key_at(step.key.id)
+        )
+        values = [key, cluster.word()] if step.command == "save" else [key]
+        is_steady, called = cluster.is_orderly and cluster.is_steady(), time.perf_counter()
+        self._in_flight.append((called, key))
+        try:
+            result = (client or cluster.client).ask(node.front, step.command, *values)
+        except Failed as failed:
+            result = Result(failed.seen, None)
+        self._in_flight.remove((called, key))
+        returned, success = time.perf_counter(), result.success
+        self.has_hung |= success is None and returned - called > ANSWER_TIME / 2
+        if step.command == "remove" and success:
+            self.stored.pop(step.key, None)
+        elif step.command == "save" and (success or step.key in self.stored):
+            self.stored.setdefault(step.key, []).append(values[1])
+        text = values[1] if step.command == "save" else result.wire
+        answer = Answer(step, key, success, text, frozenset(result.ids), called=called)
+        answer.returned, answer.words = returned, _in_words(result)
+        is_read = step.command in self._habits.direct and result.flag == success
+        answer.is_proof = is_read and is_steady and all(it.program.running for it in cluster.nodes)
+        answer.asked_registry = any(has_key(call, key) for call in node.polls(called))
+        self._add_calls(answer, cluster.calls_between_nodes(called))
+        return answer
+
+    def _add_calls(self, answer: Answer, calls: list[Call]) -> None:
+        nodes = {node.lane: node for node in self._cluster.nodes}
+        hops = [
+            it for it in traffic.hops_of(calls, answer.key) if {it.sender, it.receiver} <= {*nodes}
+        ]
+        for call in calls:
+            self._told[call.sender] |= ports_in(call.replies)
+        route = traffic.route_of(hops, self._cluster.node(answer.step.node).lane)
+        answer.route = tuple(nodes[lane].id for lane in route)
+        chosen = (it for it in hops if nodes[it.receiver].port not in self._told[it.sender])
+        answer.hops = tuple((nodes[it.sender].id, nodes[it.receiver].id) for it in chosen)
+        if answer.success is False:
+            wait(lambda: all(call.done for call in calls), timeout=_TIMEOUT)
+            has_failed = any(not (call.returned or is_refusal(call)) for call in calls)
+            is_troubled = re.search(_TROUBLE, re.sub(r"(?i)\b[^\Waeiou]{8}\b", "", answer.words))
+            is_slow = answer.returned - answer.called > _TIMEOUT
+            answer.is_doubtful = bool(has_failed or is_troubled or is_slow)
+
+
+def _in_words(result: Result) -> str:
+    if result.success is None:
+        return f"no answer ({result.call and result.call.error or result.printed.strip()})"
+    return " ".join((result.wire or (result.call.error if result.call else "")).split())

@@ -1,0 +1,98 @@
+"""The steps of a walk, and what the driver sees of each. Nodes are named by their ids."""
+
+from dataclasses import dataclass, field
+from typing import Literal, NamedTuple
+
+
+class Key(NamedTuple):
+    """A key. The driver spells it anew in each run, so that runs can share a ring."""
+
+    id: int
+    number: int
+
+
+class Ask(NamedTuple):
+    """Give a command to a node. Of one that `is_traced`, the route must be seen."""
+
+    command: str  # save, remove, find or get
+    key: Key
+    node: int
+    is_traced: bool = False
+
+
+class Table(NamedTuple):
+    """Read a node's finger table."""
+
+    node: int
+
+
+class Join(NamedTuple):
+    """Start a node, and wait until all know of it."""
+
+    number: int  # of the joins and leaves before it
+
+
+class Leave(NamedTuple):
+    """Press Ctrl-C in a node, give `probe` to a neighbour at once, and wait until all know."""
+
+    number: int
+    node: int
+    probe: Ask | None = None
+
+
+class Together(NamedTuple):
+    """Rounds of requests for new keys. In a round, each node has a client, and all work at once."""
+
+    fault: Literal["crossing calls", "late calls", "a lost call", "a lost reply"]
+    rounds: tuple[tuple[Ask, ...], ...]
+
+
+@dataclass(kw_only=True)
+class Seen:
+    words: str = ""  # what came back, for a report
+    is_hasty: bool = False  # Nothing proves that all nodes had learned of the last join or leave.
+
+
+@dataclass
+class Answer(Seen):
+    """The answer to an Ask. `success` is None if there was none."""
+
+    step: Ask
+    key: str  # as it was spelled
+    success: bool | None
+    text: str = ""  # what a save has sent, or all values of the reply
+    ids: frozenset[int] = frozenset()  # the numbers in the reply that may name a node
+    route: tuple[int, ...] = ()  # the nodes that got it, up to the first that got it twice
+    # Calls from node to node, but for those to a node that a peer has named in an earlier lookup.
+    hops: tuple[tuple[int, int], ...] = ()
+    asked_registry: bool = False
+    is_doubtful: bool = False  # This False may stand for a call that has failed.
+    is_proof: bool = True  # `success` was read from a field, in a steady ring.
+    called: float = 0.0
+    returned: float = 0.0
+
+    @property
+    def has_looped(self) -> bool:
+        return len(set(self.route)) < len(self.route)
+
+
+@dataclass
+class Answers(Seen):
+    each: list[Answer]
+
+
+@dataclass
+class Fingers(Seen):
+    """The ids in a table, without the node's own. None is one with a wrong address."""
+
+    ids: list[int | None]
+
+
+@dataclass
+class Change(Seen):
+    """A join or a leave. `words` says what went wrong, if anything did."""
+
+    node: int
+    # The text with which each key came to its new owner, where the handoff could be read.
+    texts: dict[Key, str] = field(default_factory=dict)
+    probe: Answer | None = None

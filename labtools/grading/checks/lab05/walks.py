@@ -1,0 +1,68 @@
+"""The walks: the ring of each, its plays in their order, and the rules that it leaves to others."""
+
+import random
+from collections.abc import Iterable
+from typing import Any, NamedTuple
+
+from labtools.author import Case, Rule, Scene, Walk
+from labtools.grading.checks.lab05 import rules
+from labtools.grading.checks.lab05.driver import Driver
+from labtools.grading.checks.lab05.model import NAMES_OWNER, Chord, State
+from labtools.grading.checks.lab05.programs import Habits
+from labtools.grading.checks.lab05.wording import ChordWording
+from labtools.grading.checks.lab05.world import Play, World
+
+
+class Plan(NamedTuple):
+    m: int
+    nodes: int
+    plays: list[Play]
+    without: Iterable[Any] = ()
+
+
+_OF_KEYS = rules.REMOVES, rules.MISSES, rules.REFUSES, rules.SHARES, rules.ROUTES
+_PREPARING = *_OF_KEYS, rules.SAVES, rules.FINDS, rules.ONCE
+_PLAYS: list[Play] = [*[World.basics] * 2, World.keys_of_one_id, World.routes, World.edges]
+
+TABLES = Plan(5, 6, [World.tables])
+KEYS = Plan(5, 6, [World.tables, *_PLAYS, World.chatter, World.clients])
+ALONE = Plan(5, 1, [World.edges], [*_OF_KEYS, NAMES_OWNER])
+# With the ids of R2, the rings of m=2 and m=3 have the nodes 0 and 2^m - 1. The first is full.
+SIZES = [Plan(m, n, [World.tables, World.edges], _OF_KEYS) for m, n in ((8, 7), (2, 4))]
+JOINS = Plan(5, 1, [World.joins], [*_PREPARING, rules.HANDS_OVER, rules.LEAVE_KEEPS, rules.LEAVES])
+LEAVES = Plan(3, 4, [World.leaves], _PREPARING)
+REFUSED_TEXT = Plan(5, 2, [World.refused_text_moves], {*JOINS.without} - {rules.REFUSES})
+
+
+def take(walk: Walk, driver: Any, plan: Plan, read: str) -> Walk:
+    """Walk a plan against the model."""
+    dice = random.Random(walk.seed)
+
+    def new_world(ignored: frozenset[Case | Rule]) -> World:
+        return World(State(driver.ring(), ignored), dice, read)
+
+    walk.leg(Chord(), driver, new_world, plan.plays, plan.without, ChordWording())
+    return walk
+
+
+def walked(scene: Scene, plan: Plan, driver: Driver | None = None) -> Walk:
+    """Return a new walk with the submission's programs."""
+    driver = driver or Driver(scene, plan.m, plan.nodes)
+    return take(Walk(scene), driver, plan, scene.known(Habits).read)
+
+
+def main_walk(scene: Scene) -> Walk:
+    return walked(scene, TABLES if scene.milestone in (1, 2) else KEYS)
+
+
+def judge(scene: Scene, *which: Rule) -> None:
+    """End a check by what the main walk has found of its rules."""
+    require(scene.once(main_walk), *which)
+
+
+def require(walk: Walk, first: Rule, *others: Rule) -> None:
+    """End a check by the verdicts of its rules. Nothing excuses it if the first has never held."""
+    if not walk.tried[first]:
+        with walk.scene.essential():
+            walk.require(first, *others)
+    walk.require(first, *others)

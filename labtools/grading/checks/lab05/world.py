@@ -1,0 +1,169 @@
+"""The seeded world: plays that yield the steps of users, and of nodes that come and go."""
+
+import itertools
+import random
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any
+
+from labtools.grading.checks.lab05 import rules
+from labtools.grading.checks.lab05.model import State
+from labtools.grading.checks.lab05.steps import Ask, Join, Key, Leave, Table, Together
+
+Steps = Iterator[Any]
+Play = Callable[["World"], Steps]
+
+
+class World:
+    """One run of a ring. `read` is the command that tells most about a key."""
+
+    def __init__(self, state: State, dice: random.Random, read: str) -> None:
+        self.state, self.dice, self.read = state, dice, read
+        self._numbers = itertools.count()
+
+    def _key(self, k: int | None = None) -> Key:
+        return Key(self.state.ring.plainest() if k is None else k, next(self._numbers))
+
+    def _owner(self, key: Key) -> int:
+        return self.state.ring.successor(key.id)
+
+    def _near(self, key: Key) -> tuple[int, int]:
+        """Return the owner and its predecessor, which reach a key in spite of most faults."""
+        return self._owner(key), self.state.ring.predecessor(self._owner(key))
+
+    def _unused(self) -> Key:
+        """Return a key near the plainest id; if possible, one with an id of its own."""
+        ring, used = self.state.ring, {key.id for key in self.state.keys}
+        ids = sorted(ring.arc(ring.successor(ring.plainest()))[1:-1], key=used.__contains__)
+        return self._key(ids[0] if ids else None)
+
+    # A ring that does not change
+
+    def tables(self) -> Steps:
+        yield from map(Table, self.state.ring.nodes)
+
+    def basics(self) -> Steps:
+        """Try each command in each state of a key. What others need comes first."""
+        for script in (
+            "find remove save find",
+            "save save read",
+            "save find remove find save read",
+        ):
+            for place in (0, 1):
+                key = self._unused()
+                for command in script.replace("read", self.read).split():
+                    yield Ask(command, key, self._near(key)[place])
+
+    def keys_of_one_id(self) -> Steps:
+        keys = [key := self._unused(), self._key(key.id), self._key(key.id)]
+        yield Ask("save", key, self._owner(key))
+        for command, some in (("save", keys[1:2]), ("remove", keys[2:]), ("remove", keys[:1])):
+            yield Ask(command, some[0], self._owner(key))
+            yield from (
+                Ask(it, each, self._owner(key)) for it in ("find", self.read) for each in keys
+            )
+
+    def routes(self) -> Steps:
+        ring = self.state.ring
+        for node, owner in itertools.permutations(ring.nodes, 2):
+            yield Ask("save", self._key(self.dice.choice(ring.arc(owner))), node, is_traced=True)
+
+    def edges(self) -> Steps:
+        """Save a key of each edge at each node, and look for it at its owner or anywhere."""
+        ring = self.state.ring
+        for k in ring.edges():
+            for node in ring.nodes if ring.m <= 5 else self.dice.sample(ring.nodes, 2):
+                yield Ask("save", key := self._key(k), node)
+                if node == ring.nodes[-1] or not self.state.names_owners:
+                    yield Ask("find", key, self._owner(key))
+            if not self.state.broken(rules.SAVES):
+                yield Ask("find", key, self.dice.choice(ring.nodes))
+
+    def chatter(self) -> Steps:
+        """Give random commands for a few keys. Once routing is known to be wrong, keep near."""
+        ring, pick = self.state.ring, self.dice.choice
+        is_safe = not self.state.broken(rules.SAVES)
+        keys = [self._key(k) if is_safe else self._unused() for k in ring.edges()]
+        for key in self.dice.sample(keys, 3):
+            for _ in range(8):
+                node = pick(ring.nodes if is_safe else self._near(key))
+                yield Ask(pick(["save", "save", "remove", "find", self.read]), key, node)
+
+    def clients(self) -> Steps:
+        ring, pick = self.state.ring, self.dice.choice
+        ahead = {node: self._key(ring.middle(ring.successor(node + 1))) for node in ring.nodes}
+        crossing = [[Ask(it, ahead[node], node) for node in ahead] for it in ("save", "remove")]
+        yield Together("crossing calls", tuple(map(tuple, crossing)))
+        for key in (self._unused(), self._key(pick(ring.nodes))):
+            commands = ["save", self.read, "remove", "find"]
+            rounds = [[Ask(it, key, node) for node in ring.nodes] for it in commands]
+            rounds.append([Ask(pick(commands), key, node) for node in ring.nodes * 3])
+            yield Together("late calls", tuple(map(tuple, rounds)))
+        for fault, command in itertools.product(
+            ("a lost call", "a lost reply"), ("save", "remove")
+        ):
+            owner, before = self._near(key := self._unused())
+            stock = (Ask("save", key, owner),) if command == "remove" else ()
+            reads = Ask(self.read, key, owner), Ask(self.read, key, before)
+            yield Together(fault, (stock, (Ask(command, key, before),), reads))  # type: ignore[arg-type]
+
+    # Joins and leaves
+
+    def _at_owners(self, keys: Iterable[Key], *commands: str) -> Steps:
+        """Give commands for each key. Stop when three have failed, since each may time out."""
+        failed = 0
+        for key in keys:
+            yield from (Ask(command, key, self._owner(key)) for command in commands)
+            failed += not self.state.keys.get(key)
+            if failed == 3:
+                return
+
+    def _stored(self) -> list[Key]:
+        return [key for key, entry in self.state.keys.items() if entry and entry.text]
+
+    def _fill(self) -> Steps:
+        """Have a key of every id, and in a small ring two."""
+        ring, stored = self.state.ring, [key.id for key in self._stored()]
+        ids = sorted(range(ring.size), key=lambda k: ring.distance(ring.plainest(), k))
+        wanted = [
+            k for more in range(1 if ring.m > 3 else 2) for k in ids if stored.count(k) <= more
+        ]
+        yield from self._at_owners(map(self._key, wanted), "save", self.read)
+
+    def _change(self, step: Join | Leave) -> Steps:
+        """Take the step, read each key at its owner, and then two that have moved at all nodes."""
+        before = self.state.ring
+        yield step
+        known = [key for key, entry in self.state.keys.items() if entry]
+        moved = [key for key in known if self._owner(key) != before.successor(key.id)]
+        yield from self._at_owners(moved, self.read)
+        yield from self._at_owners([key for key in known if key not in moved], self.read)
+        for key, node in itertools.product(moved[:1] + moved[-1:], self.state.ring.nodes):
+            yield Ask("find", key, node)
+
+    def joins(self) -> Steps:
+        """With the ids of the example, three arcs wrap at zero, and some keys move twice."""
+        for number in range(4):
+            yield from self._fill()
+            count = len(self.state.ring.nodes)
+            yield from self._change(Join(self.state.changes))
+            if number == 1 and len((ring := self.state.ring).nodes) > count:
+                # A copy that the successor has kept shows when the arc goes back to it.
+                own = [key for key in self._stored() if self._owner(key) == ring.nodes[-1]]
+                yield from self._at_owners(own, "remove", "find")
+                yield from self._change(Leave(self.state.changes, ring.nodes[-1]))
+
+    def leaves(self) -> Steps:
+        """The highest node leaves its keys to the lowest, which leaves next, and so on."""
+        for number in range(len(self.state.ring.nodes) - 1):
+            yield from self._fill()
+            ring = self.state.ring
+            node = min(ring.nodes) if number else max(ring.nodes)
+            neighbour = ring.successor(node + 1) if number else ring.predecessor(node)
+            probe = Ask("save", self._key(ring.middle(node)), neighbour) if number < 2 else None
+            yield from self._change(Leave(self.state.changes, node, probe))
+            yield from self.tables()
+        yield Leave(self.state.changes, self.state.ring.nodes[0])
+
+    def refused_text_moves(self) -> Steps:
+        yield from self._at_owners([key := self._key()], "save", "save", "find")
+        yield from self._change(Leave(self.state.changes, self._owner(key)))
