@@ -1,4 +1,4 @@
-"""The invariants of lab 5 on histories that are written out, and the swapping of ports."""
+"""The invariants of lab 5 in release 1.2.0, on written histories, and the swapping of ports."""
 
 import itertools
 
@@ -9,9 +9,9 @@ from google.protobuf.type_pb2 import Field, Type
 from google.protobuf.wrappers_pb2 import StringValue
 
 from labtools.author import Call, History
-from labtools.grading.checks.lab05 import invariants, routes
+from labtools.compat.chord import invariants, routes
+from labtools.compat.chord.records import Change, Layout, Operation
 from labtools.grading.checks.lab05.links import with_ports
-from labtools.grading.checks.lab05.records import Change, Layout, Operation
 
 IDS = 2, 16, 24, 26
 RING = Layout(5, {f"n{i}": i for i in IDS}, {13000 + i: i for i in IDS})

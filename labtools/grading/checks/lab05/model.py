@@ -108,24 +108,28 @@ def _cases(state: State, step: Ask) -> list[Case]:
     ring, key = state.ring, step.key
     if not (entry := state.keys.get(key, Entry())):
         return []
-    is_stored, is_local = entry.text is not None, step.node == ring.successor(key.id)
-    situation = f"{step.command} at {'the owner' if is_local else 'another node'}"
+    place = "at the owner" if step.node == ring.successor(key.id) else "at another node"
     if entry.change and step.command in ("find", "get"):
-        return [Case(entry.change, situation)]
+        return [Case(entry.change, place)]
     others = [it for other, it in state.keys.items() if other.id == key.id and other != key]
     if rules.SAVES in state.ignored and key.id == ring.plainest() and not others:
-        return [Case(rules.STORES)] if not entry.is_read and not entry.was_removed else []
-    held = any(not it or it.text is not None for it in others)
-    shared = [*state.broken(rules.SHARES), Case(rules.SHARES, f"{step.command} {is_stored} {held}")]
-    if step.command == "save":
-        rule = rules.REFUSES if is_stored else rules.ROUTES if step.is_traced else rules.SAVES
+        return [] if entry.is_read or entry.was_removed else [Case(rules.STORES)]
+    if entry.text is None:
+        rule = rules.ROUTES if step.is_traced else rules.SAVES
+        rule = rule if step.command == "save" else rules.MISSES
     else:
-        rule = rules.REMOVES if step.command == "remove" else rules.FINDS
-        rule = rule if is_stored else rules.MISSES
-    cases = [*(shared if others else []), Case(rule, situation)]
+        rule = {"save": rules.REFUSES, "remove": rules.REMOVES}.get(step.command, rules.FINDS)
+    cases = [Case(rule, f"{step.command} {place}")]
+    if others:
+        is_taken = any(not it or it.text for it in others)
+        cases.insert(0, Case(rules.SHARES, f"{step.command} {bool(entry.text)} {is_taken}"))
     if entry.was_removed:
         cases.append(Case(rules.REMOVES, f"{step.command} after a remove"))
-    return [*cases, KEEPS_TEXT] if entry.refused and step.command == "get" else cases
+    if entry.refused and step.command == "get":
+        cases.append(KEEPS_TEXT)
+    # A step of several rules is left out once one is broken, or another could get the blame.
+    known = state.broken(*(case.rule for case in cases)) if len(cases) > 1 else []
+    return [*(case for case in known if case != NAMES_OWNER), *cases]
 
 
 def _ask(state: State, step: Ask, answer: Answer) -> State:

@@ -31,10 +31,10 @@ class World:
         return self._owner(key), self.state.ring.predecessor(self._owner(key))
 
     def _unused(self) -> Key:
-        """Return a key near the plainest id; if possible, one with an id of its own."""
+        """Return a key inside an arc that does not wrap; if possible, with an id of its own."""
         ring, used = self.state.ring, {key.id for key in self.state.keys}
-        ids = sorted(ring.arc(ring.successor(ring.plainest()))[1:-1], key=used.__contains__)
-        return self._key(ids[0] if ids else None)
+        ids = [k for arc in map(ring.arc, ring.nodes) if 0 not in arc for k in arc[1:-1]]
+        return self._key(min(ids or [ring.plainest()], key=used.__contains__))
 
     # A ring that does not change
 
@@ -43,15 +43,10 @@ class World:
 
     def basics(self) -> Steps:
         """Try each command in each state of a key. What others need comes first."""
-        for script in (
-            "find remove save find",
-            "save save read",
-            "save find remove find save read",
-        ):
-            for place in (0, 1):
-                key = self._unused()
-                for command in script.replace("read", self.read).split():
-                    yield Ask(command, key, self._near(key)[place])
+        scripts = "find * remove save find *", "save save *", "save find remove find * save *"
+        for script, place in itertools.product(scripts, (0, 1)):
+            key, commands = self._unused(), script.replace("*", self.read).split()
+            yield from (Ask(command, key, self._near(key)[place]) for command in commands)
 
     def keys_of_one_id(self) -> Steps:
         keys = [key := self._unused(), self._key(key.id), self._key(key.id)]
