@@ -94,14 +94,18 @@ class Driver:
         ring = self._ring
         match step:
             case steps.Table():
-                return steps.Fingers(ring.fingers(step.node))
+                return steps.Seen(ids=ring.fingers(step.node))
             case steps.Join():
-                return steps.Change(ring.join())
+                return steps.Seen(ids=[ring.join()])
             case steps.Leave():
                 ring.leave(step.node)
-                return steps.Change(step.node, probe=step.probe and self.take(step.probe))
+                return steps.Seen([self._answer(step.probe)] if step.probe else [])
             case steps.Together():
-                return steps.Answers([self.take(ask) for each in step.rounds for ask in each])
+                return steps.Seen([self._answer(ask) for each in step.rounds for ask in each])
+        return steps.Seen([self._answer(step)])
+
+    def _answer(self, step):
+        ring = self._ring
         now, route = next(self._clock), ring.route(step.command, step.key, step.node)
         answer = steps.Answer(step, str(step.key), None, f"<{now}>", called=now, returned=now)
         answer.route, answer.hops = tuple(route), tuple(itertools.pairwise(route))

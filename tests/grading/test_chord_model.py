@@ -5,7 +5,7 @@ import pytest
 from labtools.author import Rule, Unobservable, Unsafe, Wrong
 from labtools.grading.checks.lab05 import concurrency, rules, traffic, walks
 from labtools.grading.checks.lab05.model import Chord, State
-from labtools.grading.checks.lab05.steps import Answer, Ask, Change, Join, Key
+from labtools.grading.checks.lab05.steps import Answer, Ask, Join, Key, Seen
 from labtools.grading.checks.lab05.topology import Topology
 from labtools.grading.checks.lab05.walks import JOINS, KEYS, LEAVES
 from tests.grading.memory_chord import Ring, changed, walk
@@ -57,7 +57,7 @@ def test_the_small_rings_have_a_node_at_each_end(plan):
             "texts = self.texts[node]",
             "texts, key = self.texts[node], key.id",
             rules.SHARES,
-            False,
+            True,
         ),
         (
             KEYS,
@@ -118,7 +118,7 @@ def answer(command, success, time=0, text="one", took=0.1, **more):
 def after(*seen):
     state = State(EXAMPLE)
     for each in seen:
-        step, each = (each.step, each) if isinstance(each, Answer) else each
+        step, each = (each.step, Seen([each])) if isinstance(each, Answer) else each
         state = Chord().after(state, step, each)
     return state
 
@@ -134,18 +134,21 @@ def test_a_missing_key_is_a_harm_only_if_the_answer_proves_it(more, harm):
 
 def test_a_run_that_has_not_waited_for_the_polls_accuses_no_program():
     with pytest.raises(Unobservable):
-        after(answer("save", True), answer("find", False, is_hasty=True))
+        after(
+            answer("save", True),
+            (Ask("find", KEY, 16), Seen([answer("find", False)], is_hasty=True)),
+        )
 
 
 def test_a_replay_cannot_leave_out_a_join():
     with pytest.raises(Unobservable):
-        after((Join(1), Change(19)))
+        after((Join(1), Seen(ids=[19])))
 
 
 @pytest.mark.parametrize("came, is_lost", [({}, False), ({KEY: "one"}, False), ({KEY: ""}, True)])
 def test_without_get_a_text_is_lost_only_if_the_handoff_shows_it(came, is_lost):
     there = Answer(Ask("find", KEY, 10), "key", True, ids=frozenset([10]))
-    seen = answer("save", True), answer("find", True), (Join(0), Change(10, came)), there
+    seen = answer("save", True), answer("find", True), (Join(0), Seen(ids=[10], texts=came)), there
     try:
         after(*seen)
     except Wrong as wrong:

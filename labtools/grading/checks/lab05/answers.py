@@ -99,6 +99,7 @@ class Result:
 
     printed: str
     call: Call | None
+    obstacle: str = ""  # why there is no call
 
     @property
     def wire(self) -> str:
@@ -136,4 +137,6 @@ class Result:
     def __str__(self) -> str:
         reply = self.call.error or self.wire or "none" if self.call else "none, it made no call"
         printed = self.printed.strip(" >\n")
-        return f"the client printed: {printed}\n" * bool(printed) + f"the reply was: {reply}"
+        return f"the client printed: {printed}\n" * bool(printed) + (
+            self.obstacle or f"the reply was: {reply}"
+        )

@@ -85,6 +85,13 @@ class Client:
         seen = self._program.tail() if self._program else f"no RPC is named like {command}"
         raise Failed(f"an answer of the {relay.receiver} to {command}", seen, relay.receiver)
 
+    def attempt(self, relay: GrpcRelay, command: str, *values: str) -> Result:
+        """Return what `ask` does; a result without a call if there is no way to give a command."""
+        try:
+            return self.ask(relay, command, *values)
+        except Failed as failed:
+            return Result("", None, failed.seen)
+
     def prepare(self, relay: GrpcRelay, command: str) -> None:
         """Start and connect the client if the command needs it, so that `ask` takes no time."""
         if command not in {*self._habits.direct, *self._habits.broken}:

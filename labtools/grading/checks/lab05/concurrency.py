@@ -3,23 +3,11 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from labtools.author import FOREVER, IMPOSSIBLE, Wrong, can_be_ordered
-from labtools.grading.checks.lab05 import rules
-from labtools.grading.checks.lab05.steps import Answer, Together
-from labtools.grading.checks.lab05.wording import command, outcome
+from labtools.author import FOREVER, IMPOSSIBLE, can_be_ordered
+from labtools.grading.checks.lab05.steps import Answer
+from labtools.grading.checks.lab05.wording import command
 
 _WRITES = "save", "remove"
-
-
-def judge(step: Together, answers: list[Answer], may_harm: bool) -> None:
-    """Raise Wrong unless one dictionary gives these answers. Only a loss may fail a request."""
-    for expected, seen, is_proof in contradictions(answers):
-        harm = rules.IMPOSSIBLE_ANSWERS if is_proof and may_harm else ""
-        raise Wrong(None, expected, seen, is_proof, harm)
-    for answer in answers:
-        if answer.success is None and "lost" not in step.fault:
-            expected = f"{command(answer)}: an answer, while other clients work too"
-            raise Wrong(None, expected, outcome(answer), certain=False)
 
 
 def contradictions(answers: list[Answer]) -> Iterator[tuple[str, str, bool]]:

@@ -9,32 +9,19 @@ import contextlib
 import functools
 import threading
 import time
-from collections import defaultdict
 from typing import Any
 
 from labtools.author import Failed, Scene, require, wait
-from labtools.grading.checks.lab05 import traffic
+from labtools.grading.checks.lab05 import steps, traffic
 from labtools.grading.checks.lab05.client import Client
 from labtools.grading.checks.lab05.cluster import Cluster
 from labtools.grading.checks.lab05.model import State
 from labtools.grading.checks.lab05.programs import Habits
 from labtools.grading.checks.lab05.requests import Requests
-from labtools.grading.checks.lab05.steps import (
-    Answer,
-    Answers,
-    Ask,
-    Change,
-    Fingers,
-    Join,
-    Key,
-    Leave,
-    Seen,
-    Table,
-    Together,
-)
+from labtools.grading.checks.lab05.steps import Answer, Ask, Key, Seen
 from labtools.grading.checks.lab05.topology import Topology
 
-_FETCH_TIME = 3.0  # s that a node may take for its keys once all know of it
+_FETCH = 3.0  # s that a node may take for its keys once all know of it
 _LIFETIME = 190.0  # s after which no step is taken, so that slow polls cannot time a try out
 
 
@@ -77,110 +64,93 @@ class Driver:
 
     def take(self, step: Any) -> Seen | None:
         """Return what a step shows; None if it cannot be taken in this ring."""
-        is_hasty = self._runs == 1 and (self._is_spoiled or not self._cluster.is_steady())
         if self._is_other_ring or time.monotonic() > self._deadline:
             return None
-        if isinstance(step, Ask | Table | Leave) and step.node not in self._cluster.topology.nodes:
+        if hasattr(step, "node") and step.node not in self._cluster.topology.nodes:
             return None  # The registry does not repeat its ids.
-        kinds = {Table: self._table, Join: self._join, Leave: self._leave, Together: self._together}
-        seen: Seen = kinds.get(type(step), self._requests.ask)(step)  # type: ignore[operator]
-        seen.is_hasty = is_hasty or (self._runs == 1 and self._is_spoiled)
+        is_steady = self._cluster.is_steady()
+        seen: Seen = getattr(self, f"_{type(step).__name__.lower()}")(step)
+        seen.is_hasty = self._runs == 1 and (self._is_spoiled or not is_steady)
         return seen
 
-    def _table(self, step: Table) -> Fingers:
+    def _ask(self, step: Ask) -> Seen:
+        return Seen([self._requests.ask(step)])
+
+    def _table(self, step: steps.Table) -> Seen:
         cluster, node = self._cluster, self._cluster.node(step.node)
-        try:
-            result = cluster.client.ask(node.front, "get_info")
-        except Failed as failed:
-            return Fingers([], words=failed.seen)
+        result = cluster.client.attempt(node.front, "get_info")
         peers = [(it, port) for it, port in result.peers if port != node.port]
         ports = {each.id: each.port for each in cluster.nodes}
         ids = [it if ports.get(it, port) == port else None for it, port in peers]
         shown = [f"{it}" if it in ids else f"{it} with the wrong port {port}" for it, port in peers]
-        return Fingers(ids, words=f"[{', '.join(shown)}]" if peers else str(result))
+        return Seen(ids=ids, words=f"[{', '.join(shown)}]" if peers else str(result))
 
-    def _join(self, step: Join) -> Change:
+    def _join(self, step: steps.Join) -> Seen:
         self._is_spoiled, before, began = True, self._cluster.topology, time.perf_counter()
         try:
             node = self._cluster.grow(sure=self._runs > 1)
         except Failed as failed:
-            return Change(-1, words=f"this did not happen: {failed.expected}\n{failed.seen}")
-        return Change(node.id, self._moved_texts(before, began))
+            return Seen(words=f"this did not happen: {failed.expected}\n{failed.seen}")
+        return Seen(ids=[node.id], texts=self._moved_texts(before, began))
 
-    def _leave(self, step: Leave) -> Change:
+    def _leave(self, step: steps.Leave) -> Seen:
         self._is_spoiled, before, began = True, self._cluster.topology, time.perf_counter()
         cluster, node = self._cluster, self._cluster.node(step.node)
         if step.probe:
-            neighbour = cluster.node(step.probe.node)
-            cluster.client.prepare(neighbour.front, "save")
+            cluster.client.prepare((neighbour := cluster.node(step.probe.node)).front, "save")
             cluster.settle([neighbour])  # Then the registry does not tell it first.
         cluster.leave(node)
-        probe = step.probe and self._requests.ask(step.probe)
+        answers = [self._requests.ask(step.probe)] if step.probe else []
         fault = cluster.drop(node, began, sure=self._runs > 1)
-        return Change(node.id, self._moved_texts(before, began), probe, words=fault)
+        return Seen(answers, texts=self._moved_texts(before, began), words=fault)
 
     def _moved_texts(self, before: Topology, began: float) -> dict[Key, str]:
         """Wait for the keys that move, for which the task sets no time; read their handoff."""
         cluster, requests, ring = self._cluster, self._requests, self._cluster.topology
         stored = requests.stored if ring.nodes else {}
         moved = [key for key in stored if ring.successor(key.id) != before.successor(key.id)]
-        if not moved:
-            return {}
-        heir = cluster.node(ring.successor(moved[0].id))
+        finds = [Ask("find", key, ring.successor(key.id)) for key in moved]
         if self._runs > 1:
-            finds = [Ask("find", key, heir.id) for key in moved]
-            wait(
-                lambda: all(requests.ask(it).success for it in finds), timeout=_FETCH_TIME, every=1
-            )
-        if self._scene.known(Habits).read == "get":
+            wait(lambda: all(requests.ask(it).success for it in finds), timeout=_FETCH, every=1)
+        if not moved or self._scene.known(Habits).read == "get":
             return {}
-        got = [traffic.received(cluster.calls_between_nodes(at), heir.lane) for at in (began, 0)]
-        sent = {requests.words[key]: texts for key, texts in stored.items()}
-        if (texts := traffic.carried_texts(got[0], got[1], sent)) is None:
-            self._scene.remark("Texts in a handoff could not be read, so only keys were judged.")
-        words = {requests.words[key]: key for key in moved}
-        return {words[word]: text for word, text in (texts or {}).items() if word in words}
+        heir = cluster.node(finds[0].node).lane
+        now, ever = (traffic.received(cluster.calls_between_nodes(at), heir) for at in (began, 0))
+        texts = traffic.carried_texts(now, ever, {requests.words[k]: stored[k] for k in stored})
+        if not texts:
+            self._scene.remark("The texts in a handoff could not be read, and are not judged.")
+        return {
+            key: texts[word] for key in moved if texts and (word := requests.words[key]) in texts
+        }
 
-    def _together(self, step: Together) -> Answers:
+    def _together(self, step: steps.Together) -> Seen:
         network, is_hop = self._scene.network, self._cluster.links.is_between_nodes
+        if step.fault == steps.LATE:
+            fault = network.disturb(delay=0.04, when=is_hop)
+        else:
+            is_reply, times = step.fault == steps.LOST_REPLY, 1 if "lost" in step.fault else 0
+            fault = network.lose(is_hop, step.fault, replies=is_reply, times=times)
         answers: list[Answer] = []
-        for requests in filter(None, step.rounds):
-            if step.fault == "crossing calls":
-                fault = network.hold(is_hop, "calls between nodes wait until each has made one")
-            elif step.fault == "late calls":
-                fault = network.disturb(delay=0.04, when=is_hop)
-            else:
-                is_remote = any(
-                    it.node != self._cluster.topology.successor(it.key.id) for it in requests
-                )
-                times = 1 if is_remote and len(requests) == 1 else 0
-                fault = network.lose(is_hop, step.fault, replies="reply" in step.fault, times=times)
-            answers += self._at_once(requests, fault if "crossing" in step.fault else None)
-            fault.lift()
-            if self._requests.has_hung:
-                break
-        return Answers(answers)
+        for requests in step.rounds:
+            if not self._requests.has_hung:
+                answers += self._at_once(requests, are_crossing=step.fault == steps.CROSSING)
+        fault.lift()
+        return Seen(answers)
 
-    def _at_once(self, requests: tuple[Ask, ...], hold: Any) -> list[Answer]:
-        scripts = defaultdict(list)
-        for request in requests:
-            scripts[request.node].append(request)
-        start = threading.Barrier(len(scripts) + 1)
+    def _at_once(self, requests: list[Ask], are_crossing: bool) -> list[Answer]:
+        cluster, nodes = self._cluster, {request.node for request in requests}
+        start = threading.Barrier(len(nodes))
 
         def run(node: int) -> list[Answer]:
-            start.wait()
-            return [self._requests.ask(it, self._clients[node]) for it in scripts[node]]
+            if not start.wait() and are_crossing:
+                threading.Timer(0.2, held.lift).start()
+            return [
+                self._requests.ask(it, self._clients[node]) for it in requests if it.node == node
+            ]
 
-        def release() -> list[Answer]:
-            start.wait()
-            if hold:
-                wait(lambda: len(hold.caught) >= len(scripts), timeout=0.2)
-                hold.lift()
-            return []
-
-        for request in requests:
-            self._clients[request.node].prepare(
-                self._cluster.node(request.node).front, request.command
-            )
-        users = (functools.partial(run, node) for node in scripts)
-        return [it for each in self._scene.concurrently(release, *users) for it in each]
+        for command, _, node, _ in requests:
+            self._clients[node].prepare(cluster.node(node).front, command)
+        if are_crossing:
+            held = self._scene.network.hold(cluster.links.is_between_nodes, "all calls wait")
+        done = self._scene.concurrently(*(functools.partial(run, node) for node in nodes))
+        return [answer for answers in done for answer in answers]

@@ -53,14 +53,6 @@ def _learn_syntax(client: Client, relay: GrpcRelay) -> None:
     habits.broken.add("save")
 
 
-def _ask(ring: Cluster, relay: GrpcRelay, command: str, *values: str) -> Result:
-    """Return the result of a command; an empty one if there is no way to give it."""
-    try:
-        return ring.client.ask(relay, command, *values)
-    except Failed:
-        return Result("", None)
-
-
 def _is_plain(result: Result, *values: str) -> bool:
     """Tell whether the client has sent what the grader would send, and got a reply."""
     call = result.call
@@ -70,7 +62,7 @@ def _is_plain(result: Result, *values: str) -> bool:
 def _learn_lists(ring: Cluster) -> None:
     habits, (node,) = ring.scene.known(Habits), ring.nodes
     for name, relay in (("list", ring.front), ("get_info", node.front)):
-        result = _ask(ring, relay, "get_info")
+        result = ring.client.attempt(relay, "get_info")
         if name == "list" and not result.call:
             habits.broken.add(name)
         if not result.call or not _is_plain(result) or result.peers != peers_in(result.wire):
@@ -90,7 +82,7 @@ def _learn_keys(ring: Cluster) -> None:
     habits, relay = ring.scene.known(Habits), ring.nodes[0].front
 
     def learn(command: str, *values: str) -> bool:
-        result = _ask(ring, relay, command, *values)
+        result = ring.client.attempt(relay, command, *values)
         if result.call and _is_plain(result, *values) and result.flag and result.success:
             habits.direct[command] = result.call.method.full_name
         return bool(result.success)

@@ -9,12 +9,14 @@ from labtools.grading.checks.lab05.client import Client
 from labtools.grading.checks.lab05.cluster import Cluster, M
 from labtools.grading.checks.lab05.concurrency import contradictions
 from labtools.grading.checks.lab05.driver import Driver
-from labtools.grading.checks.lab05.keys import save_goes_to_the_owner
 from labtools.grading.checks.lab05.programs import Habits
 from labtools.grading.checks.lab05.requests import Requests
-from labtools.grading.checks.lab05.steps import Answer, Ask, Key
+from labtools.grading.checks.lab05.steps import Ask, Key
 
-_BASICS = save_goes_to_the_owner, "find_is_the_same_everywhere"
+_BASICS = "save_goes_to_the_owner", "find_is_the_same_everywhere"
+_REMOVES = "keys_move_from_a_node_that_leaves", "removed_key_is_gone", "missing_key_is_not_found"
+_of_joins = functools.partial(check, requirement="R13", milestone=4, batch="joins")
+_of_leaves = functools.partial(check, milestone=4, batch="leaves")
 
 
 def _joins(scene: Scene) -> Walk:
@@ -29,34 +31,22 @@ def _leaves(scene: Scene) -> Walk:
     return walks.walked(scene, walks.LEAVES, driver)
 
 
-@check(
+@_of_joins(
     points=7,
-    requirement="R13",
-    milestone=4,
     name="A node that joins takes over the keys that are now its own",
     excused_by=_BASICS,
     outcome=rules.LOST,
-    batch="joins",
 )
 def keys_move_to_a_node_that_joins(scene: Scene) -> None:
     """A new node fetches the keys that it owns from its successor, with their texts."""
     walks.require(scene.once(_joins), rules.FETCHES, rules.JOINS, rules.JOIN_KEEPS)
 
 
-@check(
+@_of_joins(
     points=1,
-    requirement="R13",
-    milestone=4,
     name="A key that was moved and removed does not come back",
-    excused_by=[
-        keys_move_to_a_node_that_joins,
-        "keys_move_from_a_node_that_leaves",
-        "removed_key_is_gone",
-        "missing_key_is_not_found",
-        *_BASICS,
-    ],
+    excused_by=[keys_move_to_a_node_that_joins, *_REMOVES, *_BASICS],
     outcome=rules.CAME_BACK,
-    batch="joins",
 )
 def moved_key_leaves_no_copy(scene: Scene) -> None:
     """The successor deletes the keys that it gives to a new node."""
@@ -67,40 +57,34 @@ def moved_key_leaves_no_copy(scene: Scene) -> None:
     walk.require(rules.STAYS_GONE)
 
 
-@check(
+@_of_leaves(
     points=7,
     requirement="R14",
-    milestone=4,
     name="A node that leaves hands its keys to its successor",
     excused_by=_BASICS,
     outcome=rules.LOST,
-    batch="leaves",
 )
 def keys_move_from_a_node_that_leaves(scene: Scene) -> None:
     """On Ctrl-C a node gives all its keys to its successor, with their texts."""
     walks.require(scene.once(_leaves), rules.HANDS_OVER, rules.LEAVE_KEEPS)
 
 
-@check(
+@_of_leaves(
     points=2,
     requirement="R14",
-    milestone=4,
     name="A node that leaves tells both neighbours",
-    excused_by=save_goes_to_the_owner,
-    batch="leaves",
+    excused_by=_BASICS[0],
 )
 def neighbours_are_told_of_a_leave(scene: Scene) -> None:
     """Predecessor and successor learn of each other before the node ends."""
     scene.once(_leaves).require(rules.TELLS)
 
 
-@check(
+@_of_leaves(
     points=3,
     requirement="R15",
-    milestone=4,
     name="A node that has left is in no table",
     excused_by="finger_tables_are_right",
-    batch="leaves",
 )
 def finger_tables_follow_a_leave(scene: Scene) -> None:
     """On Ctrl-C a node deregisters and ends."""
@@ -120,46 +104,35 @@ def keys_survive_changes_under_load(scene: Scene) -> None:
     try:
         ring, done = Cluster(scene, 2), threading.Event()
         ring.is_orderly = False  # A request may go round the ring until an arc has arrived.
-        requests, (first, second) = Requests(ring), ring.topology.nodes
-        answers = [requests.ask(Ask("save", Key(k, 0), first)) for k in range(0, 2**M, 2)]
-        require(requests.stored, "save returns True", answers[0].words)
-        users = (
-            functools.partial(_work, scene, requests, it, answers, done) for it in (first, second)
-        )
+        work = functools.partial(_work, scene, Requests(ring), done)
+        users = [functools.partial(work, node.id) for node in ring.nodes]
         scene.concurrently(functools.partial(_come_and_go, ring, done), *users)
-        reads = [
-            requests.ask(Ask(scene.known(Habits).read, it, first)) for it in [*requests.stored]
-        ]
-        for expected, seen, _ in contradictions(answers + reads):
-            raise Failed(expected, seen)
-        for read in reads:
-            require(read.success, f"{read.step.command} {read.key}: True", read.words)
     except Failed as failed:
         failed.certain = True  # it gives no points, so it is not worth another try
         raise
 
 
-def _work(
-    scene: Scene, requests: Requests, node: int, answers: list[Answer], done: threading.Event
-) -> None:
-    client, pick = Client(scene, f"client of {node}"), scene.random.choice
+def _work(scene: Scene, requests: Requests, done: threading.Event, node: int) -> None:
+    ask = functools.partial(requests.ask, client=Client(scene, f"client of {node}"))
+    keys, read = [Key(k, node) for k in range(0, 2**M, 3)], scene.known(Habits).read
+    answers = [ask(Ask("save", key, node)) for key in keys]
     while not done.wait(0.1):
-        answers.append(
-            requests.ask(Ask("save", Key(pick(range(2**M)), len(answers)), node), client)
-        )
-        answers.append(
-            requests.ask(Ask(scene.known(Habits).read, pick([*requests.stored]), node), client)
-        )
+        keys.append(Key(scene.random.randrange(2**M), node + len(keys) * 2**M))
+        answers.append(ask(Ask("save", keys[-1], node)))
+        answers.append(ask(Ask(read, scene.random.choice(keys), node)))
+    last = [ask(Ask(read, it.step.key, node)) for it in answers[::2] if it.success]
+    for expected, seen, _ in contradictions(answers + last):
+        raise Failed(expected, seen)
+    failed = [f"{it.key}: {it.words}" for it in last if not it.success]
+    require(last and not failed, f"{read} of each saved key: True", failed[:1] or "none is saved")
 
 
 def _come_and_go(ring: Cluster, done: threading.Event) -> None:
+    def is_handoff(call: Call) -> bool:
+        return ring.links.is_between_nodes(call) and any(call.sender == it.lane for it in new)
+
     try:
         new = [ring.start_node(), ring.start_node()]
-        lanes = {node.lane for node in new}
-
-        def is_handoff(call: Call) -> bool:
-            return call.sender in lanes and ring.links.is_between_nodes(call)
-
         late = ring.scene.network.disturb(delay=0.25, when=is_handoff)
         for node in new:
             ring.admit(node)

@@ -1,39 +1,28 @@
 """The checks of save, find and remove in a ring that does not change."""
 
+import functools
+
 from labtools.author import Rule, Scene, check
 from labtools.grading.checks.lab05 import rules, walks
 from labtools.grading.checks.lab05.programs import Habits
 from labtools.grading.checks.lab05.walks import judge, main_walk, walked
 
+_BASICS = "save_goes_to_the_owner", "find_is_the_same_everywhere"
+_REMOVES = "removed_key_is_gone", "missing_key_is_not_found"
+_walked = functools.partial(check, requirement="R11", milestone=3, batch="walk", outcome=rules.LOST)
 
-@check(
-    points=9,
-    requirement="R9",
-    milestone=3,
-    name="save stores a key on its owner, whichever node is asked",
-    outcome=rules.LOST,
-    batch="walk",
-)
+
+@_walked(points=9, requirement="R9", name="save stores a key on its owner, whichever node is asked")
 def save_goes_to_the_owner(scene: Scene) -> None:
     """A key belongs to the successor of its id, adler32(key) mod 2^m."""
     judge(scene, rules.SAVES)
 
 
-@check(
+@_walked(
     points=5,
-    requirement="R11",
-    milestone=3,
     name="Concurrent clients see one dictionary",
-    excused_by=[
-        save_goes_to_the_owner,
-        "find_is_the_same_everywhere",
-        "removed_key_is_gone",
-        "missing_key_is_not_found",
-        "second_save_of_a_key_fails",
-        "keys_of_one_id_do_not_collide",
-    ],
+    excused_by=[*_BASICS, *_REMOVES, "second_save_of_a_key_fails", "keys_of_one_id_do_not_collide"],
     outcome=rules.IMPOSSIBLE_ANSWERS,
-    batch="walk",
 )
 def concurrent_clients_see_one_dictionary(scene: Scene) -> None:
     """Clients at different nodes get the answers of one dictionary, however late the calls are."""
@@ -45,12 +34,7 @@ def concurrent_clients_see_one_dictionary(scene: Scene) -> None:
     requirement="R9",
     milestone=3,
     name="Rings with m=8 and m=2 work",
-    excused_by=[
-        save_goes_to_the_owner,
-        "finger_tables_are_right",
-        "find_is_the_same_everywhere",
-        "ids_are_those_of_the_example",
-    ],
+    excused_by=[*_BASICS, "finger_tables_are_right", "ids_are_those_of_the_example"],
 )
 def larger_ring_works(scene: Scene) -> None:
     """Nodes and keys have ids below 2^m, for the m that the registry was given."""
@@ -63,41 +47,31 @@ def _other_ring(scene: Scene, plan: walks.Plan, *which: Rule) -> None:
     walked(scene, plan).require(*which, unless=which)
 
 
-@check(
+@_walked(
     points=6,
-    requirement="R11",
-    milestone=3,
     name="find names the owner, whichever node is asked",
     excused_by=save_goes_to_the_owner,
-    outcome=rules.LOST,
-    batch="walk",
 )
 def find_is_the_same_everywhere(scene: Scene) -> None:
     """find returns True and the id of the node that has the key."""
     judge(scene, rules.FINDS)
 
 
-@check(
+@_walked(
     points=5,
-    requirement="R11",
-    milestone=3,
     name="A removed key is gone and can be saved again",
-    excused_by=[save_goes_to_the_owner, find_is_the_same_everywhere, "missing_key_is_not_found"],
+    excused_by=[*_BASICS, "missing_key_is_not_found"],
     outcome=rules.CAME_BACK,
-    batch="walk",
 )
 def removed_key_is_gone(scene: Scene) -> None:
     """remove deletes the key, and returns True and the id of its owner."""
     judge(scene, rules.REMOVES)
 
 
-@check(
+@_walked(
     points=4,
-    requirement="R11",
-    milestone=3,
     name="A key that was never saved is not found or removed",
     outcome=rules.IMPOSSIBLE_ANSWERS,
-    batch="walk",
 )
 def missing_key_is_not_found(scene: Scene) -> None:
     """find and remove return False for a key that is not stored."""
@@ -106,14 +80,7 @@ def missing_key_is_not_found(scene: Scene) -> None:
     judge(scene, rules.MISSES)
 
 
-@check(
-    points=4,
-    requirement="R11",
-    milestone=3,
-    name="A key that exists is not saved again",
-    outcome=rules.LOST,
-    batch="walk",
-)
+@_walked(points=4, name="A key that exists is not saved again")
 def second_save_of_a_key_fails(scene: Scene) -> None:
     """save returns False for a key that is stored, and the key keeps its text."""
     judge(scene, rules.REFUSES)
@@ -129,14 +96,7 @@ def ring_of_one_works(scene: Scene) -> None:
     _other_ring(scene, walks.ALONE, rules.SAVES, rules.FINDS)
 
 
-@check(
-    points=2,
-    requirement="R9",
-    milestone=3,
-    name="Keys with the same id are all kept",
-    outcome=rules.LOST,
-    batch="walk",
-)
+@_walked(points=2, requirement="R9", name="Keys with the same id are all kept")
 def keys_of_one_id_do_not_collide(scene: Scene) -> None:
     """Different keys may have the same id."""
     judge(scene, rules.SHARES)

@@ -6,21 +6,12 @@ wrong, the model forgets its key.
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, cast
 
 from labtools.author import Case, Rule, Unobservable, Wrong
-from labtools.grading.checks.lab05 import concurrency, rules
-from labtools.grading.checks.lab05.steps import (
-    Answer,
-    Ask,
-    Change,
-    Fingers,
-    Join,
-    Key,
-    Leave,
-    Table,
-    Together,
-)
+from labtools.grading.checks.lab05 import rules
+from labtools.grading.checks.lab05.concurrency import contradictions
+from labtools.grading.checks.lab05.steps import Answer, Ask, Join, Key, Leave, Seen, Table
 from labtools.grading.checks.lab05.topology import Topology
 from labtools.grading.checks.lab05.wording import command, outcome
 
@@ -48,8 +39,7 @@ class State:
     ignored: frozenset[Case | Rule] = frozenset()
     keys: Mapping[Key, Entry | None] = field(default_factory=dict)  # None: forgotten
     changes: int = 0
-    gone: frozenset[int] = frozenset()  # the nodes that have left
-    names_owners: bool = True  # Each reply so far has named the right one.
+    misnames: bool = False  # A reply has named another node than the owner.
 
     def judges(self, case: Case) -> bool:
         return case not in self.ignored and case.rule not in self.ignored
@@ -69,38 +59,28 @@ class Chord:
     """The model."""
 
     def cases(self, state: State, step: Any) -> list[Case]:
-        match step:
-            case Ask():
-                return [it for it in _cases(state, step) if it.rule not in state.ignored]
-            case Together():
-                return [Case(rules.ONE_DICTIONARY, step.fault)]
-            case Join():
-                return [Case(rules.JOINS)]
-            case Leave():
-                tried = [rules.LEAVES, rules.TELLS] if step.probe else [rules.LEAVES]
-            case _:
-                tried = [rules.FINGERS, rules.ONCE]
+        if isinstance(step, Ask):
+            return [case for case in _cases(state, step) if case.rule not in state.ignored]
+        if not isinstance(step, Table | Leave):
+            is_join = isinstance(step, Join)
+            return [Case(rules.JOINS) if is_join else Case(rules.ONE_DICTIONARY, step.fault)]
+        tried = [rules.FINGERS, rules.ONCE]
+        if isinstance(step, Leave):
+            tried = [rules.LEAVES, rules.TELLS] if step.probe else [rules.LEAVES]
         # Later steps need this one, so it is taken even if one of its rules is broken.
         return [Case(rule) for rule in tried if state.judges(Case(rule))]
 
-    def after(self, state: State, step: Any, seen: Any) -> State:
+    def after(self, state: State, step: Any, seen: Seen | None) -> State:
         # A replay may leave out any step but a join or a leave, on which the later ids depend.
         if seen is None or (isinstance(step, Join | Leave) and step.number != state.changes):
             raise Unobservable("the step is for another ring")
-        judge: Any = {Ask: _ask, Table: _table, Join: _join, Leave: _leave}.get(type(step))
+        judges: Any = {Ask: _ask, Table: _table, Join: _join, Leave: _leave}
         try:
-            if judge:
-                return judge(state, step, seen)  # type: ignore[no-any-return]
-            # A fault that one client has shown is not charged again as a harm.
-            concurrency.judge(step, seen.each, may_harm=not state.broken(*rules.DICTIONARY))
-            return state
+            return cast(State, judges.get(type(step), _together)(state, step, seen))
         except Wrong as wrong:
             if seen.is_hasty:
                 raise Unobservable("a node may not have read its new table yet") from wrong
             raise
-
-
-# Keys
 
 
 def _cases(state: State, step: Ask) -> list[Case]:
@@ -132,38 +112,45 @@ def _cases(state: State, step: Ask) -> list[Case]:
     return [*(case for case in known if case != NAMES_OWNER), *cases]
 
 
-def _ask(state: State, step: Ask, answer: Answer) -> State:
+def _ask(state: State, step: Ask, seen: Seen) -> State:
+    (answer,), owner = seen.answers, state.ring.successor(step.key.id)
     if not (entry := state.keys.get(step.key, Entry())):
         return state
+    judged = [case.rule for case in _cases(state, step) if state.judges(case)]
     if wrong := _wrong_verdict(state, entry, answer) or _wrong_text(state, entry, answer):
-        if not any(map(state.judges, [wrong.case] if wrong.case else _cases(state, step))):
-            return state.with_key(step.key, None)
-        raise wrong
-    owner, named = state.ring.successor(step.key.id), entry.named
-    is_misnamed = bool(answer.success) and owner not in answer.ids
+        if state.judges(wrong.case) if wrong.case else judged:
+            raise wrong
+        return state.with_key(step.key, None)
+    is_misnamed, named = bool(answer.success) and owner not in answer.ids, entry.named
     if step.command == "save" and answer.success:
         entry = Entry(answer.text, answer.ids if is_misnamed else frozenset([owner]), is_misnamed)
     elif step.command == "save":
         entry = replace(entry, refused=answer.text)
-    elif step.command == "remove":
-        entry = (
-            Entry(was_removed=True, is_misplaced=entry.is_misplaced) if answer.success else entry
-        )
-    else:
+    elif step.command == "remove" and answer.success:
+        entry = Entry(was_removed=True, is_misplaced=entry.is_misplaced)
+    elif step.node == owner:
         entry = replace(entry, is_read=True)
-    after = state.with_key(step.key, entry)
-    after = replace(after, names_owners=False) if is_misnamed else after
-    expected = f"{command(answer)}: True, and node {min(named or [owner])}"
+    after = replace(state.with_key(step.key, entry), misnames=state.misnames or is_misnamed)
+    expected = f"{command(answer)}: True, and node {owner}"
     if step.command == "save" and is_misnamed and state.judges(NAMES_OWNER):
         # The rest of the play shows whether the key can be found.
         raise Wrong(NAMES_OWNER, expected, outcome(answer), answer.is_proof, then=after)
-    is_judged = any(
-        case.rule != rules.STORES and state.judges(case) for case in _cases(state, step)
-    )
-    if answer.success and named and not named & answer.ids and is_judged:
+    if is_misnamed and named and not named & answer.ids and {*judged} - {rules.STORES}:
         raise Wrong(None, expected, outcome(answer), answer.is_proof)
     _route(state, answer)
     return after
+
+
+def _together(state: State, step: Any, seen: Seen) -> State:
+    """Only a lost call may fail a request. A fault that one client has shown is no new harm."""
+    for expected, story, is_proof in contradictions(seen.answers):
+        is_harm = is_proof and not state.broken(*rules.DICTIONARY)
+        raise Wrong(None, expected, story, is_proof, rules.IMPOSSIBLE_ANSWERS if is_harm else "")
+    for answer in seen.answers:
+        if answer.success is None and "lost" not in step.fault:
+            expected = f"{command(answer)}: an answer, while other clients work too"
+            raise Wrong(None, expected, outcome(answer), certain=False)
+    return state
 
 
 def _wrong_verdict(state: State, entry: Entry, answer: Answer) -> Wrong | None:
@@ -172,16 +159,14 @@ def _wrong_verdict(state: State, entry: Entry, answer: Answer) -> Wrong | None:
     wanted = (step.command == "save") == (entry.text is None)
     if answer.success is wanted:
         return None
-    why = "was removed" if entry.was_removed else "was never saved"
-    why = why if entry.text is None else "is stored"
+    why, harm = "was never saved", rules.IMPOSSIBLE_ANSWERS
+    if entry.text or entry.was_removed:
+        why, harm = ("is stored", rules.LOST) if entry.text else ("was removed", rules.CAME_BACK)
     expected = f"{command(answer)}: {wanted}, since the key {why}"
     if answer.success is None or answer.is_doubtful:
         return Wrong(None, expected, outcome(answer), answer.is_proof and answer.has_looped)
-    harm = rules.CAME_BACK if entry.was_removed else rules.IMPOSSIBLE_ANSWERS
-    harm = harm if entry.text is None else rules.LOST
-    is_refusal = step.command == "save" and wanted  # It loses nothing.
-    harm = harm if _proves_harm(state, entry, answer) and not is_refusal else ""
-    return Wrong(None, expected, outcome(answer), answer.is_proof, harm)
+    is_harm = _proves_harm(state, entry, answer) and (entry.text or step.command != "save")
+    return Wrong(None, expected, outcome(answer), answer.is_proof, harm if is_harm else "")
 
 
 def _wrong_text(state: State, entry: Entry, answer: Answer) -> Wrong | None:
@@ -224,17 +209,14 @@ def _route(state: State, answer: Answer) -> None:
         raise Unobservable("no call between nodes shows the key")
 
 
-# Nodes
-
-
-def _table(state: State, step: Table, seen: Fingers) -> State:
+def _table(state: State, step: Table, seen: Seen) -> State:
     """R6, and R15: a node that has left is in no table."""
     wanted = state.ring.fingers(step.node)
     expected = f"node {step.node} lists the fingers {wanted}, each once and with its address"
     # The last node to join has a table even if it never asks again.
     is_empty = not seen.ids and wanted and step.node == state.ring.nodes[-1]
     faults = {
-        rules.LEAVES: state.gone & set(seen.ids),
+        rules.LEAVES: state.changes and {*seen.ids} - {None, *state.ring.nodes},
         rules.FINGERS: set(seen.ids) != set(wanted),
         rules.ONCE: is_empty or any(seen.ids.count(it) > 1 for it in seen.ids if it is not None),
     }
@@ -244,30 +226,28 @@ def _table(state: State, step: Table, seen: Fingers) -> State:
     return state
 
 
-def _join(state: State, step: Join, seen: Change) -> State:
+def _join(state: State, step: Join, seen: Seen) -> State:
     """R13."""
     if seen.words:
         raise Wrong(None, "a new node joins the ring", seen.words, certain=False)
-    ring = Topology(state.ring.m, (*state.ring.nodes, seen.node))
-    state = replace(state, gone=state.gone - {seen.node})
+    ring = Topology(state.ring.m, (*state.ring.nodes, *seen.ids))
     return _changed(state, ring, seen, rules.FETCHES, rules.JOIN_KEEPS)
 
 
-def _leave(state: State, step: Leave, seen: Change) -> State:
+def _leave(state: State, step: Leave, seen: Seen) -> State:
     """R14 and R15."""
     if seen.words and state.judges(case := Case(rules.LEAVES)):
         raise Wrong(case, f"node {step.node} deregisters and ends", seen.words, certain=False)
-    if (probe := seen.probe) and state.judges(case := Case(rules.TELLS)):
+    for probe in seen.answers if state.judges(case := Case(rules.TELLS)) else ():
         # A node that keeps one key of an id may refuse it. A loop can end with the next poll.
         if probe.success is None or probe.is_doubtful or probe.has_looped:
             expected = f"{command(probe)}: True, right after node {step.node} has left"
             raise Wrong(case, expected, outcome(probe), certain=False)
     ring = Topology(state.ring.m, tuple(it for it in state.ring.nodes if it != step.node))
-    state = replace(state, gone=state.gone | {step.node})
     return _changed(state, ring, seen, rules.HANDS_OVER, rules.LEAVE_KEEPS)
 
 
-def _changed(state: State, ring: Topology, seen: Change, moves: Rule, stays: Rule) -> State:
+def _changed(state: State, ring: Topology, seen: Seen, moves: Rule, stays: Rule) -> State:
     """Return the state after a change. It answers only for keys that were right just before it."""
 
     def after(key: Key, entry: Entry | None) -> Entry | None:
@@ -276,7 +256,7 @@ def _changed(state: State, ring: Topology, seen: Change, moves: Rule, stays: Rul
         owner = ring.successor(key.id)
         rule = stays if owner == state.ring.successor(key.id) else moves
         rule = rules.STAYS_GONE if entry.text is None else rule
-        named = frozenset([owner] if state.names_owners and entry.text else [])
+        named = frozenset([] if state.misnames else [owner])
         return replace(entry, named=named, is_read=False, change=rule, carried=seen.texts.get(key))
 
     keys = {key: after(key, entry) for key, entry in state.keys.items()}

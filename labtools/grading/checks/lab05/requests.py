@@ -4,7 +4,7 @@ import re
 import time
 from collections import defaultdict
 
-from labtools.author import Call, Failed, wait
+from labtools.author import Call, wait
 from labtools.grading.checks.lab05 import traffic
 from labtools.grading.checks.lab05.answers import Result, has_key, is_about, is_refusal, ports_in
 from labtools.grading.checks.lab05.client import ANSWER_TIME, Client
@@ -54,10 +54,7 @@ class Requests:
         values = [key, cluster.word()] if step.command == "save" else [key]
         is_steady, called = cluster.is_orderly and cluster.is_steady(), time.perf_counter()
         self._in_flight.append((called, key))
-        try:
-            result = (client or cluster.client).ask(node.front, step.command, *values)
-        except Failed as failed:
-            result = Result(failed.seen, None)
+        result = (client or cluster.client).attempt(node.front, step.command, *values)
         self._in_flight.remove((called, key))
         returned, success = time.perf_counter(), result.success
         self.has_hung |= success is None and returned - called > ANSWER_TIME / 2
@@ -95,5 +92,5 @@ class Requests:
 
 def _in_words(result: Result) -> str:
     if result.success is None:
-        return f"no answer ({result.call and result.call.error or result.printed.strip()})"
+        return f"no answer ({result.call and result.call.error or result})"
     return " ".join((result.wire or (result.call.error if result.call else "")).split())

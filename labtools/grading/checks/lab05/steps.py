@@ -1,7 +1,14 @@
 """The steps of a walk, and what the driver sees of each. Nodes are named by their ids."""
 
 from dataclasses import dataclass, field
-from typing import Literal, NamedTuple
+from typing import Any, NamedTuple
+
+CROSSING, LATE, LOST_CALL, LOST_REPLY = (
+    "crossing calls",
+    "late calls",
+    "a lost call",
+    "a lost reply",
+)
 
 
 class Key(NamedTuple):
@@ -43,18 +50,12 @@ class Leave(NamedTuple):
 class Together(NamedTuple):
     """Rounds of requests for new keys. In a round, each node has a client, and all work at once."""
 
-    fault: Literal["crossing calls", "late calls", "a lost call", "a lost reply"]
-    rounds: tuple[tuple[Ask, ...], ...]
-
-
-@dataclass(kw_only=True)
-class Seen:
-    words: str = ""  # what came back, for a report
-    is_hasty: bool = False  # Nothing proves that all nodes had learned of the last join or leave.
+    fault: str  # CROSSING, LATE, LOST_CALL or LOST_REPLY
+    rounds: list[list[Ask]]
 
 
 @dataclass
-class Answer(Seen):
+class Answer:
     """The answer to an Ask. `success` is None if there was none."""
 
     step: Ask
@@ -70,6 +71,7 @@ class Answer(Seen):
     is_proof: bool = True  # `success` was read from a field, in a steady ring.
     called: float = 0.0
     returned: float = 0.0
+    words: str = ""  # the reply, for a report
 
     @property
     def has_looped(self) -> bool:
@@ -77,22 +79,13 @@ class Answer(Seen):
 
 
 @dataclass
-class Answers(Seen):
-    each: list[Answer]
+class Seen:
+    """What a step has shown."""
 
-
-@dataclass
-class Fingers(Seen):
-    """The ids in a table, without the node's own. None is one with a wrong address."""
-
-    ids: list[int | None]
-
-
-@dataclass
-class Change(Seen):
-    """A join or a leave. `words` says what went wrong, if anything did."""
-
-    node: int
+    answers: list[Answer] = field(default_factory=list)
+    # The ids in a table, or that of a new node. None stands for a finger with a wrong address.
+    ids: list[Any] = field(default_factory=list)
     # The text with which each key came to its new owner, where the handoff could be read.
     texts: dict[Key, str] = field(default_factory=dict)
-    probe: Answer | None = None
+    words: str = ""  # the table for a report, or what went wrong in a join or a leave
+    is_hasty: bool = False  # Nothing proves that all nodes had learned of the last join or leave.

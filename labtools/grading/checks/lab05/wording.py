@@ -24,19 +24,22 @@ class ChordWording(Wording):
     def line(self, step: Any, seen: Any) -> str:
         match step:
             case Ask():
-                return f"{command(seen)} -> {seen.words}"
+                return f"{command(seen.answers[0])} -> {seen.answers[0].words}"
             case Table():
                 return f"get_info at node {step.node} -> {seen.words}"
             case Join():
-                return "start a node" + ("" if seen.words else f" -> node {seen.node} joins")
+                return "start a node" + ("" if seen.words else f" -> node {seen.ids[0]} joins")
             case Leave():
-                then = f", and at once {command(seen.probe)}" if seen.probe else ""
+                then = "".join(f", and at once {command(it)}" for it in seen.answers)
                 return f"press Ctrl-C in node {step.node}{then}"
-        return f"{len(seen.each)} requests of concurrent clients, with {step.fault} between nodes"
+        return (
+            f"{len(seen.answers)} requests of concurrent clients, with {step.fault} between nodes"
+        )
 
     def picture(self, state: Any, history: list[tuple[Any, Any]]) -> RingPicture | None:
-        if not isinstance(answer := history[-1][1], Answer):
+        step, seen = history[-1]
+        if not isinstance(step, Ask):
             return None
-        ring, k = state.ring, answer.step.key.id
+        ring, k, answer = state.ring, step.key.id, seen.answers[0]
         caption = f"The key {answer.key} has the id {k}, which node {ring.successor(k)} owns."
         return RingPicture(caption, ring.size, sorted(ring.nodes), k, list(answer.route))

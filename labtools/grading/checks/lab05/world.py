@@ -5,7 +5,7 @@ import random
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from labtools.grading.checks.lab05 import rules
+from labtools.grading.checks.lab05 import rules, steps
 from labtools.grading.checks.lab05.model import State
 from labtools.grading.checks.lab05.steps import Ask, Join, Key, Leave, Table, Together
 
@@ -50,12 +50,9 @@ class World:
 
     def keys_of_one_id(self) -> Steps:
         keys = [key := self._unused(), self._key(key.id), self._key(key.id)]
-        yield Ask("save", key, self._owner(key))
-        for command, some in (("save", keys[1:2]), ("remove", keys[2:]), ("remove", keys[:1])):
-            yield Ask(command, some[0], self._owner(key))
-            yield from (
-                Ask(it, each, self._owner(key)) for it in ("find", self.read) for each in keys
-            )
+        for command, number in (("save", 0), ("save", 1), ("remove", 2), ("remove", 0)):
+            yield Ask(command, keys[number], self._owner(key))
+            yield from (Ask(self.read, each, self._owner(key)) for each in keys)
 
     def routes(self) -> Steps:
         ring = self.state.ring
@@ -68,7 +65,7 @@ class World:
         for k in ring.edges():
             for node in ring.nodes if ring.m <= 5 else self.dice.sample(ring.nodes, 2):
                 yield Ask("save", key := self._key(k), node)
-                if node == ring.nodes[-1] or not self.state.names_owners:
+                if node == ring.nodes[-1] or self.state.misnames:
                     yield Ask("find", key, self._owner(key))
             if not self.state.broken(rules.SAVES):
                 yield Ask("find", key, self.dice.choice(ring.nodes))
@@ -86,20 +83,18 @@ class World:
     def clients(self) -> Steps:
         ring, pick = self.state.ring, self.dice.choice
         ahead = {node: self._key(ring.middle(ring.successor(node + 1))) for node in ring.nodes}
-        crossing = [[Ask(it, ahead[node], node) for node in ahead] for it in ("save", "remove")]
-        yield Together("crossing calls", tuple(map(tuple, crossing)))
+        rounds = [[Ask(it, ahead[node], node) for node in ahead] for it in ("save", "remove")]
+        yield Together(steps.CROSSING, rounds)
+        commands = "save", self.read, "remove", "find"
         for key in (self._unused(), self._key(pick(ring.nodes))):
-            commands = ["save", self.read, "remove", "find"]
             rounds = [[Ask(it, key, node) for node in ring.nodes] for it in commands]
-            rounds.append([Ask(pick(commands), key, node) for node in ring.nodes * 3])
-            yield Together("late calls", tuple(map(tuple, rounds)))
-        for fault, command in itertools.product(
-            ("a lost call", "a lost reply"), ("save", "remove")
-        ):
+            mixed = [Ask(pick(commands), key, node) for node in ring.nodes * 3]
+            yield Together(steps.LATE, [*rounds, mixed])
+        for fault, writes in itertools.product((steps.LOST_CALL, steps.LOST_REPLY), (1, 2)):
             owner, before = self._near(key := self._unused())
-            stock = (Ask("save", key, owner),) if command == "remove" else ()
-            reads = Ask(self.read, key, owner), Ask(self.read, key, before)
-            yield Together(fault, (stock, (Ask(command, key, before),), reads))  # type: ignore[arg-type]
+            script = [("save", owner), ("remove", before)] if writes == 2 else [("save", before)]
+            script += [(self.read, owner), (self.read, before)]
+            yield Together(fault, [[Ask(command, key, node)] for command, node in script])
 
     # Joins and leaves
 
