@@ -1,5 +1,6 @@
 """The checks of the finger tables, and of their use."""
 
+import functools
 import time
 from collections import Counter
 
@@ -8,22 +9,16 @@ from labtools.grading.checks.lab05 import rules
 from labtools.grading.checks.lab05.cluster import Cluster
 from labtools.grading.checks.lab05.walks import judge, main_walk
 
+_of_tables = functools.partial(check, requirement="R6", milestone=2, batch="walk")
 
-@check(
-    points=7,
-    requirement="R6",
-    milestone=2,
-    name="Each node has the right finger table",
-    batch="walk",
-)
+
+@_of_tables(points=7, name="Each node has the right finger table")
 def finger_tables_are_right(scene: Scene) -> None:
     """The fingers of p are the successors of p+1, p+2, p+4, and so on."""
     judge(scene, rules.FINGERS)
 
 
-@check(
-    points=2, requirement="R6", milestone=2, name="A finger table has no duplicates", batch="walk"
-)
+@_of_tables(points=2, name="A finger table has no duplicates")
 def fingers_are_listed_once(scene: Scene) -> None:
     """Each finger is listed once."""
     judge(scene, rules.ONCE)

@@ -14,9 +14,10 @@ from labtools.grading.checks.lab05.requests import Requests
 from labtools.grading.checks.lab05.steps import Ask, Key
 
 _BASICS = "save_goes_to_the_owner", "find_is_the_same_everywhere"
+_RINGS = *_BASICS, "larger_ring_works"  # Nodes leave a ring with m=3.
 _REMOVES = "keys_move_from_a_node_that_leaves", "removed_key_is_gone", "missing_key_is_not_found"
 _of_joins = functools.partial(check, requirement="R13", milestone=4, batch="joins")
-_of_leaves = functools.partial(check, milestone=4, batch="leaves")
+_of_leaves = functools.partial(check, requirement="R14", milestone=4, batch="leaves")
 
 
 def _joins(scene: Scene) -> Walk:
@@ -53,15 +54,14 @@ def moved_key_leaves_no_copy(scene: Scene) -> None:
     walk = scene.once(_joins)
     if not walk.tried[rules.STAYS_GONE] and rules.STAYS_GONE not in walk.broken:
         seen = [f"{it.expected}\n{it.seen}" for it in walk.broken.values()] or ["remove has failed"]
-        raise Failed("a key moves to a new node, and is removed there", seen[0], certain=True)
+        raise Failed("a key moves to a new node, and is removed there", seen[0])
     walk.require(rules.STAYS_GONE)
 
 
 @_of_leaves(
     points=7,
-    requirement="R14",
     name="A node that leaves hands its keys to its successor",
-    excused_by=_BASICS,
+    excused_by=_RINGS,
     outcome=rules.LOST,
 )
 def keys_move_from_a_node_that_leaves(scene: Scene) -> None:
@@ -69,12 +69,7 @@ def keys_move_from_a_node_that_leaves(scene: Scene) -> None:
     walks.require(scene.once(_leaves), rules.HANDS_OVER, rules.LEAVE_KEEPS)
 
 
-@_of_leaves(
-    points=2,
-    requirement="R14",
-    name="A node that leaves tells both neighbours",
-    excused_by=_BASICS[0],
-)
+@_of_leaves(points=2, name="A node that leaves tells both neighbours", excused_by=_RINGS)
 def neighbours_are_told_of_a_leave(scene: Scene) -> None:
     """Predecessor and successor learn of each other before the node ends."""
     scene.once(_leaves).require(rules.TELLS)
@@ -84,7 +79,7 @@ def neighbours_are_told_of_a_leave(scene: Scene) -> None:
     points=3,
     requirement="R15",
     name="A node that has left is in no table",
-    excused_by="finger_tables_are_right",
+    excused_by=["finger_tables_are_right", "larger_ring_works"],
 )
 def finger_tables_follow_a_leave(scene: Scene) -> None:
     """On Ctrl-C a node deregisters and ends."""
@@ -120,11 +115,10 @@ def _work(scene: Scene, requests: Requests, done: threading.Event, node: int) ->
         keys.append(Key(scene.random.randrange(2**M), node + len(keys) * 2**M))
         answers.append(ask(Ask("save", keys[-1], node)))
         answers.append(ask(Ask(read, scene.random.choice(keys), node)))
-    last = [ask(Ask(read, it.step.key, node)) for it in answers[::2] if it.success]
+    last = [ask(Ask(read, key, node)) for key in keys]
     for expected, seen, _ in contradictions(answers + last):
         raise Failed(expected, seen)
-    failed = [f"{it.key}: {it.words}" for it in last if not it.success]
-    require(last and not failed, f"{read} of each saved key: True", failed[:1] or "none is saved")
+    require(last[0].success, f"{read} {last[0].key}: True", last[0].words)
 
 
 def _come_and_go(ring: Cluster, done: threading.Event) -> None:

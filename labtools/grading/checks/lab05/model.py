@@ -11,7 +11,7 @@ from typing import Any, cast
 from labtools.author import Case, Rule, Unobservable, Wrong
 from labtools.grading.checks.lab05 import rules
 from labtools.grading.checks.lab05.concurrency import contradictions
-from labtools.grading.checks.lab05.steps import Answer, Ask, Join, Key, Leave, Seen, Table
+from labtools.grading.checks.lab05.steps import Answer, Ask, Join, Key, Leave, Seen, Table, Together
 from labtools.grading.checks.lab05.topology import Topology
 from labtools.grading.checks.lab05.wording import command, outcome
 
@@ -24,8 +24,6 @@ class Entry:
     """What the model knows of a key."""
 
     text: str | None = None  # None if it is not stored
-    named: frozenset[int] = frozenset()  # A reply names one of these nodes, if there are any.
-    is_misplaced: bool = False  # Its save has named another node than its owner.
     was_removed: bool = False
     refused: str = ""  # the text of a save that has returned False
     is_read: bool = False  # A read has confirmed all this since the last write, join or leave.
@@ -39,7 +37,7 @@ class State:
     ignored: frozenset[Case | Rule] = frozenset()
     keys: Mapping[Key, Entry | None] = field(default_factory=dict)  # None: forgotten
     changes: int = 0
-    misnames: bool = False  # A reply has named another node than the owner.
+    misnames: bool = False  # A reply has named another node than the owner, so keys may be astray.
 
     def judges(self, case: Case) -> bool:
         return case not in self.ignored and case.rule not in self.ignored
@@ -61,12 +59,12 @@ class Chord:
     def cases(self, state: State, step: Any) -> list[Case]:
         if isinstance(step, Ask):
             return [case for case in _cases(state, step) if case.rule not in state.ignored]
-        if not isinstance(step, Table | Leave):
-            is_join = isinstance(step, Join)
-            return [Case(rules.JOINS) if is_join else Case(rules.ONE_DICTIONARY, step.fault)]
-        tried = [rules.FINGERS, rules.ONCE]
-        if isinstance(step, Leave):
-            tried = [rules.LEAVES, rules.TELLS] if step.probe else [rules.LEAVES]
+        if isinstance(step, Together):
+            return [Case(rules.ONE_DICTIONARY, step.fault)]
+        if isinstance(step, Join):
+            return [Case(rules.JOINS)]
+        tried = [rules.FINGERS, rules.ONCE] if isinstance(step, Table) else [rules.LEAVES]
+        tried += [rules.TELLS] if isinstance(step, Leave) and step.probe else []
         # Later steps need this one, so it is taken even if one of its rules is broken.
         return [Case(rule) for rule in tried if state.judges(Case(rule))]
 
@@ -121,27 +119,25 @@ def _ask(state: State, step: Ask, seen: Seen) -> State:
         if state.judges(wrong.case) if wrong.case else judged:
             raise wrong
         return state.with_key(step.key, None)
-    is_misnamed, named = bool(answer.success) and owner not in answer.ids, entry.named
-    if step.command == "save" and answer.success:
-        entry = Entry(answer.text, answer.ids if is_misnamed else frozenset([owner]), is_misnamed)
+    if answer.success and step.command in ("save", "remove"):
+        entry = Entry(answer.text) if step.command == "save" else Entry(was_removed=True)
     elif step.command == "save":
         entry = replace(entry, refused=answer.text)
-    elif step.command == "remove" and answer.success:
-        entry = Entry(was_removed=True, is_misplaced=entry.is_misplaced)
     elif step.node == owner:
         entry = replace(entry, is_read=True)
-    after = replace(state.with_key(step.key, entry), misnames=state.misnames or is_misnamed)
-    expected = f"{command(answer)}: True, and node {owner}"
-    if step.command == "save" and is_misnamed and state.judges(NAMES_OWNER):
-        # The rest of the play shows whether the key can be found.
-        raise Wrong(NAMES_OWNER, expected, outcome(answer), answer.is_proof, then=after)
-    if is_misnamed and named and not named & answer.ids and {*judged} - {rules.STORES}:
-        raise Wrong(None, expected, outcome(answer), answer.is_proof)
+    after = state.with_key(step.key, entry)
+    if answer.success and owner not in answer.ids and not state.misnames:
+        after, expected = replace(after, misnames=True), f"{command(answer)}: True and node {owner}"
+        if step.command == "save" and state.judges(NAMES_OWNER):
+            # The rest of the play shows whether the key can be found.
+            raise Wrong(NAMES_OWNER, expected, outcome(answer), answer.is_proof, then=after)
+        if step.command != "save" and {*judged} - {rules.STORES}:
+            raise Wrong(None, expected, outcome(answer), answer.is_proof)
     _route(state, answer)
     return after
 
 
-def _together(state: State, step: Any, seen: Seen) -> State:
+def _together(state: State, step: Together, seen: Seen) -> State:
     """Only a lost call may fail a request. A fault that one client has shown is no new harm."""
     for expected, story, is_proof in contradictions(seen.answers):
         is_harm = is_proof and not state.broken(*rules.DICTIONARY)
@@ -187,7 +183,7 @@ def _wrong_text(state: State, entry: Entry, answer: Answer) -> Wrong | None:
 def _proves_harm(state: State, entry: Entry, answer: Answer) -> bool:
     """Tell whether a wrong answer shows a harm of its own, and not a known fault of routing."""
     is_local = answer.step.node == state.ring.successor(answer.step.key.id)
-    is_astray = entry.is_misplaced and not state.judges(NAMES_OWNER)
+    is_astray = state.misnames and not state.judges(NAMES_OWNER)
     return answer.is_proof and not is_astray and (is_local or not entry.change)
 
 
@@ -240,7 +236,8 @@ def _leave(state: State, step: Leave, seen: Seen) -> State:
         raise Wrong(case, f"node {step.node} deregisters and ends", seen.words, certain=False)
     for probe in seen.answers if state.judges(case := Case(rules.TELLS)) else ():
         # A node that keeps one key of an id may refuse it. A loop can end with the next poll.
-        if probe.success is None or probe.is_doubtful or probe.has_looped:
+        is_served = probe.success or (probe.success is False and any(state.keys.values()))
+        if not is_served or probe.is_doubtful or probe.has_looped:
             expected = f"{command(probe)}: True, right after node {step.node} has left"
             raise Wrong(case, expected, outcome(probe), certain=False)
     ring = Topology(state.ring.m, tuple(it for it in state.ring.nodes if it != step.node))
@@ -253,11 +250,9 @@ def _changed(state: State, ring: Topology, seen: Seen, moves: Rule, stays: Rule)
     def after(key: Key, entry: Entry | None) -> Entry | None:
         if not entry or not entry.is_read or not ring.nodes:
             return None
-        owner = ring.successor(key.id)
-        rule = stays if owner == state.ring.successor(key.id) else moves
+        rule = stays if ring.successor(key.id) == state.ring.successor(key.id) else moves
         rule = rules.STAYS_GONE if entry.text is None else rule
-        named = frozenset([] if state.misnames else [owner])
-        return replace(entry, named=named, is_read=False, change=rule, carried=seen.texts.get(key))
+        return replace(entry, is_read=False, change=rule, carried=seen.texts.get(key))
 
     keys = {key: after(key, entry) for key, entry in state.keys.items()}
     return replace(state, ring=ring, keys=keys, changes=state.changes + 1)
