@@ -97,8 +97,8 @@ def test_the_small_rings_have_a_node_at_each_end(plan):
 )
 def test_a_bug_breaks_its_rule_and_no_other(plan, old, new, rule, is_harmful, seed):
     broken = walk(changed(old, new), plan, seed).broken
-    if (effect := broken.get(rules.ONE_DICTIONARY)) and not effect.harm:
-        del broken[rules.ONE_DICTIONARY]  # Its check is excused.
+    if is_harmful:
+        broken.pop(rules.ONE_DICTIONARY, None)  # The first harm excuses its check.
     assert [*broken] == [rule] and isinstance(broken[rule], Unsafe) == is_harmful
     assert len(broken[rule].steps) <= 9
 
@@ -165,21 +165,21 @@ def test_without_get_a_text_is_lost_only_if_the_handoff_shows_it(came, is_lost):
         ("a two b one", {"a": "two", "b": "one"}),
         ("a refused b two", {"a": "refused", "b": "two"}),
         ("2 127.0.0.1:13001 a  b ", {"a": "", "b": ""}),
-        ("a x\ufffd\x03\x00 b x\ufffd\x04\x01", None),
-        ("some blob", None),
-        ("", None),
+        ("a x\ufffd\x03\x00 b x\ufffd\x04\x01", {}),
+        ("some blob", {}),
+        ("", {}),
     ],
 )
 def test_texts_are_read_in_a_handoff_or_else_not_judged(handoff, texts):
     sent = {"a": ["one", "refused"], "b": ["two"]}
-    assert traffic.carried_texts(handoff, handoff, sent) == texts
+    assert traffic.carried_texts(handoff, handoff, {"a": "a", "b": "b"}, sent) == texts
 
 
 @pytest.mark.parametrize(
     "answers, is_possible",
     [
         ([answer("save", True, took=2), answer("find", False, 1), answer("find", True, 1.5)], True),
-        ([answer("save", None), answer("find", False, 1), answer("find", True, 2)], True),
+        ([answer("save", {}), answer("find", False, 1), answer("find", True, 2)], True),
         ([answer("save", True), answer("find", False, 1, is_doubtful=True)], True),
         ([answer("save", True), answer("save", True, 0.05, "two")], False),
         ([answer("save", True), answer("get", True, 1, "two")], False),

@@ -70,6 +70,7 @@ class Driver:
             return None  # The registry does not repeat its ids.
         is_steady = self._cluster.is_steady()
         seen: Seen = getattr(self, f"_{type(step).__name__.lower()}")(step)
+        seen.is_steady = is_steady
         seen.is_hasty = self._runs == 1 and (self._is_spoiled or not is_steady)
         return seen
 
@@ -116,12 +117,10 @@ class Driver:
             return {}
         heir = cluster.node(finds[0].node).lane
         now, ever = (traffic.received(cluster.calls_between_nodes(at), heir) for at in (began, 0))
-        texts = traffic.carried_texts(now, ever, {requests.words[k]: stored[k] for k in stored})
+        texts = traffic.carried_texts(now, ever, requests.words, stored)
         if not texts:
             self._scene.remark("The texts in a handoff could not be read, and are not judged.")
-        return {
-            key: texts[word] for key in moved if texts and (word := requests.words[key]) in texts
-        }
+        return {key: texts[key] for key in moved if key in texts}
 
     def _together(self, step: steps.Together) -> Seen:
         network, is_hop = self._scene.network, self._cluster.links.is_between_nodes
@@ -142,11 +141,10 @@ class Driver:
         start = threading.Barrier(len(nodes))
 
         def run(node: int) -> list[Answer]:
+            own = [request for request in requests if request.node == node]
             if not start.wait() and are_crossing:
                 threading.Timer(0.2, held.lift).start()
-            return [
-                self._requests.ask(it, self._clients[node]) for it in requests if it.node == node
-            ]
+            return [self._requests.ask(request, self._clients[node]) for request in own]
 
         for command, _, node, _ in requests:
             self._clients[node].prepare(cluster.node(node).front, command)

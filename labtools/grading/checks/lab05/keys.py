@@ -2,7 +2,7 @@
 
 import functools
 
-from labtools.author import Rule, Scene, check
+from labtools.author import Scene, check
 from labtools.grading.checks.lab05 import rules, walks
 from labtools.grading.checks.lab05.programs import Habits
 from labtools.grading.checks.lab05.walks import judge, main_walk, walked
@@ -39,12 +39,7 @@ def concurrent_clients_see_one_dictionary(scene: Scene) -> None:
 def larger_ring_works(scene: Scene) -> None:
     """Nodes and keys have ids below 2^m, for the m that the registry was given."""
     for plan in walks.SIZES:
-        _other_ring(scene, plan, rules.FINGERS, rules.SAVES, rules.FINDS)
-
-
-def _other_ring(scene: Scene, plan: walks.Plan, *which: Rule) -> None:
-    """Judge rules of the main walk in another ring. A harm is the main walk's to report."""
-    walked(scene, plan).require(*which, unless=which)
+        walked(scene, plan).require(rules.FINGERS, rules.SAVES, rules.FINDS)
 
 
 @_walked(
@@ -93,7 +88,7 @@ def second_save_of_a_key_fails(scene: Scene) -> None:
 @check(points=3, requirement="R9", milestone=3, name="A ring of one node works")
 def ring_of_one_works(scene: Scene) -> None:
     """The only node of a ring owns every key."""
-    _other_ring(scene, walks.ALONE, rules.SAVES, rules.FINDS)
+    walked(scene, walks.ALONE).require(rules.SAVES, rules.FINDS)
 
 
 @_walked(points=2, requirement="R9", name="Keys with the same id are all kept")

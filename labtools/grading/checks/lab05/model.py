@@ -88,7 +88,7 @@ def _cases(state: State, step: Ask) -> list[Case]:
         return []
     place = "at the owner" if step.node == ring.successor(key.id) else "at another node"
     if entry.change and step.command in ("find", "get"):
-        return [Case(entry.change, place)]
+        return [Case(entry.change, it) for it in dict.fromkeys(["at the owner", place])]
     others = [it for other, it in state.keys.items() if other.id == key.id and other != key]
     if rules.SAVES in state.ignored and key.id == ring.plainest() and not others:
         return [] if entry.is_read or entry.was_removed else [Case(rules.STORES)]
@@ -138,10 +138,9 @@ def _ask(state: State, step: Ask, seen: Seen) -> State:
 
 
 def _together(state: State, step: Together, seen: Seen) -> State:
-    """Only a lost call may fail a request. A fault that one client has shown is no new harm."""
+    """R11 for concurrent clients. Only a lost call may fail a request."""
     for expected, story, is_proof in contradictions(seen.answers):
-        is_harm = is_proof and not state.broken(*rules.DICTIONARY)
-        raise Wrong(None, expected, story, is_proof, rules.IMPOSSIBLE_ANSWERS if is_harm else "")
+        raise Wrong(None, expected, story, is_proof, rules.IMPOSSIBLE_ANSWERS if is_proof else "")
     for answer in seen.answers:
         if answer.success is None and "lost" not in step.fault:
             expected = f"{command(answer)}: an answer, while other clients work too"
@@ -218,7 +217,7 @@ def _table(state: State, step: Table, seen: Seen) -> State:
     }
     for rule, is_broken in faults.items():
         if is_broken and state.judges(Case(rule)):
-            raise Wrong(Case(rule), expected, seen.words, certain=False)
+            raise Wrong(Case(rule), expected, seen.words, certain=seen.is_steady)
     return state
 
 

@@ -48,9 +48,9 @@ class Requests:
     def ask(self, step: Ask, client: Client | None = None) -> Answer:
         """Give a command. Each save has a text of its own."""
         cluster, node = self._cluster, self._cluster.node(step.node)
-        key = self.words.get(step.key) or self.words.setdefault(
-            step.key, cluster.key_at(step.key.id)
-        )
+        if step.key not in self.words:
+            self.words.setdefault(step.key, cluster.key_at(step.key.id))  # Clients may race here.
+        key = self.words[step.key]
         values = [key, cluster.word()] if step.command == "save" else [key]
         is_steady, called = cluster.is_orderly and cluster.is_steady(), time.perf_counter()
         self._in_flight.append((called, key))
@@ -73,9 +73,8 @@ class Requests:
 
     def _add_calls(self, answer: Answer, calls: list[Call]) -> None:
         nodes = {node.lane: node for node in self._cluster.nodes}
-        hops = [
-            it for it in traffic.hops_of(calls, answer.key) if {it.sender, it.receiver} <= {*nodes}
-        ]
+        among = [call for call in calls if call.sender in nodes and call.receiver in nodes]
+        hops = [it for it in among if it.request and is_about(it.request, answer.key)]
         for call in calls:
             self._told[call.sender] |= ports_in(call.replies)
         route = traffic.route_of(hops, self._cluster.node(answer.step.node).lane)

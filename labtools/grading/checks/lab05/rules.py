@@ -22,8 +22,6 @@ LEAVE_KEEPS = Rule("A leave leaves all other keys where they are.")
 TELLS = Rule("The neighbours of a node that has left serve its ids at once.")
 LEAVES = Rule("On Ctrl-C a node deregisters and ends, and then is in no finger table.")
 
-DICTIONARY = SAVES, FINDS, REMOVES, MISSES, REFUSES, SHARES
-
 LOST = "a lost key or text"
 CAME_BACK = "a removed key that came back"
 IMPOSSIBLE_ANSWERS = "answers that no single dictionary would give"

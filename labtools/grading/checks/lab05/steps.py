@@ -88,4 +88,5 @@ class Seen:
     # The text with which each key came to its new owner, where the handoff could be read.
     texts: dict[Key, str] = field(default_factory=dict)
     words: str = ""  # the table for a report, or what went wrong in a join or a leave
-    is_hasty: bool = False  # Nothing proves that all nodes had learned of the last join or leave.
+    is_steady: bool = True  # All nodes are proven to have learned of the last join or leave.
+    is_hasty: bool = False  # The run has not waited for that proof.

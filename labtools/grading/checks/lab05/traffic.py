@@ -4,12 +4,8 @@ import re
 from collections.abc import Mapping
 
 from labtools.author import Call
-from labtools.grading.checks.lab05.answers import ADDRESS, is_about, text_of
-
-
-def hops_of(calls: list[Call], key: str) -> list[Call]:
-    """Return the calls by which nodes have passed a request on."""
-    return [call for call in calls if call.request and is_about(call.request, key)]
+from labtools.grading.checks.lab05.answers import ADDRESS, text_of
+from labtools.grading.checks.lab05.steps import Key
 
 
 def route_of(hops: list[Call], first: str) -> list[str]:
@@ -31,20 +27,24 @@ def received(calls: list[Call], lane: str) -> str:
     return " ".join(text_of(it.requests if it.receiver == lane else it.replies) for it in own)
 
 
-def carried_texts(handoff: str, ever: str, sent: Mapping[str, list[str]]) -> dict[str, str] | None:
-    """Return the text with which each key came in a handoff: "" for none. None if unreadable.
+def carried_texts(
+    handoff: str, ever: str, words: Mapping[Key, str], sent: Mapping[Key, list[str]]
+) -> dict[Key, str]:
+    """Return the text with which each key came in a handoff, or ""; nothing if it is unreadable.
 
-    Args:
-        handoff, ever: what a node has received in a join or a leave, and since its start.
-        sent: the texts of all saves of each stored key, the accepted one first.
+    A node has received `handoff` in a join or a leave, and `ever` since its start. `sent` has the
+    texts of all saves of each key, the accepted one first.
     """
-    owners = {text: key for key, texts in sent.items() for text in texts}
-    words = re.findall("[A-Za-z]+", handoff)
-    keys, texts = [it for it in words if it in sent], [it for it in words if it in owners]
-    if len(set(keys)) == len(keys) and sorted(keys) == sorted(map(owners.__getitem__, texts)):
-        return dict(zip(keys, texts, strict=True)) or None
+    spelled = {words[key]: key for key in sent}
+    owners, seen = (
+        {text: key for key in sent for text in sent[key]},
+        re.findall("[A-Za-z]+", handoff),
+    )
+    keys, texts = [spelled[it] for it in seen if it in spelled], [it for it in seen if it in owners]
+    if len(set(keys)) == len(keys) and sorted(keys) == sorted(owners[text] for text in texts):
+        return dict(zip(keys, texts, strict=True))
     found = {key: next((it for it in sent[key] if it in ever), "") for key in keys}
     # Bytes that are no key, text or address may be the missing texts, compressed or encoded.
-    rest = re.sub("|".join([ADDRESS, r"\s", *sent, *owners]), "", handoff)
-    missing = [sent[key][0] for key, text in found.items() if not text]
-    return None if missing and len(rest) >= len("".join(missing)) else found
+    rest = re.sub("|".join([ADDRESS, r"\s", *spelled, *owners]), "", handoff)
+    missing = "".join(sent[key][0] for key, text in found.items() if not text)
+    return {} if missing and len(rest) >= len(missing) else found

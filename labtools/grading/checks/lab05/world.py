@@ -114,9 +114,8 @@ class World:
         """Have a key of every id, and in a small ring two."""
         ring, stored = self.state.ring, [key.id for key in self._stored()]
         ids = sorted(range(ring.size), key=lambda k: ring.distance(ring.plainest(), k))
-        wanted = [
-            k for more in range(1 if ring.m > 3 else 2) for k in ids if stored.count(k) <= more
-        ]
+        wanted = [k for k in ids if k not in stored]
+        wanted += [k for k in ids if stored.count(k) < 2 and ring.m <= 3]
         yield from self._at_owners(map(self._key, wanted), "save", self.read)
 
     def _change(self, step: Join | Leave) -> Steps:
@@ -132,15 +131,16 @@ class World:
 
     def joins(self) -> Steps:
         """With the ids of the example, three arcs wrap at zero, and some keys move twice."""
-        for number in range(4):
+        # Once moved keys are known to be lost, no later step of this play could be judged.
+        for number in range(0 if self.state.broken(rules.JOINS, rules.FETCHES) else 4):
             yield from self._fill()
-            count = len(self.state.ring.nodes)
             yield from self._change(Join(self.state.changes))
-            if number == 1 and len((ring := self.state.ring).nodes) > count:
+            if number == 1:
+                new = self.state.ring.nodes[-1]
                 # A copy that the successor has kept shows when the arc goes back to it.
-                own = [key for key in self._stored() if self._owner(key) == ring.nodes[-1]]
+                own = [key for key in self._stored() if self._owner(key) == new]
                 yield from self._at_owners(own, "remove", "find")
-                yield from self._change(Leave(self.state.changes, ring.nodes[-1]))
+                yield from self._change(Leave(self.state.changes, new))
 
     def leaves(self) -> Steps:
         """The highest node leaves its keys to the lowest, which leaves next, and so on."""
