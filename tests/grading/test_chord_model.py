@@ -179,7 +179,7 @@ def test_texts_are_read_in_a_handoff_or_else_not_judged(handoff, texts):
     "answers, is_possible",
     [
         ([answer("save", True, took=2), answer("find", False, 1), answer("find", True, 1.5)], True),
-        ([answer("save", {}), answer("find", False, 1), answer("find", True, 2)], True),
+        ([answer("save", None), answer("find", False, 1), answer("find", True, 2)], True),
         ([answer("save", True), answer("find", False, 1, is_doubtful=True)], True),
         ([answer("save", True), answer("save", True, 0.05, "two")], False),
         ([answer("save", True), answer("get", True, 1, "two")], False),

@@ -153,10 +153,12 @@ class Cluster:
 
     def admit(self, node: Node) -> Node:
         """Wait until a node that was started listens and has registered."""
-        self._await(node.program, node.port)
-        expected = "the node registers its address"
-        call = self.scene.until(node.registration, expected, _JOIN_TIME, node.program)
-        require(call.replies, expected, f"{call.error}\n{self.registry.tail()}")
+        expected, call = "the node registers its address", wait(node.registration, node.program)
+        if not call or call.replies:  # A node whose call has failed may have ended for that.
+            self._await(node.program, node.port)
+            call = self.scene.until(node.registration, expected, _JOIN_TIME, node.program)
+        has_raised = call.error == "UNKNOWN"  # No other try or command line would avoid that.
+        require(call.replies, expected, f"{call.error}\n{self.registry.tail()}", has_raised)
         self.nodes.append(node)
         return node
 

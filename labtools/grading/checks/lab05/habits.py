@@ -15,11 +15,12 @@ _KEY, _TEXT = "probe", "sample"
 
 def gate(scene: Scene) -> None:
     """The registry listens. All else that fails here costs only the checks that need it."""
-    if not attempt(scene, _learn_all):  # most work needs no search
+    if not (failed := attempt(scene, _learn_all)):  # most work needs no search
         return
-    if failed := REGISTRY.learn(scene, lambda scene: Cluster(scene, 0)):
-        raise failed
-    if failed := NODE.learn(scene, _learn_all):
+    has_listened = any(program.role == "node" for program in scene.programs)
+    if not has_listened and (unheard := REGISTRY.learn(scene, lambda scene: Cluster(scene, 0))):
+        raise unheard
+    if failed := failed if has_listened and failed.certain else NODE.learn(scene, _learn_all):
         scene.known(Habits).no_node = failed.expected, failed.seen
 
 
