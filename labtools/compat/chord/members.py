@@ -16,6 +16,9 @@ class Members(Cluster):
         lanes = {node.lane: node.id for node in self.nodes}
         return Layout(self.m, lanes, {node.port: node.id for node in self.nodes})
 
+    def spare_port(self) -> int:
+        return self.scene.new_port()
+
     def shrink(self, node: Node) -> None:
         """Take a node out of a ring that has keys, if need be by force; wait until all know."""
         began = time.perf_counter()

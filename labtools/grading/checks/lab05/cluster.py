@@ -69,7 +69,7 @@ class Cluster:
         self.is_orderly = True  # so far, the task has promised that no key is lost
         self._patience = _POLL_TIME
         self._changed = time.perf_counter()
-        self.port = port or self.spare_port()
+        self.port = port or self.scene.new_port()
         self.links.add("registry", self.port)
         with scene.essential():
             self.registry = REGISTRY.start(scene, self.port, m=m, lane="registry")
@@ -95,9 +95,6 @@ class Cluster:
         """Return a random key with this id."""
         ring = self.topology
         return next(key for key in iter(self.word, None) if ring.key_id(key) == k)
-
-    def spare_port(self) -> int:
-        return self.scene.new_port()
 
     def _relay(self, lane: str, target: int) -> GrpcRelay:
         relay = self.links.relay(lane, target)
@@ -128,7 +125,7 @@ class Cluster:
             self.learn()
             return {node.port: node.id for node in nodes}
         ids = {}
-        for port in [self.spare_port() for _ in range(count)]:
+        for port in [self.scene.new_port() for _ in range(count)]:
             call = self.register(port)
             require(told := ids_in(replied(call)), "register returns an id", call.error or "none")
             ids[port] = told[0]
@@ -143,7 +140,7 @@ class Cluster:
     def start_node(self) -> Node:
         if why := self.scene.known(Habits).no_node:
             raise Failed(*why, certain=True)
-        port = self.spare_port()
+        port = self.scene.new_port()
         lane = f"node on {port}"
         self.links.add(lane, port)
         back = self._relay(lane, self.port)

@@ -5,15 +5,8 @@ import re
 
 from labtools.author import HOST, Scene, check, require
 from labtools.grading.checks.habits import CommandLines
-from labtools.grading.checks.lab05.answers import (
-    DENIED,
-    Result,
-    asked,
-    has_key,
-    ids_in,
-    peers_in,
-    verdict,
-)
+from labtools.grading.checks.lab05 import answers
+from labtools.grading.checks.lab05.answers import DENIED, Result, asked, has_key, ids_in
 from labtools.grading.checks.lab05.client import Client
 from labtools.grading.checks.lab05.cluster import Cluster
 from labtools.grading.checks.lab05.programs import QUOTES, REGISTRY, Habits
@@ -57,12 +50,11 @@ def client_tells_registry_from_node(scene: Scene) -> None:
         is_right = re.search(r"\w", text) and is_agreed and not is_mistaken
         require(is_right, f"Connected to {kind}", program.tail())
         require(relay.calls[before:], f"connect calls the {relay.receiver}", program.tail())
-    text = program.answer(f"connect {HOST}:{ring.spare_port()}", 8)
+    text = program.answer(f"connect {HOST}:{scene.new_port()}", 8)
     is_denied = re.search(DENIED, text, re.I) or not re.search(r"(?i)\bconnected", text)
     expected = "a line that nothing answers there, and the client goes on"
-    require(
-        re.search(r"\w", text) and is_denied and not program.ends(0.3), expected, program.tail()
-    )
+    is_told = re.search(r"\w", text) and is_denied
+    require(is_told and not program.ends(0.3), expected, program.tail())
 
 
 @check(
@@ -78,12 +70,9 @@ def client_lists_nodes_and_quits(scene: Scene) -> None:
         result = ring.client.type(relay, "get_info")
         ports = {node.port for node in ring.nodes if str(node.port) in result.wire}
         wanted = {(n.id, n.port) for n in ring.nodes if n.port in ports and n.front is not relay}
-        is_shown = result.call and not result.call.error and wanted <= set(peers_in(result.printed))
-        require(
-            is_shown,
-            f"a line `id: address` for each node that the {relay.receiver} names",
-            str(result),
-        )
+        is_shown = wanted <= set(answers.peers_in(result.printed))
+        expected = f"a line `id: address` for each node that the {relay.receiver} names"
+        require(result.call and not result.call.error and is_shown, expected, str(result))
     program = ring.client.program
     program.answer("quit", 1)
     require(program.ends(3), "quit ends the client", program.tail())
@@ -117,7 +106,7 @@ def _check_printed(result: Result, command: str, owner: int) -> None:
     """Raise Failed unless the client has printed what the node has replied, right or wrong."""
     if result.success:
         is_named = owner in ids_in(result.printed) or owner not in ids_in(result.wire)
-        is_shown = verdict(result.printed) is not False and is_named
+        is_shown = answers.verdict(result.printed) is not False and is_named
     else:
         is_shown = result.success is False and not re.search(r"(?i)\btrue\b", result.printed)
     expected = f"the result of {command}: True and the node's id, or False and a reason"

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from labtools.author import FOREVER, IMPOSSIBLE, can_be_ordered
 from labtools.grading.checks.lab05.steps import Answer
-from labtools.grading.checks.lab05.wording import command
+from labtools.grading.checks.lab05.wording import told
 
 _WRITES = "save", "remove"
 
@@ -18,27 +18,23 @@ def contradictions(answers: list[Answer]) -> Iterator[tuple[str, str, bool]]:
             wrong = next(it for it in own if not _is_possible(own, it.returned))
             before = [it for it in own if it is not wrong and it.called < wrong.returned]
             story = [
-                f"{'earlier' if it.returned < wrong.called else 'meanwhile'}: {_told(it)}"
+                f"{'earlier' if it.returned < wrong.called else 'meanwhile'}: {told(it)}"
                 for it in [it for it in before if it.step.command in _WRITES and it.success][-3:]
             ]
-            seen = "\n".join([_told(wrong), *(story or ["no save of this key has returned True"])])
+            seen = "\n".join([told(wrong), *(story or ["no save of this key has returned True"])])
             expected = f"the answers about the key {key} are those of one dictionary"
             yield expected, seen, all(it.is_proof for it in own)
 
 
-def _told(answer: Answer) -> str:
-    return f"{command(answer)} -> {answer.words}"
-
-
 def _is_possible(answers: list[Answer], until: float) -> bool:
     """Tell whether one dictionary could have given the answers that had come by this time."""
-    told = []
+    known = []
     for answer in answers:
         if answer.success is not None and not answer.is_doubtful and answer.returned <= until:
-            told.append(answer)
+            known.append(answer)
         elif answer.step.command in _WRITES and answer.called < until:
-            told.append(replace(answer, success=None, returned=FOREVER))
-    return can_be_ordered(told, _apply)
+            known.append(replace(answer, success=None, returned=FOREVER))
+    return can_be_ordered(known, _apply)
 
 
 def _apply(answer: Answer, text: str | None) -> object:

@@ -103,7 +103,7 @@ def _learn_keys(ring: Cluster) -> None:
 
 def _takes_any_address(ring: Cluster) -> bool:
     try:
-        call = ring.register(ring.spare_port())
+        call = ring.register(ring.scene.new_port())
     except Failed:
         return False
     return bool(call.replies) and not re.search(r"-1\b|False", replied(call))

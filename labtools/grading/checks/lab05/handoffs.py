@@ -17,7 +17,7 @@ _BASICS = "save_goes_to_the_owner", "find_is_the_same_everywhere"
 _RINGS = *_BASICS, "larger_ring_works"  # Nodes leave a ring with m=3.
 _REMOVES = "keys_move_from_a_node_that_leaves", "removed_key_is_gone", "missing_key_is_not_found"
 _of_joins = functools.partial(check, requirement="R13", milestone=4, batch="joins")
-_of_leaves = functools.partial(check, requirement="R14", milestone=4, batch="leaves")
+_of_leaves = functools.partial(_of_joins, requirement="R14", batch="leaves", excused_by=_RINGS)
 
 
 def _joins(scene: Scene) -> Walk:
@@ -40,7 +40,7 @@ def _leaves(scene: Scene) -> Walk:
 )
 def keys_move_to_a_node_that_joins(scene: Scene) -> None:
     """A new node fetches the keys that it owns from its successor, with their texts."""
-    walks.require(scene.once(_joins), rules.FETCHES, rules.JOINS, rules.JOIN_KEEPS)
+    walks.judge(scene, rules.FETCHES, rules.JOINS, rules.JOIN_KEEPS, by=_joins)
 
 
 @_of_joins(
@@ -58,18 +58,13 @@ def moved_key_leaves_no_copy(scene: Scene) -> None:
     walk.require(rules.STAYS_GONE)
 
 
-@_of_leaves(
-    points=7,
-    name="A node that leaves hands its keys to its successor",
-    excused_by=_RINGS,
-    outcome=rules.LOST,
-)
+@_of_leaves(points=7, name="A node that leaves hands its keys to its successor", outcome=rules.LOST)
 def keys_move_from_a_node_that_leaves(scene: Scene) -> None:
     """On Ctrl-C a node gives all its keys to its successor, with their texts."""
-    walks.require(scene.once(_leaves), rules.HANDS_OVER, rules.LEAVE_KEEPS)
+    walks.judge(scene, rules.HANDS_OVER, rules.LEAVE_KEEPS, by=_leaves)
 
 
-@_of_leaves(points=2, name="A node that leaves tells both neighbours", excused_by=_RINGS)
+@_of_leaves(points=2, name="A node that leaves tells both neighbours")
 def neighbours_are_told_of_a_leave(scene: Scene) -> None:
     """Predecessor and successor learn of each other before the node ends."""
     scene.once(_leaves).require(rules.TELLS)

@@ -42,11 +42,7 @@ def larger_ring_works(scene: Scene) -> None:
         walked(scene, plan).require(rules.FINGERS, rules.SAVES, rules.FINDS)
 
 
-@_walked(
-    points=6,
-    name="find names the owner, whichever node is asked",
-    excused_by=save_goes_to_the_owner,
-)
+@_walked(points=6, name="find names the owner, whichever node is asked", excused_by=_BASICS[0])
 def find_is_the_same_everywhere(scene: Scene) -> None:
     """find returns True and the id of the node that has the key."""
     judge(scene, rules.FINDS)

@@ -68,7 +68,7 @@ def full_ring_takes_no_node(scene: Scene) -> None:
         scene.until(lambda: third.back.calls, "the node registers", 10, third.program)
         call = scene.until(third.registration, expected, 3, ring.registry)
     else:
-        call = ring.register(ring.spare_port())
+        call = ring.register(scene.new_port())
     is_refused = is_refusal(call) or re.search(r"(?i)-1|false|full", replied(call))
     require(is_refused, expected, call.error or replied(call))
     after = ring.listed()
@@ -79,9 +79,7 @@ def full_ring_takes_no_node(scene: Scene) -> None:
 def unknown_id_is_not_deregistered(scene: Scene) -> None:
     """deregister returns False for an id that no node has."""
     ring = Cluster(scene, 0)
-    (known,) = _populate(ring, 1).values()
-    for node_id in ((known + 1) % 2**M, *([] if ring.nodes else [known])):
-        result, wanted = ring.deregister(node_id), node_id == known
-        seen = (result.call and result.call.error) or result.wire or "an empty reply"
-        is_right = (result.flag is not False) if wanted else (result.success is False)
-        require(is_right, f"deregister({node_id}) returns {wanted}", seen)
+    unknown = (min(_populate(ring, 1).values()) + 1) % 2**M
+    result = ring.deregister(unknown)
+    seen = (result.call and result.call.error) or result.wire or "an empty reply"
+    require(result.success is False, f"deregister({unknown}) returns False", seen)

@@ -3,12 +3,8 @@
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-CROSSING, LATE, LOST_CALL, LOST_REPLY = (
-    "crossing calls",
-    "late calls",
-    "a lost call",
-    "a lost reply",
-)
+CROSSING, LATE = "crossing calls", "late calls"
+LOST_CALL, LOST_REPLY = "a lost call", "a lost reply"
 
 
 class Key(NamedTuple):

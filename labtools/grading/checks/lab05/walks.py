@@ -1,7 +1,8 @@
 """The walks: the ring of each, its plays in their order, and the rules that it leaves to others."""
 
+import contextlib
 import random
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple
 
 from labtools.author import Case, Rule, Scene, Walk
@@ -55,14 +56,8 @@ def main_walk(scene: Scene) -> Walk:
     return walked(scene, TABLES if scene.milestone in (1, 2) else KEYS)
 
 
-def judge(scene: Scene, *which: Rule) -> None:
-    """End a check by what the main walk has found of its rules."""
-    require(scene.once(main_walk), *which)
-
-
-def require(walk: Walk, first: Rule, *others: Rule) -> None:
+def judge(scene: Scene, *which: Rule, by: Callable[[Scene], Walk] = main_walk) -> None:
     """End a check by the verdicts of its rules. Nothing excuses it if the first has never held."""
-    if not walk.tried[first]:
-        with walk.scene.essential():
-            walk.require(first, *others)
-    walk.require(first, *others)
+    walk = scene.once(by)
+    with contextlib.nullcontext() if walk.tried[which[0]] else scene.essential():
+        walk.require(*which)

@@ -13,6 +13,10 @@ def command(answer: Answer) -> str:
     return f"{step.command} {words} (id {step.key.id}) at node {step.node}"
 
 
+def told(answer: Answer) -> str:
+    return f"{command(answer)} -> {answer.words}"
+
+
 def outcome(answer: Answer) -> str:
     """Return the reply to a request, and its route."""
     nodes = ", ".join(map(str, answer.route))
@@ -24,7 +28,7 @@ class ChordWording(Wording):
     def line(self, step: Any, seen: Any) -> str:
         match step:
             case Ask():
-                return f"{command(seen.answers[0])} -> {seen.answers[0].words}"
+                return told(seen.answers[0])
             case Table():
                 return f"get_info at node {step.node} -> {seen.words}"
             case Join():
