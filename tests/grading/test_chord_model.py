@@ -23,14 +23,14 @@ def test_the_example_of_the_task_has_its_fingers_and_its_route():
 @pytest.mark.parametrize("seed", range(10))
 @pytest.mark.parametrize("read", ["get", "find"])
 def test_a_right_ring_keeps_every_rule_and_each_is_tried(read, seed):
-    plans = KEYS, JOINS, LEAVES, walks.ALONE, walks.REFUSED_TEXT, *walks.SIZES
+    plans = KEYS, JOINS, LEAVES, walks.ALONE, walks.REFUSED_TEXT, walks.FULL
     done = [walk(Ring, plan, seed, read) for plan in plans]
     assert not [failure.expected for each in done for failure in each.broken.values()]
     every = [rule for rule in vars(rules).values() if isinstance(rule, Rule)]
     assert not [rule for rule in every if not any(each.tried[rule] for each in done[:3])]
 
 
-@pytest.mark.parametrize("plan", [walks.SIZES[1], LEAVES])
+@pytest.mark.parametrize("plan", [walks.FULL, LEAVES])
 def test_the_small_rings_have_a_node_at_each_end(plan):
     assert {0, 2**plan.m - 1} <= {*Ring(plan.m, plan.nodes).texts}
 

@@ -24,7 +24,7 @@ class Client:
     def __init__(self, scene: Scene, lane: str = "client") -> None:
         self.scene, self.lane = scene, lane
         self._habits = scene.known(Habits)
-        self.quotes = self._habits.quotes
+        self.separator, self.quotes = self._habits.separator, self._habits.quotes
         self._program: Program | None = None
         self._address = ""
         self._callers: dict[int, Caller] = {}
@@ -38,7 +38,7 @@ class Client:
 
     def connect(self, port: int) -> str:
         """Connect, unless that is done; return what it prints."""
-        program, address = self.program, f"{HOST}{self._habits.separator}{port}"
+        program, address = self.program, f"{HOST}{self.separator}{port}"
         if address == self._address:
             return ""
         self._address = address

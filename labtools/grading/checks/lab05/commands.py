@@ -1,5 +1,6 @@
 """The checks of the command lines, and of what the client reads and prints."""
 
+import functools
 import itertools
 import re
 
@@ -9,7 +10,19 @@ from labtools.grading.checks.lab05 import answers
 from labtools.grading.checks.lab05.answers import DENIED, Result, asked, has_key, ids_in
 from labtools.grading.checks.lab05.client import Client
 from labtools.grading.checks.lab05.cluster import Cluster
-from labtools.grading.checks.lab05.programs import QUOTES, REGISTRY, Habits
+from labtools.grading.checks.lab05.programs import QUOTES, REGISTRY
+
+_of_client = functools.partial(check, requirement="R12", milestone=3, batch="client")
+
+
+def _ring(scene: Scene) -> Cluster:
+    """Return the ring of one node that the client's checks share until one of them fails."""
+    ring = scene.once(_lone_node)
+    return ring if ring.registry.running else _lone_node(scene)
+
+
+def _lone_node(scene: Scene) -> Cluster:
+    return Cluster(scene, 1)
 
 
 @check(
@@ -26,7 +39,7 @@ def command_lines_are_as_assigned(scene: Scene) -> None:
     Cluster(scene, 0).join()
 
 
-@check(
+@_of_client(
     points=4,
     requirement="R5",
     milestone=1,
@@ -36,11 +49,8 @@ def client_tells_registry_from_node(scene: Scene) -> None:
     """connect says what it has reached; where nothing answers, it says so and the client goes
     on.
     """
-    scene.known(Habits).separator = ":"
-    ring = Cluster(scene, 0)
-    ring.join()
-    client = Client(scene)
-    program = client.program
+    ring, client = _ring(scene), Client(scene)
+    client.separator, program = ":", client.program
     kinds = {"Registry": ring.front, "Node": ring.nodes[0].front}
     for kind, other in itertools.permutations(kinds):
         relay, before = kinds[kind], len(kinds[kind].calls)
@@ -78,16 +88,14 @@ def client_lists_nodes_and_quits(scene: Scene) -> None:
     require(program.ends(3), "quit ends the client", program.tail())
 
 
-@check(
+@_of_client(
     points=3,
-    requirement="R12",
-    milestone=3,
     name="The client prints the results of save, find and remove",
     excused_by="ring_of_one_works",
 )
 def client_prints_the_results(scene: Scene) -> None:
     """Each command calls the connected node, and prints the owner's id or the failure."""
-    ring = Cluster(scene, 1)
+    ring = _ring(scene)
     (owner,) = ring.nodes
     key = ring.key_at(owner.id)
     commands: dict[str, str] = {}  # by RPC
@@ -113,11 +121,11 @@ def _check_printed(result: Result, command: str, owner: int) -> None:
     require(is_shown and re.search(r"\w", result.printed), expected, str(result))
 
 
-@check(points=2, requirement="R12", milestone=3, name="A key and a text may have blanks")
+@_of_client(points=2, name="A key and a text may have blanks")
 def key_and_text_may_have_blanks(scene: Scene) -> None:
     """The key of save stands in quotes; the rest of the line is the text, quotes included."""
-    ring = Cluster(scene, 0)
-    client, relay = ring.client, ring.join().front
+    ring = _ring(scene)
+    client, relay = ring.client, ring.nodes[0].front
     client.quotes = client.quotes or QUOTES[0]
     left, right = client.quotes[0], client.quotes[1]
     key, text = f"some {ring.key_at(0)}", f"some {left}text{right} here"

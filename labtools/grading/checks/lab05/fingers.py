@@ -29,7 +29,7 @@ def fingers_are_listed_once(scene: Scene) -> None:
 )
 def nodes_ask_the_registry_every_second(scene: Scene) -> None:
     """A node renews its predecessor and its fingers once a second."""
-    ring = Cluster(scene, 2)
+    ring = Cluster(scene, 1)
     begun = time.perf_counter()
     pass_time(2.8)
     counts = Counter(call.method.name for call in ring.nodes[0].polls(begun))

@@ -47,10 +47,11 @@ def _lone_node(scene: Scene) -> Cluster:
 def _learn_syntax(client: Client, relay: GrpcRelay) -> None:
     habits = client.scene.known(Habits)
     for habits.separator, habits.quotes in itertools.product(": ", [*QUOTES, ""]):
-        client.quotes = habits.quotes
+        client.separator, client.quotes = habits.separator, habits.quotes
         if has_key(client.type(relay, "save", "first", _TEXT).call, "first"):
             return
     habits.separator, habits.quotes = ":", QUOTES[0]
+    client.separator = habits.separator
     habits.broken.add("save")
 
 

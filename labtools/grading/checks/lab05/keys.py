@@ -33,12 +33,12 @@ def concurrent_clients_see_one_dictionary(scene: Scene) -> None:
     points=2,
     requirement="R9",
     milestone=3,
-    name="Rings with m=8 and m=2 work",
+    name="A large ring and a full ring work",
     excused_by=[*_BASICS, "finger_tables_are_right", "ids_are_those_of_the_example"],
 )
 def larger_ring_works(scene: Scene) -> None:
     """Nodes and keys have ids below 2^m, for the m that the registry was given."""
-    for plan in walks.SIZES:
+    for plan in (walks.FULL._replace(m=scene.random.randint(6, 9)), walks.FULL):
         walked(scene, plan).require(rules.FINGERS, rules.SAVES, rules.FINDS)
 
 

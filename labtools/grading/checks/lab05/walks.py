@@ -29,7 +29,7 @@ TABLES = Plan(5, 6, [World.tables])
 KEYS = Plan(5, 6, [World.tables, *_PLAYS, World.chatter, World.clients])
 ALONE = Plan(5, 1, [World.edges], [*_OF_KEYS, NAMES_OWNER])
 # With the ids of R2, the rings of m=2 and m=3 have the nodes 0 and 2^m - 1. The first is full.
-SIZES = [Plan(m, n, [World.tables, World.edges], _OF_KEYS) for m, n in ((8, 7), (2, 4))]
+FULL = Plan(2, 4, [World.tables, World.edges], _OF_KEYS)
 JOINS = Plan(5, 1, [World.joins], [*_PREPARING, rules.HANDS_OVER, rules.LEAVE_KEEPS, rules.LEAVES])
 LEAVES = Plan(3, 4, [World.leaves], _PREPARING)
 REFUSED_TEXT = Plan(5, 2, [World.refused_text_moves], {*JOINS.without} - {rules.REFUSES})

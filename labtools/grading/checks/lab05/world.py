@@ -63,7 +63,7 @@ class World:
         """Save a key of each edge at each node, and look for it at its owner or anywhere."""
         ring = self.state.ring
         for k in ring.edges():
-            for node in ring.nodes if ring.m <= 5 else self.dice.sample(ring.nodes, 2):
+            for node in ring.nodes:
                 yield Ask("save", key := self._key(k), node)
                 if node == ring.nodes[-1] or self.state.misnames:
                     yield Ask("find", key, self._owner(key))
