@@ -17,10 +17,11 @@ def gate(scene: Scene) -> None:
     """The registry listens. All else that fails here costs only the checks that need it."""
     if not (failed := attempt(scene, _learn_all)):  # most work needs no search
         return
-    has_listened = any(program.role == "node" for program in scene.programs)
-    if not has_listened and (unheard := REGISTRY.learn(scene, lambda scene: Cluster(scene, 0))):
-        raise unheard
-    if failed := failed if has_listened and failed.certain else NODE.learn(scene, _learn_all):
+    if not any(program.role == "node" for program in scene.programs):
+        if unheard := REGISTRY.learn(scene, lambda scene: Cluster(scene, 0)):
+            raise unheard
+        failed.certain = False  # That was the registry's failure.
+    if failed := failed if failed.certain else NODE.learn(scene, _learn_all):
         scene.known(Habits).no_node = failed.expected, failed.seen
 
 
@@ -99,6 +100,8 @@ def _learn_keys(ring: Cluster) -> None:
             result = Result("", ring.client.call(relay, method, request_for(method, [_KEY])))
             if result.flag and _TEXT in result.wire:
                 habits.direct["get"] = method.full_name
+            elif result.wire:
+                ring.scene.remark("get does not return True and the text, so no check uses it.")
     learn("remove", _KEY)
 
 

@@ -236,8 +236,8 @@ def _leave(state: State, step: Leave, seen: Seen) -> State:
     for probe in seen.answers if state.judges(case := Case(rules.TELLS)) else ():
         # A node that keeps one key of an id may refuse it. A loop can end with the next poll.
         is_served = probe.success or (probe.success is False and any(state.keys.values()))
-        if not is_served or probe.is_doubtful or probe.has_looped:
-            expected = f"{command(probe)}: True, right after node {step.node} has left"
+        if not is_served or probe.is_doubtful or probe.has_looped or step.node in probe.route:
+            expected = f"{command(probe)}: True, with no call to node {step.node}, which has left"
             raise Wrong(case, expected, outcome(probe), certain=False)
     ring = Topology(state.ring.m, tuple(it for it in state.ring.nodes if it != step.node))
     return _changed(state, ring, seen, rules.HANDS_OVER, rules.LEAVE_KEEPS)

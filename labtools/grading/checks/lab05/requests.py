@@ -8,7 +8,7 @@ from labtools.author import Call, wait
 from labtools.grading.checks.lab05 import traffic
 from labtools.grading.checks.lab05.answers import Result, has_key, is_about, is_refusal, ports_in
 from labtools.grading.checks.lab05.client import ANSWER_TIME, Client
-from labtools.grading.checks.lab05.cluster import Cluster
+from labtools.grading.checks.lab05.cluster import Cluster, Node
 from labtools.grading.checks.lab05.programs import Habits
 from labtools.grading.checks.lab05.steps import Answer, Ask, Key
 
@@ -24,6 +24,7 @@ class Requests:
         self.words: dict[Key, str] = {}
         self.stored: dict[Key, list[str]] = {}  # the texts of its saves, the accepted one first
         self.has_hung = False
+        self._nodes: dict[str, Node] = {}  # by lane, also those that have left
         self._in_flight: list[tuple[float, str]] = []
         self._told: dict[str, set[int]] = defaultdict(set)  # ports that lookups gave to each lane
         cluster.scene.network.lose(self._is_circling, "a request that goes in circles is dropped")
@@ -72,7 +73,7 @@ class Requests:
         return answer
 
     def _add_calls(self, answer: Answer, calls: list[Call]) -> None:
-        nodes = {node.lane: node for node in self._cluster.nodes}
+        nodes = self._nodes = self._nodes | {node.lane: node for node in self._cluster.nodes}
         among = [call for call in calls if call.sender in nodes and call.receiver in nodes]
         hops = [it for it in among if it.request and is_about(it.request, answer.key)]
         for call in calls:
