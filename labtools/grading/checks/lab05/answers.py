@@ -137,6 +137,5 @@ class Result:
     def __str__(self) -> str:
         reply = self.call.error or self.wire or "none" if self.call else "none, it made no call"
         printed = self.printed.strip(" >\n")
-        return f"the client printed: {printed}\n" * bool(printed) + (
-            self.obstacle or f"the reply was: {reply}"
-        )
+        told = self.obstacle or f"the reply was: {reply}"
+        return f"the client printed: {printed}\n{told}" if printed else told

@@ -92,7 +92,7 @@ class Cluster:
         return "".join(self.scene.random.choices(_LETTERS, k=8))
 
     def key_at(self, k: int) -> str:
-        """Return a random key with this id."""
+        """Return a random key with this id. Eight letters reach every id only up to m=8."""
         ring = self.topology
         return next(key for key in iter(self.word, None) if ring.key_id(key) == k)
 
@@ -218,8 +218,8 @@ class Cluster:
 
     def drop(self, node: Node, began: float, sure: bool = True) -> str:
         """Finish a leave, if need be by force, and wait until all know; return what was amiss."""
-        fault = f"it did not end\n{node.program.tail()}" if node.program.running else ""
-        node.program.stop()
+        if fault := f"it did not end\n{node.program.tail()}" if node.program.running else "":
+            node.program.stop()  # One that has ended by itself keeps its traceback for the report.
         if "list" not in self.scene.known(Habits).broken and node.port in self.listed():
             fault = fault or f"the registry still lists it\n{node.program.tail()}"
             with contextlib.suppress(Failed):

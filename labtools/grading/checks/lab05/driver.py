@@ -21,7 +21,7 @@ from labtools.grading.checks.lab05.requests import Requests
 from labtools.grading.checks.lab05.steps import Answer, Ask, Key, Seen
 from labtools.grading.checks.lab05.topology import Topology
 
-_FETCH = 3.0  # s that a node may take for its keys once all know of it
+_FETCH_TIME = 3.0  # s that a node may take for its keys once all know of it
 _LIFETIME = 190.0  # s after which no step is taken, so that slow polls cannot time a try out
 
 
@@ -110,12 +110,15 @@ class Driver:
         cluster, requests, ring = self._cluster, self._requests, self._cluster.topology
         stored = requests.stored if ring.nodes else {}
         moved = [key for key in stored if ring.successor(key.id) != before.successor(key.id)]
-        finds = [Ask("find", key, ring.successor(key.id)) for key in moved]
+
+        def is_there(key: Key) -> bool | None:
+            return requests.ask(Ask("find", key, ring.successor(key.id))).success
+
         if self._runs > 1:
-            wait(lambda: all(requests.ask(it).success for it in finds), timeout=_FETCH, every=1)
+            wait(lambda: all(map(is_there, moved)), timeout=_FETCH_TIME, every=1)
         if not moved or self._scene.known(Habits).read == "get":
             return {}
-        heir = cluster.node(finds[0].node).lane
+        heir = cluster.node(ring.successor(moved[0].id)).lane
         now, ever = (traffic.received(cluster.calls_between_nodes(at), heir) for at in (began, 0))
         texts = traffic.carried_texts(now, ever, requests.words, stored)
         if not texts:

@@ -23,7 +23,8 @@ class Plan(NamedTuple):
 
 _OF_KEYS = rules.REMOVES, rules.MISSES, rules.REFUSES, rules.SHARES, rules.ROUTES
 _PREPARING = *_OF_KEYS, rules.SAVES, rules.FINDS, rules.ONCE
-_PLAYS: list[Play] = [*[World.basics] * 2, World.keys_of_one_id, World.routes, World.edges]
+# A play is repeated only a few times after a wrong step, and `basics` has many cases.
+_PLAYS: list[Play] = [World.basics, World.basics, World.keys_of_one_id, World.routes, World.edges]
 
 TABLES = Plan(5, 6, [World.tables])
 KEYS = Plan(5, 6, [World.tables, *_PLAYS, World.chatter, World.clients])

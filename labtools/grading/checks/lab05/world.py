@@ -42,7 +42,7 @@ class World:
         yield from map(Table, self.state.ring.nodes)
 
     def basics(self) -> Steps:
-        """Try each command in each state of a key. What others need comes first."""
+        """Try each command in each state of a key, plain cases first. A * stands for a read."""
         scripts = "find * remove save find *", "save save *", "save find remove find * save *"
         for script, place in itertools.product(scripts, (0, 1)):
             key, commands = self._unused(), script.replace("*", self.read).split()
@@ -135,9 +135,8 @@ class World:
         for number in range(0 if self.state.broken(rules.JOINS, rules.FETCHES) else 4):
             yield from self._fill()
             yield from self._change(Join(self.state.changes))
-            if number == 1:
+            if number == 1:  # A copy that the successor has kept shows when the arc goes back.
                 new = self.state.ring.nodes[-1]
-                # A copy that the successor has kept shows when the arc goes back to it.
                 own = [key for key in self._stored() if self._owner(key) == new]
                 yield from self._at_owners(own, "remove", "find")
                 yield from self._change(Leave(self.state.changes, new))
