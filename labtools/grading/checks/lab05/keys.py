@@ -38,7 +38,7 @@ def concurrent_clients_see_one_dictionary(scene: Scene) -> None:
 )
 def larger_ring_works(scene: Scene) -> None:
     """Nodes and keys have ids below 2^m, for the m that the registry was given."""
-    for plan in (walks.FULL._replace(m=scene.random.randint(6, 8)), walks.FULL):
+    for plan in (walks.FULL, walks.FULL._replace(m=scene.random.randint(6, 8))):
         walked(scene, plan).require(rules.FINGERS, rules.SAVES, rules.FINDS)
 
 
