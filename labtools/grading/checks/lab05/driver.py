@@ -42,6 +42,8 @@ class Driver:
         ids, size = self._cluster.topology.nodes, 2**self._m
         is_fit = len(set(ids)) == len(ids) and max(ids) < size
         require(is_fit, f"different ids from 0 to {size - 1}", ids, certain=True)
+        for node in (node for node in self._cluster.nodes if not node.program.running):
+            raise Failed(f"node {node.id} keeps running", node.program.tail())
         self._requests, self._is_spoiled = Requests(self._cluster), False
         self._clients = {node: Client(self._scene, f"client of {node}") for node in ids}
 
