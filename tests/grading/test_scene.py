@@ -108,9 +108,9 @@ def test_programs_have_the_labs_packages_and_not_the_grader_s(scene):
 
 
 @pytest.mark.linux
-def test_a_client_that_is_slow_to_start_is_awaited(scene, monkeypatch):
+def test_a_client_that_still_computes_is_awaited(scene, monkeypatch):
     monkeypatch.setattr("labtools.grading.harness.scene.PROMPT_TIME", 0)
-    (scene.folder / "client.py").write_text("import time; time.sleep(0.4); print('up'); input()")
+    (scene.folder / "client.py").write_text("sum(range(10**7)); print('up'); input()")
     scene.scripts["client"] = "client.py"
     assert scene.start_client().out == "up\n"
 
