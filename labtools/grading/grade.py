@@ -225,7 +225,8 @@ class Grader:
             whole = self.machine.run(job, rank, alone, owner=str(id(self)))
             for name, tries in list(tests.items()):
                 outcome = whole.batch.get(name) or replace(whole)
-                is_decided = outcome.status == "passed" or name in outcome.violations
+                has_passed = outcome.status == "passed" and not outcome.delayed
+                is_decided = has_passed or name in outcome.violations
                 if is_decided or is_last or tries.is_pointless_after(outcome):
                     del tests[name]
                     yield name, concluded(outcome, tries.earlier)
@@ -288,6 +289,9 @@ def is_final(outcome: Outcome, milestone: int) -> bool:
 def concluded(last: Outcome, earlier: list[Outcome]) -> Outcome:
     """Return the outcome of a test from that of each try."""
     failures = [outcome for outcome in earlier if outcome.status == "failed"]
+    passed = [outcome for outcome in earlier if outcome.status == "passed"]
+    if passed and last.status != "passed" and not last.certain:  # Only a proof takes a pass back.
+        last = replace(passed[0], violations=last.violations)
     last.tries = len(earlier) + 1
     for outcome in reversed(earlier):  # a violation is proof, whatever a later try shows
         last.violations = last.violations | outcome.violations

@@ -80,7 +80,9 @@ def observe(scene: Scene, job: Job) -> Outcome:
     outcomes = {}
     for name in job.batch or [job.test]:
         scene.counts.clear()
+        scene.is_in_doubt = False
         outcome = outcomes[name] = _observed(scene, job, lab.checks[name].function, delays)
+        outcome.delayed |= outcome.status == "passed" and scene.is_in_doubt
         outcome.counts = {name: dict(scene.counts)}
         _judge_history(scene, lab, name, outcome)
         if job.batch and outcome.status != "passed":

@@ -146,6 +146,7 @@ def empty_scene(seed=0):
         trace=Trace(),
         tried=[],
         programs=[],
+        is_in_doubt=False,
         counts=collections.Counter(),
         stop_programs=lambda: None,
         with_exceptions=lambda seen: seen,

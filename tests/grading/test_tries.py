@@ -19,6 +19,7 @@ CALM = Outcome("failed", "an ack", "none")
 DELAYED = Outcome("failed", "an ack", "none", delayed=True)
 CERTAIN = Outcome("failed", "an ack", "none", delayed=True, certain=True)
 IN_A_GAP = Outcome("failed", "an ack", "NotImplementedError: milestone 1")
+IN_DOUBT = Outcome("passed", delayed=True)
 CUT_OFF = Outcome("unjudged", seen="too late", certain=True)
 
 
@@ -40,6 +41,8 @@ def graded(machine, *rows, folder=PLAIN / "lab1", **options):
         ([DELAYED, DELAYED], "passed", 5, [False, False, True]),
         ([DELAYED, DELAYED, DELAYED], "failed", 0, [False, False, True]),
         ([DELAYED, CALM, DELAYED], "failed", 0, [False, False, False]),
+        ([IN_DOUBT, CERTAIN], "failed", 0, [False, False]),
+        ([IN_DOUBT, DELAYED, DELAYED], "passed", 5, [False, False, True]),
         ([DELAYED, CUT_OFF], "unjudged", 0, [False, False]),
     ],
 )

@@ -100,8 +100,10 @@ def test_a_miss_that_does_not_come_again_is_no_failure():
 def test_a_miss_that_comes_again_fails_and_is_retried_only_on_a_busy_machine(is_busy, monkeypatch):
     monkeypatch.setattr(Delays, "matter", lambda self, pids: is_busy)
     right = Counter().add
-    failure = verdict(walked(Counter(lambda total, n: right(total, n) if n else None)), ADDS)
+    walk = walked(Counter(lambda total, n: right(total, n) if n else None))
+    failure = verdict(walk, ADDS)
     assert isinstance(failure, Failed) and failure.certain != is_busy
+    assert verdict(walk, REFUSES) is None and walk.scene.is_in_doubt == is_busy
 
 
 def test_a_rule_that_no_step_has_tried_is_not_judged():

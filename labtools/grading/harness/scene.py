@@ -68,6 +68,7 @@ class Scene(contextlib.ExitStack):
         self.remarks: list[str] = []
         self.notes: list[str] = []
         self.counts: Counter[str] = Counter()  # how often the check has tried each of its rules
+        self.is_in_doubt = False  # The check has seen so little that a pass is worth another try.
         self.trace = Trace()
         self.history = History()
         self.network = Network(f"{job.seed} {job.test}", self._tell_fault)

@@ -62,6 +62,7 @@ class Walk:
         self._obstacles: list[Failed | Unobservable] = []
         self._blockers: dict[Rule, Rule] = {}  # for a rule, the one for which its step was skipped
         self._restarts = 0
+        self._is_cut = False  # by its limits, while the machine was busy
         self._deadline = time.monotonic() + _WALK_TIME
 
     def require(self, *rules: Rule) -> None:
@@ -74,6 +75,8 @@ class Walk:
         for rule in rules:
             if not self.scene.counts[rule.sentence]:
                 raise self._why_untried(rule)
+        # A busy machine may have made the walk leave out the very steps that show a bug.
+        self.scene.is_in_doubt |= self._is_cut or any(not it.certain for it in self.broken.values())
 
     def note_obstacle(self, obstacle: Failed | Unobservable) -> None:
         """Note why some rules cannot be tried. Their checks end with it."""
@@ -115,6 +118,7 @@ class Walk:
                 # A play comes again if it has ended in doubt, or at a step that is now avoided.
                 for _ in range(_MOST_PLAYS):
                     if self._restarts > _MOST_RESTARTS or time.monotonic() > self._deadline:
+                        self._is_cut |= self._delays.matter([])
                         return
                     ignored = left_out | self.avoided
                     run = run or _Run(self, model, driver, new_world, ignored, wording)
