@@ -41,6 +41,16 @@ def _end(state: State) -> str:
     return f"its log ends at index {len(state.log)}, term {state.term_at(len(state.log))}"
 
 
+def _is_confirmed_first(index: int, write: SetVal, seen: Seen) -> bool:
+    """Tell whether a peer has confirmed the entry at an index before its write has ended."""
+    for it in seen.events:
+        if isinstance(it, Returned) and it.write == write:
+            return False
+        if isinstance(it, Answered) and getattr(it.request, "last", 0) >= index:
+            return True
+    return False
+
+
 class Replication(Elections):
     """The model of lab 6b."""
 
@@ -260,6 +270,9 @@ class Replication(Elections):
         if not result and not told >= {*step.peers}:
             expected = f"{name} is committed: {len(have)} of {state.size} servers have it"
             raise Wrong(case, expected, "the commit index stays below it", certain=False)
+        if not result and not _is_confirmed_first(index or 0, write, seen):
+            expected = f"SetVal({name}) waits while the leader sends its entry"
+            raise Wrong(case, expected, "it returns False before any peer has it", certain=False)
         if not result:
             seen_text = (
                 "it still waits, a second after the store has the value"
