@@ -163,18 +163,16 @@ class StoreCluster:
         wanted = {key: str(value) for key, value in kept}
         keys, last = [*wanted, *others], self.set(*pair(self.scene))
         stores = {}
-        for i, server in self.cluster.servers.items():
+        for i in (self.leader, *self.cluster.others(self.leader)):
             self.expect([i], *last, timeout=2 * APPLY_TIME)  # Its log may need a long repair.
-            stores[i] = {key: value_in(server.call("GetVal", key)) for key in keys}
-        for i, found in stores.items():
-            for key, value in (stores[self.leader] | wanted).items():
-                if key in wanted and found[key] != value:
-                    seen = f"server {i} has {found[key] or 'no value'} for {key}, though it has"
-                    seen += f" applied the later write {last[0]}={last[1]}"
-                    expected = f"{key}={value} is never lost, since SetVal has returned True"
-                    raise Unsafe(
-                        expected, seen, f"server {i}", evidence=self._calls(key, i), harm=LOSS
-                    )
+            server = self.cluster.servers[i]
+            found = stores[i] = {key: value_in(server.call("GetVal", key)) for key in keys}
+            for key in (key for key, value in wanted.items() if found[key] != value):
+                seen = f"server {i} has {found[key] or 'no value'} for {key}, though it has"
+                seen += f" applied the later write {last[0]}={last[1]}"
+                expected = f"{key}={wanted[key]} is never lost, since SetVal has returned True"
+                raise Unsafe(expected, seen, server.lane, evidence=self._calls(key, i), harm=LOSS)
+            for key, value in stores[self.leader].items():
                 expected = f"GetVal({key}) at server {i} returns {value}, as the leader does"
                 require(found[key] == value, expected, found[key])
 
