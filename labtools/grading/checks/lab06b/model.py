@@ -169,20 +169,24 @@ class Replication(Elections):
                 state = self._extended(state, entry)
             elif entry != state.log[index - 1]:
                 seen = f"it sends {entry} of term {entry.term} as entry {index}"
-                raise self._changed(state, index, seen)
+                raise self._changed(state, index, seen, is_replaced=True)
         state = self._committed(
             state, request.commit, f"it sends the commit index {request.commit}"
         )
         return replace(state, told=state.told | {(called.peer, request.commit)})
 
-    def _changed(self, state: State, index: int, seen: str) -> Wrong:
+    def _changed(self, state: State, index: int, seen: str, is_replaced: bool = False) -> Wrong:
         """Return the failure of a leader whose requests contradict its log."""
         case = Case(rules.SENDS, "its log")
         if index < 1:
             return Wrong(case, "an empty log ends at index 0 and term 0", seen)
         entry = state.log[index - 1]
         expected = f"entry {index} of its log is {entry} of term {entry.term}"
-        if entry.term == state.term and index > state.commit and "sends" in seen:
+        if (
+            is_replaced
+            and index > state.commit
+            and (entry.term == state.term or not state.delicate)
+        ):
             return Wrong(Case(rules.ENTRIES_WAIT, "stays"), expected, seen, harm=DIVERGENCE)
         return Wrong(state.delicate or case, expected, seen, symptom=case)
 
