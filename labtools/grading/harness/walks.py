@@ -113,11 +113,12 @@ class Walk:
             without: rules that no step may try, such as those of a later milestone.
         """
         left_out, run, self._delays = frozenset(without), None, Delays()
+        most = max(_MOST_RESTARTS, self._restarts + _MOST_PLAYS)  # Each leg gets its chance.
         try:
             for play in plays:
                 # A play comes again if it has ended in doubt, or at a step that is now avoided.
                 for _ in range(_MOST_PLAYS):
-                    if self._restarts > _MOST_RESTARTS or time.monotonic() > self._deadline:
+                    if self._restarts > most or time.monotonic() > self._deadline:
                         self._is_cut |= self._delays.matter([])
                         return
                     ignored = left_out | self.avoided
