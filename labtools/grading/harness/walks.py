@@ -134,6 +134,10 @@ class Walk:
             self._deadline = 0  # The program does not start, so neither would a further leg.
         finally:
             self._delays.stop()
+            # What went wrong under a rule that this leg left out is for a later leg to judge.
+            self.avoided = {
+                it for it in self.avoided if it.rule in self.broken or it.rule not in left_out
+            }
             self.scene.stop_programs()
             self.scene.tried.clear()  # A failure has its own steps and trace.
             self.scene.trace.clear()
