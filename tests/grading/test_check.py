@@ -148,7 +148,7 @@ def test_the_line_of_a_failure_does_not_mix_two_programs(machine, arguments, cap
 
 @pytest.mark.slow
 def test_x_stops_at_the_first_failure(subs, rubric):
-    write_rubric(rubric, client_sends_start=1, client_works_with_the_reference=1)
+    write_rubric(rubric, client_sends_start=1, files_survive_a_bad_network=1)
     result = python("labtools", "check", 1, subs / "bob", "--rubric", rubric, "-x", "--jobs", 1)
     assert (result.returncode, result.stdout.count("FAIL")) == (1, 1)
     assert "1 of 2 checks have not run" in result.stdout
@@ -167,7 +167,7 @@ def test_a_rubric_without_a_row_for_duplicate_fingers_charges_them_with_the_tabl
     folder = plant({"lab": 5, "edits": [edit]}, tmp_path)
     command = "labtools", "check", 5, folder, "--only", "finger_tables_are_right"
     older = python(*command, "--rubric", "tests/grading/rubric.json")
-    assert "lists each finger once" in older.stdout
+    assert "each once" in " ".join(older.stdout.split())
     today = python(*command, "--only", "fingers_are_listed_once")
     assert older.returncode == 1 and "the cause of 1 excused test" in " ".join(today.stdout.split())
 

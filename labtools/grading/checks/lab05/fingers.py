@@ -12,10 +12,14 @@ from labtools.grading.checks.lab05.walks import judge, main_walk
 _of_tables = functools.partial(check, requirement="R6", milestone=2, batch="walk")
 
 
-@_of_tables(points=7, name="Each node has the right finger table")
+@_of_tables(
+    points=7, name="Each node has the right finger table", excused_by="fingers_are_listed_once"
+)
 def finger_tables_are_right(scene: Scene) -> None:
     """The fingers of p are the successors of p+1, p+2, p+4, and so on."""
-    judge(scene, rules.FINGERS)
+    with scene.essential():
+        judge(scene, rules.FINGERS)
+    judge(scene, rules.ONCE)  # An older rubric has no other row for this.
 
 
 @_of_tables(points=2, name="A finger table has no duplicates")
