@@ -1,6 +1,7 @@
 """All that the checks of a lab need. docs/authoring.md teaches it."""
 
 from labtools.grading.harness.calls import Call, Caller
+from labtools.grading.harness.cluster import Cluster
 from labtools.grading.harness.grpc_peer import GrpcPeer
 from labtools.grading.harness.grpc_relay import Relay as GrpcRelay
 from labtools.grading.harness.grpc_relay import await_server
@@ -55,6 +56,7 @@ __all__ = [
     "show_bytes",
     # Peers and relays
     "Caller",
+    "Cluster",
     "GrpcPeer",
     "GrpcRelay",
     "GrpcServer",

@@ -47,6 +47,7 @@ _MOVED = {
     "grading.checks.lab05.invariants": "compat.chord.invariants",
     "grading.checks.lab05.keys": "require_one_dictionary=compat.chord.invariants"
     ":require_one_dictionary",
+    "grading.checks.lab05.links": "compat.chord.links grading.harness.addresses",
     "grading.checks.lab05.members": "compat.chord.members grading.checks.lab05.cluster",
     "grading.checks.lab05.records": "compat.chord.records",
     "grading.checks.lab05.ring": "compat.chord.ring",

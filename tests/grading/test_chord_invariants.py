@@ -11,7 +11,7 @@ from google.protobuf.wrappers_pb2 import StringValue
 from labtools.author import Call, History
 from labtools.compat.chord import invariants, routes
 from labtools.compat.chord.records import Change, Layout, Operation
-from labtools.grading.checks.lab05.links import with_ports
+from labtools.grading.harness.addresses import with_ports
 
 IDS = 2, 16, 24, 26
 RING = Layout(5, {f"n{i}": i for i in IDS}, {13000 + i: i for i in IDS})

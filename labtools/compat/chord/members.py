@@ -3,6 +3,7 @@
 import time
 from collections.abc import Iterator
 
+from labtools.compat.chord.links import Links
 from labtools.compat.chord.records import Change, Layout
 from labtools.grading.checks.lab05.answers import ports_in, text_of
 from labtools.grading.checks.lab05.cluster import Cluster, Node
@@ -10,6 +11,10 @@ from labtools.grading.checks.lab05.cluster import Cluster, Node
 
 class Members(Cluster):
     """A registry and `count` nodes that know of each other."""
+
+    @property
+    def links(self) -> Links:
+        return Links(self.scene, self._all)
 
     @property
     def layout(self) -> Layout:

@@ -47,7 +47,7 @@ class Ring(Members):
         """Tell whether a hop is taken a third time. A loop would take up all threads of a ring."""
         request = call.request
         askers = sum(is_about(request, key) for key in list(self._asking)) if request else 0
-        if not askers or not self.is_orderly or not self.links.is_between_nodes(call):
+        if not askers or not self.is_orderly or not self.is_between_nodes(call):
             return False
         calls = self.calls_between_nodes(self._began)
         return sum(not it.done and is_same_hop(call, it) for it in calls) > 2 * askers

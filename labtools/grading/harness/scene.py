@@ -214,7 +214,9 @@ class Scene(contextlib.ExitStack):
         self.programs.append(Program(self, role, f"the {role}, {script.name}", lane, process))
         return self.programs[-1]
 
-    def run(self, role: str, *, lane: str = "", **values: object) -> Program:
+    def run(
+        self, role: str, *, lane: str = "", folder: Path | None = None, **values: object
+    ) -> Program:
         """Start a program by the lab's command line, with values for its words in capitals."""
         if role not in self._command_lines:
             raise ValueError(f"the lab has no program {role!r}: {', '.join(self._command_lines)}")
@@ -226,7 +228,7 @@ class Scene(contextlib.ExitStack):
             return str(values[name[0]])
 
         words = [re.sub(r"(?<![\w-])[A-Z][A-Z\d_]*\b", filled, word) for word in line.split()[1:]]
-        return self.start(role, *words, lane=lane)
+        return self.start(role, *words, lane=lane, folder=folder)
 
     def serve_tcp(self, role: str, *, lane: str = "", **values: object) -> Program:
         """Run a program with a new PORT, and wait until it listens there."""

@@ -1,6 +1,7 @@
 """Datagrams: a peer that the grader plays, and a relay. Both apply the network's faults."""
 
 import contextlib
+import functools
 import math
 import select
 import socket
@@ -185,3 +186,31 @@ class UdpRelay:
     def _pass_on(self, data: bytes, *lanes: str, target: tuple[str, int]) -> None:
         datagram = Datagram(data, sender=lanes[0], receiver=lanes[1])
         _carry(self._scene, datagram, lambda: self._socket.sendto(data, target), self._show)
+
+
+class UdpLink:
+    """One direction between two peers that send from the ports on which they listen.
+
+    A datagram leaves by the socket of the other direction. So the receiver sees it come from the
+    port by which it knows the sender, and may answer there.
+    """
+
+    def __init__(self, scene: Stage, port: int, target: int, sender: str, receiver: str) -> None:
+        self.port = port
+        self._scene, self._socket, self._target = scene, _bound(scene, port=port), (HOST, target)
+        self._sender, self._receiver = sender, receiver
+
+    def pair_with(self, back: "UdpLink") -> None:
+        """Begin to relay in both directions."""
+        for link, other in ((self, back), (back, self)):
+            threading.Thread(target=link._run, args=[other._socket], daemon=True).start()
+
+    def _run(self, outlet: socket.socket) -> None:
+        with contextlib.suppress(OSError):  # The check has ended, and has closed the socket.
+            self._socket.settimeout(0.2)  # Closing a socket does not end a call that waits.
+            while True:
+                with contextlib.suppress(ConnectionError, TimeoutError):
+                    data = self._socket.recv(_LONGEST)
+                    datagram = Datagram(data, sender=self._sender, receiver=self._receiver)
+                    deliver = functools.partial(outlet.sendto, data, self._target)
+                    _carry(self._scene, datagram, deliver, show_bytes)

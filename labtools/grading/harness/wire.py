@@ -22,6 +22,12 @@ class Segment(Record):
     connection: int = 1  # of its relay, counted from 1
 
 
+def _shut(sock: socket.socket) -> None:
+    with contextlib.suppress(OSError):
+        sock.shutdown(socket.SHUT_RDWR)  # ends a waiting accept() or recv() as well
+    sock.close()
+
+
 class Recorder:
     """Relays connections to a server and puts each piece of data into the history.
 
@@ -31,7 +37,7 @@ class Recorder:
     """
 
     def __init__(
-        self, scene: Scene, server_port: int, cut_after: int = 0, delay: float = 0.0
+        self, scene: Scene, server_port: int, cut_after: int = 0, delay: float = 0.0, port: int = 0
     ) -> None:
         self.pieces: list[tuple[str, bytes]] = []
         self.connections = 0
@@ -42,8 +48,9 @@ class Recorder:
         self._server_port = server_port
         self._cut_after = cut_after
         self._delay = delay
-        self.port = scene.new_port()
+        self.port = port or scene.new_port()
         self._listener = scene.enter_context(socket.create_server((HOST, self.port)))
+        scene.callback(_shut, self._listener)
         threading.Thread(target=self._run, daemon=True).start()
 
     def _run(self) -> None:
@@ -56,6 +63,8 @@ class Recorder:
                     near.close()
                     continue
                 self.connections += 1
+                for sock in (near, far):
+                    self._scene.callback(sock.close)
                 for way in ((near, far, UP), (far, near, DOWN)):
                     arguments = *way, self.connections
                     threading.Thread(target=self._pump, args=arguments, daemon=True).start()
@@ -94,9 +103,7 @@ class Recorder:
         self._scene.trace.fault(self.lanes[0], "connection cut")
         self.is_cut = True
         for sock in (self._listener, near):
-            with contextlib.suppress(OSError):
-                sock.shutdown(socket.SHUT_RDWR)  # ends a waiting accept() or recv() as well
-            sock.close()
+            _shut(sock)
 
     def exchanges(self) -> list[tuple[bytes, bytes]]:
         """Return (request, reply) for each turn."""

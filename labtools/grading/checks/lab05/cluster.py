@@ -4,6 +4,7 @@ import contextlib
 import time
 from dataclasses import dataclass
 
+from labtools import author
 from labtools.author import (
     HOST,
     Call,
@@ -17,11 +18,11 @@ from labtools.author import (
 )
 from labtools.grading.checks.lab05.answers import Result, ids_in, ports_in, replied
 from labtools.grading.checks.lab05.client import Client, call_past
-from labtools.grading.checks.lab05.links import Links
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY, Habits
 from labtools.grading.checks.lab05.topology import Topology
 
 M = 5
+_REGISTRY = 0  # its place among the programs
 _LETTERS = "bcdfghjklmnpqrstvwxyzBCDFGHJKLMNPQRSTVWXYZ"  # They make no word of an answer.
 _JOIN_TIME = 3.0  # s for a node that listens to be in the ring
 _POLL_TIME = 11.0  # s; some ask for their finger table every 10 s
@@ -65,16 +66,16 @@ class Cluster:
     def __init__(self, scene: Scene, count: int, m: int = M, port: int = 0) -> None:
         self.scene, self.m = scene, m
         self.nodes: list[Node] = []
-        self.client, self.links = Client(scene), Links(scene)
+        self.client = Client(scene)
         self.is_orderly = True  # so far, the task has promised that no key is lost
         self._patience = _POLL_TIME
         self._changed = time.perf_counter()
         self.port = port or self.scene.new_port()
-        self.links.add("registry", self.port)
         with scene.essential():
-            self.registry = REGISTRY.start(scene, self.port, m=m, lane="registry")
+            self._all = author.Cluster(scene, "node", 0, start=self._start, swaps_ports=True)
+            self.registry = self._all.join("registry", self.port)
             self._await(self.registry, self.port)
-            self.front = self._relay("client", self.port)
+            self.front = self._relay("client", _REGISTRY)
             for _ in range(count):
                 self.join()
             if count:
@@ -96,9 +97,15 @@ class Cluster:
         ring = self.topology
         return next(key for key in iter(self.word, None) if ring.key_id(key) == k)
 
-    def _relay(self, lane: str, target: int) -> GrpcRelay:
-        relay = self.links.relay(lane, target)
-        self.scene.note_step(f"relay port {relay.port} to {target} (by hand, use {target} for it)")
+    def _start(self, programs: author.Cluster, number: int) -> Program:
+        lane, port = programs.lanes[number], programs.ports[number]
+        if number == _REGISTRY:
+            return REGISTRY.start(self.scene, port, m=self.m, lane=lane)
+        return NODE.start(self.scene, self._relay(lane, _REGISTRY).port, port=port, lane=lane)
+
+    def _relay(self, lane: str, number: int) -> GrpcRelay:
+        relay: GrpcRelay = self._all.relay(lane, number)
+        self.scene.note_step(f"relay port {relay.port} to {relay.target}; by hand, use the latter")
         return relay
 
     def _await(self, program: Program, port: int) -> None:
@@ -141,12 +148,10 @@ class Cluster:
         if why := self.scene.known(Habits).no_node:
             raise Failed(*why, certain=True)
         port = self.scene.new_port()
-        lane = f"node on {port}"
-        self.links.add(lane, port)
-        back = self._relay(lane, self.port)
-        program = NODE.start(self.scene, back.port, port=port, lane=lane)
+        program = self._all.join(lane := f"node on {port}", port)
         program.title = f"the {lane}"
-        return Node(port, program, self._relay("client", port), back)
+        front = self._relay("client", self._all.ports.index(port))
+        return Node(port, program, front, self._all.relay(lane, _REGISTRY))
 
     def admit(self, node: Node) -> Node:
         """Wait until a node that was started listens and has registered."""
@@ -237,9 +242,12 @@ class Cluster:
         calls = [call for call in calls if is_join or call.sender == node.lane]
         self.is_orderly &= not any(not call.done or call.error in late for call in calls)
 
+    def is_between_nodes(self, call: Call) -> bool:
+        return {call.sender, call.receiver} <= set(self._all.lanes) - {"registry"}
+
     def calls_between_nodes(self, since: float) -> list[Call]:
         calls = self.scene.history.of(Call)
-        return [call for call in calls if call.began > since and self.links.is_between_nodes(call)]
+        return [call for call in calls if call.began > since and self.is_between_nodes(call)]
 
     # Polls
 

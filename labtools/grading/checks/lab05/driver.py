@@ -128,7 +128,7 @@ class Driver:
         return {key: texts[key] for key in moved if key in texts}
 
     def _together(self, step: steps.Together) -> Seen:
-        network, is_hop = self._scene.network, self._cluster.links.is_between_nodes
+        network, is_hop = self._scene.network, self._cluster.is_between_nodes
         if step.fault == steps.LATE:
             fault = network.disturb(delay=0.04, when=is_hop)
         else:
@@ -154,6 +154,6 @@ class Driver:
         for command, _, node, _ in requests:
             self._clients[node].prepare(cluster.node(node).front, command)
         if are_crossing:
-            held = self._scene.network.hold(cluster.links.is_between_nodes, "all calls wait")
+            held = self._scene.network.hold(cluster.is_between_nodes, "all calls wait")
         done = self._scene.concurrently(*(functools.partial(run, node) for node in nodes))
         return [answer for answers in done for answer in answers]

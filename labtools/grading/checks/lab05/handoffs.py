@@ -118,7 +118,7 @@ def _work(scene: Scene, requests: Requests, done: threading.Event, node: int) ->
 
 def _come_and_go(ring: Cluster, done: threading.Event) -> None:
     def is_handoff(call: Call) -> bool:
-        return ring.links.is_between_nodes(call) and any(call.sender == it.lane for it in new)
+        return ring.is_between_nodes(call) and any(call.sender == it.lane for it in new)
 
     try:
         new = [ring.start_node(), ring.start_node()]

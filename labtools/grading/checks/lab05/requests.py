@@ -33,7 +33,7 @@ class Requests:
         """Tell whether a hop is taken a third time. A loop would take up all threads of a ring."""
         cluster, request = self._cluster, call.request
         askers = [at for at, key in list(self._in_flight) if request and is_about(request, key)]
-        if not askers or not cluster.is_orderly or not cluster.links.is_between_nodes(call):
+        if not askers or not cluster.is_orderly or not cluster.is_between_nodes(call):
             return False
         hop = call.sender, call.receiver, call.requests
         calls = (it for it in cluster.calls_between_nodes(min(askers)) if not it.done)

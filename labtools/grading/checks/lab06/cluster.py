@@ -8,10 +8,11 @@ relayed; they are judged by the states that they print.
 import itertools
 import time
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from typing import TypeVar
 
-from labtools.author import Call, Failed, Fault, GrpcRelay, Scene, Unobservable, wait
+from labtools import author
+from labtools.author import Call, Failed, Fault, GrpcRelay, Program, Scene, Unobservable, wait
 from labtools.grading.checks.lab06.habits import Habits
 from labtools.grading.checks.lab06.invariants import one_leader
 from labtools.grading.checks.lab06.messages import agrees
@@ -48,34 +49,26 @@ class Cluster:
     def __init__(self, scene: Scene, size: int = 3) -> None:
         self.scene = scene
         self.relayed = not scene.known(Habits).fixed_port
-        ports = choose_ports(scene, size * size)
-        self.ports = ports[:size]
-        self.links: dict[tuple[int, int], GrpcRelay] = {}
-        self._read: dict[tuple[int, int], list[Sent]] = {}
-        scene.note_step(f"write config.conf with the ports {self.ports}")
-        if self.relayed:
-            pairs = itertools.permutations(range(size), 2)
-            for (i, j), port in zip(pairs, ports[size:], strict=True):
-                self.links[i, j] = GrpcRelay(scene, port, ports[j], f"server {i}", f"server {j}")
+        self.ports = choose_ports(scene, size)
         self.servers: dict[int, Server] = {}  # that run
+        self._read: dict[tuple[int, int], list[Sent]] = {}
         self._filter: Fault | None = None
+        scene.note_step(f"write config.conf with the ports {self.ports}")
         scene.history.add(Formed(size, offered(scene)))
-        self._start(range(size))
+        self._all = author.Cluster(scene, "server", size, start=self._start, ports=self.ports)
+        pairs = itertools.permutations(range(size), 2) if self.relayed else ()
+        self.links = {(i, j): self._all.relay(f"server {i}", j) for i, j in pairs}
 
     def start(self, *ids: int) -> None:
         """Start servers again that were killed."""
         self.scene.history.add(Restarted())
-        self._start(ids)
+        self._all.start(*ids)
 
-    def _start(self, ids: Sequence[int]) -> None:
-        for i in ids:
-            ports = [
-                self.links[i, j].port if (i, j) in self.links else port
-                for j, port in enumerate(self.ports)
-            ]
-            self.servers[i] = Server(self.scene, i, ports)
-        for i in ids:
-            self.servers[i].wait()
+    def _start(self, programs: author.Cluster, i: int) -> Program:
+        self.servers[i] = Server(
+            self.scene, i, programs.ports_for(i) if self.relayed else self.ports
+        )
+        return self.servers[i].program
 
     def kill(self, *ids: int) -> None:
         for i in ids:
@@ -95,7 +88,8 @@ class Cluster:
 
     def link(self, sender: int, receiver: int) -> GrpcRelay:
         self._need_relays()
-        return self.links[sender, receiver]
+        relay: GrpcRelay = self.links[sender, receiver]
+        return relay
 
     # Faults
 

@@ -1,0 +1,184 @@
+"""Start several programs with a relay on every link, so that all their messages are seen.
+
+Each program has ports of its own for its peers: where program 0 listens on 13001, program 1 is
+told the port of the relay from 1 to 0. A program's own port stays what it is, since it listens
+there, and may look for itself in a list.
+"""
+
+import socket
+import threading
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+from typing import Any
+
+from google.protobuf.message import Message
+
+from labtools.grading.harness.addresses import with_ports
+from labtools.grading.harness.grpc_relay import Relay, await_server
+from labtools.grading.harness.grpc_server import GrpcServer
+from labtools.grading.harness.program import HOST, Program
+from labtools.grading.harness.scene import Scene
+from labtools.grading.harness.udp import UdpLink
+from labtools.grading.harness.verdicts import require
+from labtools.grading.harness.wire import Recorder
+
+_PROTOCOLS = {"grpc": socket.SOCK_STREAM, "tcp": socket.SOCK_STREAM, "udp": socket.SOCK_DGRAM}
+
+
+class Cluster:
+    """`count` programs of a role that listen, with the ids from 0 on and lanes such as "node 0".
+
+    The role's command line may have ID, PORT and PEERS, which is `host:port,host:port,...` of all
+    programs by id.
+
+    Args:
+        config: the name of a file that each gets in its own folder, with lines `id host port`.
+        start: starts the program with an id in another way.
+        ports: on which they listen (default: new ones).
+        swaps_ports: for programs that tell each other addresses in gRPC messages. The relays put
+            in the receiver's ports for them; the history has the real ones.
+    """
+
+    def __init__(
+        self,
+        scene: Scene,
+        role: str,
+        count: int,
+        protocol: str = "grpc",
+        *,
+        config: str = "",
+        start: Callable[["Cluster", int], Program] | None = None,
+        ports: Sequence[int] = (),
+        swaps_ports: bool = False,
+    ) -> None:
+        if protocol not in _PROTOCOLS:
+            raise ValueError(f"the protocol is one of {', '.join(_PROTOCOLS)}, not {protocol!r}")
+        self.lanes: list[str] = []  # by id
+        self.ports: list[int] = []  # on which they listen, by id
+        self._scene, self._role, self._config = scene, role, config
+        self._protocol, self._kind, self._swaps_ports = protocol, _PROTOCOLS[protocol], swaps_ports
+        self._start = start or Cluster._run
+        self._programs: dict[int, Program] = {}
+        self._folders: dict[int, Path] = {}
+        self._aliases: dict[tuple[str, int], int] = {}  # by the sender's lane and the receiver's id
+        self._ids: dict[int, int] = {}  # by port, real or alias
+        self._relays: dict[int, Any] = {}  # by alias; each starts when its port is first told
+        self._lock = threading.Lock()
+        for number in range(count):
+            self._add("", ports[number] if ports else 0)
+        self.start(*range(count))
+
+    def __getitem__(self, number: int) -> Program:
+        return self._programs[number]
+
+    def __iter__(self) -> Iterator[Program]:
+        return iter(self._programs.values())
+
+    def start(self, *ids: int) -> None:
+        """Start programs, as after `kill`, and wait until they listen."""
+        for number in ids:
+            self._launch(number)
+        for program in map(self.__getitem__, ids):
+            expected = f"{program.title} listens on port {program.port}"
+            with self._scene.essential():
+                if self._protocol == "udp":
+                    found = self._scene.wait_for_port(program, program.port, expected, self._kind)
+                else:
+                    found = await_server(program, program.port, expected)
+                require(program.port in found, expected, f"on {sorted(found)}")
+
+    def join(self, lane: str = "", port: int = 0) -> Program:
+        """Start a program with the next id. It may call its peers first, so this does not wait."""
+        return self._launch(self._add(lane, port))
+
+    def grpc(self, number: int) -> GrpcServer:
+        """Return the grader's connection to a program. It meets no fault of the network."""
+        return GrpcServer(self._scene, self._scene.services, self[number])
+
+    def ports_for(self, number: int) -> list[int]:
+        """Return the ports by which a program knows all, itself included."""
+        return [self._port_for(self.lanes[number], port) for port in self.ports]
+
+    def relay(self, lane: str, number: int) -> Any:
+        """Return the relay from a lane to a program. A client's lane gets a new one each time."""
+        with self._lock:
+            if not (alias := self._aliases.get((lane, number))):
+                return self._new_relay(self._scene.new_port(self._kind), lane, number)
+            if alias not in self._relays:
+                self._relays[alias] = self._new_relay(alias, lane, number)
+            return self._relays[alias]
+
+    def _add(self, lane: str, port: int) -> int:
+        """Make a program known. Its ports are drawn now, so that a seed repeats them."""
+        with self._lock:
+            new = len(self.ports)
+            self.lanes.append(lane or f"{self._role} {new}")
+            self.ports.append(port or self._scene.new_port(self._kind))
+            self._ids[self.ports[new]] = new
+            for old in range(new):
+                for sender, receiver in ((new, old), (old, new)):
+                    alias = self._scene.new_port(self._kind)
+                    self._aliases[self.lanes[sender], receiver], self._ids[alias] = alias, receiver
+            return new
+
+    def _launch(self, number: int) -> Program:
+        program = self._programs[number] = self._start(self, number)
+        program.port = self.ports[number]
+        return program
+
+    def _run(self, number: int) -> Program:
+        scene, ports = self._scene, self.ports_for(number)
+        if number not in self._folders:  # A program finds its files again after a restart.
+            self._folders[number] = scene.copy_folder(f"copy{len(scene.programs)}")
+        folder = self._folders[number]
+        if self._config:
+            text = "".join(f"{i} {HOST} {port}\n" for i, port in enumerate(ports))
+            (folder / scene.scripts.get(self._role, "-")).with_name(self._config).write_text(text)
+            scene.note_step(f"write {self._config} with the ports {self.ports}")
+        values = {"ID": number, "PORT": ports[number]}
+        peers = ",".join(f"{HOST}:{port}" for port in ports)
+        program = scene.run(
+            self._role, lane=self.lanes[number], folder=folder, PEERS=peers, **values
+        )
+        program.title = program.lane
+        return program
+
+    def _port_for(self, lane: str, port: int) -> int:
+        """Return the port by which a lane knows a program; any other number stays as it is."""
+        if (number := self._ids.get(port)) is None:
+            return port
+        return (
+            self.relay(lane, number).port if (lane, number) in self._aliases else self.ports[number]
+        )
+
+    def _new_relay(self, port: int, lane: str, number: int) -> Any:
+        scene, target, lanes = self._scene, self.ports[number], (lane, self.lanes[number])
+        if self._protocol == "tcp":
+            recorder = Recorder(scene, target, port=port)
+            recorder.lanes = lanes
+            return recorder
+        if self._protocol == "udp":
+            return self._udp_link(port, lane, number)
+        if self._swaps_ports:
+            return _SwappingRelay(self._port_for, scene, port, target, *lanes)
+        return Relay(scene, port, target, *lanes)
+
+    def _udp_link(self, port: int, lane: str, number: int) -> UdpLink:
+        if lane not in self.lanes:
+            raise ValueError("a client reaches a UDP program through UdpPeer or UdpRelay")
+        sender, receiver = self.lanes.index(lane), self.lanes[number]
+        link = UdpLink(self._scene, port, self.ports[number], lane, receiver)
+        back_port = self._aliases[receiver, sender]
+        back = UdpLink(self._scene, back_port, self.ports[sender], receiver, lane)
+        self._relays[back_port] = back
+        link.pair_with(back)
+        return link
+
+
+class _SwappingRelay(Relay):
+    def __init__(self, port_for: Callable[[str, int], int], *relay: Any) -> None:
+        self._port_for = port_for
+        super().__init__(*relay)
+
+    def translate(self, message: Message, lane: str) -> Message:
+        return with_ports(message, lambda port: self._port_for(lane, port))

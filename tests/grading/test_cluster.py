@@ -1,0 +1,84 @@
+"""Clusters of real programs: each learns its peers' addresses, and the relays see all messages."""
+
+import pytest
+
+from labtools.author import Cluster, Datagram, Failed, Scene, Segment, wait
+from labtools.grading.jobs import Job
+from labtools.grading.sandbox.plain import Sandbox
+
+# It greets each peer on a typed line, and answers a greeting at the address that it came from.
+GREETS = """
+import socket, sys, threading
+me, rows = int(sys.argv[1]), [line.split() for line in open("peers.txt")]
+peers = [(host, int(port)) for _, host, port in rows]
+print("starts", open("starts", "a").write("."), len(open("starts").read()))
+sock = socket.socket(type=socket.SOCK_DGRAM)
+sock.bind(peers[me])
+def listen():
+    while True:
+        data, source = sock.recvfrom(99)
+        print(data.decode(), "from", peers.index(source))
+        if data == b"hello":
+            sock.sendto(b"welcome", source)
+threading.Thread(target=listen).start()
+for line in sys.stdin:
+    sock.sendto(b"hello", peers[int(line)])
+"""
+CONNECTS = """
+import socket, sys
+server = socket.create_server(("127.0.0.1", int(sys.argv[1])))
+if sys.argv[2].endswith(sys.argv[1]):
+    print(server.accept()[0].recv(99).decode())
+else:
+    input()
+    socket.create_connection(sys.argv[2].split(",")[1].split(":")).sendall(b"hello")
+"""
+
+
+@pytest.fixture
+def scene(tmp_path):
+    job = Job(1, "check", "", {"udp": "udp.py", "tcp": "tcp.py"}, home=str(tmp_path))
+    with Scene(Sandbox(job), job, {"udp": "udp.py ID", "tcp": "tcp.py PORT PEERS"}) as scene:
+        scene.folder.mkdir()
+        (scene.folder / "udp.py").write_text(GREETS)
+        (scene.folder / "tcp.py").write_text(CONNECTS)
+        yield scene
+
+
+def test_udp_peers_know_each_other_by_their_addresses_and_meet_the_faults(scene):
+    nodes = Cluster(scene, "udp", 3, "udp", config="peers.txt")
+    cut = scene.network.cut("udp 0", "udp 1")
+    nodes[0].type("1")
+    nodes[0].ask("2", "welcome from 2", "an answer")
+    nodes[2].expect("hello from 0")
+    wait(lambda: cut.caught, timeout=20)
+    seen = {(it.sender, it.receiver, it.lost) for it in scene.history.of(Datagram)}
+    assert seen == {("udp 0", "udp 1", True), ("udp 0", "udp 2", False), ("udp 2", "udp 0", False)}
+
+
+def test_a_program_that_is_started_again_has_its_files_and_its_links(scene):
+    nodes = Cluster(scene, "udp", 2, "udp", config="peers.txt")
+    nodes[1].kill()
+    nodes.start(1)
+    assert [each.expect(r"starts 1 (\d)")[1] for each in nodes] == ["1", "2"]
+    assert nodes[0].ask("1", r"welcome from (\d)", "an answer")[1] == "1"
+
+
+def test_tcp_peers_get_their_addresses_as_an_argument(scene):
+    nodes = Cluster(scene, "tcp", 2, "tcp")
+    nodes[0].type("")
+    nodes[1].expect("hello")
+    (segment,) = scene.history.of(Segment)
+    assert (segment.sender, segment.receiver, segment.data) == ("tcp 0", "tcp 1", b"hello")
+
+
+def test_a_program_that_does_not_listen_fails_the_check_without_an_excuse(scene):
+    (scene.folder / "tcp.py").write_text("print('no port for me')")
+    with pytest.raises(Failed) as raised:
+        Cluster(scene, "tcp", 1, "tcp")
+    assert "no port for me" in raised.value.seen and not raised.value.excusable
+
+
+def test_an_unknown_protocol_is_named(scene):
+    with pytest.raises(ValueError, match="grpc, tcp, udp, not 'http'"):
+        Cluster(scene, "tcp", 2, "http")
