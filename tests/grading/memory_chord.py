@@ -31,6 +31,9 @@ class Ring:
         ids = sorted(self.texts)
         return ids[ids.index(node) - 1]
 
+    def told(self, node):
+        return self.predecessor(node)
+
     def fingers(self, node):
         found = [self.successor(node + 2**i) for i in range(self.m)]
         return [finger for finger in dict.fromkeys(found) if finger != node]
@@ -94,7 +97,7 @@ class Driver:
         ring = self._ring
         match step:
             case steps.Table():
-                return steps.Seen(ids=ring.fingers(step.node))
+                return steps.Seen(ids=ring.fingers(step.node), predecessors={ring.told(step.node)})
             case steps.Join():
                 return steps.Seen(ids=[ring.join()])
             case steps.Leave():

@@ -23,11 +23,11 @@ def test_the_example_of_the_task_has_its_fingers_and_its_route():
 @pytest.mark.parametrize("seed", range(10))
 @pytest.mark.parametrize("read", ["get", "find"])
 def test_a_right_ring_keeps_every_rule_and_each_is_tried(read, seed):
-    plans = KEYS, JOINS, LEAVES, walks.ALONE, walks.REFUSED_TEXT, walks.FULL
+    plans = KEYS, JOINS, LEAVES, walks.FULL, walks.ALONE, walks.REFUSED_TEXT
     done = [walk(Ring, plan, seed, read) for plan in plans]
     assert not [failure.expected for each in done for failure in each.broken.values()]
     every = [rule for rule in vars(rules).values() if isinstance(rule, Rule)]
-    assert not [rule for rule in every if not any(each.tried[rule] for each in done[:3])]
+    assert not [rule for rule in every if not any(each.tried[rule] for each in done[:4])]
 
 
 @pytest.mark.parametrize("plan", [walks.FULL, LEAVES])
@@ -40,6 +40,7 @@ def test_the_small_rings_have_a_node_at_each_end(plan):
     "plan, old, new, rule, is_harmful",
     [
         (KEYS, "dict.fromkeys(found)", "found", rules.ONCE, False),
+        (walks.FULL, "return self.predecessor(node)", "return node", rules.PREDECESSOR, False),
         (KEYS, "before[-1] if before else", "before[0] if before else", rules.ROUTES, False),
         (KEYS, "[node], key.id", "[node], (key.id + 7) % 32", rules.SAVES, False),
         (KEYS, "del texts[key]", "pass", rules.REMOVES, True),

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
+from typing import Any
 
 from google.protobuf.message import Message
 
@@ -67,6 +68,15 @@ def text_of(messages: Iterable[Message]) -> str:
 def ports_in(messages: Iterable[Message]) -> set[int]:
     """Return the numbers in messages that may be ports."""
     return set(map(int, re.findall(r"\b\d{4,5}\b", text_of(messages))))
+
+
+def numbers_named(word: str, message: Any) -> set[int] | None:
+    """Return the numbers in the fields with this word in their names; None if there is none."""
+    fields = sorted(message.DESCRIPTOR.fields, key=lambda field: field.number)
+    named = zip((field.name.lower() for field in fields), unfold(message), strict=True)
+    values = [value for name, value in named if word in name]
+    text = re.sub(r"(\d+\.){3}\d+", "", " ".join(map(str, flat(values))))
+    return set(map(int, re.findall(r"\d+", text))) if values else None
 
 
 def is_about(message: Message, key: str) -> bool:

@@ -16,7 +16,7 @@ from labtools.author import (
     require,
     wait,
 )
-from labtools.grading.checks.lab05.answers import Result, ids_in, ports_in, replied
+from labtools.grading.checks.lab05.answers import Result, ids_in, numbers_named, ports_in, replied
 from labtools.grading.checks.lab05.client import Client, call_past
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY, Habits
 from labtools.grading.checks.lab05.topology import Topology
@@ -268,6 +268,12 @@ class Cluster:
         # Nothing but its next poll shows that a node has read a reply.
         can_tell = sure and all(it.program.running and it.polls(since) for it in self.nodes)
         wait(lambda: not nodes and self.is_steady(), timeout=self._patience if can_tell else 0.1)
+
+    def told_predecessors(self, node: Node) -> set[int] | None:
+        """Return the nodes that the latest reply to its polls names as its predecessor."""
+        replies = (reply for call in node.polls(self._changed)[::-1] for reply in call.replies)
+        told = next(filter(None, (numbers_named("pred", reply) for reply in replies)), None)
+        return told and {it.id for it in self.nodes if told & {it.id, it.port}}
 
     def is_steady(self) -> bool:
         """Tell whether it is proven that all nodes run, and know of the last join or leave."""

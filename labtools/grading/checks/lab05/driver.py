@@ -33,6 +33,7 @@ class Driver:
     def __init__(self, scene: Scene, m: int, count: int) -> None:
         self._scene, self._m, self._count = scene, m, count
         self._deadline, self._runs = time.monotonic() + _LIFETIME, 0
+        self._readings: list[bool] = []  # for each handoff, whether its texts could be read
         self._build()
 
     def _build(self) -> None:
@@ -46,6 +47,11 @@ class Driver:
             raise Failed(f"node {node.id} keeps running", node.program.tail())
         self._requests, self._is_spoiled = Requests(self._cluster), False
         self._clients = {node: Client(self._scene, f"client of {node}") for node in ids}
+
+    @property
+    def hides_texts(self) -> bool:
+        """Whether keys have moved, and neither `get` nor any handoff has shown their texts."""
+        return bool(self._readings) and not any(self._readings)
 
     def ring(self) -> Topology:
         """Return the ring with which the next run begins."""
@@ -86,7 +92,8 @@ class Driver:
         ports = {each.id: each.port for each in cluster.nodes}
         ids = [it if ports.get(it, port) == port else None for it, port in peers]
         shown = [f"{it}" if it in ids else f"{it} with the wrong port {port}" for it, port in peers]
-        return Seen(ids=ids, words=f"[{', '.join(shown)}]" if peers else str(result))
+        words = f"[{', '.join(shown)}]" if peers else str(result)
+        return Seen(ids=ids, predecessors=cluster.told_predecessors(node), words=words)
 
     def _join(self, step: steps.Join) -> Seen:
         self._is_spoiled, before, began = True, self._cluster.topology, time.perf_counter()
@@ -123,8 +130,7 @@ class Driver:
         heir = cluster.node(ring.successor(moved[0].id)).lane
         now, ever = (traffic.received(cluster.calls_between_nodes(at), heir) for at in (began, 0))
         texts = traffic.carried_texts(now, ever, requests.words, stored)
-        if not texts:
-            self._scene.remark("The texts in a handoff could not be read, and are not judged.")
+        self._readings.append(bool(texts))
         return {key: texts[key] for key in moved if key in texts}
 
     def _together(self, step: steps.Together) -> Seen:

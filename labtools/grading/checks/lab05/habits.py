@@ -94,12 +94,14 @@ def _learn_keys(ring: Cluster) -> None:
         ring.settle()
         if not learn("save", _KEY, _TEXT):
             return
-    learn("find", _KEY)
+    is_found = learn("find", _KEY)
     for method in ring.scene.services.methods:
         if method.name.lower() == "get" and not method.client_streaming:
             result = Result("", ring.client.call(relay, method, request_for(method, [_KEY])))
             if result.flag and _TEXT in result.wire:
                 habits.direct["get"] = method.full_name
+            elif is_found and result.flag is not None:
+                habits.wrong_get = result.wire
             elif result.wire:
                 ring.scene.remark("get does not return True and the text, so no check uses it.")
     learn("remove", _KEY)

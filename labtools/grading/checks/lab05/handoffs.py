@@ -3,7 +3,7 @@
 import functools
 import threading
 
-from labtools.author import Call, Failed, Scene, Walk, check, require
+from labtools.author import Call, Failed, Scene, Unobservable, Walk, check, require
 from labtools.grading.checks.lab05 import rules, walks
 from labtools.grading.checks.lab05.client import Client
 from labtools.grading.checks.lab05.cluster import Cluster, M
@@ -20,16 +20,28 @@ _of_joins = functools.partial(check, requirement="R13", milestone=4, batch="join
 _of_leaves = functools.partial(_of_joins, requirement="R14", batch="leaves", excused_by=_RINGS)
 
 
+def _growing(scene: Scene) -> Driver:
+    return Driver(scene, walks.JOINS.m, walks.JOINS.nodes)
+
+
+def _shrinking(scene: Scene) -> Driver:
+    try:
+        return Driver(scene, walks.LEAVES.m, walks.LEAVES.nodes)
+    except Failed:  # A ring that starts only with the m of the example costs another check.
+        return Driver(scene, M, walks.LEAVES.nodes)
+
+
 def _joins(scene: Scene) -> Walk:
-    return walks.walked(scene, walks.JOINS)
+    return walks.walked(scene, walks.JOINS, scene.once(_growing))
 
 
 def _leaves(scene: Scene) -> Walk:
-    try:
-        driver = Driver(scene, walks.LEAVES.m, walks.LEAVES.nodes)
-    except Failed:  # A ring that starts only with the m of the example costs another check.
-        driver = Driver(scene, M, walks.LEAVES.nodes)
-    return walks.walked(scene, walks.LEAVES, driver)
+    return walks.walked(scene, walks.LEAVES, scene.once(_shrinking))
+
+
+def _require_texts(driver: Driver) -> None:
+    if driver.hides_texts:
+        raise Unobservable("the keys move, but no handoff shows their texts; the RPC get would")
 
 
 @_of_joins(
@@ -41,6 +53,7 @@ def _leaves(scene: Scene) -> Walk:
 def keys_move_to_a_node_that_joins(scene: Scene) -> None:
     """A new node fetches the keys that it owns from its successor, with their texts."""
     walks.judge(scene, rules.FETCHES, rules.JOINS, rules.JOIN_KEEPS, by=_joins)
+    _require_texts(scene.once(_growing))
 
 
 @_of_joins(
@@ -62,6 +75,7 @@ def moved_key_leaves_no_copy(scene: Scene) -> None:
 def keys_move_from_a_node_that_leaves(scene: Scene) -> None:
     """On Ctrl-C a node gives all its keys to its successor, with their texts."""
     walks.judge(scene, rules.HANDS_OVER, rules.LEAVE_KEEPS, by=_leaves)
+    _require_texts(scene.once(_shrinking))
 
 
 @_of_leaves(points=2, name="A node that leaves tells both neighbours")

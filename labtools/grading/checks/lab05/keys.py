@@ -2,7 +2,7 @@
 
 import functools
 
-from labtools.author import Scene, check
+from labtools.author import Scene, check, require
 from labtools.grading.checks.lab05 import rules, walks
 from labtools.grading.checks.lab05.programs import Habits
 from labtools.grading.checks.lab05.walks import judge, main_walk, walked
@@ -39,7 +39,7 @@ def concurrent_clients_see_one_dictionary(scene: Scene) -> None:
 def larger_ring_works(scene: Scene) -> None:
     """Nodes and keys have ids below 2^m, for the m that the registry was given."""
     for plan in (walks.FULL, walks.FULL._replace(m=scene.random.randint(6, 8))):
-        walked(scene, plan).require(rules.FINGERS, rules.SAVES, rules.FINDS)
+        walked(scene, plan).require(rules.FINGERS, rules.PREDECESSOR, rules.SAVES, rules.FINDS)
 
 
 @_walked(points=6, name="find names the owner, whichever node is asked", excused_by=_BASICS[0])
@@ -85,6 +85,8 @@ def second_save_of_a_key_fails(scene: Scene) -> None:
 def ring_of_one_works(scene: Scene) -> None:
     """The only node of a ring owns every key."""
     walked(scene, walks.ALONE).require(rules.SAVES, rules.FINDS)
+    reply = scene.known(Habits).wrong_get
+    require(not reply, "get of a key that is saved: True and its text (R11)", reply, certain=True)
 
 
 @_walked(points=2, requirement="R9", name="Keys with the same id are all kept")

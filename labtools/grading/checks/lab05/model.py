@@ -63,7 +63,8 @@ class Chord:
             return [Case(rules.ONE_DICTIONARY, step.fault)]
         if isinstance(step, Join):
             return [Case(rules.JOINS)]
-        tried = [rules.FINGERS, rules.ONCE] if isinstance(step, Table) else [rules.LEAVES]
+        of_tables = [rules.FINGERS, rules.PREDECESSOR, rules.ONCE]
+        tried = of_tables if isinstance(step, Table) else [rules.LEAVES]
         tried += [rules.TELLS] if isinstance(step, Leave) and step.probe else []
         # Later steps need this one, so it is taken even if one of its rules is broken.
         return [Case(rule) for rule in tried if state.judges(Case(rule))]
@@ -205,7 +206,7 @@ def _route(state: State, answer: Answer) -> None:
 
 
 def _table(state: State, step: Table, seen: Seen) -> State:
-    """R6, and R15: a node that has left is in no table."""
+    """R6, R7, and R15: a node that has left is in no table."""
     wanted = state.ring.fingers(step.node)
     expected = f"node {step.node} lists the fingers {wanted}, each once and with its address"
     # The last node to join has a table even if it never asks again.
@@ -218,6 +219,11 @@ def _table(state: State, step: Table, seen: Seen) -> State:
     for rule, is_broken in faults.items():
         if is_broken and state.judges(Case(rule)):
             raise Wrong(Case(rule), expected, seen.words, certain=seen.is_steady)
+    before, told = state.ring.predecessor(step.node), seen.predecessors
+    is_wrong = told is not None and before != step.node and before not in told
+    if is_wrong and state.judges(case := Case(rules.PREDECESSOR)):
+        expected = f"the registry names to node {step.node} its predecessor, node {before}"
+        raise Wrong(case, expected, f"it names {sorted(told or ())}", certain=seen.is_steady)
     return state
 
 

@@ -46,6 +46,7 @@ class Habits:
             whose replies it can read with certainty. By command; "get_info" is the node's, and
             "list" the registry's. They save the start of a client in most checks.
         other_lists: the fields of the registry's list that do not have its nodes.
+        wrong_get: the reply of a `get` that has a verdict, but not True and a stored key's text.
     """
 
     no_node: tuple[str, str] | None = None
@@ -55,6 +56,7 @@ class Habits:
     broken: set[str] = field(default_factory=set)
     direct: dict[str, str] = field(default_factory=dict)
     other_lists: list[str] = field(default_factory=list)
+    wrong_get: str = ""
 
     @property
     def read(self) -> str:

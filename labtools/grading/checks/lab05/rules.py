@@ -4,6 +4,7 @@ from labtools.author import Rule
 
 FINGERS = Rule("The fingers of p are the successors of p+1, p+2, p+4, and so on.")
 ONCE = Rule("Each finger is listed once.")
+PREDECESSOR = Rule("The registry names to each node the last node before it.")
 ROUTES = Rule("A request goes to the farthest finger that does not pass the key's id.")
 SAVES = Rule("save stores a new key on its owner, and names that node.", vital=True)
 FINDS = Rule("find returns True for a stored key, and names its owner.")

@@ -83,6 +83,8 @@ class Seen:
     ids: list[Any] = field(default_factory=list)
     # The text with which each key came to its new owner, where the handoff could be read.
     texts: dict[Key, str] = field(default_factory=dict)
+    # The nodes that the registry has last named to a node as its predecessor, if a field says so.
+    predecessors: set[int] | None = None
     words: str = ""  # the table for a report, or what went wrong in a join or a leave
     is_steady: bool = True  # All nodes are proven to have learned of the last join or leave.
     is_hasty: bool = False  # The run has not waited for that proof.

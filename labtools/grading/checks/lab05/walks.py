@@ -22,12 +22,13 @@ class Plan(NamedTuple):
 
 
 _OF_KEYS = rules.REMOVES, rules.MISSES, rules.REFUSES, rules.SHARES, rules.ROUTES
-_PREPARING = *_OF_KEYS, rules.SAVES, rules.FINDS, rules.ONCE
+_PREPARING = *_OF_KEYS, rules.SAVES, rules.FINDS, rules.ONCE, rules.PREDECESSOR
 # A play is repeated only a few times after a wrong step, and `basics` has many cases.
 _PLAYS: list[Play] = [World.basics, World.basics, World.keys_of_one_id, World.routes, World.edges]
 
-TABLES = Plan(5, 6, [World.tables])
-KEYS = Plan(5, 6, [World.tables, *_PLAYS, World.chatter, World.clients])
+# A wrong predecessor mostly shows as a wrong owner, so only a check that this excuses looks at it.
+TABLES = Plan(5, 6, [World.tables], [rules.PREDECESSOR])
+KEYS = Plan(5, 6, [World.tables, *_PLAYS, World.chatter, World.clients], [rules.PREDECESSOR])
 ALONE = Plan(5, 1, [World.edges], [*_OF_KEYS, NAMES_OWNER])
 # With the ids of R2, the rings of m=2 and m=3 have the nodes 0 and 2^m - 1. The first is full.
 FULL = Plan(2, 4, [World.tables, World.edges], _OF_KEYS)
