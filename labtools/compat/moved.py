@@ -36,6 +36,7 @@ _MOVED = {
     "grading.checks.lab02_peers": "grading.checks.lab02.peers grading.checks.lab02.habits",
     "grading.checks.lab03": "grading.checks.lab03.workers grading.checks.lab03.broker"
     " grading.checks.lab03.habits",
+    "grading.checks.lab03.peers": "compat.zeromq",
     "grading.checks.lab03_peers": "grading.checks.lab03.peers",
     "grading.checks.lab03_systems": "grading.checks.lab03.systems",
     "grading.checks.lab04": "grading.checks.lab04.client grading.checks.lab04.server"

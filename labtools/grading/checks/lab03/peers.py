@@ -1,7 +1,7 @@
 """Lab 3: each program alone, with the grader at the other end of all its sockets.
 
-A PUB socket drops what it sends before a subscription has arrived. The grader publishes on XPUB
-sockets, which show the subscriptions, so no verdict depends on that race.
+The gate tries many command lines, so these waits end when a program is idle, and not after the
+fixed time of a ZmqPeer's own.
 """
 
 import re
@@ -9,10 +9,9 @@ import socket
 import time
 from dataclasses import dataclass, field
 
-import zmq
-
-from labtools.author import GRADER, HOST, Program, Scene, wait, wait_for
+from labtools.author import Program, Scene, wait, wait_for
 from labtools.grading.checks.habits import TCP_LISTEN, Role, counts
+from labtools.grading.harness.zmq_peer import ZmqPeer
 
 FORMS = "{0} {1}", "{1} {0}", "{host}:{0} {host}:{1}", "{host} {0} {1}", ""
 SERVER_FORMS = (
@@ -44,58 +43,41 @@ class Habits:
     together: list[str] = field(default_factory=list)  # roles that work with their own partners
 
 
-class End:
-    """One socket of the grader; it records what it sends and gets."""
+class _Link:
+    """The grader's end of one of the task's sockets, with text for messages."""
 
-    program: Program
+    def __init__(self, scene: Scene, role: Role, kind: str, name: str, port: int = 0) -> None:
+        self.scene, self.name, self._awaits_subscription = scene, name, kind == "PUB"
+        self.is_reversed = name == scene.known(Habits).reverses.get(role.name)
+        self.peer = ZmqPeer(
+            scene,
+            kind,
+            port=port or scene.new_port(),
+            bind=(role is SERVER) == self.is_reversed,
+            topics=[b"isprime", b"gcd"] if name == "worker_inputs" else [b""],
+            show=lambda data: f"{name}: {data.decode('latin-1')}",
+        )
+        self.is_connected = self.peer.is_connected
 
-    def __init__(self, scene: Scene, kind: int, name: str) -> None:
-        self.scene, self.name = scene, name
-        self.sock: zmq.Socket[bytes] = zmq.Context.instance().socket(kind)
-        self._monitor: zmq.Socket[bytes]
-        self._monitor = self.sock.get_monitor_socket(zmq.EVENT_HANDSHAKE_SUCCEEDED)
-        self.is_reversed = self._is_subscribed = False
-        scene.callback(self._close)
-
-    def _close(self) -> None:
-        self.sock.disable_monitor()
-        self._monitor.close(0)
-        self.sock.close(0)
-
-    def attach(self, role: Role, port: int = 0) -> int:
-        """Bind or connect, whichever the program at the other end does not; return the port."""
-        port = port or self.scene.new_port()
-        self.is_reversed = self.name == self.scene.known(Habits).reverses.get(role.name)
-        attach = self.sock.connect if (role is SERVER) != self.is_reversed else self.sock.bind
-        attach(f"tcp://{HOST}:{port}")
-        return port
-
-    def is_connected(self) -> bool:
-        """Tell whether the program has a socket of the fitting type at the other end."""
-        self.sock.poll(0)  # a bound socket subscribes at a new peer only when it is used
-        return bool(self._monitor.poll(0))
+    def talk_to(self, program: Program) -> None:
+        """Name the program at the other end."""
+        self.program = self.peer.program = program
 
     def send(self, text: str) -> None:
         """Send a message; publish it only once the program has subscribed."""
-        if self.sock.type == zmq.XPUB:
-            self.await_subscription(POLL_TIME)
-        self.scene.trace.message(GRADER, self.program.lane, f"{self.name}: {text}")
-        self.sock.send(text.encode("latin-1"))
+        self.await_subscription(POLL_TIME)
+        self.peer.post(text.encode("latin-1"))
 
     def await_subscription(self, idle: float = 2.0) -> None:
-        """Raise Failed unless the program subscribes to anything."""
-        if not self._is_subscribed:
+        """Raise Failed unless the program subscribes to anything, if the grader publishes."""
+        if self._awaits_subscription:
             expected = f"{self.program.title} subscribes to {self.name} with a SUB socket"
-            wait_for(lambda: self.sock.poll(10), expected, self.program, idle=idle)
-            self._is_subscribed = True
+            wait_for(self.peer.subscriptions, expected, self.program, idle=idle)
+            self._awaits_subscription = False
 
     def take(self, seconds: float = 0.01) -> list[str]:
         """Return the next message in a list, which is empty if none comes in this time."""
-        if not self.sock.poll(round(seconds * 1000)):
-            return []
-        text = b" ".join(self.sock.recv_multipart()).decode("latin-1")
-        self.scene.trace.message(self.program.lane, GRADER, f"{self.name}: {text}")
-        return [text]
+        return [] if (data := self.peer.poll(seconds)) is None else [data.decode("latin-1")]
 
     def expect(self, text: str) -> None:
         """Wait for a message with this text; an echo of the command may come before or with it."""
@@ -108,15 +90,20 @@ class End:
         )
 
 
+def _start(scene: Scene, role: Role, *links: _Link) -> Program:
+    program = role.start(scene, *(link.peer.port for link in links))
+    for link in links:
+        link.talk_to(program)
+    return program
+
+
 class Worker:
     """A worker of the submission, with the grader as its server."""
 
     def __init__(self, scene: Scene, role: Role) -> None:
-        self.inputs = End(scene, zmq.XPUB, "worker_inputs")
-        self.outputs = End(scene, zmq.SUB, "worker_outputs")
-        self.outputs.sock.subscribe("")
-        self.program = role.start(scene, self.inputs.attach(role), self.outputs.attach(role))
-        self.inputs.program = self.outputs.program = self.program
+        self.inputs = _Link(scene, role, "PUB", "worker_inputs")
+        self.outputs = _Link(scene, role, "SUB", "worker_outputs")
+        self.program = _start(scene, role, self.inputs, self.outputs)
         self.inputs.await_subscription()
         # Some workers connect only when they have an answer.
         wait(self.outputs.is_connected, self.program, idle=0.5, busy=2)
@@ -148,25 +135,23 @@ class Server:
         self.unbound = [name for name, p in zip(SOCKETS, self.ports, strict=True) if not bound[p]]
         if not (habits := scene.known(Habits)).server_listens:
             habits.server_listens, habits.unbound = True, self.unbound
-        self.client_inputs = self._connect(0, zmq.REQ, "client_inputs", "REP")
-        self.client_outputs = self._connect(1, zmq.SUB, "client_outputs", "PUB")
+        self.client_inputs = self._connect(0, "REQ", "REP")
+        self.client_outputs = self._connect(1, "SUB", "PUB")
 
-    def _connect(self, place: int, kind: int, name: str, its_kind: str) -> End:
-        end = End(self.scene, kind, name)
-        end.program = self.program
-        for topic in {1: [""], 2: ["isprime", "gcd"]}.get(place, []):
-            end.sock.subscribe(topic)
-        end.attach(SERVER, self.ports[place])
-        expected = f"the server binds {name}, a {its_kind} socket, to port {self.ports[place]}"
+    def _connect(self, place: int, kind: str, its_kind: str) -> _Link:
+        name, port = SOCKETS[place], self.ports[place]
+        link = _Link(self.scene, SERVER, kind, name, port)
+        link.talk_to(self.program)
+        expected = f"the server binds {name}, a {its_kind} socket, to port {port}"
         # Some servers bind a PUB socket only when they have something to publish.
-        if kind != zmq.SUB or name not in self.unbound or end.is_reversed:
-            wait_for(end.is_connected, expected, self.program, idle=1)
-        return end
+        if kind != "SUB" or name not in self.unbound or link.is_reversed:
+            wait_for(link.is_connected, expected, self.program, idle=1)
+        return link
 
     def connect_workers(self) -> None:
         """Connect to the workers' two sockets."""
-        self.worker_inputs = self._connect(2, zmq.SUB, "worker_inputs", "PUB")
-        self.worker_outputs = self._connect(3, zmq.XPUB, "worker_outputs", "SUB")
+        self.worker_inputs = self._connect(2, "SUB", "PUB")
+        self.worker_outputs = self._connect(3, "PUB", "SUB")
         self.worker_inputs.take(JOIN_TIME)
 
     def submit(self, line: str) -> None:
@@ -185,10 +170,9 @@ class Client:
 
     def __init__(self, scene: Scene) -> None:
         self.scene = scene
-        self.inputs = End(scene, zmq.REP, "client_inputs")
-        self.outputs = End(scene, zmq.XPUB, "client_outputs")
-        self.program = CLIENT.start(scene, self.inputs.attach(CLIENT), self.outputs.attach(CLIENT))
-        self.inputs.program = self.outputs.program = self.program
+        self.inputs = _Link(scene, CLIENT, "REP", "client_inputs")
+        self.outputs = _Link(scene, CLIENT, "PUB", "client_outputs")
+        self.program = _start(scene, CLIENT, self.inputs, self.outputs)
 
     def _confirm(self) -> list[str]:
         """Return the client's next line, if any, and reply as its own server would."""
