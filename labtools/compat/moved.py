@@ -103,7 +103,10 @@ _MOVED = {
     "grading.output": "grading.harness.output",
     "grading.ports": "grading.harness.ports",
     "grading.program": "grading.harness.program",
+    "grading.reports": "write_all=compat.gradebook:write_all",
     "grading.reports.diagram": "compat.retired",
+    "grading.reports.formats": "gradebook=compat.gradebook:gradebook"
+    " with_gaps=compat.gradebook:with_gaps moodle_date=grading.term.gradebook:_moodle_date",
     "grading.reports.review": "grading.reports.packages",
     "grading.results": "GATE=grading.jobs:GATE",
     "grading.retired": "compat.retired",

@@ -28,7 +28,7 @@ __all__ = [
     "submissions",
     "terminal",
     "write",
-    "write_all",
+    "write_class",
     "write_one",
 ]
 
@@ -63,17 +63,16 @@ def write_one(
         write(folder / name, render(name, sheet=sheet))
 
 
-def write_all(
+def write_class(
     out: Path,
     roster: Roster,
     graded: dict[str, list[LabResult]],
-    overrides: Overrides | None = None,
-    overview: review.Overview | None = None,
+    overrides: Overrides | None,
+    overview: review.Overview,
 ) -> None:
     """Write the reports of the class, and an empty overrides file if it has none."""
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
     sheets.sort(key=lambda sheet: sheet.submission.name)
-    overview = overview or review.Overview()
     overrides_file = (overrides and overrides.path) or out / "overrides.csv"
     if not overrides_file.exists():  # with a byte order mark, Excel saves it as UTF-8 again
         write(overrides_file, f"\ufeff{','.join(REQUIRED + OPTIONAL)}\n")
@@ -91,7 +90,7 @@ def write_all(
     )
     write(out / "junit.xml", formats.junit(sheets))
     write(out / "summary.csv", formats.as_csv(formats.summary(sheets)))
-    write(out / "gradebook.csv", overview.gradebook or formats.as_csv(formats.gradebook(sheets)))
+    write(out / "gradebook.csv", overview.gradebook)
     write(out / "index.html", page)
 
 

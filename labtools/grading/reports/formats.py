@@ -1,19 +1,17 @@
-"""Reports for other programs: Gradescope's JSON, JUnit XML, and CSV for spreadsheets and LMSs."""
+"""Reports for other programs: Gradescope's JSON, JUnit XML, and CSV for spreadsheets."""
 
 import csv
 import io
 import re
-import time
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 from typing import Any
 from xml.etree import ElementTree as xml
 
-from labtools.catalog import LabId, label, slug
+from labtools.catalog import label, slug
 from labtools.grading.reports import words
-from labtools.grading.reports.marks import Mark, Sheet, are_final, labs_in_order, labs_of, rounded
+from labtools.grading.reports.marks import Mark, Sheet, labs_of, rounded
 from labtools.grading.reports.words import number, plain
 from labtools.grading.results import PASSED, as_json
-from labtools.grading.submissions.exports import CANVAS, MOODLE, Student
 
 Table = Iterator[list[str]]
 FORMULA = re.compile(r"\s*[-+=@]")  # a cell that a spreadsheet would compute
@@ -117,69 +115,6 @@ def summary(sheets: list[Sheet]) -> Table:
 def _late(sheet: Sheet) -> str:
     receipts = sheet.submission.receipts
     return " ".join(slug(lab) for lab in receipts if receipts[lab].late)
-
-
-def gradebook(sheets: list[Sheet], labs: list[LabId] | None = None) -> Table:
-    """Yield the marks of some labs, or of all, in the form that the class's LMS imports.
-
-    An import replaces marks, so it has nothing for a lab that is absent or not judged.
-    """
-    labs = _handed_in(sheets) if labs is None else labs
-    heads = [f"Lab {label(lab)}" for lab in labs]
-    systems = {sheet.submission.lms for sheet in sheets} - {""}
-    rows = [
-        (sheet, student, [_final(sheet.marks.get(lab)) for lab in labs])
-        for sheet in sheets
-        for student in sheet.submission.students or [Student(sheet.submission.name)]
-    ]
-    if systems == {MOODLE}:
-        yield ["Identifier", "Full name", "Grade", "Last modified (grade)"]
-        yield from (row for sheet, student, _ in rows for row in _for_moodle(sheet, student, labs))
-    elif systems == {CANVAS}:
-        yield ["Student", "ID", "SIS User ID", "SIS Login ID", "Section", *heads]
-        for _, student, points in rows:
-            if all(points) and student.id.isdigit():  # an empty cell would erase a mark
-                yield [student.name, student.id, "", "", "", *points]
-    else:
-        yield ["Name", "SID", "Email", *heads, "Total"]
-        for sheet, student, points in rows:
-            yield [student.name, student.id, student.email, *points, _total(sheet.marks.values())]
-
-
-def with_gaps(sheets: list[Sheet]) -> list[str]:
-    """Return the students who have a mark in some of the class's labs, but not in all."""
-    labs = _handed_in(sheets)
-    given = [(sheet, [_final(sheet.marks.get(lab)) for lab in labs]) for sheet in sheets]
-    return [sheet.submission.name for sheet, points in given if any(points) and not all(points)]
-
-
-def _handed_in(sheets: list[Sheet]) -> list[LabId]:
-    marks = (item for sheet in sheets for item in sheet.marks.items())
-    return labs_in_order(lab for lab, mark in marks if mark.is_given)
-
-
-def _for_moodle(sheet: Sheet, student: Student, labs: list[LabId]) -> Table:
-    """Yield a student's row for each assignment that has one of these labs."""
-    receipts = sheet.submission.receipts
-    ids = {lab: receipts[lab].id if lab in receipts else student.id for lab in sheet.marks}
-    for participant in dict.fromkeys(ids[lab] for lab in labs if ids.get(lab)):
-        own = [lab for lab in ids if ids[lab] == participant]
-        dates = [sheet.submission.marked.get(lab, 0) for lab in own]
-        total = _total([sheet.marks[lab] for lab in own])
-        yield [f"Participant {participant}", student.name, total, moodle_date(max(dates))]
-
-
-def moodle_date(seconds: float) -> str:
-    """Return a date that Moodle reads in every language. It skips a grade older than its own."""
-    return time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(seconds)) if seconds else ""
-
-
-def _final(mark: Mark | None) -> str:
-    return number(mark.score) if mark and mark.is_given else ""
-
-
-def _total(marks: Collection[Mark]) -> str:
-    return number(sum(mark.score for mark in marks)) if are_final(marks) else ""
 
 
 def as_csv(table: Table, verbatim: bool = False) -> str:

@@ -43,7 +43,7 @@ class Overview:
     reasons: dict[str, list[Reason]] = field(default_factory=dict)  # for review, by student
     history: dict[str, list[Entry]] = field(default_factory=dict)  # by student
     files: list[str] = field(default_factory=list)  # to upload, beside the gradebook
-    gradebook: str = ""  # its text, unless it is that of all marks
+    gradebook: str = ""  # the text of gradebook.csv
     is_complete: bool = True  # the gradebook has a place for each mark
 
     def to_review(self, sheets: list[Sheet]) -> list[tuple[Sheet, list[Reason]]]:

@@ -1,18 +1,25 @@
-"""Fill the marks into the LMS's own file. A cell for which there is no mark stays as it is."""
+"""Make the gradebook, which takes the marks into the LMS.
 
-from collections.abc import Container, Iterator
+An import replaces the marks that are there, so a cell gets only what `_marks` releases.
+
+With --roster, the marks are filled into that file, and every other cell stays as it is. Without
+it, the rows are made from what the downloads have told. They tell no maximum, so nothing is scaled.
+"""
+
+import time
+from collections.abc import Container, Iterable, Iterator
 from dataclasses import dataclass, field
 
 from labtools.catalog import LabId, label, slug
-from labtools.grading.reports.formats import FORMULA, moodle_date
-from labtools.grading.reports.marks import Mark, are_final
-from labtools.grading.reports.review import some
+from labtools.grading.reports.formats import FORMULA, Table, as_csv
+from labtools.grading.reports.marks import Mark, are_final, labs_in_order
+from labtools.grading.reports.review import Overview, some
 from labtools.grading.reports.words import number
 from labtools.grading.submissions.exports import CANVAS, MOODLE
 from labtools.grading.term import columns
 from labtools.grading.term.assignments import Assignment
 from labtools.grading.term.class_lists import ClassList, Line, number_in
-from labtools.grading.term.record import Account, Term, Work
+from labtools.grading.term.record import Account, Run, Term, Work
 
 _NOT_OURS = "EX", "N/A"  # Canvas's cells for a student who is excused or was not assigned
 _NO = {  # in the language of the teacher's Moodle
@@ -29,6 +36,113 @@ class Filled:
     facts: list[str] = field(default_factory=list)  # what was filled in
     doubts: list[str] = field(default_factory=list)  # for the teacher to review
     is_complete: bool = True  # each mark of this run's labs has found its cell
+
+
+def export(term: Term, run: Run, overview: Overview) -> dict[LabId, str]:
+    """Give the overview the text of gradebook.csv, and what the teacher must know about it.
+
+    Return the text of a file for each lab if one file cannot hold all marks.
+    """
+    if not run.class_list:
+        return _export_new(term, run.due, overview)
+    filled = fill(term, run.class_list, run.due, run.labs, run.handed_in)
+    overview.gradebook = as_csv(iter(filled.table), verbatim=True)
+    # Canvas does not recognise "LastName" after a byte order mark, and misreads the columns.
+    if run.class_list.lms == CANVAS and filled.table[0][0].strip() != "Student":
+        overview.gradebook = overview.gradebook.removeprefix("\ufeff")
+    overview.facts += [f"gradebook.csv: {fact}" for fact in filled.facts]
+    overview.notices += [f"gradebook.csv: {doubt}" for doubt in filled.doubts]
+    overview.is_complete &= filled.is_complete
+    return {}
+
+
+def _marks(account: Account, labs: Iterable[LabId]) -> list[Mark]:
+    """Return a student's marks in some labs; none unless they can be released."""
+    marks = [account.mark(lab) for lab in labs if lab in account.current]
+    return marks if are_final(marks) else []
+
+
+def _sum(marks: list[Mark]) -> float:
+    return sum(mark.score for mark in marks)
+
+
+def _moodle_date(seconds: float) -> str:
+    """Return a date that Moodle reads in every language. It skips a grade older than its own."""
+    return time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(seconds)) if seconds else ""
+
+
+def _export_new(term: Term, due: list[LabId], overview: Overview) -> dict[LabId, str]:
+    accounts = sorted(term, key=lambda account: account.name)
+    systems = {account.lms for account in accounts}
+    # Moodle imports into one assignment, so it gets only the labs of this run.
+    labs = due if MOODLE in systems else labs_with_marks(accounts)
+    overview.gradebook = as_csv(new_table(accounts, labs))
+    of_labs = {}
+    if MOODLE in systems:
+        overview.notices.append(
+            "gradebook.csv: give Moodle's grading worksheet with --roster. Without it, the grader "
+            "knows neither the maximum nor whether the ids are of students or of groups"
+        )
+    elif CANVAS in systems and (partial := with_gaps(accounts)):
+        of_labs = {lab: as_csv(new_table(accounts, [lab])) for lab in term.labs}
+        overview.notices.append(
+            f"gradebook.csv leaves out {some(partial)}: they lack a mark in some lab, and an "
+            "empty cell erases a mark in Canvas. Import the lab's own file in gradebooks/, or "
+            "give Canvas's gradebook export with --roster"
+        )
+    if systems & {MOODLE, CANVAS}:
+        works = ((one, one.current[lab]) for one in accounts for lab in due if lab in one.current)
+        if unknown := sorted({one.name for one, work in works if not work.receipt.id}):
+            overview.notices.append(f"gradebook.csv leaves out {some(unknown)}: no id is known")
+    return of_labs
+
+
+def new_table(accounts: list[Account], labs: list[LabId]) -> Table:
+    """Yield the marks of some labs in the form that the class's LMS imports."""
+    titles = [f"Lab {label(lab)}" for lab in labs]
+    systems = {account.lms for account in accounts} - {""}
+    if systems == {MOODLE}:
+        yield ["Identifier", "Full name", "Grade", "Last modified (grade)"]
+        for account in accounts:
+            yield from _new_moodle_rows(account, labs)
+    elif systems == {CANVAS}:
+        yield ["Student", "ID", "SIS User ID", "SIS Login ID", "Section", *titles]
+        for account in accounts:
+            student, cells = account.student, [_cell(account, [lab]) for lab in labs]
+            if all(cells) and student.id.isdigit():  # An empty cell would erase a mark.
+                yield [student.name, student.id, "", "", "", *cells]
+    else:
+        yield ["Name", "SID", "Email", *titles, "Total"]
+        for account in accounts:
+            student, cells = account.student, [_cell(account, [lab]) for lab in labs]
+            yield [student.name, student.id, student.email, *cells, _cell(account, account.current)]
+
+
+def _new_moodle_rows(account: Account, labs: list[LabId]) -> Table:
+    """Yield a student's row for each assignment that has one of these labs."""
+    ids = {lab: work.receipt.id for lab, work in account.current.items()}
+    for participant in dict.fromkeys(ids[lab] for lab in labs if ids.get(lab)):
+        own = [lab for lab in ids if ids[lab] == participant]
+        dates = [entry.date for lab in own if (entry := account.last_mark(lab))]
+        date = _moodle_date(max(dates, default=0))
+        yield [f"Participant {participant}", account.student.name, _cell(account, own), date]
+
+
+def _cell(account: Account, labs: Iterable[LabId]) -> str:
+    """Return the sum of a student's marks in some labs, or nothing if it cannot be released."""
+    marks = _marks(account, labs)
+    return number(_sum(marks)) if marks else ""
+
+
+def labs_with_marks(accounts: list[Account]) -> list[LabId]:
+    """Return the labs in which some student has a mark that can be released."""
+    return labs_in_order(lab for one in accounts for lab in one.current if _marks(one, [lab]))
+
+
+def with_gaps(accounts: list[Account]) -> list[str]:
+    """Return the students who have a mark in some of the class's labs, but not in all."""
+    labs = labs_with_marks(accounts)
+    return [one.name for one in accounts if 0 < len(labs_with_marks([one])) < len(labs)]
 
 
 def fill(
@@ -61,12 +175,6 @@ def fill(
         filled.doubts.append(f"{class_list.path.name} has no row for the marks of: {names}")
         filled.is_complete = False
     return filled
-
-
-def _marks(account: Account, labs: list[LabId]) -> list[Mark]:
-    """Return a student's marks in some labs; none unless they can be released."""
-    marks = [account.mark(lab) for lab in labs if lab in account.current]
-    return marks if are_final(marks) else []
 
 
 def _moodle(
@@ -122,12 +230,12 @@ def _put_grade(
     marks = _marks(account, labs)
     own = most | {mark.lab.lab: mark.lab.most for mark in marks}
     # Moodle skips a grade above the maximum, and one that is older than its own.
-    points = min(maximum, _scaled(sum(mark.score for mark in marks), sum(own.values()), maximum))
+    points = min(maximum, _scaled(_sum(marks), sum(own.values()), maximum))
     if _changeable(sheet, line) not in _NO:
         ours = {min(maximum, each) for each in _ever_given(account, labs, own, maximum)}
         _put(line, sheet.grade, points, ours, _named(labs), filled)
         dates = [entry.date for entry in account.history if entry.lab in labs]
-        line.cells[sheet.modified] = moodle_date(max([sheet.path.stat().st_mtime, *dates]))
+        line.cells[sheet.modified] = _moodle_date(max([sheet.path.stat().st_mtime, *dates]))
     elif number_in(line.cells[sheet.grade]) != points:
         filled.doubts.append(
             f"the grade of {line.student.name} cannot be changed to {number(points)}: it is locked "

@@ -8,13 +8,12 @@ from urllib.parse import quote
 from labtools.catalog import label, slug
 from labtools.grading import reports
 from labtools.grading.earlier import GRADER, NEW_WORK, OVERRIDE, RUBRIC, hashed
-from labtools.grading.reports import formats
 from labtools.grading.reports.marks import Sheet, labs_in_order
 from labtools.grading.reports.review import Overview, Reason, some
 from labtools.grading.reports.words import counted
 from labtools.grading.results import VERSION
 from labtools.grading.submissions import Overrides
-from labtools.grading.submissions.exports import CANVAS, MOODLE
+from labtools.grading.submissions.exports import MOODLE
 from labtools.grading.term import columns, decisions, gradebook, similarity
 from labtools.grading.term.feedback import feedback_zip, left_out
 from labtools.grading.term.record import NOTHING, Account, Run, Term
@@ -38,7 +37,7 @@ def publish(term: Term, run: Run) -> Overview:
     facts = [*run.facts, *decisions.split_groups(term, run.due)]
     overview = Overview(facts, notices=[*run.notices, *_notices(term)])
     overview.is_complete = not run.doubts
-    _export(term, run, sheets, overview)
+    _export(term, run, overview)
     _write_or_remove(term.out / "feedback.zip", feedback_zip(sheets, run.due), overview)
     if names := left_out(sheets, run.due):
         overview.facts.append(
@@ -52,7 +51,7 @@ def publish(term: Term, run: Run) -> Overview:
         ]
         overview.history[account.name] = copy.deepcopy(account.history)
     _compare(term, run, overview)
-    reports.write_all(term.out, roster, graded, overrides, overview)
+    reports.write_class(term.out, roster, graded, overrides, overview)
     for account in term:
         if not all(entry.listed for entry in account.history):
             for entry in account.history:
@@ -61,37 +60,10 @@ def publish(term: Term, run: Run) -> Overview:
     return overview
 
 
-def _export(term: Term, run: Run, sheets: list[Sheet], overview: Overview) -> None:
-    """Choose the content of gradebook.csv, and write one for each lab if it cannot hold all."""
-    systems = {account.lms for account in term}
-    of_labs = {}
+def _export(term: Term, run: Run, overview: Overview) -> None:
     if run.class_list:
         columns.remember(run.class_list, term.out)
-        filled = gradebook.fill(term, run.class_list, run.due, run.labs, run.handed_in)
-        overview.gradebook = formats.as_csv(iter(filled.table), verbatim=True)
-        # Canvas does not recognise "LastName" after a byte order mark, and misreads the columns.
-        if run.class_list.lms == CANVAS and filled.table[0][0].strip() != "Student":
-            overview.gradebook = overview.gradebook.removeprefix("\ufeff")
-        overview.facts += [f"gradebook.csv: {fact}" for fact in filled.facts]
-        overview.notices += [f"gradebook.csv: {doubt}" for doubt in filled.doubts]
-        overview.is_complete &= filled.is_complete
-    elif MOODLE in systems:
-        overview.gradebook = formats.as_csv(formats.gradebook(sheets, run.due))
-        overview.notices.append(
-            "gradebook.csv: give Moodle's grading worksheet with --roster. Without it, the grader "
-            "knows neither the maximum nor whether the ids are of students or of groups"
-        )
-    elif CANVAS in systems and (partial := formats.with_gaps(sheets)):
-        of_labs = {lab: formats.as_csv(formats.gradebook(sheets, [lab])) for lab in term.labs}
-        overview.notices.append(
-            f"gradebook.csv leaves out {some(partial)}: they lack a mark in some lab, and an "
-            "empty cell erases a mark in Canvas. Import the lab's own file in gradebooks/, or "
-            "give Canvas's gradebook export with --roster"
-        )
-    if not run.class_list and systems & {MOODLE, CANVAS}:
-        due = ((one, lab) for one in term for lab in run.due if lab in one.current)
-        if unknown := sorted({one.name for one, lab in due if not one.current[lab].receipt.id}):
-            overview.notices.append(f"gradebook.csv leaves out {some(unknown)}: no id is known")
+    of_labs = gradebook.export(term, run, overview)
     for lab in term.labs:
         path = term.out / "gradebooks" / f"{slug(lab)}.csv"
         _write_or_remove(path, of_labs.get(lab), overview)
