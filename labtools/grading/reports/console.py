@@ -36,7 +36,7 @@ def _wrapped(line: str, width: int) -> str:
     unbroken = r"--\w+ |'.*?'|\".*?\"" if is_command else r"--only "
     lines = textwrap.wrap(
         re.sub(unbroken, lambda match: match[0].replace(" ", "\0"), line),
-        width - len(" \\") * is_command,
+        width - len(" \\") if is_command else width,
         subsequent_indent=" " * hang,
         break_long_words=False,
         break_on_hyphens=False,

@@ -113,7 +113,7 @@ def _joined(rows: list[Row]) -> list[Row]:
     joined = rows[:1]
     for row in rows[1:]:
         last = joined[-1]
-        is_same = row.kind == last.kind == "printed" and row.start == last.start
+        is_same = row.kind == "printed" and last.kind == "printed" and row.start == last.start
         if is_same and row.time - last.time < 0.05:
             text = f"{last.text}\n{row.text}"
             joined[-1] = replace(last, text=text, blamed=last.blamed or row.blamed)

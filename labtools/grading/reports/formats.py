@@ -39,8 +39,10 @@ def _overview(mark: Mark) -> str:
         lines += [cap, words.headline(mark.lab, mark.score, mark.judged)]
     if not mark.judged:
         lines.append("Not all tests could be judged, and those count as 0: tell your teacher.")
-    lines += [f"Seed: {lab.seed}"] * (lab.seed is not None)
-    lines += [f"Python: {lab.python}"] * bool(lab.python)
+    if lab.seed is not None:
+        lines.append(f"Seed: {lab.seed}")
+    if lab.python:
+        lines.append(f"Python: {lab.python}")
     lines += [f"Remark (costs no points): {remark}" for remark in words.remarks(lab)]
     lines += [f"From the teacher: {decision}" for decision in mark.decisions(lab)]
     return plain("\n".join(lines))
@@ -103,13 +105,21 @@ def summary(sheets: list[Sheet]) -> Table:
     from_lms = any(sheet.submission.students for sheet in sheets)
     has_late = any(map(_late, sheets))
     heads = ["submission", *(slug(lab) for lab in labs), "points", "most", "unjudged"]
-    yield heads + ["name", "id"] * from_lms + ["late"] * has_late
+    if from_lms:
+        heads += ["name", "id"]
+    if has_late:
+        heads.append("late")
+    yield heads
     for sheet in sheets:
         submission, marks = sheet.submission, sheet.marks
         points = [number(marks[lab].score) if lab in marks else "" for lab in labs]
         unjudged = " ".join(slug(lab) for lab in marks if not marks[lab].judged)
         row = [submission.name, *points, number(sheet.score), number(sheet.most), unjudged]
-        yield row + [submission.title, submission.ids] * from_lms + [_late(sheet)] * has_late
+        if from_lms:
+            row += [submission.title, submission.ids]
+        if has_late:
+            row.append(_late(sheet))
+        yield row
 
 
 def _late(sheet: Sheet) -> str:

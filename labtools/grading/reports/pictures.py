@@ -51,7 +51,9 @@ class _Ring:
         arrows: list[_Arrow] = []
         for (sender, receiver), own in numbers.items():
             curve = self._curve(sender, receiver, (receiver, sender) in numbers)
-            label = ", ".join(map(str, own[:2])) + ", \N{HORIZONTAL ELLIPSIS}" * (len(own) > 2)
+            label = ", ".join(map(str, own[:2]))
+            if len(own) > 2:
+                label += ", \N{HORIZONTAL ELLIPSIS}"
             place = _free_place(curve, [arrow.place for arrow in arrows])
             arrows.append(_Arrow(curve, label, place, receiver in self.hops[: own[0]]))
         return arrows
@@ -62,10 +64,7 @@ class _Ring:
         route = " -> ".join(map(str, self.hops[: _MAX_HOPS + 1]))
         if len(self.hops) > _MAX_HOPS + 1:
             route += f" -> ... ({len(self.hops) - 1} hops)"
-        return [
-            *lines,
-            f"key {self.key}" + f", route {route}" * bool(route),
-        ]
+        return [*lines, f"key {self.key}, route {route}" if route else f"key {self.key}"]
 
     def _turn(self, id: int) -> float:
         return self._turns.get(id, id / max(self.size, 1))
@@ -140,8 +139,11 @@ class _Rows:
                 bands.append(titles)
             bands[-1] = [line + cell for line, cell in zip(bands[-1], cells, strict=True)]
         shown = [box for row in self.rows.values() for box in row if box]
-        legend = ["[solid box]  (open box)"] * any(box.solid for box in shown)
-        legend += ["! shows the failure"] * any(box.marked for box in shown)
+        legend = []
+        if any(box.solid for box in shown):
+            legend.append("[solid box]  (open box)")
+        if any(box.marked for box in shown):
+            legend.append("! shows the failure")
         lines = [line.rstrip() for band in bands for line in band]
         return [*lines, "  ".join(legend)] if legend else lines
 
@@ -168,7 +170,8 @@ def _as_text(box: Box | None) -> str:
         return ""
     text = " ".join(box.text.split())
     text = text if len(text) <= _BOX_WIDTH else f"{text[: _BOX_WIDTH - 3]}..."
-    return (f"[{text}]" if box.solid else f"({text})") + "!" * box.marked
+    text = f"[{text}]" if box.solid else f"({text})"
+    return f"{text}!" if box.marked else text
 
 
 def _padded(cells: list[str]) -> list[str]:

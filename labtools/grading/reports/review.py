@@ -64,7 +64,8 @@ class Overview:
 
 def some(names: list[str]) -> str:
     """Return the first names of a list, and how many more it has."""
-    return ", ".join(names[:10]) + f" and {len(names) - 10} more" * (len(names) > 10)
+    first = ", ".join(names[:10])
+    return f"{first} and {len(names) - 10} more" if len(names) > 10 else first
 
 
 def needs_review(sheets: list[Sheet]) -> Iterator[tuple[Sheet, list[str]]]:
@@ -91,13 +92,13 @@ def _reasons(mark: Mark) -> list[str]:
             )
         return [*dict.fromkeys(f"not judged: {text}" for text in why), *lab.notes]
     too_high = f"your adjustment gives {words.points(mark.score, lab.most)}"
-    excess = [too_high] * (mark.score > lab.most)
+    excess = [too_high] if mark.score > lab.most else []
     if mark.is_reviewed:
         return excess
     unsteady = "; ".join(result.test.name for result in lab.results if result.status == "unsteady")
     busy = "; ".join(result.test.name for result in lab.results if BUSY in result.seen)
     modules = ", ".join(sorted({m for r in lab.results for m in NO_MODULE.findall(r.seen)}))
-    has_nothing = mark.state == "graded" and lab.most > lab.score == 0
+    has_nothing = mark.state == "graded" and lab.score == 0 and lab.most > 0
     first_loss = next((words.seen(r) for r in lab.results if r.status in LOST), "")
     shared = _shared_cause(lab)
     reasons = {
@@ -145,7 +146,8 @@ def failure_rates(sheets: list[Sheet]) -> dict[LabId, list[Rate]]:
         if result.status in (*PASSED, *LOST):
             rate = rates.setdefault((result.test.lab, result.test.test), Rate(result.test))
             rate.ran += 1
-            rate.failed += result.status in LOST
+            if result.status in LOST:
+                rate.failed += 1
     by_lab = defaultdict(list)
     for rate in sorted(rates.values(), key=lambda rate: (order(rate.test.lab), -rate.percent)):
         by_lab[rate.test.lab].append(rate)

@@ -136,9 +136,10 @@ def _moodle(path: Path, table: list[list[str]]) -> ClassList | None:
     grade = maxima[-1] - 1
     modified = max(dates, key=lambda i: (_word(header[grade]) in _word(header[i]), i))
     has_names = grade > 2 and _word(header[1]) not in _STATUS
+    after_name = 2 if has_names else 1
     lines = []
     for hit, row in zip(hits, rows, strict=True):
-        about = list(map(_text, row[1 + has_names : grade]))
+        about = list(map(_text, row[after_name:grade]))
         email = next(filter(_EMAIL.fullmatch, about), "")
         name = _text(row[1]) if has_names else hit[1].strip()
         lines.append(Line(Student(name, hit[2], email), row, about))

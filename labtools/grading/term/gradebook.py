@@ -266,7 +266,8 @@ def _canvas(
             f"lab {label(lab)} is not filled in, as its column in {sheet.path.name} is unclear: "
             f"add --column {label(lab)}=NUMBER, with the number after that column's title"
         )
-        filled.is_complete &= not is_due
+        if is_due:
+            filled.is_complete = False
         return
     header, scaling = sheet.table[0], ""
     possible = number_in(sheet.maxima[column]) if sheet.maxima else None

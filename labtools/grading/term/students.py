@@ -98,7 +98,7 @@ class Directory:
                 replace(student, email=email), lms, labs if lms == MOODLE else ()
             )
         account = account or self._term.open_account(name or portable(student.name), student, lms)
-        if lms == MOODLE or (lms == CANVAS != account.lms) or (lms and not account.lms):
+        if lms == MOODLE or (lms == CANVAS and account.lms != CANVAS) or (lms and not account.lms):
             _update(account, student, lms)
         if line:
             self._enrol(account, line)
@@ -144,7 +144,7 @@ class Directory:
             if lms == MOODLE:  # a group can have the id of a participant
                 fitting = [line for line in fitting if _is_named(line, student.name)]
         else:
-            words = student.email, student.id * (lms == GRADESCOPE), student.name
+            words = student.email, student.id if lms == GRADESCOPE else "", student.name
             found = (self._called.get(_letters(word)) for word in words if word)
             fitting = next(filter(None, found), [])
         return fitting[0] if len(fitting) == 1 else None
@@ -155,7 +155,7 @@ class Directory:
             known = account.student
             if student.email and student.email.casefold() == known.email.casefold():
                 return account
-            if student.id and account.lms == lms != MOODLE:
+            if student.id and account.lms == lms and lms != MOODLE:
                 if student.id == known.id:
                     return account
             elif student.id in account.aliases and student.name in account.aliases:
@@ -174,7 +174,7 @@ class Directory:
         if len(fitting) != 1 or _differ(fitting[0], student.email):
             return None
         [known] = fitting
-        if student.id and known.student.id and known.lms == lms != MOODLE:
+        if student.id and known.student.id and known.lms == lms and lms != MOODLE:
             return None  # the id would have found it
         done = {work.lab for work in known.works if work.content == PROGRAMS and work.receipt.id}
         return None if labs and done.issuperset(labs) else known
