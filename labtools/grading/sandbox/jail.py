@@ -49,8 +49,9 @@ class OtherUser(Limited):
         ctypes.CDLL(None).setfsgid(self.uid)
         ctypes.CDLL(None).setfsuid(self.uid)
 
-    def command(self, cwd: Path) -> list[str]:
-        return [*([tool("chroot"), self._jail] if self._jail else []), *super().command(cwd)]
+    def _confinement(self, cwd: Path) -> list[str]:
+        chroot = [tool("chroot"), self._jail] if self._jail else []
+        return [*chroot, *super()._confinement(cwd)]
 
 
 def _import_from(jail: str) -> None:

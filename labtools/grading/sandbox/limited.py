@@ -16,7 +16,8 @@ MAX_PROCESSES = 300
 MAX_MEMORY = 2 << 30  # bytes, of all processes together
 LIMITS = {  # that the kernel enforces, by their names in prlimit(1)
     "nproc": 600,  # threads of all processes; more than MAX_PROCESSES, which ends the test
-    "as": 6 << 30,  # bytes of address space, of one process
+    # Bytes that one process may map for writing. Node and Java reserve far more address space.
+    "data": 6 << 30,
     "fsize": 256 << 20,  # bytes in a file
     "nofile": 2048,  # open files
     "core": 0,
@@ -58,7 +59,7 @@ class Limited(Sandbox):
             for path in (*top.rglob("*"), top):
                 os.chown(path, self.uid, self.uid, follow_symlinks=False)
 
-    def command(self, cwd: Path) -> list[str]:
+    def _confinement(self, cwd: Path) -> list[str]:
         if self.uid is None:
             powerless = ["--bounding-set=-all", "--inh-caps=-all"]
         else:
@@ -66,7 +67,7 @@ class Limited(Sandbox):
         return [
             *(tool("setpriv"), "--no-new-privs", *powerless),
             *(tool("prlimit"), *(f"--{name}={limit}" for name, limit in _limits().items())),
-            *(tool("env"), "-C", str(cwd), *super().command(cwd)),
+            *(tool("env"), "-C", str(cwd)),
         ]
 
     def _watch(self) -> None:

@@ -5,6 +5,7 @@ mount namespace. There they cannot see, signal or trace the judge, and the hidde
 """
 
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -22,6 +23,14 @@ CLONE_NEWNS, CLONE_NEWIPC, CLONE_NEWUSER = 0x20000, 0x8000000, 0x10000000
 CLONE_NEWPID, CLONE_NEWNET = 0x20000000, 0x40000000
 WRITABLE = "/tmp", "/var/tmp", "/dev/shm"  # a private one each
 PRIVATE = "~", "/run"  # the teacher's own files, and the sockets of the machine's services
+_OF_A_TOOL = (
+    "bin",
+    "lib",
+    "lib64",
+    "libexec",
+    "include",
+    "conf",
+)  # in the folder of its installation
 
 
 class Namespaces(Limited):
@@ -42,13 +51,14 @@ class Namespaces(Limited):
         self._inner = os.open(f"/proc/{self._init}/ns/pid", os.O_RDONLY)
         libc("setns", self._outer, CLONE_NEWPID)
 
-    def command(self, cwd: Path) -> list[str]:
-        return [tool("nsenter"), f"--mount=/proc/{self._init}/ns/mnt", "--", *super().command(cwd)]
+    def _confinement(self, cwd: Path) -> list[str]:
+        view = f"--mount=/proc/{self._init}/ns/mnt"
+        return [tool("nsenter"), view, "--", *super()._confinement(cwd)]
 
-    def start(self, arguments: list[str], cwd: Path) -> subprocess.Popen[bytes]:
+    def _spawn(self, words: list[str], cwd: Path) -> subprocess.Popen[bytes]:
         libc("setns", self._inner, CLONE_NEWPID)
         try:
-            return super().start(arguments, cwd)
+            return super()._spawn(words, cwd)
         finally:
             libc("setns", self._outer, CLONE_NEWPID)  # or no thread could be started
 
@@ -102,9 +112,11 @@ def _arrange_view(job: Job) -> None:
     libraries = os.environ.get("LD_LIBRARY_PATH", "").split(":")
     needed = [job.home, job.site, sys.base_prefix, python.executable().parent, *libraries]
     shown = _real(*filter(os.path.isabs, map(str, needed)), *python.packages().values())
-    closed = {above for path in shown for above in path.parents if not above.stat().st_mode & 1}
     writable = _real(*WRITABLE)
-    covered = _real(*job.hidden, *map(os.path.expanduser, PRIVATE)) | closed | writable
+    hidden = _real(*job.hidden, *map(os.path.expanduser, PRIVATE)) | writable
+    shown |= _installations(job.tools, hidden)
+    closed = {above for path in shown for above in path.parents if not above.stat().st_mode & 1}
+    covered = hidden | closed
     handles = {path: os.open(path, os.O_PATH) for path in shown}
     for path in sorted(shown | covered):
         if path in shown:
@@ -115,6 +127,16 @@ def _arrange_view(job: Job) -> None:
             mount("tmpfs", str(path), "tmpfs", MS_NOSUID | MS_NODEV, options)
         elif path.exists():
             mount(os.devnull, str(path), None, MS_BIND)
+
+
+def _installations(tools: list[str], hidden: set[Path]) -> set[Path]:
+    """Return the folders of those tools that are installed below a hidden one, as by nvm."""
+    found = [Path(path) for path in map(shutil.which, tools) if path]
+    folders = {each.parent.resolve() for path in found for each in (path, path.resolve())}
+    # A hidden folder's own bin/ and lib/, such as ~/lib, may hold anything.
+    tops = {folder.parent for folder in folders if folder.name == "bin"} - hidden
+    below = [top for top in tops if not hidden.isdisjoint(top.parents)]
+    return _real(*(top / name for top in below for name in _OF_A_TOOL)) - hidden
 
 
 def _real(*paths: str | Path) -> set[Path]:

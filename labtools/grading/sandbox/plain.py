@@ -39,12 +39,33 @@ class Sandbox:
 
     def command(self, cwd: Path) -> list[str]:
         """Return the command that runs Python in this directory."""
-        return [str(python.executable())]
+        return [*self._confinement(cwd), str(python.executable())]
+
+    def _confinement(self, cwd: Path) -> list[str]:
+        """Return the words before any command that is to run in this directory."""
+        return []
 
     def start(self, arguments: list[str], cwd: Path) -> subprocess.Popen[bytes]:
         """Start Python with these arguments and three unbuffered pipes."""
+        return self._spawn([*self.command(cwd), *arguments], cwd)
+
+    def start_command(
+        self, words: list[str], cwd: Path, unbuffered: bool = False
+    ) -> subprocess.Popen[bytes]:
+        """Start any command as `start` does Python.
+
+        Args:
+            unbuffered: C's library holds back what a program prints into a pipe; ask it not to.
+        """
+        if sys.platform == "win32":  # It would look for ./server in the grader's own directory.
+            words = [str(cwd / words[0]) if "/" in words[0] else words[0], *words[1:]]
+        elif unbuffered and (stdbuf := shutil.which("stdbuf", path=os.defpath)):
+            words = [stdbuf, "-o0", *words]
+        return self._spawn([*self._confinement(cwd), *words], cwd)
+
+    def _spawn(self, words: list[str], cwd: Path) -> subprocess.Popen[bytes]:
         return subprocess.Popen(
-            [*self.command(cwd), *arguments],
+            words,
             cwd=cwd,
             env=self.environment,
             bufsize=0,
@@ -92,7 +113,7 @@ def kill_all(processes: list[psutil.Process]) -> None:
             process.kill()
 
 
-def copy_work(source: Path, target: Path) -> None:
+def copy_work(source: Path, target: Path, with_modes: bool = False) -> None:
     """Copy a lab's folder, the smallest files first, up to MAX_COPY bytes. It gets no links."""
     sizes = {}
     for path in work_paths(source):
@@ -100,9 +121,9 @@ def copy_work(source: Path, target: Path) -> None:
             (target / path.relative_to(source)).mkdir(exist_ok=True)
         else:
             sizes[path] = path.stat().st_size
-    left = MAX_COPY
+    left, copy = MAX_COPY, shutil.copy if with_modes else shutil.copyfile
     for path in sorted(sizes, key=sizes.__getitem__):
         left -= sizes[path]
         if left >= 0:
             with contextlib.suppress(PermissionError):
-                shutil.copyfile(path, target / path.relative_to(source))
+                copy(path, target / path.relative_to(source))
