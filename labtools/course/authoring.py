@@ -20,7 +20,7 @@ from labtools.grading import command, known, reports, submissions
 from labtools.grading.files import Unusable, work_files
 from labtools.grading.grade import Grader, Options
 from labtools.grading.machine import Machine
-from labtools.grading.results import LOST, LabResult, Test, gaps_due
+from labtools.grading.results import LOST, NO_BUILD, LabResult, Test, gaps_due
 
 _EXAMPLE = PACKAGE / "course" / "example"
 _SOLVED = 9  # the highest milestone that a gap can have
@@ -63,12 +63,16 @@ def _check(args: argparse.Namespace) -> int:
                 results = dict(zip(stages, executor.map(stage, stages), strict=True))
             finally:
                 machine.stop("the run was interrupted")
+    if lab.recipe and (whole := results[_SOLVED]).fault and not whole.judged:
+        raise Unusable(whole.fault)  # A tool is missing, so nothing can be shown.
     faults = 0
-    for claim, holds, shown in _claims(results, milestones):
+    for claim, holds, shown in _claims(results, milestones, bool(lab.lab.build)):
         print(f"{'ok' if holds else 'FAIL':5}{'' if holds else 'not shown that '}{claim}")
         if not holds and not faults:  # the others often have the same cause
             print(indent(reports.terminal(shown), "     "), end="\n\n")
-            if any(
+            if shown.fault.startswith(NO_BUILD) and shown is not results[_SOLVED]:
+                print("     End that gap with code that compiles: `// End. Starter: int n = 0;`.\n")
+            elif any(
                 gap > r.test.milestone > 0 for r in shown.results for gap in gaps_due(r.seen, 0)
             ):
                 print("     A later gap is in the way: end it with `# End. Starter: pass`.\n")
@@ -76,6 +80,8 @@ def _check(args: argparse.Namespace) -> int:
     for cause, points in _excusable(lab).items():
         excuse = f"can excuse {reports.number(points)} points"
         print(f"note {cause} {excuse}: see that a program that does nothing gets none")
+    if lab.recipe:
+        print(f"note students get: {', '.join(files)}")
     return int(faults > 0)
 
 
@@ -105,7 +111,7 @@ def _graded(
 
 
 def _claims(
-    results: dict[int, LabResult], milestones: list[int]
+    results: dict[int, LabResult], milestones: list[int], has_build: bool
 ) -> Iterator[tuple[str, bool, LabResult]]:
     """Yield each claim, whether it holds, and the results that tell why."""
 
@@ -121,6 +127,9 @@ def _claims(
     whole, start = results[_SOLVED], results[0]
     yield f"the solution passes every check: {points(whole)}", is_green(whole), whole
     yield f"the starter does not: {points(start)}", start.score < start.most, start
+    if has_build:
+        broken = [lab for lab in results.values() if lab.fault.startswith(NO_BUILD)]
+        yield "the starter builds, and so does each milestone", not broken, [*broken, whole][0]
     for before, milestone in zip([0, *milestones], milestones, strict=False):
         earlier = of(results[before], range(milestone, milestone + 1))
         is_red = any(

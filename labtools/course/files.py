@@ -17,6 +17,8 @@ def write_missing(files: Files, folder: Path) -> list[str]:
                 file.write(text)
         except FileExistsError:
             continue
+        if text.startswith("#!"):
+            path.chmod(path.stat().st_mode | 0o100)
         written.append(name)
     return written
 

@@ -104,6 +104,12 @@ def write(args: argparse.Namespace) -> str:
     if warning := lost_caps(args.rubric, tests):
         print(warning, file=sys.stderr)
     if args.gradescope:
+        for lab in (lab for lab in labs if known.get(lab).recipe):
+            print(
+                f"lab {label(lab)} needs more than Python: add its tools to setup.sh. It is not"
+                " judged in a container without namespaces; see docs/sandbox.md",
+                file=sys.stderr,
+            )
         write_zip(for_gradescope(labs, tests), args.out)
         return f"upload it as an autograder of {sum(test.points for test in tests):g} points"
     write_missing(for_students(labs, tests), args.out)

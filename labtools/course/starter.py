@@ -1,5 +1,6 @@
 """Write the task of a lab and the files to start from: labs new 1 lab1"""
 
+import itertools
 import re
 from pathlib import Path
 
@@ -24,19 +25,39 @@ def starter(lab: LabId, milestone: int = 0) -> Files:
     own, name = known.get(lab), f"lab{label(lab)}"
     task = own.folder / "TASK.md" if own.folder else TASKS / f"{name}.md"
     solution = own.folder / "solution" if own.folder else PLAIN / name
-    files, has_gaps = {"TASK.md": with_checks(read_text(task), own.rubric())}, False
-    for path in work_files(solution):
-        if path.suffix in SOURCES and "_pb2" not in path.name:
-            source = read_text(path)
-            with located(str(path)):
-                files[path.relative_to(solution).as_posix()] = gaps.solved(source, milestone)
-                has_gaps |= gaps.solved(source, 0) != gaps.solved(source)
+    files = {"TASK.md": with_checks(read_text(task), own.rubric())}
+    usual = [p for p in work_files(solution) if p.suffix in SOURCES and "_pb2" not in p.name]
+    secrets: dict[str, set[str]] = {}  # the lines that only the gaps have, by file
+    for path in [solution / file for file in own.recipe.files] if own.recipe else usual:
+        source, file = read_text(path), path.relative_to(solution).as_posix()
+        with located(str(path)):
+            files.setdefault(file, gaps.solved(source, milestone, file))
+            whole, bare = gaps.solved(source, name=file), gaps.solved(source, 0, file)
+        if whole != bare:
+            secrets[file] = _code_lines(whole) - _code_lines(bare)
+    if own.recipe:
+        _refuse_copies({n: files[n] for n in own.recipe.files if n not in secrets}, secrets)
     files |= {name: verbatim(path) for name, path in own.given.items()}
     if absent := [script for script in own.scripts.values() if script not in files]:
         raise Unusable(f"the lab's program {absent[0]} is neither in {solution} nor in given/")
-    if not has_gaps:
+    if not secrets:
         raise Unusable(f"{solution} has no `# Milestone 1: ...` gap: students would get all of it")
     return files
+
+
+def _code_lines(text: str) -> set[str]:
+    """Return the lines of a text that are too long to be the same by chance, without blanks."""
+    return {bare for line in text.splitlines() if len(bare := "".join(line.split())) > 9}
+
+
+def _refuse_copies(unmarked: Files, secrets: dict[str, set[str]]) -> None:
+    """Raise Unusable if a file without gaps has most of what the gaps of another one hide."""
+    for (name, text), (source, secret) in itertools.product(unmarked.items(), secrets.items()):
+        if len(secret & _code_lines(text)) > len(secret) / 2:
+            raise Unusable(
+                f"solution/{name} has no gap, and shows what the gaps of {source} hide:"
+                " remove it, or move it to given/ if students are to get it"
+            )
 
 
 def with_checks(task: str, tests: list[Test], none: str = "none") -> str:

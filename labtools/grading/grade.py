@@ -16,9 +16,9 @@ from typing import TypeVar
 
 from labtools.catalog import PLAIN, LabId, label
 from labtools.grading import known, submissions
-from labtools.grading.jobs import GATE, Job, Outcome
+from labtools.grading.jobs import BUILD, GATE, Job, Outcome
 from labtools.grading.machine import Machine
-from labtools.grading.results import BUSY, GAP, PASSED, LabResult, Result, Test, gaps_due
+from labtools.grading.results import BUSY, GAP, NO_BUILD, PASSED, LabResult, Result, Test, gaps_due
 from labtools.grading.scoring import Tally, without_unsafe_parts
 from labtools.grading.submissions import Found, Unusable
 
@@ -109,8 +109,10 @@ class Grader:
         for lab in self.options.labs:
             for role, (script, *_) in self.options.commands.get(lab, {}).items():
                 hit = found.setdefault(lab, Found(lab, top, {}, "the overrides"))
-                known = [path for path in hit.scripts.values() if Path(path).name == script]
-                hit.scripts[role] = known[0] if len(known) == 1 else script
+                if known.get(lab).recipe:  # The command may start a tool, or what the build makes.
+                    continue
+                same = [path for path in hit.scripts.values() if Path(path).name == script]
+                hit.scripts[role] = same[0] if len(same) == 1 else script
                 if not (hit.folder / hit.scripts[role]).is_file():
                     raise Unusable(f"lab {label(lab)} has no {script}, which the overrides name")
         return found
@@ -133,8 +135,9 @@ class Grader:
 
     def _job(self, found: Found) -> Job:
         """Return the job of a lab's gate."""
-        options = self.options
-        arguments = {role: line[1:] for role, line in options.commands.get(found.lab, {}).items()}
+        options, own = self.options, known.get(found.lab)
+        lines = options.commands.get(found.lab, {})
+        arguments = lines if own.recipe else {role: line[1:] for role, line in lines.items()}
         seed = seed_of(found) if options.seed is None else options.seed
         folder, scripts = str(found.folder.resolve()), found.scripts
         rubric = [test.test for test in options.tests(found.lab)]
@@ -144,15 +147,30 @@ class Grader:
         job.milestone = options.milestone
         # Programs see no teacher's lab, since each has a solution.
         job.hidden = [*options.hidden, *(str(lab.folder) for lab in known.every() if lab.folder)]
-        job.source = str(known.get(found.lab).folder or "")
+        job.source, job.ports = str(own.folder or ""), list(own.lab.ports)
+        job.tools = own.recipe.tools(lines.values()) if own.recipe else []
         return job
 
-    def _run_tests(self, lab: LabResult, job: Job, tests: list[Test]) -> None:
+    def _open(self, job: Job) -> tuple[Outcome, str]:
+        """Run a lab's build and its gate; return the last outcome, and why it has not passed."""
+        if recipe := known.get(job.lab).recipe:
+            built = self.attempt(replace(job, test=BUILD, ports=[]), "The programs are built", -1)
+            if built.status == "unjudged":
+                return built, built.seen
+            if built.status not in PASSED:
+                return built, f"{NO_BUILD} {recipe.build}\n{built.seen}"
+            job = replace(job, findings=built.findings)
         gate = self.attempt(job, "The programs start and answer", -1)
-        lab.seed, lab.remarks, lab.python = job.seed, gate.remarks, platform.python_version()
+        return gate, "" if gate.status in PASSED else reason(gate)
+
+    def _run_tests(self, lab: LabResult, job: Job, tests: list[Test]) -> None:
+        gate, lab.fault = self._open(job)
+        lab.seed, lab.remarks = job.seed, gate.remarks
+        if ".py" in known.get(lab.lab).suffixes:
+            lab.python = platform.python_version()
         lab.notes += gate.notes
         if gate.status not in PASSED:
-            lab.fault, lab.trace = reason(gate), gate.trace
+            lab.trace = gate.trace
             status, why = ("unjudged", gate.seen) if gate.status == "unjudged" else ("blocked", "")
             lab.results = [Result(test, 0, status, seen=why, tried=gate.tried) for test in tests]
             return
@@ -220,7 +238,7 @@ class Grader:
             is_last = done == TRIES - 1
             alone = is_last and any(each.is_in_doubt() for each in tests.values())
             postponed = done if self.options.hurried else 0
-            rank = self._begun, job.test != GATE, postponed, -later, place
+            rank = self._begun, job.test not in (BUILD, GATE), postponed, -later, place
             job = replace(job, batch=[name for name in job.batch if name in tests])
             whole = self.machine.run(job, rank, alone, owner=str(id(self)))
             for name, tries in list(tests.items()):

@@ -8,6 +8,7 @@ from labtools.catalog import LabId
 from labtools.grading.harness.trace import Event
 
 GATE = "gate"
+BUILD = "the build"  # in place of a test, before the gate; no function can have this name
 PROBE = ""  # in place of a test: only see whether Python starts in the sandbox
 
 
@@ -21,6 +22,7 @@ class Findings:
     stubs: dict[str, str] = field(default_factory=dict)  # the generated sources, by path
     known: str = ""  # the records of Scene.known, pickled
     broken: list[str] = field(default_factory=list)  # roles that work with no command line
+    built: dict[str, tuple[int, str]] = field(default_factory=dict)  # by path: mode, packed bytes
 
 
 @dataclass
@@ -44,6 +46,8 @@ class Job:
     source: str = field(default="", kw_only=True)  # the folder of a teacher's own lab
     batch: list[str] = field(default_factory=list, kw_only=True)  # its checks, if `test` is one
     milestone: int = field(default=0, kw_only=True)  # Scene.milestone
+    tools: list[str] = field(default_factory=list, kw_only=True)  # that commands start, such as cc
+    ports: list[int] = field(default_factory=list, kw_only=True)  # that the lab has fixed
 
 
 @dataclass
@@ -74,6 +78,7 @@ class Outcome:
     counts: dict[str, dict[str, int]] = field(default_factory=dict)
     batch: dict[str, "Outcome"] = field(default_factory=dict)  # of a batch: that of each check
     causes: list[str] = field(default_factory=list)  # if any: only these checks may excuse it
+    lacked_port: bool = False  # of a failure: a fixed port of the lab had no listener
 
 
 def encode(message: Job | Outcome) -> bytes:

@@ -12,7 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TypeVar
 
-from labtools.grading import known, sandbox, stray_imports
+from labtools.grading import building, crashes, known, sandbox, stray_imports
 from labtools.grading.delays import Delays
 from labtools.grading.files import sources
 from labtools.grading.harness import pictures, protos
@@ -22,8 +22,8 @@ from labtools.grading.harness.program import Program
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.trace import GRADER
 from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe
-from labtools.grading.jobs import GATE, PROBE, Findings, Job, Outcome
-from labtools.grading.results import LOST
+from labtools.grading.jobs import BUILD, GATE, PROBE, Findings, Job, Outcome
+from labtools.grading.results import GAP, LOST
 from labtools.grading.sandbox.plain import Sandbox
 
 _Kind = TypeVar("_Kind", bound=Record)
@@ -47,8 +47,9 @@ def judge(job: Job) -> Outcome:
     try:
         if job.test == PROBE:
             return probe(SANDBOXES[job.isolation](job))
-        command_lines = lab_of(job).lab.programs
-        with Scene(SANDBOXES[job.isolation](job), job, command_lines) as scene:
+        lab = lab_of(job)
+        launchers = lab.recipe.launchers if lab.recipe else None
+        with Scene(SANDBOXES[job.isolation](job), job, lab.lab.programs, launchers) as scene:
             return observe(scene, job)
     except Exception as error:
         seen = f"a fault of the grader or of its machine: {error!r}"
@@ -74,6 +75,9 @@ def observe(scene: Scene, job: Job) -> Outcome:
     _lay_out(scene, job, lab)
     scene.sandbox.seal()
     delays = Delays()
+    if job.test == BUILD and (recipe := lab.recipe):
+        outcome = _observed(scene, job, lambda _: building.build(scene, recipe, job), delays)
+        return replace(outcome, findings=job.findings, trace=[])
     if job.test == GATE:
         outcome = _observed(scene, job, lab.lab.gate, delays)
         return replace(outcome, findings=replace(job.findings, known=scene.pack_known()))
@@ -109,7 +113,13 @@ def _observed(
         has_raised = any(map(_has_own_error, scene.programs))
         outcome.certain |= has_raised and not is_late
         outcome.delayed &= is_late and not has_raised
+        if lab_of(job).recipe:
+            crashes.explain(outcome, scene.programs)
         seen = scene.with_exceptions(outcome.seen)
+        if job.ports and not GAP.search(seen):
+            outcome.lacked_port = bool(
+                set(job.ports).difference(*map(Program.ports, scene.programs))
+            )
         if "_pb2" in seen and (complaint := job.findings.protos.get("complaint")):
             seen += f"\nprotoc says: {complaint.strip()}"
         outcome.seen = without_folders(scene, seen)
@@ -117,8 +127,11 @@ def _observed(
 
 
 def _lay_out(scene: Scene, job: Job, lab: known.KnownLab) -> None:
-    """Make the submission's copy ready to run: the given files, no stray imports, fresh stubs."""
+    """Make the submission's copy ready to run: the given and the built files, and fresh stubs."""
     beside = next((Path(script).parent for script in scene.scripts.values()), Path())
+    if lab.recipe:
+        beside = Path()
+        building.clean(scene.folder, lab.recipe)
     for name, path in lab.given.items():
         (scene.folder / beside / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copyfile(path, scene.folder / beside / name)
@@ -126,6 +139,8 @@ def _lay_out(scene: Scene, job: Job, lab: known.KnownLab) -> None:
     for remark in stray_imports.remove(sources(scene.folder)):
         scene.remark(remark)
     compile_protos(scene, job.findings)
+    if lab.recipe:
+        building.install(scene.folder, lab.recipe, job)
 
 
 class _Watched(History):

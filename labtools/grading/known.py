@@ -21,8 +21,9 @@ from types import ModuleType
 
 from labtools import catalog
 from labtools.catalog import LabId
-from labtools.grading import checks
+from labtools.grading import checks, recipes
 from labtools.grading.files import Unusable, verbatim, work_files
+from labtools.grading.harness import commands
 from labtools.grading.harness.lab import CAP, Check, Lab, Signs
 from labtools.grading.results import Test
 
@@ -49,9 +50,23 @@ class KnownLab:
         return {p.relative_to(top).as_posix(): p for p in work_files(top)} if top else {}
 
     @functools.cached_property
+    def recipe(self) -> recipes.Recipe | None:
+        """How its programs are made and started; None if they are only Python scripts."""
+        if self.lab.is_python or not self.folder:
+            return None
+        return recipes.read(self.folder, self.lab.programs, self.lab.build, self.given)
+
+    @property
+    def suffixes(self) -> set[str]:
+        """The endings of its source files."""
+        return self.recipe.suffixes if self.recipe else {".py"}
+
+    @functools.cached_property
     def scripts(self) -> dict[str, str]:
         """The file that the task names for each role."""
-        return {role: line.split()[0] for role, line in self.lab.programs.items()}
+        if self.recipe:
+            return self.recipe.sources
+        return {role: commands.words_of(line)[0] for role, line in self.lab.programs.items()}
 
     @functools.cached_property
     def signs(self) -> Signs:
@@ -76,7 +91,8 @@ class KnownLab:
             raise Unusable(f"the checks import {leaked[0]}, but no kit may have the solution")
         paths = [*self.modules, *self.given.values(), *work_files(top / "data")]
         paths += filter(Path.is_file, [top / "requirements.txt"])
-        return {path.relative_to(top).as_posix(): verbatim(path) for path in paths}
+        files = {path.relative_to(top).as_posix(): verbatim(path) for path in paths}
+        return files | ({recipes.LISTING: "\n".join(self.recipe.files)} if self.recipe else {})
 
     def rubric(self) -> list[Test]:
         """Return the default rubric."""
@@ -116,6 +132,11 @@ def every() -> list[KnownLab]:
     return [get(lab) for lab in sorted({*_ours(), *_bundled(), *_loaded}, key=catalog.order)]
 
 
+def is_source(path: Path) -> bool:
+    """Tell whether a file is in the language of some lab."""
+    return any(path.suffix in lab.suffixes for lab in every())
+
+
 def load(folder: Path) -> KnownLab:
     """Read a teacher's lab; raise Unusable for a mistake in it."""
     folder = folder.resolve()
@@ -126,6 +147,7 @@ def load(folder: Path) -> KnownLab:
             raise Unusable(f"{folder} has no checks.py: `labs author new DIR` writes an example")
         try:
             found = _gathered(_imported(folder), folder)
+            _ = found.recipe  # A mistake in it shows now, and not while a submission is read.
         except Exception as error:
             raise Unusable(f"{folder / 'checks.py'}: {explain(error, folder)}") from error
         _loaded[found.id] = found  # on a Dask worker, it replaces that of an earlier run
@@ -221,9 +243,6 @@ def _gathered(package: ModuleType, folder: Path | None = None) -> KnownLab:
 def _validate(lab: Lab, found: dict[str, Check], is_ours: bool) -> None:
     if not is_ours and not catalog.LAB_NAME.fullmatch(lab.name):
         raise Unusable(f"name the lab by a word in lower case, such as counter, not {lab.name!r}")
-    lines = lab.programs.values() if isinstance(lab.programs, dict) else ()
-    if not lines or not all(re.match(r"\S+\.py( |$)", str(line)) for line in lines):
-        raise Unusable('each program begins with its script, as in {"server": "server.py PORT"}')
     if not found:
         raise Unusable("it has no function with @check(...)")
     for check in found.values():

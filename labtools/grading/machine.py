@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import IO, Any
 
 from labtools import catalog, system
-from labtools.grading import jobs, sandbox
+from labtools.grading import fixed_ports, jobs, sandbox
 from labtools.grading.budget import Budget, Turn, default_jobs
 from labtools.grading.jobs import GATE, PROBE, Job, Outcome
 from labtools.grading.sandbox.plain import family, kill_all
@@ -128,9 +128,14 @@ class Machine(contextlib.ExitStack):
     ) -> Outcome:
         """Wait for a job's turn and run it. `owner` stands for the submission."""
         turn = Turn(rank, alone)
-        if self.isolation != sandbox.NAMESPACES:  # all programs share one network
-            turn.party, turn.fixed_port = owner, job.test == GATE or job.findings.fixed_port
+        if shares_network := self.isolation != sandbox.NAMESPACES:
+            turn.party = owner
+            turn.fixed_port = job.test == GATE or job.findings.fixed_port or bool(job.ports)
         with self.budget.turn(turn):
+            if shares_network and job.ports:
+                return fixed_ports.run(
+                    job.ports, lambda: self._run(job), lambda: bool(self.stopped)
+                )
             return self._run(job)
 
     def stop(self, why: str) -> None:

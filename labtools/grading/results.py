@@ -12,6 +12,7 @@ PASSED = "passed", "unsteady", "excused", "remarked"  # statuses that bring all 
 LOST = "failed", "unsafe"
 BUSY = "The machine was busy during each try: repeat this check on a calm one."
 BLOCKED = "This fault has kept the check from its own steps."
+NO_BUILD = "The build fails:"
 GAP = re.compile(r"NotImplementedError: milestone (\d)")  # of a starter; see course/gaps.py
 
 

@@ -1,4 +1,4 @@
-"""A command line that the teacher gives for a program, such as `main.py --port {port}`.
+"""The command lines of programs: a lab's, and an override such as `main.py --port {port}`.
 
 {1}, {2} and so on stand for the arguments of the assignment's command line. {host} and {port} stand
 for the parts of its first address; without one, for this machine and the first number.
@@ -9,14 +9,23 @@ import shlex
 from collections.abc import Sequence
 
 PLACEHOLDER = re.compile(r"\{(\w*)\}")
+BLANK = re.compile(r"(?<![\w-])[A-Z][A-Z\d_]*\b")  # in a lab's line, such as PORT
 
 
-def parse(text: str) -> list[str]:
-    """Return the script and its words; raise ValueError if the text is no such command line."""
-    words = shlex.split(" ".join(text.split()).replace("\\", "/"))
-    if words and re.fullmatch(r"py|python[\d.]*", words[0]):
-        del words[0]
-    if not words or not words[0].endswith(".py"):
+def words_of(line: str) -> list[str]:
+    """Return the words of a lab's command line. Those of a Python script begin with the script."""
+    return _without_python(line.split())
+
+
+def _without_python(words: list[str]) -> list[str]:
+    is_script = len(words) > 1 and words[1].endswith(".py")
+    return words[1:] if is_script and re.fullmatch(r"py|python[\d.]*", words[0]) else words
+
+
+def parse(text: str, only_python: bool = True) -> list[str]:
+    """Return the words of an override; raise ValueError if the text is no such command line."""
+    words = _without_python(shlex.split(" ".join(text.split()).replace("\\", "/")))
+    if not words or (only_python and not words[0].endswith(".py")):
         raise ValueError(f"expected a command such as `main.py --port {{port}}`, not {text!r}")
     for name in PLACEHOLDER.findall(text):
         if not re.fullmatch(r"[1-9]|host|port", name):

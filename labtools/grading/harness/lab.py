@@ -2,10 +2,11 @@
 
 import inspect
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TypeVar
 
+from labtools.grading.harness import commands
 from labtools.grading.harness.history import History
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.verdicts import NothingToJudge, Unsafe
@@ -41,17 +42,43 @@ class Lab:
     """A lab. Its checks are the functions with `@check` in the same module or package.
 
     Args:
-        programs: the command line of each role, such as "server.py PORT". A check fills in the
-            words in capitals.
+        programs: the command line of each role, such as "server.py PORT", "./server PORT" or
+            "node server.js PORT". A check fills in the words in capitals.
         gate: runs before the checks. If it fails, the lab gets no points, with that one reason.
             What it stores through `scene.known`, every check gets.
         signs: default: the lab's name, and the file names of its programs.
+        build: a shell command, such as "make", that runs once in a submission's folder.
+        ports: those that the task fixes. Where checks share a network, they then run in turn.
     """
 
     name: str
     programs: Mapping[str, str]
     gate: _Steps | None = None
     signs: Signs | None = None
+    build: str = ""
+    ports: Sequence[int] = ()
+
+    def __post_init__(self) -> None:
+        lines = self.programs.values() if isinstance(self.programs, Mapping) else ()
+        if not lines or not all(isinstance(line, str) and line.strip() for line in lines):
+            raise ValueError('programs has a command for each role: {"server": "./server PORT"}')
+        for line in lines:
+            if not _is_script(line) and re.search(r"""[|&;<>"'$*]|^\s*\w+=""", line):
+                raise ValueError(f"no shell reads `{line}`: put it into a script, and name that")
+        if not isinstance(self.build, str):
+            raise ValueError(f'build is one command line, such as "make", not {self.build!r}')
+        is_list = isinstance(self.ports, list | tuple | range)
+        if not is_list or not all(type(port) is int and 1023 < port < 65536 for port in self.ports):
+            raise ValueError(f"ports is a list of numbers from 1024 to 65535, not {self.ports!r}")
+
+    @property
+    def is_python(self) -> bool:
+        """Whether it has only Python scripts, and no build."""
+        return not self.build and all(map(_is_script, self.programs.values()))
+
+
+def _is_script(line: str) -> bool:
+    return commands.words_of(line)[0].endswith(".py")
 
 
 @dataclass(frozen=True)

@@ -2,6 +2,7 @@
 
 import contextlib
 import re
+import signal
 import socket
 import subprocess
 import sys
@@ -83,7 +84,18 @@ class Program:
         self._ended.set()
 
     def _state(self) -> str:
-        return "still running" if self.running else f"ended with status {self.process.returncode}"
+        if self.running:
+            return "still running"
+        return self.fatal_signal or f"ended with status {self.process.returncode}"
+
+    @property
+    def fatal_signal(self) -> str:
+        """The signal with which it has crashed, such as "segmentation fault, SIGSEGV"; if any."""
+        if self.crashed and self.process.returncode < 0:
+            with contextlib.suppress(ValueError):  # A real-time signal has no name.
+                number = signal.Signals(-self.process.returncode)
+                return f"{(signal.strsignal(number) or 'killed').lower()}, {number.name}"
+        return ""
 
     @property
     def out(self) -> str:

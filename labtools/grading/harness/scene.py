@@ -47,12 +47,17 @@ class Scene(contextlib.ExitStack):
 
     Args:
         command_lines: the lab's, by role.
+        launchers: by role, the words that start a program; without them, Python starts its script.
     """
 
     services: Services  # of the submission's .proto files
 
     def __init__(
-        self, sandbox: Sandbox, job: Job, command_lines: Mapping[str, str] | None = None
+        self,
+        sandbox: Sandbox,
+        job: Job,
+        command_lines: Mapping[str, str] | None = None,
+        launchers: Mapping[str, list[str]] | None = None,
     ) -> None:
         super().__init__()
         self.sandbox = sandbox
@@ -74,6 +79,7 @@ class Scene(contextlib.ExitStack):
         self.network = Network(f"{job.seed} {job.test}", self._tell_fault)
         self._job = job
         self._command_lines = command_lines or {}
+        self._launchers = launchers or {}
         self._ports: dict[int, int] = {}
         self._last_port = 0
         self._shared: dict[Callable[[Scene], Any], Any] = {}
@@ -161,8 +167,8 @@ class Scene(contextlib.ExitStack):
     # Ports and files
 
     def port(self, number: int, kind: socket.SocketKind = socket.SOCK_STREAM) -> int:
-        """Return the assignment's port; without a sandbox, a free port in its place."""
-        if self.sandbox.isolated:
+        """Return the assignment's port; without a sandbox, a free one, unless the lab fixes it."""
+        if self.sandbox.isolated or number in self._job.ports:
             return number
         if number not in self._ports:
             self._ports[number] = free_port(kind)
@@ -172,6 +178,8 @@ class Scene(contextlib.ExitStack):
         """Return a port of five digits that is no example's, and that the check has not used."""
         last = self._last_port or self.random.randrange(13_000, 30_000)
         self._last_port = last + self.random.randint(2, 9)
+        while self._last_port in self._job.ports:
+            self._last_port += 1
         return self.port(self._last_port, kind)
 
     def note_ports(self, program: Program) -> None:
@@ -184,7 +192,7 @@ class Scene(contextlib.ExitStack):
     def copy_folder(self, name: str) -> Path:
         """Return another copy of the submission, for a program that needs files of its own."""
         copy = self.sandbox.home / name
-        copy_work(self.folder, copy)
+        copy_work(self.folder, copy, with_modes=True)
         self.sandbox.give(copy)
         return copy
 
@@ -201,18 +209,33 @@ class Scene(contextlib.ExitStack):
         self, role: str, *args: object, lane: str = "", folder: Path | None = None
     ) -> Program:
         """Start a program with these arguments, perhaps from a folder of `copy_folder`."""
+        cwd, launcher, words = self._command(role, args, folder or self.folder)
+        command, lane = " ".join([*launcher, *words]), lane or self._lane(role)
+        self.trace.add("start", lane, command)
+        if launcher[0].endswith(".py") or role not in self._launchers:
+            self.tried.append(f"start: python3 {command}")
+            process = self.sandbox.start([str(cwd / launcher[0]), *words], cwd)
+        else:
+            self.tried.append(f"start: {command}")
+            process = self.sandbox.start_command([*launcher, *words], cwd, unbuffered=True)
+        self.programs.append(Program(self, role, f"the {role}, {launcher[-1]}", lane, process))
+        return self.programs[-1]
+
+    def _command(
+        self, role: str, args: tuple[object, ...], folder: Path
+    ) -> tuple[Path, list[str], list[str]]:
+        """Return where a program runs, the words that start it, and its arguments."""
+        words = list(map(str, args))
+        if is_overridden := role in self._job.arguments:
+            words = commands.arguments(self._job.arguments[role], args)
+        if role in self._launchers:  # Here an override is the whole command line.
+            if is_overridden:
+                return folder, words[:1], words[1:]
+            return folder, self._launchers[role], words
         if role not in self.scripts:
             raise Failed(f"a program for the {role}", "there is none in the folder", certain=True)
-        script = (folder or self.folder) / self.scripts[role]
-        words = list(map(str, args))
-        if role in self._job.arguments:
-            words = commands.arguments(self._job.arguments[role], args)
-        command, lane = " ".join([script.name, *words]), lane or self._lane(role)
-        self.tried.append(f"start: python3 {command}")
-        self.trace.add("start", lane, command)
-        process = self.sandbox.start([str(script), *words], script.parent)
-        self.programs.append(Program(self, role, f"the {role}, {script.name}", lane, process))
-        return self.programs[-1]
+        script = folder / self.scripts[role]
+        return script.parent, [script.name], words
 
     def run(
         self, role: str, *, lane: str = "", folder: Path | None = None, **values: object
@@ -227,8 +250,9 @@ class Scene(contextlib.ExitStack):
                 raise ValueError(f"`{line}` needs a value for {name[0]}")
             return str(values[name[0]])
 
-        words = [re.sub(r"(?<![\w-])[A-Z][A-Z\d_]*\b", filled, word) for word in line.split()[1:]]
-        return self.start(role, *words, lane=lane, folder=folder)
+        first = len(self._launchers[role]) if role in self._launchers else 1
+        words = [commands.BLANK.sub(filled, word) for word in commands.words_of(line)[first:]]
+        return self.start(role, *words, lane=lane)
 
     def serve_tcp(self, role: str, *, lane: str = "", **values: object) -> Program:
         """Run a program with a new PORT, and wait until it listens there."""
@@ -245,7 +269,8 @@ class Scene(contextlib.ExitStack):
     def _serve(
         self, role: str, lane: str, values: dict[str, Any], kind: socket.SocketKind
     ) -> Program:
-        values = {"PORT": self.new_port(kind), **values}
+        is_fixed = self._job.ports and "PORT" not in self._command_lines.get(role, "")
+        values = {"PORT": self._job.ports[0] if is_fixed else self.new_port(kind), **values}
         program = self.run(role, lane=lane, **values)
         program.port = int(values["PORT"])
         expected = f"{program.title} listens on port {program.port}"

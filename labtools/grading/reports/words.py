@@ -7,7 +7,16 @@ from collections.abc import Iterator
 from labtools.catalog import label
 from labtools.grading.harness.trace import Event
 from labtools.grading.reports.pictures import layout
-from labtools.grading.results import BLOCKED, GAP, LOST, PASSED, LabResult, Result, gaps_due
+from labtools.grading.results import (
+    BLOCKED,
+    GAP,
+    LOST,
+    NO_BUILD,
+    PASSED,
+    LabResult,
+    Result,
+    gaps_due,
+)
 
 STATUS = {
     "passed": "passed",
@@ -239,6 +248,8 @@ def first_step(lab: LabResult) -> str:
     failed = [result for result in by_urgency(lab) if result.status != "unjudged"]
     if not failed:
         return ""
+    if lab.fault.startswith(NO_BUILD):
+        return "mend the first error of the build"
     first = failed[0]
     peers = [first] if lab.capped_by else failed
     due = (result.seen for result in peers if result.test.milestone == first.test.milestone)

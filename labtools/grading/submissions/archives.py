@@ -18,6 +18,7 @@ from functools import partial
 from pathlib import Path
 from typing import IO, cast
 
+from labtools.grading import known
 from labtools.grading.files import (
     IGNORED,
     Unusable,
@@ -93,7 +94,7 @@ def unpack(path: Path, target: Path) -> Unpacked:
     else:
         return Unpacked(path)
     notes = list(_unpack_inner(folder, budget, depth=1 if path.is_dir() else 2))
-    if notes and not any(file.suffix == ".py" for file in work_files(folder)):
+    if notes and not any(map(known.is_source, work_files(folder))):
         raise Unusable("; ".join(notes))
     return Unpacked(folder, [f"{note}. The rest was graded." for note in notes])
 

@@ -7,12 +7,12 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from labtools.catalog import LabId, label
-from labtools.grading import known
+from labtools.grading import known, languages
 from labtools.grading.files import Unusable, encoding_of, work_paths
 from labtools.grading.harness.lab import Signs
 
 MAX_SOURCE = 400_000  # bytes read from a file
-UNTOUCHED = 'raise NotImplementedError("milestone 1")'  # in a starter; see course/gaps.py
+UNTOUCHED = languages.OPEN_GAP[".py"].format(1)  # in a starter; see course/gaps.py
 NO_PROGRAM = "no program for:"
 ALSO_FIT = "would fit as well:"
 REACHES_UP = re.compile(r"""["']\.\.[/\\]+\w|sys\.path\..*(\.\.|parent|dirname)""")
@@ -91,7 +91,8 @@ def find_lab(folder: Path, lab: LabId) -> Found:
     if not found or len(found.scripts) < len(LABS[lab].roles):
         found = _choose(lab, folders) or _take(lab, top, "the command line")
     if not found.scripts:
-        wanted = ", ".join(f"{names[0]}.py" for names in LABS[lab].roles.values())
+        usual = [f"{names[0]}.py" for names in LABS[lab].roles.values()]
+        wanted = ", ".join(_exact_names(lab).values() or usual)
         raise Unusable(f"{folder} has no program of lab {label(lab)} ({wanted})")
     found.notes += _wrong_encodings(found)
     return found
@@ -114,6 +115,12 @@ def lab_in_name(name: str) -> LabId | None:
         return None
     text = re.sub(r"[-_ ]", "", numbers[-1])
     return next((lab for lab in LABS if label(lab) == text), int(text[0]))
+
+
+def _exact_names(lab: LabId) -> dict[str, str]:
+    """Return by role the sources that a lab's commands need; nothing for one of Python scripts."""
+    own = known.get(lab)
+    return {r: name for r, name in own.scripts.items() if own.recipe and name not in own.given}
 
 
 def _read_folders(top: Path) -> dict[Path, "_Folder"]:
@@ -142,7 +149,8 @@ def _choose(number: LabId, folders: dict[Path, "_Folder"]) -> Found | None:
         return None
     best, *rest = fitting
     taken = folders[best.folder]
-    taken.fill_last_role(best)
+    if may_guess := not _exact_names(number):
+        taken.fill_last_role(best)
     best.others = [
         hit.folder
         for hit in rest
@@ -152,7 +160,8 @@ def _choose(number: LabId, folders: dict[Path, "_Folder"]) -> Found | None:
     if best.others:
         others = ", ".join(folders[other].name for other in best.others)
         best.notes.append(f"The folder {taken.name} was graded; {ALSO_FIT} {others}")
-    _widen(best, folders)
+    if may_guess:
+        _widen(best, folders)
     return best
 
 
@@ -210,14 +219,21 @@ class _Folder:
         self.named = lab_in_name(self.name)
         self.is_starter = False  # then its name is right, whatever its source still lacks
         self.sources: dict[str, str] = {}
+        self.files: set[str] = set()  # of any kind
         self.children: list[_Folder] = []
 
     def tree(self) -> list["_Folder"]:
         """Return this folder and all below it."""
         return [self, *(folder for child in self.children for folder in child.tree())]
 
+    def has(self, name: str) -> bool:
+        """Tell whether a file with this relative path is part of the work."""
+        path = self.folder / name
+        return any(each.folder == path.parent and path.name in each.files for each in self.tree())
+
     def read(self, path: Path) -> None:
-        """Take in a file of this folder, if it is a source or a starter's task."""
+        """Take in a file of this folder, with its text if it is a source or a starter's task."""
+        self.files.add(path.name)
         if not _is_source(path) and path.name != "TASK.md":
             return
         data = _head(path)
@@ -232,6 +248,8 @@ class _Folder:
 
     def scripts(self, number: LabId) -> dict[str, str]:
         """Return the file that fits each role of a lab best, by role."""
+        if exact := _exact_names(number):
+            return {role: name for role, name in exact.items() if self.has(name)}
         found = {}
         for role, aliases in LABS[number].roles.items():
             names = [name for name in self.sources if name.endswith(".py")]
@@ -262,6 +280,8 @@ class _Folder:
     def programs(self, number: LabId) -> dict[str, str]:
         """Return its scripts, and those in a subfolder for one role, such as server/server.py."""
         found = self.scripts(number)
+        if _exact_names(number):
+            return found
         for child in self.children:
             for role, script in child.as_part(number, self).items():
                 found.setdefault(role, f"{child.folder.name}/{script}")
@@ -308,7 +328,9 @@ class _Folder:
     def text(self, scripts: dict[str, str]) -> str:
         """Return the sources in this folder and beside these scripts."""
         places = self, *self.parts(scripts)
-        return "\n".join(source for place in places for source in place.sources.values())
+        texts = [source for place in places for source in place.sources.values()]
+        others = (self.folder / name for name in scripts.values() if not name.endswith(".py"))
+        return "\n".join([*texts, *(_head(path).decode(errors="replace") for path in others)])
 
     def as_lab(self, number: LabId) -> Found | None:
         """Return this folder as a lab, if there are enough reasons."""
@@ -329,12 +351,13 @@ class _Folder:
         if not (number in labs or (self.is_starter and lab.signs) or by_names):
             return None
         telling = re.search(lab.telling, text, re.I) if lab.telling else None
-        given = {name for name in known.get(number).given if name.endswith((".py", ".proto"))}
+        own = known.get(number)
+        given = [name for name in own.given if name.endswith((*own.suffixes, ".proto"))]
         reasons = [
             (5, number in labs or (self.is_starter and lab.signs), "what the source says"),
             (3, named, "the number in the folder's name" if lab_in_name(self.name) else "TASK.md"),
             # Without signs in the source, the folder's name and the given files tell more.
-            (3, given and given <= self.sources.keys(), "the files that were given"),
+            (3, given and all(map(self.has, given)), "the files that were given"),
             (
                 2 if lab.signs else 5,
                 re.search(lab.topic, self.name.lower()),
@@ -345,7 +368,7 @@ class _Folder:
         ]
         score = sum(points for points, holds, _ in reasons if holds)
         score += len(scripts) == len(lab.roles)
-        score -= 7 * (UNTOUCHED in text)
+        score -= 7 if languages.is_untouched(text) else 0
         score -= 20 * any(role not in scripts for role in lab.needed or list(lab.roles)[:1])
         why = ", ".join(reason for _, holds, reason in reasons if holds)
         return Found(number, self.folder, scripts, why, score)

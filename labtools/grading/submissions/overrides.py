@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from labtools.catalog import LabId, label
+from labtools.grading import known
 from labtools.grading.harness import commands
 from labtools.grading.results import Test
 from labtools.grading.submissions import tables
@@ -78,8 +79,9 @@ def apply_row(row: tables.Row, override: Override, lab: LabId, tests: list[Test]
         if override.points.setdefault(subject, points) != points:
             raise ValueError("an earlier row sets other points for this: keep one of them")
     if "command" in row:
-        command = commands.parse(row["command"])
-        role = _role(row.get("program", command[0]), lab)
+        only_python = lab not in LABS or not known.get(lab).recipe
+        command = commands.parse(row["command"], only_python)
+        role = _role(row.get("program", command[0] if only_python else row["command"]), lab)
         if override.commands.setdefault(role, command) != command:
             raise ValueError(f"an earlier row has another command for the {role}: keep one of them")
     override.adjust += tables.parse_number(row.get("adjust", "0"), "adjust")

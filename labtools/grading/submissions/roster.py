@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from labtools.catalog import LabId
+from labtools.grading import known
 from labtools.grading.files import (
     IGNORED,
     Unusable,
@@ -250,7 +251,7 @@ def _without_wrapper(folder: Path) -> Path:
         return folder
     below = entries(inside[0])
     labs = [lab_in_name(path.name) for path in below if lab_in_name(path.name)]
-    has_labs = 0 < len(labs) == len(set(labs)) or any(path.suffix == ".py" for path in below)
+    has_labs = 0 < len(labs) == len(set(labs)) or any(map(known.is_source, below))
     return folder if has_labs else inside[0]
 
 

@@ -11,8 +11,10 @@ from labtools.grading.files import is_litter, work_files
 _BEFORE_ANNOTATION = re.compile(rb"(?::|->)\s*\Z")
 
 
-def python_files(folder: Path, other_labs: Collection[Path] = ()) -> list[Path]:
-    """Return the Python files that an author has written in a lab's folder, at any depth."""
+def source_files(
+    folder: Path, suffixes: Collection[str], other_labs: Collection[Path] = ()
+) -> list[Path]:
+    """Return the sources that an author has written in a lab's folder, at any depth."""
     paths = work_files(folder)
     foreign = {path.parent for path in paths if path.name == "pyvenv.cfg"}.union(other_labs)
 
@@ -21,7 +23,7 @@ def python_files(folder: Path, other_labs: Collection[Path] = ()) -> list[Path]:
         places = (folder / parent for parent in name.parents[:-1])
         return foreign.isdisjoint(places) and not any(map(is_litter, name.parts))
 
-    return [p for p in paths if p.suffix == ".py" and "_pb2" not in p.name and is_own(p)]
+    return [p for p in paths if p.suffix in suffixes and "_pb2" not in p.name and is_own(p)]
 
 
 def lines_of(source: str) -> list[str]:

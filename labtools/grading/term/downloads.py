@@ -7,15 +7,15 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from labtools.catalog import REQUIRED, LabId, label
-from labtools.grading import earlier, submissions
+from labtools.grading import earlier, known, languages, submissions
 from labtools.grading.files import LITTER, encoding_of, work_files
 from labtools.grading.grade import Options, seed_of
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Mark
 from labtools.grading.results import LabResult
 from labtools.grading.submissions import Found, Roster, Submission, Unusable
-from labtools.grading.submissions.finding import MAX_SOURCE, UNTOUCHED
-from labtools.grading.term.comparable import python_files
+from labtools.grading.submissions.finding import MAX_SOURCE
+from labtools.grading.term.comparable import source_files
 from labtools.grading.term.record import NOTHING, PROGRAMS, STARTER, Account, Term, Work
 from labtools.grading.term.students import Directory, Members
 
@@ -150,7 +150,10 @@ def _look_into(hand_in: HandIn, labs: list[LabId]) -> None:
 
 def _read(found: Found, lab_folders: list[Path]) -> Files:
     digest, littered = hashlib.sha256(), hashlib.sha256()
+    is_built = bool(known.get(found.lab).lab.build)
     for path in work_files(found.folder):
+        if is_built and languages.is_compiled(path):  # No check gets it, so it is no new work.
+            continue
         name = path.relative_to(found.folder).as_posix()
         # An archive has been unpacked beside itself, and its bytes differ each time it is packed.
         if not path.with_name(f"{path.name}-unpacked").is_dir():
@@ -160,7 +163,9 @@ def _read(found: Found, lab_folders: list[Path]) -> Files:
             if path.name not in LITTER and not path.name.startswith((".DS_Store", "._")):
                 digest.update(entry)
     sources = _sources(found, lab_folders)
-    is_starter = any(UNTOUCHED in sources.get(script, "") for script in found.scripts.values())
+    is_starter = any(
+        languages.is_untouched(sources.get(name, "")) for name in found.scripts.values()
+    )
     content = STARTER if is_starter else PROGRAMS
     seed, has_rival = seed_of(found), bool(found.others)
     return Files(content, digest.hexdigest(), sources, seed, has_rival, littered.hexdigest())
@@ -169,7 +174,7 @@ def _read(found: Found, lab_folders: list[Path]) -> Files:
 def _sources(found: Found, lab_folders: list[Path]) -> dict[str, str]:
     """Return a lab's sources by name. Of too many, those beside its programs come first."""
     homes = {(found.folder / script).parent for script in found.scripts.values()}
-    paths = python_files(found.folder, set(lab_folders) - homes)
+    paths = source_files(found.folder, known.get(found.lab).suffixes, set(lab_folders) - homes)
     paths = [path for path in paths if path.stat().st_size <= MAX_SOURCE]
     paths.sort(key=lambda path: path.parent not in homes)
     return {p.relative_to(found.folder).as_posix(): source_of(p) for p in paths[:_MAX_SOURCES]}

@@ -20,7 +20,7 @@ from labtools.course import gaps
 from labtools.grading import known, reports
 from labtools.grading.earlier import hashed
 from labtools.grading.reports.pages import render
-from labtools.grading.term.comparable import bare_code, lines_of, python_files
+from labtools.grading.term.comparable import bare_code, lines_of, source_files
 from labtools.grading.term.downloads import source_of
 from labtools.grading.term.record import Term
 
@@ -108,32 +108,37 @@ def _solutions(lab: LabId, others: Path) -> tuple[dict[str, Sources], Sources]:
     """
     name = catalog.label(lab)
     own = known.get(lab).folder
-    marked = _sources_in(own / "solution" if own else catalog.PLAIN / f"lab{name}")
+    marked = _sources_in(own / "solution" if own else catalog.PLAIN / f"lab{name}", lab)
     title = "your solution" if own else "the plain solution"
-    ours = {title: {file: gaps.solved(text) for file, text in marked.items()}}
+    ours = {title: {file: gaps.solved(text, name=file) for file, text in marked.items()}}
     for folder in () if own else catalog.ROOT.glob(f"lab0{name[0]}_*"):
-        ours["the full solution"] = _sources_in(folder)
+        ours["the full solution"] = _sources_in(folder, lab)
     for folder in sorted(others.glob("*")):
-        ours[f"the solution {folder.name}"] = _sources_in(folder)
-    starter = {file: gaps.solved(text, 0) for file, text in marked.items()}
-    return ours, starter | (_sources_in(own / "given") if own else {})
+        ours[f"the solution {folder.name}"] = _sources_in(folder, lab)
+    starter = {file: gaps.solved(text, 0, file) for file, text in marked.items()}
+    return ours, starter | (_sources_in(own / "given", lab) if own else {})
 
 
-def _sources_in(folder: Path) -> Sources:
-    return {path.relative_to(folder).as_posix(): source_of(path) for path in python_files(folder)}
+def _sources_in(folder: Path, lab: LabId) -> Sources:
+    paths = source_files(folder, known.get(lab).suffixes)
+    return {path.relative_to(folder).as_posix(): source_of(path) for path in paths}
 
 
 def _read(name: str, title: str, sources: Sources, upload: str, given: set[int]) -> _Text:
-    prints = {file: _fingerprint(text) for file, text in sources.items()}
+    prints = {file: _fingerprint(file, text) for file, text in sources.items()}
     runs = {run for each in prints.values() for run in each.hashes} - given
     return _Text(name, title, upload, sources, prints, runs)
 
 
-def _fingerprint(source: str) -> Any:
+def _fingerprint(name: str, source: str) -> Any:
     from copydetect import CodeFingerprint  # an optional extra, which takes a second to import
+    from pygments.lexers import find_lexer_class_for_filename  # type: ignore[import-untyped]
 
-    code = io.StringIO(bare_code(source))
-    return CodeFingerprint("source.py", _RUN, 1, language="python", fp=code)
+    code = bare_code(source) if name.endswith(".py") else "\n".join(lines_of(source))
+    lexer = find_lexer_class_for_filename(name)
+    # C's tokens are near enough for a language that Pygments does not know.
+    language = lexer.aliases[0] if lexer and lexer.aliases else "c"
+    return CodeFingerprint(name, _RUN, 1, language=language, fp=io.StringIO(code))
 
 
 def _pairs(texts: list[_Text], ours: list[_Text]) -> list[tuple[_Text, _Text, set[int], int]]:

@@ -1,0 +1,37 @@
+"""Why a program has ended that is no Python script, and so has left no traceback that we read."""
+
+from labtools.grading.building import NOT_RUNNABLE
+from labtools.grading.harness.patience import wait
+from labtools.grading.harness.program import Program
+from labtools.grading.jobs import Outcome
+from labtools.grading.results import GAP
+
+__all__ = ["explain"]
+
+_DYING_TIME = 0.5  # s; a peer sees the connection end before the program has said why
+_OWN_FAULTS = "SIGSEGV", "SIGBUS", "SIGFPE", "SIGILL", "SIGABRT"  # that no busy machine causes
+
+
+def explain(failure: Outcome, programs: list[Program]) -> None:
+    """Add the open gaps and the crashes of programs to a failure."""
+    programs = [program for program in programs if not program.stopped]
+    if programs:
+        wait(lambda: any(p.crashed or GAP.search(p.err) for p in programs), timeout=_DYING_TIME)
+    for program in programs:
+        tail = program.tail()
+        if gap := GAP.search(program.err):
+            if gap[0] not in failure.seen:
+                failure.seen += f"\n{program.title} has reached an open gap:\n    {gap[0]}"
+            continue
+        if not program.crashed:
+            continue
+        if tail not in failure.seen and program.out_stream.last_lines():
+            failure.seen += f"\n{tail}"
+        if signal := program.fatal_signal:
+            failure.seen = f"{program.title} has crashed: {signal}\n{failure.seen}"
+            failure.certain |= any(name in signal for name in _OWN_FAULTS)
+            failure.delayed &= not failure.certain
+        elif program.process.returncode in NOT_RUNNABLE and failure.status == "failed":
+            failure.status, failure.certain = "unjudged", True
+            failure.seen = f"cannot be observed: a tool or a library is missing here\n{tail}"
+            return

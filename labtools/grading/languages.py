@@ -1,0 +1,40 @@
+"""What the grader knows of programming languages. A lab may also use one that is not here."""
+
+import codecs
+from pathlib import Path
+
+__all__ = ["C_FAMILY", "OPEN_GAP", "is_compiled", "is_text", "is_untouched"]
+
+C_FAMILY = ".c", ".cc", ".cpp", ".cxx", ".h", ".hpp"
+_SAYS = '"NotImplementedError: milestone {}'  # as Python does, so that results.GAP finds each
+OPEN_GAP = {  # the statement that stands for a gap in a starter, by a file's ending
+    ".py": 'raise NotImplementedError("milestone {}")',
+    **dict.fromkeys(C_FAMILY, f'fputs({_SAYS}\\n", stderr), exit(1);'),
+    **dict.fromkeys((".js", ".cjs", ".mjs", ".ts"), f'throw new Error({_SAYS}");'),
+    ".java": f'throw new Error({_SAYS}");',
+    ".go": f'panic({_SAYS}")',
+    ".rs": f'panic!({_SAYS}");',
+}
+_COMPILED = ".a", ".class", ".dll", ".exe", ".gch", ".jar", ".o", ".obj"
+_MAGIC = b"\x7fELF", b"\xcf\xfa\xed\xfe", b"\xca\xfe\xba\xbe"  # of Linux's and macOS's programs
+
+
+def is_untouched(source: str) -> bool:
+    """Tell whether a source still has a starter's gap of the first milestone."""
+    return OPEN_GAP[".py"].format(1) in source or _SAYS.format(1) in source
+
+
+def is_compiled(path: Path) -> bool:
+    """Tell whether a compiler or a linker has made a file."""
+    return path.suffix.lower() in _COMPILED or _head(path).startswith(_MAGIC)
+
+
+def is_text(path: Path) -> bool:
+    """Tell whether a file is text, by git's rule: it has no zero byte near its beginning."""
+    head = _head(path)
+    return b"\0" not in head or head.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+
+
+def _head(path: Path) -> bytes:
+    with path.open("rb") as file:
+        return file.read(8000)
