@@ -252,7 +252,7 @@ class Scene(contextlib.ExitStack):
 
         first = len(self._launchers[role]) if role in self._launchers else 1
         words = [commands.BLANK.sub(filled, word) for word in commands.words_of(line)[first:]]
-        return self.start(role, *words, lane=lane)
+        return self.start(role, *words, lane=lane, folder=folder)
 
     def serve_tcp(self, role: str, *, lane: str = "", **values: object) -> Program:
         """Run a program with a new PORT, and wait until it listens there."""
