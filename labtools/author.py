@@ -1,19 +1,23 @@
 """All that the checks of a lab need. docs/authoring.md teaches it."""
 
+from labtools.grading.files import sources
 from labtools.grading.harness.calls import Call, Caller
 from labtools.grading.harness.cluster import Cluster
 from labtools.grading.harness.grpc_peer import GrpcPeer
 from labtools.grading.harness.grpc_relay import Relay as GrpcRelay
 from labtools.grading.harness.grpc_relay import await_server
+from labtools.grading.harness.grpc_relay import serve as serve_rpcs
 from labtools.grading.harness.grpc_server import GrpcServer
 from labtools.grading.harness.history import History, Record
-from labtools.grading.harness.lab import Lab, Signs, check
+from labtools.grading.harness.lab import Lab, Signs, Variation, check
 from labtools.grading.harness.linearizability import FOREVER, IMPOSSIBLE, can_be_ordered
 from labtools.grading.harness.models import Case, Rule, Wording, Wrong
 from labtools.grading.harness.network import Fault
 from labtools.grading.harness.patience import failure, wait, wait_for
 from labtools.grading.harness.pictures import Box, RingPicture, RowsPicture
+from labtools.grading.harness.ports import listening_ports
 from labtools.grading.harness.program import HOST, Program
+from labtools.grading.harness.protos import fill, flat, show, status_of, unfold
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.tcp import TcpPeer
 from labtools.grading.harness.trace import GRADER, show_bytes
@@ -29,12 +33,14 @@ from labtools.grading.harness.verdicts import (
 from labtools.grading.harness.walks import Walk
 from labtools.grading.harness.wire import Recorder as TcpRelay
 from labtools.grading.harness.wire import Segment
+from labtools.grading.harness.zmq_peer import ZmqMessage, ZmqPeer
 from labtools.waiting import pass_time
 
 __all__ = [
     # Declaring
     "Lab",
     "Signs",
+    "Variation",
     "check",
     # Steps
     "GRADER",
@@ -42,9 +48,10 @@ __all__ = [
     "Program",
     "Scene",
     "await_server",
+    "listening_ports",
     "pass_time",
+    "sources",
     "wait",
-    "wait_for",
     # Verdicts
     "Failed",
     "NothingToJudge",
@@ -64,6 +71,14 @@ __all__ = [
     "TcpRelay",
     "UdpPeer",
     "UdpRelay",
+    "ZmqPeer",
+    "serve_rpcs",
+    # Messages of a .proto that the student has written
+    "fill",
+    "flat",
+    "show",
+    "status_of",
+    "unfold",
     # Faults, the history, and pictures of a violation
     "Box",
     "Call",
@@ -74,6 +89,7 @@ __all__ = [
     "RingPicture",
     "RowsPicture",
     "Segment",
+    "ZmqMessage",
     # Models and walks
     "Case",
     "Rule",
@@ -84,4 +100,6 @@ __all__ = [
     "FOREVER",
     "IMPOSSIBLE",
     "can_be_ordered",
+    # Only for checks that were written for version 1.2.0
+    "wait_for",
 ]

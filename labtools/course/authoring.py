@@ -22,14 +22,14 @@ from labtools.grading.grade import Grader, Options
 from labtools.grading.machine import Machine
 from labtools.grading.results import LOST, NO_BUILD, LabResult, Test, gaps_due
 
-_EXAMPLE = PACKAGE / "course" / "example"
+_EXAMPLES = PACKAGE / "course" / "examples"
 _SOLVED = 9  # the highest milestone that a gap can have
 
 
-def _new(folder: Path) -> int:
+def _new(folder: Path, example: Path) -> int:
     if folder.exists() and (folder.is_file() or any(folder.iterdir())):
         raise Unusable(f"{folder} is already there: remove it, or choose another name")
-    files = {p.relative_to(_EXAMPLE).as_posix(): p.read_text("utf-8") for p in work_files(_EXAMPLE)}
+    files = {p.relative_to(example).as_posix(): p.read_text("utf-8") for p in work_files(example)}
     if LAB_NAME.fullmatch(name := folder.resolve().name.lower()):
         files["checks.py"] = re.sub(r'(?<=Lab\()\s*"\w+"', f'"{name}"', files["checks.py"])
     for written in write_missing(files, folder):
@@ -147,7 +147,14 @@ def main(argv: list[str] | None = None) -> int:
     actions = "new: write a working example; check: prove that solution, starter and checks agree"
     parser.add_argument("action", choices=["new", "check"], help=actions)
     parser.add_argument("folder", type=command.parse_path, help="of the lab")
+    parser.add_argument(
+        "--example",
+        choices=[path.parent.name for path in sorted(_EXAMPLES.glob("*/checks.py"))],
+        default="nim",
+        help="for new: nim is a lab of its own (default), raft varies lab 6",
+    )
     command.add_options(parser)
     args = parser.parse_intermixed_args(argv)
-    is_new = args.action == "new"
-    return command.run("labs author", lambda: _new(args.folder) if is_new else _check(args))
+    if args.action == "new":
+        return command.run("labs author", lambda: _new(args.folder, _EXAMPLES / args.example))
+    return command.run("labs author", lambda: _check(args))

@@ -9,6 +9,7 @@ from labtools.grading.harness.trace import Event
 
 GATE = "gate"
 BUILD = "the build"  # in place of a test, before the gate; no function can have this name
+TEST_TIME = 240.0  # s for a try
 PROBE = ""  # in place of a test: only see whether Python starts in the sandbox
 
 
@@ -23,6 +24,7 @@ class Findings:
     known: str = ""  # the records of Scene.known, pickled
     broken: list[str] = field(default_factory=list)  # roles that work with no command line
     built: dict[str, tuple[int, str]] = field(default_factory=dict)  # by path: mode, packed bytes
+    time_limit: float = TEST_TIME  # Scene.time_limit
 
 
 @dataclass

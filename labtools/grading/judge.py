@@ -27,8 +27,6 @@ from labtools.grading.results import GAP, LOST
 from labtools.grading.sandbox.plain import Sandbox
 
 _Kind = TypeVar("_Kind", bound=Record)
-# Exceptions that a late or missing answer causes.
-_OF_LOAD = re.compile(r"(?i)time ?out|timed out|RpcError|RPC that|Rendezvous|Again|Connection")
 SANDBOXES: dict[str, type[Sandbox]] = {sandbox.NONE: Sandbox}
 if sys.platform == "linux":
     from labtools.grading.sandbox.jail import OtherUser
@@ -110,7 +108,7 @@ def _observed(
         outcome.trace = outcome.trace or scene.trace.events()
     if outcome.status in LOST:
         is_late = delays.matter([p.pid for p in scene.programs if p.running])
-        has_raised = any(map(_has_own_error, scene.programs))
+        has_raised = any(program.has_own_error for program in scene.programs)
         outcome.certain |= has_raised and not is_late
         outcome.delayed &= is_late and not has_raised
         if lab_of(job).recipe:
@@ -167,12 +165,6 @@ def _judge_history(scene: Scene, lab: known.KnownLab, test: str, own: Outcome) -
                 outcome = replace(_outcome_of(scene, found), status="unsafe", certain=True)
                 outcome.tried, outcome.seconds, outcome.witness = own.tried, own.seconds, test
                 own.violations[name] = outcome
-
-
-def _has_own_error(program: Program) -> bool:
-    """Tell whether it has raised an exception that a busy machine does not explain."""
-    lines = program.out_stream.traceback
-    return bool(lines) and not program.stopped and not _OF_LOAD.search("\n".join(lines[-6:]))
 
 
 def verdict(scene: Scene, test: Callable[[Scene], object] | None) -> Outcome:

@@ -21,7 +21,7 @@ from types import ModuleType
 
 from labtools import catalog
 from labtools.catalog import LabId
-from labtools.grading import checks, recipes
+from labtools.grading import checks, recipes, variations
 from labtools.grading.files import Unusable, verbatim, work_files
 from labtools.grading.harness import commands
 from labtools.grading.harness.lab import CAP, Check, Lab, Signs
@@ -224,7 +224,7 @@ def _gathered(package: ModuleType, folder: Path | None = None) -> KnownLab:
     inside = [
         m for n, m in sorted(sys.modules.items()) if f"{n}.".startswith(f"{package.__name__}.")
     ]
-    found: dict[str, Check] = {}
+    lab, found = _inherited(labs[0])
     for module in inside:
         for value in vars(module).values():
             check = getattr(value, "__dict__", {}).get("declared")
@@ -233,11 +233,23 @@ def _gathered(package: ModuleType, folder: Path | None = None) -> KnownLab:
             if found.setdefault(check.test, check) is not check:
                 raise Unusable(f"two checks are called {check.test}")
     ordered = dict(sorted(found.items(), key=lambda pair: pair[1].milestone or float("inf")))
-    _validate(labs[0], ordered, is_ours=not folder)
+    _validate(lab, ordered, is_ours=not folder)
     if not folder:
-        return KnownLab(catalog.parse_lab(labs[0].name), labs[0], ordered)
+        return KnownLab(catalog.parse_lab(lab.name), lab, ordered)
     files = tuple(Path(module.__file__) for module in inside if module.__file__)
-    return KnownLab(labs[0].name, labs[0], ordered, folder, files)
+    return KnownLab(lab.name, lab, ordered, folder, files)
+
+
+def _inherited(lab: Lab) -> tuple[Lab, dict[str, Check]]:
+    """Return a lab with the gate and the checks that it takes from one of ours, if any."""
+    if not (variation := lab.varies):
+        return lab, {}
+    try:
+        base = get(catalog.parse_lab(variation.lab))
+        varied = variations.varied_lab(lab, variation, base.lab)
+    except (argparse.ArgumentTypeError, ValueError) as error:
+        raise Unusable(f"Variation: {error}") from None
+    return varied, variations.varied_checks(variation, base.checks)
 
 
 def _validate(lab: Lab, found: dict[str, Check], is_ours: bool) -> None:

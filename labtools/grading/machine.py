@@ -17,7 +17,6 @@ from labtools.grading.budget import Budget, Turn, default_jobs
 from labtools.grading.jobs import GATE, PROBE, Job, Outcome
 from labtools.grading.sandbox.plain import family, kill_all
 
-TEST_TIME = 240.0  # s
 SOLUTIONS = catalog.ROOT, catalog.PACKAGE, *(catalog.ROOT / lab for lab in catalog.LABS)
 
 
@@ -65,7 +64,7 @@ class Warden:
         self.reusable = sys.platform == "linux"
 
     def run(self, job: Job) -> Outcome:
-        timer = threading.Timer(TEST_TIME, self.stop)
+        timer = threading.Timer(job.findings.time_limit, self.stop)
         timer.start()
         try:
             self._requests.write(jobs.encode(job))
@@ -73,7 +72,7 @@ class Warden:
             return jobs.decode_outcome(self._answers.readline())
         except (OSError, ValueError):
             if self._requests.closed:  # each wait of a test is bounded, so load is the likely cause
-                seen = f"none within {TEST_TIME:g} s"
+                seen = f"none within {job.findings.time_limit:g} s"
                 return Outcome("failed", "an end of the test", seen, delayed=True)
             self.reusable = False
             return Outcome("unjudged", seen="the process that ran the test has died")

@@ -145,6 +145,7 @@ def empty_scene(seed=0):
         random=random.Random(seed),
         trace=Trace(),
         tried=[],
+        time_limit=240,
         programs=[],
         is_in_doubt=False,
         counts=collections.Counter(),

@@ -3,6 +3,7 @@
 import ast
 import graphlib
 import importlib
+import re
 
 import pytest
 
@@ -20,7 +21,7 @@ def imports():
             ".__init__"
         ): (ast.parse(path.read_bytes()))
         for path in PACKAGE.rglob("*.py")
-        if not {"plain", "example"} & set(path.parent.parts)
+        if not {"plain", "examples"} & set(path.parent.parts)
     }
 
     def named(node):
@@ -63,8 +64,16 @@ def test_no_live_code_needs_what_is_kept_for_earlier_releases():
 
 
 def test_our_labs_import_only_the_module_for_authors():
-    used = below(f"{CHECKS}.lab")
+    used = below(CHECKS)
     assert {name for name in used if not name.startswith(CHECKS)} == {"labtools.author"}
+
+
+def test_the_page_for_authors_has_all_that_the_module_offers_and_that_our_labs_use_of_a_scene():
+    page = (PACKAGE.parent / "docs/authoring.md").read_text("utf-8")
+    code = "".join(path.read_text("utf-8") for path in (PACKAGE / "grading/checks").rglob("*.py"))
+    names = {*author.__all__, *re.findall(r"\bscene\.[a-z]\w+", code)} - {"wait_for"}
+    assert not {name for name in names if not re.search(rf"\b{name}\b", page)}
+    assert "wait_for" not in code and "scene.until" not in code
 
 
 def test_the_module_for_authors_offers_what_it_lists():

@@ -66,6 +66,22 @@ def test_a_wait_ends_when_the_server_has_died_and_the_report_says_why(scene):
 
 
 @pytest.mark.linux
+@pytest.mark.parametrize("limits", [{"timeout": NEVER}, {"idle": NEVER, "busy": NEVER}])
+def test_a_wait_ends_when_an_exception_has_ended_a_thread(scene, limits):
+    source = "import threading; input(); threading.Timer(0.1, lambda: 1 / 0).start(); input()"
+    server = start(scene, "server", source)
+    server.type("")
+    with pytest.raises(Failed) as failure:
+        patience.wait(lambda: False, server, expected="an answer", **limits)
+    assert server.running and "ZeroDivisionError" in failure.value.seen
+
+
+def test_a_wait_goes_on_after_an_exception_that_the_program_has_caught(scene):
+    source = "import time, traceback\ntry: 1 / 0\nexcept Exception: traceback.print_exc()\n"
+    server = start(scene, "server", source + "time.sleep(1.5); print('done'); input()")
+    assert patience.wait(lambda: "done" in server.out, server, timeout=NEVER)
+
+
 def test_an_answer_is_complete_when_the_client_reads_again(scene, monkeypatch):
     monkeypatch.setattr(program, "QUIET_TIME", NEVER)
     client = start(scene, "client", "while True: print(end='x\\n' * int(input()))")

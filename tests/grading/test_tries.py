@@ -1,6 +1,7 @@
 """From the tries of a test to its points, and the order in which tests get their turn."""
 
 import contextlib
+import functools
 import threading
 
 import pytest
@@ -9,7 +10,7 @@ from labtools.catalog import PLAIN
 from labtools.grading import budget, delays, grade, results, submissions
 from labtools.grading.budget import Budget, Turn
 from labtools.grading.harness import trace
-from labtools.grading.jobs import Findings, Outcome
+from labtools.grading.jobs import Findings, Job, Outcome
 from labtools.grading.machine import Machine
 from labtools.grading.reports.words import first_step
 from labtools.waiting import wait_until
@@ -84,7 +85,7 @@ def test_a_failure_says_so_if_the_machine_was_busy_in_every_try():
 @pytest.mark.slow
 def test_a_try_that_runs_out_of_time_counts_as_delayed(monkeypatch, tmp_path):
     with Machine() as machine:
-        monkeypatch.setattr("labtools.grading.machine.TEST_TIME", 0.5)
+        monkeypatch.setattr(grade, "Job", functools.partial(Job, findings=Findings(time_limit=0.5)))
         lab = graded(machine, row("a"), folder=lab1(tmp_path / "lab1", HANGS).parent)
     assert "Expected: an end of the test" in lab.fault and results.BUSY in lab.fault
 

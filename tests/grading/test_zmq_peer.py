@@ -5,7 +5,7 @@ import textwrap
 import pytest
 import zmq
 
-from labtools.author import Failed, Scene, wait_for
+from labtools.author import Failed, Scene, wait
 from labtools.grading.harness import patience
 from labtools.grading.harness.zmq_peer import ZmqMessage, ZmqPeer
 from labtools.grading.jobs import Job
@@ -116,9 +116,9 @@ def test_subscriptions_come_and_go_with_each_program(scene):
     peer = pair(scene, "PUB", "SUB", source := f"s.subscribe('t')\n{PRINTS}")
     peer.join()
     second = start(scene, "SUB", "connect", peer.port, source)
-    wait_for(lambda: peer.subscriptions() == [b"t", b"t"], "two", second, timeout=20)
+    wait(lambda: peer.subscriptions() == [b"t", b"t"], second, timeout=20, expected="two")
     peer.program.kill()
-    wait_for(lambda: peer.subscriptions() == [b"t"], "one", second, timeout=20)
+    wait(lambda: peer.subscriptions() == [b"t"], second, timeout=20, expected="one")
 
 
 @either_way
@@ -128,7 +128,9 @@ def test_after_joining_a_sub_peer_has_subscribed_to_its_topics(scene, binds):
     peer.join()
     peer.program.expect("x01temp")
     assert peer.receive() == b"temp 21"
-    assert wait_for(lambda: peer.listen(0.05), "more", peer.program, timeout=20) == [b"temp 22"]
+    assert wait(lambda: peer.listen(0.05), peer.program, timeout=20, expected="more") == [
+        b"temp 22"
+    ]
     assert peer.listen(0.05) == []
 
 
@@ -148,7 +150,7 @@ def test_a_failure_has_the_last_lines_of_the_program(scene, kind, its_kind, step
 
 def test_a_sub_socket_without_a_subscription_fails(scene):
     peer = pair(scene, "PUB", "SUB", PRINTS)
-    wait_for(peer.is_connected, "a handshake", peer.program, timeout=20)
+    wait(peer.is_connected, peer.program, timeout=20, expected="a handshake")
     with pytest.raises(Failed, match="and subscribes"):
         peer.join(timeout=0)
 
@@ -171,7 +173,7 @@ def test_a_mistake_of_the_author_is_no_failure_of_the_program(scene, step, words
 
 def test_a_weather_station_takes_five_lines(scene):
     scene.scripts["server"] = "server.py"
-    scene._command_lines = {"server": "server.py KIND bind PORT SENSOR"}
+    scene.command_lines = {"server": "server.py KIND bind PORT SENSOR"}
     (scene.folder / "server.py").write_text(
         f"{OPENS}\nt = s.context.socket(zmq.SUB); t.subscribe('temp')\n"
         "t.connect(f'tcp://127.0.0.1:{sys.argv[4]}'); last = t.recv()\n"
@@ -181,7 +183,7 @@ def test_a_weather_station_takes_five_lines(scene):
     server = sensor.program = scene.serve_tcp("server", KIND="REP", SENSOR=sensor.port)
     client = ZmqPeer(scene, "REQ", server, lane="client")
     sensor.send(b"temp 21")
-    wait_for(lambda: client.ask(b"temp?") == b"21", "the reply 21", server, timeout=5)
+    assert wait(lambda: client.ask(b"temp?") == b"21", server, timeout=20)
 
 
 def test_the_socket_of_earlier_releases_still_works(scene):

@@ -8,7 +8,7 @@ from labtools.author import Scene, require
 from labtools.compat.raft.store import Store
 from labtools.grading.checks.lab06.messages import agrees, numbers, renumber
 from labtools.grading.checks.lab06.server import APPEND
-from labtools.grading.checks.layouts import show
+from labtools.grading.harness.protos import show
 
 TERM, PREVIOUS_TERM, COMMIT = 0, 3, 4  # places among the numbers of an AppendEntries
 

@@ -4,7 +4,8 @@ from labtools.author import Failed, Scene, wait
 from labtools.grading.checks.lab06.cluster import Cluster
 from labtools.grading.checks.lab06.habits import Habits
 from labtools.grading.checks.lab06.messages import agrees
-from labtools.grading.checks.lab06.server import APPEND, HEARTBEAT, described
+from labtools.grading.checks.lab06.server import APPEND, described
+from labtools.grading.checks.lab06.settings import HEARTBEAT
 from labtools.grading.checks.lab06b.store import Pair, StoreCluster, carries, pair
 
 CHANGE_OF_LEADER = "leader_is_elected_and_replaced", "majority_is_enough", "lagging_log_is_repaired"

@@ -6,7 +6,8 @@ from labtools.author import Scene, pass_time, require, wait
 from labtools.compat.raft.peers import Lone, no
 from labtools.grading.checks.lab06.messages import agrees
 from labtools.grading.checks.lab06.runs import Sent
-from labtools.grading.checks.lab06.server import APPEND, HEARTBEAT, LONGEST, VOTE
+from labtools.grading.checks.lab06.server import APPEND, VOTE
+from labtools.grading.checks.lab06.settings import HEARTBEAT, LONGEST
 
 _BRIEFLY = 0.1  # s for a call to a candidate, which may hold its lock until it has a reply
 

@@ -9,13 +9,21 @@ import re
 import socket
 import sys
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from labtools.author import HOST, Failed, Program, Scene, failure, require, wait
-from labtools.grading.files import sources
-from labtools.grading.harness.ports import TCP_LISTEN, UDP_BOUND, counts
+from labtools.author import (
+    HOST,
+    Failed,
+    Program,
+    Scene,
+    failure,
+    listening_ports,
+    require,
+    sources,
+    wait,
+)
 
 # A client that ignores the host in its argument misses this one. Only Linux always has it.
 OTHER_HOST = "127.0.0.2" if sys.platform == "linux" else HOST
@@ -48,12 +56,14 @@ class Role:
         forms: its arguments, the task's first. {0}, {1} ... stand for ports.
         ports: those of the task's example.
         options: for a script with named options, the values for those whose names match a pattern.
+        words: for its ports in the lab's command line, which a variation may have changed.
     """
 
     name: str
     forms: Sequence[str]
     ports: Sequence[int]
     options: dict[str, list[str]] | None = field(default=None, compare=False)
+    words: Sequence[str] | None = field(default=None, compare=False)
 
     def start(
         self,
@@ -69,27 +79,26 @@ class Role:
         known = scene.known(CommandLines)
         form, fixed = known.forms.get(self.name, self.forms[0]), known.fixed.get(self.name, [])
         changes = dict(zip(fixed, ports, strict=False)) | (numbers or {})
-        words = [word.format(*ports, host=host, **values) for word in form.split()]
-        return scene.start(
-            self.name, *words, lane=lane, folder=folder or changed_copy(scene, changes)
-        )
+        folder = folder or changed_copy(scene, changes)
+        if form == self.forms[0] and self.words is not None and self.name in scene.command_lines:
+            named = {name.upper(): value for name, value in values.items()}
+            named |= dict(zip(self.words, ports, strict=True), HOST=host)
+            return scene.run(self.name, lane=lane, folder=folder, **named)
+        arguments = [word.format(*ports, host=host, **values) for word in form.split()]
+        return scene.start(self.name, *arguments, lane=lane, folder=folder)
 
     def listen(
         self, scene: Scene, *ports: int, kind: socket.SocketKind = socket.SOCK_STREAM
     ) -> Program:
         """Start it, and wait until it listens. Of several ports, it may bind some only later."""
         server = self.start(scene, *ports)
-        protocol, state = ("TCP", TCP_LISTEN) if kind == socket.SOCK_STREAM else ("UDP", UDP_BOUND)
-
-        def bound() -> Iterator[int | None]:
-            return map(counts(kind, state).get, ports)
-
-        if not wait(lambda: any(bound()), server, idle=3, busy=15):
+        protocol = "TCP" if kind == socket.SOCK_STREAM else "UDP"
+        if not wait(lambda: listening_ports(kind) & {*ports}, server, idle=3, busy=15):
             expected = f"{server.title} listens on {protocol} port {', '.join(map(str, ports))}"
             seen = f"it listens on {sorted(server.ports(kind)) or 'no port'}"
             raise failure(expected, seen, server)
         if len(ports) > 1:
-            wait(lambda: all(bound()), server, idle=1, busy=2)
+            wait(lambda: listening_ports(kind) >= {*ports}, server, idle=1, busy=2)
         return server
 
     def learn(self, scene: Scene, trial: Callable[[Scene], object]) -> Failed | None:
@@ -196,7 +205,7 @@ def changed_copy(scene: Scene, numbers: dict[int, int]) -> Path:
     if not numbers:
         return scene.folder
     scene.note_step(f"in a copy of the source, replace {[*numbers]} by {[*numbers.values()]}")
-    folder = scene.copy_folder(f"changed{len(list(scene.sandbox.home.glob('changed*')))}")
+    folder = scene.copy_folder()
     pattern = re.compile(rb"\b(?:%b)\b" % b"|".join(b"%d" % number for number in numbers))
     for path in sources(folder):
         path.write_bytes(pattern.sub(lambda old: b"%d" % numbers[int(old[0])], path.read_bytes()))

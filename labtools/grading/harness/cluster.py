@@ -129,7 +129,7 @@ class Cluster:
     def _run(self, number: int) -> Program:
         scene, ports = self._scene, self.ports_for(number)
         if number not in self._folders:  # A program finds its files again after a restart.
-            self._folders[number] = scene.copy_folder(f"copy{len(scene.programs)}")
+            self._folders[number] = scene.copy_folder()
         folder = self._folders[number]
         if self._config:
             text = "".join(f"{i} {HOST} {port}\n" for i, port in enumerate(ports))

@@ -16,6 +16,7 @@ from google.protobuf.descriptor import Descriptor, MethodDescriptor
 from google.protobuf.message import DecodeError, Message
 
 from labtools.grading.harness.calls import Call
+from labtools.grading.harness.patience import wait
 from labtools.grading.harness.program import Program
 from labtools.grading.harness.protos import CHANNEL_OPTIONS, SILENCE, path_of
 from labtools.grading.harness.scene import START_TIME, Scene
@@ -63,7 +64,7 @@ def await_server(program: Program, port: int, expected: str) -> set[int]:
     scene = cast(Scene, program.scene)
     if sys.platform == "win32":  # under Wine, polling the table of sockets stalls all programs
         with contextlib.suppress(Failed):
-            scene.until(accepts, expected, START_TIME, program)
+            wait(accepts, program, timeout=START_TIME, every=0.02, expected=expected)
             return {port}
     return scene.wait_for_port(program, port, expected)
 

@@ -4,7 +4,7 @@ import inspect
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from labtools.grading.harness import commands
 from labtools.grading.harness.history import History
@@ -37,6 +37,27 @@ class Signs:
     telling: str = ""
 
 
+class Variation:
+    """What a teacher's lab takes from one of ours.
+
+    Args:
+        lab: its number, such as "6".
+        checks: the points of each check that is kept, or its points and its requirement in the
+            teacher's task (default: all checks as they are).
+        settings: other values for that lab's settings.
+    """
+
+    def __init__(
+        self,
+        lab: int | str,
+        checks: Mapping[str, float | tuple[float, str]] | None = None,
+        **settings: object,
+    ) -> None:
+        if checks is not None and not isinstance(checks, Mapping):
+            raise ValueError(f'checks has points by name, as in {{"a_check": 5}}, not {checks!r}')
+        self.lab, self.checks, self.settings = str(lab), checks, settings
+
+
 @dataclass(frozen=True)
 class Lab:
     """A lab. Its checks are the functions with `@check` in the same module or package.
@@ -49,6 +70,9 @@ class Lab:
         signs: default: the lab's name, and the file names of its programs.
         build: a shell command, such as "make", that runs once in a submission's folder.
         ports: those that the task fixes. Where checks share a network, they then run in turn.
+        varies: the one of our labs whose gate and checks it has, beside its own.
+        settings: of one of our labs, a dataclass with what a variation may change. Its checks
+            read it through `scene.known`.
     """
 
     name: str
@@ -57,6 +81,8 @@ class Lab:
     signs: Signs | None = None
     build: str = ""
     ports: Sequence[int] = ()
+    varies: Variation | None = None
+    settings: Any = None
 
     def __post_init__(self) -> None:
         lines = self.programs.values() if isinstance(self.programs, Mapping) else ()
@@ -65,6 +91,8 @@ class Lab:
         for line in lines:
             if not _is_script(line) and re.search(r"""[|&;<>"'$*]|^\s*\w+=""", line):
                 raise ValueError(f"no shell reads `{line}`: put it into a script, and name that")
+        if self.varies is not None and not isinstance(self.varies, Variation):
+            raise ValueError(f"varies takes a Variation, as in Variation(6), not {self.varies!r}")
         if not isinstance(self.build, str):
             raise ValueError(f'build is one command line, such as "make", not {self.build!r}')
         is_list = isinstance(self.ports, list | tuple | range)

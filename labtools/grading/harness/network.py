@@ -2,7 +2,7 @@
 
     slow = scene.network.hold(lambda call: call.receiver == "server 2", replies=True)
     scene.network.isolate("server 0")
-    scene.until(lambda: slow.caught, "a call to server 2")
+    wait(lambda: slow.caught, timeout=5, expected="a call to server 2")
     slow.lift()
 
 So a schedule is a check's own steps: it draws from `scene.random`, and waits for a fact of the

@@ -16,6 +16,7 @@ CATCH_UP_TIME = 0.5  # s; some programs never pause
 LAST_LINES = 15  # that a report shows
 TRACEBACK = "Traceback (most recent call last)"
 RPC_ERROR = "RPC that terminated with:"  # this exception goes on for some lines
+_BREAKS = "Exception in thread", "NotImplementedError"
 TERMINAL_CODE = re.compile(r"\x1b\[[\d;?]*[A-Za-z]")  # such as a colour; its digits are no answer
 LIBRARY_LOG = re.compile(r"[IWE]\d{4} [\d:.]+ +\d+ \S+:\d+\]|WARNING: All log messages before absl")
 
@@ -39,6 +40,7 @@ class Output:
     ) -> None:
         self.text = self.errors = ""
         self.traceback: list[str] = []  # the lines of the last one
+        self.broke_at = 0.0  # by time.monotonic: when a thread has died, or a gap was reached
         self.cursor = 0  # expect() searches from here
         self.changed = threading.Condition()
         self._on_line, self._on_end = on_line, on_end
@@ -137,6 +139,8 @@ class Output:
 
     def _is_answer(self, line: str) -> bool:
         """Tell whether the next line of stderr is the program's own."""
+        if line.startswith(_BREAKS):
+            self.broke_at = time.monotonic()
         if TRACEBACK in line:
             self._in_traceback, self.traceback = True, [line]
             return False

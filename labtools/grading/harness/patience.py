@@ -8,7 +8,7 @@ import math
 import sys
 import time
 from collections.abc import Callable, Iterable
-from typing import Any, TypeVar
+from typing import Any, TypeVar, overload
 
 import psutil
 
@@ -33,17 +33,23 @@ def processor_time(programs: Iterable[Program]) -> float:
     return seconds
 
 
-def wait(
+@overload
+def wait(fact: Callable[[], T | None], *programs: Program, expected: str, **limits: Any) -> T: ...
+@overload
+def wait(fact: Callable[[], T | None], *programs: Program, **limits: Any) -> T | None: ...
+def wait(  # type: ignore[misc]  # The overloads pass the limits on by name.
     fact: Callable[[], T | None],
     *programs: Program,
     idle: float = IDLE_TIME,
     busy: float = 0.0,
     timeout: float | None = None,
     every: float = 0.0,
+    expected: str = "",
 ) -> T | None:
     """Return the first truthy value of `fact()`, or None if there will be none.
 
     Args:
+        expected: the fact in words. With it, giving up fails the check, with the programs' output.
         idle, busy: give up after so many seconds in which the programs do nothing, or do anything,
             and when one of them ends.
         timeout: instead, for a fact that waits for a timer: give up after so many seconds, and
@@ -57,9 +63,13 @@ def wait(
     while not (value := fact()):
         now = time.monotonic()
         if now > deadline or idle <= 0:
+            if expected:
+                raise failure(expected, "", *programs)
             return None
         deadline = min(deadline, now + _time_left(programs, needs_all=timeout is None))
-        if SEES_WORK and timeout is None and now > looked + WINDOW:
+        if programs and all(program.has_broken(begun) for program in programs):
+            idle = min(idle, 2 * WINDOW)  # The exception is the answer, unless it still computes.
+        if SEES_WORK and idle < math.inf and now > looked + WINDOW:
             before, used, looked = used, processor_time(programs), now
             if before is None or used - before < WORK:
                 idle -= WINDOW
@@ -74,10 +84,8 @@ def wait_for(
     idle: float = IDLE_TIME,
     **limits: Any,
 ) -> T:
-    """Return what `wait` returns with these limits; raise Failed where it gives up."""
-    if value := wait(fact, *programs, idle=idle, **limits):
-        return value
-    raise failure(expected, "", *programs)
+    """Do `wait` with `expected`. It is kept for checks that were written for version 1.2.0."""
+    return wait(fact, *programs, expected=expected or "the fact", idle=idle, **limits)
 
 
 def _time_left(programs: tuple[Program, ...], needs_all: bool) -> float:

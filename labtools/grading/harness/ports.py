@@ -35,6 +35,11 @@ WINDOWS_TABLES = {
 }
 
 
+def listening_ports(kind: socket.SocketKind = socket.SOCK_STREAM) -> set[int]:
+    """Return the TCP ports on which any program listens, or the UDP ports that are bound."""
+    return set(+counts(kind, TCP_LISTEN if kind == socket.SOCK_STREAM else UDP_BOUND))
+
+
 def count(port: int, kind: socket.SocketKind, state: int) -> int:
     """Return the number of sockets on a local port in this state."""
     return counts(kind, state)[port]

@@ -30,6 +30,8 @@ KEY_TIME = 0.3  # s before Ctrl-C, since a program that listens may not have rea
 GRACE_TIME = 1.0  # s that a wait goes on after the program that it depends on has died
 READS_STDIN = "0 0x0 ", "63 0x0 "  # read(0, ...) in /proc/PID/syscall, on x86-64 and on ARM
 LAST_WORDS_TIME = 1.0  # s to read what a program wrote before its end
+# Exceptions that a late or missing answer causes.
+_OF_LOAD = re.compile(r"(?i)time ?out|timed out|RpcError|RPC that|Rendezvous|Again|Connection")
 _T = TypeVar("_T")
 
 
@@ -116,6 +118,19 @@ class Program:
         """Whether it has ended with an error, and not because the test told it to."""
         return bool(self.process.poll()) and not (self.stopped or self.interrupted)
 
+    @property
+    def has_own_error(self) -> bool:
+        """Whether it has raised an exception that a busy machine does not explain."""
+        lines = self.out_stream.traceback
+        return bool(lines) and not self.stopped and not _OF_LOAD.search("\n".join(lines[-6:]))
+
+    def has_broken(self, since: float) -> bool:
+        """Tell whether such an exception has ended a thread, since about this `time.monotonic`.
+
+        One that the program has caught and printed does not count, since it may well go on.
+        """
+        return self.out_stream.broke_at > since - GRACE_TIME and self.has_own_error
+
     def processes(self) -> list[psutil.Process]:
         """Return its process and all descendants."""
         return family(self.pid) if self.running else []
@@ -182,11 +197,12 @@ class Program:
         self, pattern: str, expected: str = "", timeout: float = ANSWER_TIME
     ) -> re.Match[str]:
         """Return the next match in its output; raise Failed if it does not come."""
-        deadline = time.monotonic() + timeout
+        deadline = (begun := time.monotonic()) + timeout
         peers = [other for other in self.scene.programs if other.role != "client"]
         peers = [peer for peer in peers if peer.running] or peers
         while not (match := self.out_stream.expect(pattern, min(0.3, timeout))):
-            if self.role == "client" and any(peer.crashed for peer in peers):
+            is_orphaned = self.role == "client" and any(peer.crashed for peer in peers)
+            if is_orphaned or self.has_broken(begun):
                 deadline = min(deadline, time.monotonic() + GRACE_TIME)
             if not self.running or self.out_stream.closed or time.monotonic() > deadline:
                 self.out_stream.catch_up()

@@ -78,10 +78,10 @@ class Scene(contextlib.ExitStack):
         self.history = History()
         self.network = Network(f"{job.seed} {job.test}", self._tell_fault)
         self._job = job
-        self._command_lines = command_lines or {}
+        self.command_lines = command_lines or {}
         self._launchers = launchers or {}
         self._ports: dict[int, int] = {}
-        self._last_port = 0
+        self._last_port, self._copies = 0, itertools.count(1)
         self._shared: dict[Callable[[Scene], Any], Any] = {}
         # Only the gate's judge has written this, never a program under test.
         stored = base64.b64decode(job.findings.known)
@@ -154,6 +154,15 @@ class Scene(contextlib.ExitStack):
 
     # What the gate has found out
 
+    @property
+    def time_limit(self) -> float:
+        """The seconds after which a try is ended. The gate may change them for all checks."""
+        return self._job.findings.time_limit
+
+    @time_limit.setter
+    def time_limit(self, seconds: float) -> None:
+        self._job.findings.time_limit = seconds
+
     def known(self, kind: type[_T]) -> _T:
         """Return the one instance of a dataclass: as the gate has left it, or with its defaults."""
         if kind not in self._known:
@@ -189,9 +198,9 @@ class Scene(contextlib.ExitStack):
             if (program.ports() | udp) - set(self._ports.values()):
                 self._job.findings.fixed_port = True
 
-    def copy_folder(self, name: str) -> Path:
+    def copy_folder(self, name: str = "") -> Path:
         """Return another copy of the submission, for a program that needs files of its own."""
-        copy = self.sandbox.home / name
+        copy = self.sandbox.home / (name or f"copy-{next(self._copies)}")
         copy_work(self.folder, copy, with_modes=True)
         self.sandbox.give(copy)
         return copy
@@ -241,9 +250,9 @@ class Scene(contextlib.ExitStack):
         self, role: str, *, lane: str = "", folder: Path | None = None, **values: object
     ) -> Program:
         """Start a program by the lab's command line, with values for its words in capitals."""
-        if role not in self._command_lines:
-            raise ValueError(f"the lab has no program {role!r}: {', '.join(self._command_lines)}")
-        line, values = self._command_lines[role], {"HOST": HOST, **values}
+        if role not in self.command_lines:
+            raise ValueError(f"the lab has no program {role!r}: {', '.join(self.command_lines)}")
+        line, values = self.command_lines[role], {"HOST": HOST, **values}
 
         def filled(name: re.Match[str]) -> str:
             if name[0] not in values:
@@ -269,7 +278,7 @@ class Scene(contextlib.ExitStack):
     def _serve(
         self, role: str, lane: str, values: dict[str, Any], kind: socket.SocketKind
     ) -> Program:
-        is_fixed = self._job.ports and "PORT" not in self._command_lines.get(role, "")
+        is_fixed = self._job.ports and "PORT" not in self.command_lines.get(role, "")
         values = {"PORT": self._job.ports[0] if is_fixed else self.new_port(kind), **values}
         program = self.run(role, lane=lane, **values)
         program.port = int(values["PORT"])
@@ -308,12 +317,7 @@ class Scene(contextlib.ExitStack):
         *show: Program,
         every: float = 0.02,
     ) -> _T:
-        """Return the first truthy value of `fact()`; raise Failed if there is none in time.
-
-        Args:
-            show: programs whose output the report then has. Soon after they all have ended, the
-                wait ends too.
-        """
+        """Do `wait` with `expected`. It is kept for checks that were written for version 1.2.0."""
         return wait_for(fact, expected, *show, timeout=timeout, every=every)
 
     def wait_for_port(
@@ -332,7 +336,9 @@ class Scene(contextlib.ExitStack):
             # This look costs far more, and a UDP socket on another port may be a client's.
             return program.ports() if is_tcp and not next(looks) % 25 else set()
 
-        return self.until(listening, expected, START_TIME, program)
+        return wait(
+            listening, program, timeout=START_TIME, every=0.02, expected=expected or "a port"
+        )
 
     def concurrently(self, *clients: Callable[[], _T]) -> list[_T]:
         """Call each function in a thread of its own; return their results, or raise a failure."""

@@ -20,7 +20,6 @@ from labtools.grading.harness.trace import GRADER
 from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe
 from labtools.grading.results import BLOCKED
 
-_WALK_TIME = 120.0  # s after which no further play begins; the engine ends a try after twice that
 _SHRINK_TIME = 4.0  # s after which no further replay of the first failure begins
 _MOST_RESTARTS = 30
 _MOST_REPEATS = 4  # of a miss, while the machine is busy
@@ -63,7 +62,7 @@ class Walk:
         self._blockers: dict[Rule, Rule] = {}  # for a rule, the one for which its step was skipped
         self._restarts = 0
         self._is_cut = False  # by its limits, while the machine was busy
-        self._deadline = time.monotonic() + _WALK_TIME
+        self._deadline = time.monotonic() + scene.time_limit / 2  # No play begins after it.
 
     def require(self, *rules: Rule) -> None:
         """End a check by the verdicts of its rules: return only if all were tried, and held."""

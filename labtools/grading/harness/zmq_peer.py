@@ -15,7 +15,7 @@ from dataclasses import dataclass
 import zmq
 
 from labtools.grading.harness.history import Record
-from labtools.grading.harness.patience import failure, wait, wait_for
+from labtools.grading.harness.patience import failure, wait
 from labtools.grading.harness.program import ANSWER_TIME, HOST, Program, Stage
 from labtools.grading.harness.trace import GRADER, show_bytes
 from labtools.waiting import pass_time
@@ -151,9 +151,14 @@ class ZmqPeer:
         """
         verb = "connects" if self._binds else "binds"
         expected = f"{self._other.title} {verb} a {_PARTNERS[self._kind]} socket to {self.port}"
-        wait_for(self.is_connected, expected, self._other, timeout=timeout)
+        wait(self.is_connected, self._other, timeout=timeout, expected=expected)
         if self._kind == "PUB":
-            wait_for(self.subscriptions, f"{expected} and subscribes", self._other, timeout=timeout)
+            wait(
+                self.subscriptions,
+                self._other,
+                timeout=timeout,
+                expected=f"{expected} and subscribes",
+            )
         elif self._kind == "SUB":
             pass_time(_JOIN_TIME)
 
@@ -212,8 +217,11 @@ class ZmqPeer:
                 self._close(_LINGER)
                 self._open()
         expected = f"{self._other.title} has a REP socket at port {self.port}"
-        wait_for(
-            lambda: self._socket.poll(0, zmq.POLLOUT), expected, self._other, timeout=ANSWER_TIME
+        wait(
+            lambda: self._socket.poll(0, zmq.POLLOUT),
+            self._other,
+            timeout=ANSWER_TIME,
+            expected=expected,
         )
 
     def _outgoing(self, data: bytes | list[bytes]) -> ZmqMessage:

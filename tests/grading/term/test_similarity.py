@@ -196,7 +196,7 @@ def test_a_solution_that_the_teacher_adds_is_compared_too(teacher):
 def test_a_copy_of_the_solution_of_a_teacher_s_own_lab_links_to_its_page(teacher, monkeypatch):
     known.every()
     monkeypatch.setattr(known, "_loaded", dict(known._loaded))  # Other tests must not know it.
-    lab = shutil.copytree(PLAIN.with_name("example"), teacher.folder / "nim")
+    lab = shutil.copytree(PLAIN.with_name("examples") / "nim", teacher.folder / "nim")
     source = (lab / "solution/server.py").read_text("utf-8")
     put(teacher.folder / "subs", {"ann/server.py": renamed(source)})
     teacher.write("rubric.csv", "lab,test,points\nnim,games_start,10\n")

@@ -6,8 +6,8 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
-from labtools.author import HOST, Failed, Scene, Wrong, failure, require, wait
-from labtools.grading.checks.habits import CommandLines, attempt, note_broken, sources
+from labtools.author import HOST, Failed, Scene, Wrong, failure, require, sources, wait
+from labtools.grading.checks.habits import CommandLines, attempt, note_broken
 from labtools.grading.checks.lab01 import protocol, rules
 from labtools.grading.checks.lab01 import sender_model as sender
 from labtools.grading.checks.lab01.peers import CLIENT, SERVER, own_file, start_server

@@ -11,13 +11,13 @@ from labtools.grading.checks.habits import SERVER_FORMS, Role
 from labtools.grading.checks.lab01.protocol import Disk, Habits, new_name, show
 
 PORT = 12300
-SERVER = Role("server", SERVER_FORMS, (PORT,))
+SERVER = Role("server", SERVER_FORMS, (PORT,), words=["PORT"])
 CLIENT_FORMS = (
     *("{host}:{0} {path} {name}", "{host}:{0} {name} {path}", "{host} {0} {path} {name}"),
     *("{0} {path} {name}", "{path} {name} {host}:{0}", "{path} {host}:{0} {name}"),
     *("{host}:{0} {path}", "{path} {name}"),
 )
-CLIENT = Role("client", CLIENT_FORMS, (PORT,))
+CLIENT = Role("client", CLIENT_FORMS, (PORT,), words=["PORT"])
 _MOST_READ = 2_000_000  # bytes of a wrong file; far more than any check sends
 
 
@@ -37,7 +37,7 @@ def start_client(
     if own := own_file(scene, scene.known(Habits).own_file):
         own.parent.mkdir(parents=True, exist_ok=True)
         own.write_bytes(data)
-    return CLIENT.start(scene, port, host=host, lane=lane, path=path, name=name)
+    return CLIENT.start(scene, port, host=host, lane=lane, path=path, file=path, name=name)
 
 
 def start_server(scene: Scene) -> Program:

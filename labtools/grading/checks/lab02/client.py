@@ -14,7 +14,6 @@ from labtools.author import (
     require,
     show_bytes,
     wait,
-    wait_for,
 )
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import OTHER_HOST, check_command_lines
@@ -119,7 +118,7 @@ def _hang_up(scene: Scene) -> Program:
     client, sock = client_connects(scene)
     expected = "the client sends a number"
     with sock, contextlib.suppress(OSError):
-        wait_for(lambda: select.select([sock], [], [], 0)[0], expected, client)
+        wait(lambda: select.select([sock], [], [], 0)[0], client, expected=expected)
         require(data := sock.recv(4096), expected, client.tail())
         scene.trace.message(client.lane, f"{GRADER} as server", show_bytes(data))
     scene.note_step("close the connection without an answer")
@@ -135,7 +134,7 @@ def client_ends_without_a_server(scene: Scene) -> None:
     if not scene.known(Habits).pair_works:
         _hang_up(scene).stop()  # a client that does nothing ends too
     client = CLIENT.start(scene, scene.new_port())
-    wait_for(lambda: client.ends(0), "the client ends: there is no server", client, idle=6)
+    wait(lambda: client.ends(0), client, idle=6, expected="the client ends: there is no server")
 
 
 @check(points=5, requirement="R3", milestone=1, name="The client ends when the server goes away")
@@ -154,7 +153,7 @@ def client_ends_when_the_server_goes(scene: Scene) -> None:
         unanswered = numbers[sum(bool(reply) for _, reply in relay.exchanges()) :]
     else:
         client, numbers, unanswered = _hang_up(scene), primes.TWELVE, primes.TWELVE
-    wait_for(lambda: client.ends(0), "the client ends when the server goes", client, idle=4)
+    wait(lambda: client.ends(0), client, idle=4, expected="the client ends when the server goes")
     # Most such clients take an empty read for "no", and end only when a later send fails.
     invented = any(re.search(rf"\b{n} is not (a )?prime", client.out) for n in unanswered)
     last = results(client.out, numbers)[-1]

@@ -5,9 +5,9 @@ import contextlib
 from dataclasses import replace
 from pathlib import Path
 
-from labtools.author import Failed, Scene, require
+from labtools.author import Failed, Scene, require, sources
 from labtools.grading.checks import primes
-from labtools.grading.checks.habits import attempt, note_broken, sources
+from labtools.grading.checks.habits import attempt, note_broken
 from labtools.grading.checks.lab02.peers import (
     CLIENT,
     PACKINGS,

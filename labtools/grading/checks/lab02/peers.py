@@ -19,16 +19,16 @@ from labtools.author import (
     failure,
     pass_time,
     show_bytes,
+    sources,
     wait,
-    wait_for,
 )
 from labtools.grading.checks import primes
-from labtools.grading.checks.habits import CLIENT_FORMS, SERVER_FORMS, Role, sources
+from labtools.grading.checks.habits import CLIENT_FORMS, SERVER_FORMS, Role
 from labtools.grading.checks.lab02.invariants import Answer, Question
 
 PORT = 5555
-SERVER = Role("server", SERVER_FORMS, (PORT,))
-CLIENT = Role("client", CLIENT_FORMS, (PORT,))
+SERVER = Role("server", SERVER_FORMS, (PORT,), words=["PORT"])
+CLIENT = Role("client", CLIENT_FORMS, (PORT,), words=["PORT"])
 NUMBER_TIME = 40.0  # s for one answer; some programs divide by every smaller number
 # s that a program may sleep, such as a worker between two looks at the queue. Programs choose 3 or
 # 5 s, and a limit equal to theirs would leave the verdict to chance.
@@ -266,6 +266,6 @@ def client_connects(scene: Scene, host: str = HOST) -> tuple[Program, socket.soc
     with socket.create_server((host, port)) as listener:
         client = CLIENT.start(scene, port, host=host)
         expected = f"the client connects to {host}:{port}"
-        wait_for(lambda: select.select([listener], [], [], 0)[0], expected, client, idle=3)
+        wait(lambda: select.select([listener], [], [], 0)[0], client, idle=3, expected=expected)
         scene.trace.message(client.lane, f"{GRADER} as server", "connect")
         return client, scene.enter_context(listener.accept()[0])

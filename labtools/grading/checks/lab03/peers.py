@@ -5,13 +5,11 @@ fixed time of a ZmqPeer's own.
 """
 
 import re
-import socket
 import time
 from dataclasses import dataclass, field
 
-from labtools.author import Program, Scene, wait, wait_for
-from labtools.grading.checks.habits import TCP_LISTEN, Role, counts
-from labtools.grading.harness.zmq_peer import ZmqPeer
+from labtools.author import Program, Scene, ZmqPeer, listening_ports, wait
+from labtools.grading.checks.habits import Role
 
 FORMS = "{0} {1}", "{1} {0}", "{host}:{0} {host}:{1}", "{host} {0} {1}", ""
 SERVER_FORMS = (
@@ -19,10 +17,11 @@ SERVER_FORMS = (
     *("{2} {3} {0} {1}", "{0} {2} {1} {3}", "{host} {0} {1} {2} {3}"),
     *("{host}:{0} {host}:{1} {host}:{2} {host}:{3}", ""),
 )
-SERVER = Role("server", SERVER_FORMS, (5555, 5556, 5557, 5558))
-CLIENT = Role("client", FORMS, (5555, 5556))
-PRIME = Role("prime", FORMS, (5557, 5558))
-GCD = Role("gcd", FORMS, (5557, 5558))
+_OF_CLIENTS, _OF_WORKERS = ("CLIENT_IN", "CLIENT_OUT"), ("WORKER_IN", "WORKER_OUT")
+SERVER = Role("server", SERVER_FORMS, (5555, 5556, 5557, 5558), words=_OF_CLIENTS + _OF_WORKERS)
+CLIENT = Role("client", FORMS, (5555, 5556), words=_OF_CLIENTS)
+PRIME = Role("prime", FORMS, (5557, 5558), words=_OF_WORKERS)
+GCD = Role("gcd", FORMS, (5557, 5558), words=_OF_WORKERS)
 SOCKETS = "client_inputs", "client_outputs", "worker_inputs", "worker_outputs"
 # What makes a client look for answers. Some skip an empty line, or end at it.
 NUDGE, NUDGE_ANSWER = "isprime 2", "2 is prime"
@@ -72,7 +71,7 @@ class _Link:
         """Raise Failed unless the program subscribes to anything, if the grader publishes."""
         if self._awaits_subscription:
             expected = f"{self.program.title} subscribes to {self.name} with a SUB socket"
-            wait_for(self.peer.subscriptions, expected, self.program, idle=idle)
+            wait(self.peer.subscriptions, self.program, idle=idle, expected=expected)
             self._awaits_subscription = False
 
     def take(self, seconds: float = 0.01) -> list[str]:
@@ -82,11 +81,11 @@ class _Link:
     def expect(self, text: str) -> None:
         """Wait for a message with this text; an echo of the command may come before or with it."""
         expected = f"{self.program.title} sends `{text}` to {self.name}"
-        wait_for(
+        wait(
             lambda: any(text.strip() in message for message in self.take()),
-            expected,
             self.program,
             idle=POLL_TIME,
+            expected=expected,
         )
 
 
@@ -113,7 +112,7 @@ class Worker:
         """Return its answer to a command."""
         self.tell(command, 0)
         expected = f"{self.program.title} answers `{command}` on worker_outputs"
-        return wait_for(self.outputs.take, expected, self.program)[0]
+        return wait(self.outputs.take, self.program, expected=expected)[0]
 
     def tell(self, line: str, seconds: float) -> list[str]:
         """Send a line; return the answer that comes within this time, if any."""
@@ -131,8 +130,8 @@ class Server:
         self.scene = scene
         self.ports = [scene.new_port() for _ in range(4)]
         self.program = SERVER.listen(scene, *self.ports)
-        bound = counts(socket.SOCK_STREAM, TCP_LISTEN)
-        self.unbound = [name for name, p in zip(SOCKETS, self.ports, strict=True) if not bound[p]]
+        bound = listening_ports()
+        self.unbound = [name for name, p in zip(SOCKETS, self.ports, strict=True) if p not in bound]
         if not (habits := scene.known(Habits)).server_listens:
             habits.server_listens, habits.unbound = True, self.unbound
         self.client_inputs = self._connect(0, "REQ", "REP")
@@ -145,7 +144,7 @@ class Server:
         expected = f"the server binds {name}, a {its_kind} socket, to port {port}"
         # Some servers bind a PUB socket only when they have something to publish.
         if kind != "SUB" or name not in self.unbound or link.is_reversed:
-            wait_for(link.is_connected, expected, self.program, idle=1)
+            wait(link.is_connected, self.program, idle=1, expected=expected)
         return link
 
     def connect_workers(self) -> None:
@@ -162,7 +161,7 @@ class Server:
     def confirmation(self) -> str:
         """Return its reply to the last line, which may be any text."""
         expected = "the server replies to each line on client_inputs"
-        return wait_for(self.client_inputs.take, expected, self.program, idle=POLL_TIME)[0]
+        return wait(self.client_inputs.take, self.program, idle=POLL_TIME, expected=expected)[0]
 
 
 class Client:
@@ -187,8 +186,8 @@ class Client:
         self.scene.note_step(f"type in the {self.program.lane}: {line}")
         self.program.type(line)
         expected = f"the client sends `{line}` to client_inputs with a REQ socket"
-        wait_for(self.inputs.is_connected, expected, self.program)
-        wait_for(lambda: line in self._confirm(), expected, self.program, idle=POLL_TIME)
+        wait(self.inputs.is_connected, self.program, expected=expected)
+        wait(lambda: line in self._confirm(), self.program, idle=POLL_TIME, expected=expected)
 
     def show(self, answer: str) -> None:
         """Publish an answer, and wait until the client prints it."""
@@ -200,7 +199,7 @@ class Client:
             self._confirm()
             return bool(screen.find(re.escape(answer.strip())))
 
-        wait_for(is_printed, f"the client prints `{answer}`", self.program, idle=POLL_TIME)
+        wait(is_printed, self.program, idle=POLL_TIME, expected=f"the client prints `{answer}`")
 
 
 class Screen:

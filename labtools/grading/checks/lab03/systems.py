@@ -5,7 +5,7 @@ import math
 import re
 from collections.abc import Sequence
 
-from labtools.author import Program, Scene, TcpRelay, pass_time, wait_for
+from labtools.author import Program, Scene, TcpRelay, pass_time, wait
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import Role
 from labtools.grading.checks.lab03.peers import (
@@ -127,7 +127,7 @@ class Together:
         before = sum(relay.connections for relay in relays)
         program = role.start(self.scene, *(relay.port for relay in relays))
         expected = f"{program.title} connects to the server"
-        wait_for(lambda: sum(r.connections for r in relays) > before, expected, program)
+        wait(lambda: sum(r.connections for r in relays) > before, program, expected=expected)
         return program
 
     def ask(self, command: str, client: int = 0, everywhere: bool = False, nudge: str = "") -> str:
@@ -142,7 +142,7 @@ class Together:
         expected = f"the {screen.client.lane} prints an answer to `{command}`"
         programs = screen.client, self.server, *self.workers
         pattern = any_answer(command)
-        line = wait_for(lambda: screen.find(pattern), expected, *programs, idle=POLL_TIME)
+        line = wait(lambda: screen.find(pattern), *programs, idle=POLL_TIME, expected=expected)
         return line[0].strip("> \n")
 
     def tell(self, line: str) -> str:

@@ -4,7 +4,7 @@ import functools
 import re
 from collections.abc import Callable
 
-from labtools.author import Scene, check, wait, wait_for
+from labtools.author import Scene, check, wait
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import OTHER_HOST, check_command_lines
 from labtools.grading.checks.lab04.habits import check_connects, working_client
@@ -147,7 +147,7 @@ def client_exits(scene: Scene) -> None:
     client = working_client(scene)[0].program
     scene.note_step("type in the client: exit")
     client.type("exit")
-    wait_for(lambda: client.ends(0), "exit ends the client", client, idle=3)
+    wait(lambda: client.ends(0), client, idle=3, expected="exit ends the client")
 
 
 @check(points=5, requirement="R9", milestone=4, name="The client takes one command after the other")

@@ -4,7 +4,7 @@ import contextlib
 import select
 import socket
 
-from labtools.author import GRADER, HOST, Failed, Scene, require, wait_for
+from labtools.author import GRADER, HOST, Failed, Scene, require, wait
 from labtools.grading.checks.habits import note_broken
 from labtools.grading.checks.lab04.messages import (
     NAMES,
@@ -56,7 +56,7 @@ def check_connects(scene: Scene, host: str = HOST) -> None:
         for line in EXAMPLES.values():
             client.type(line)
         expected = f"the client connects to {host}:{port}"
-        wait_for(lambda: select.select([listener], [], [], 0)[0], expected, client)
+        wait(lambda: select.select([listener], [], [], 0)[0], client, expected=expected)
 
 
 def gate(scene: Scene) -> None:

@@ -9,9 +9,8 @@ from dataclasses import dataclass, field
 from google.protobuf.descriptor import Descriptor, FieldDescriptor, MethodDescriptor
 from google.protobuf.message import Message
 
-from labtools.author import Scene
+from labtools.author import Scene, fill, flat, unfold
 from labtools.grading.checks import primes
-from labtools.grading.checks.layouts import fill, flat, unfold
 
 NAMES = {"reverse": "rev", "split": "spl", "isprime": "prim"}  # what a method's name contains
 DELIMITER = re.compile(r"(?i)del|sep")

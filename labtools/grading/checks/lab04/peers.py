@@ -11,13 +11,12 @@ from collections.abc import Iterable
 import grpc
 from google.protobuf.message import Message
 
-from labtools.author import GRADER, HOST, Caller, Failed, Scene, failure, wait
+from labtools.author import GRADER, HOST, Caller, Failed, Scene, failure, status_of, wait
 from labtools.grading.checks.habits import CLIENT_FORMS, SERVER_FORMS, Role
 from labtools.grading.checks.lab04.messages import build, in_order, method_of, takes_lines
-from labtools.grading.checks.layouts import status_of
 
-SERVER = Role("server", SERVER_FORMS, (5555,))
-CLIENT = Role("client", CLIENT_FORMS, (5555,))
+SERVER = Role("server", SERVER_FORMS, (5555,), words=["PORT"])
+CLIENT = Role("client", CLIENT_FORMS, (5555,), words=["PORT"])
 _LONGEST_CALL = 120.0  # s; each wait for a reply has its own, shorter limit
 
 

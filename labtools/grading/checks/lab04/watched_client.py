@@ -10,7 +10,17 @@ from google.protobuf import message_factory
 from google.protobuf.descriptor import MethodDescriptor
 from google.protobuf.message import Message
 
-from labtools.author import GRADER, Call, Failed, GrpcRelay, Scene, failure, wait_for
+from labtools.author import (
+    GRADER,
+    Call,
+    Failed,
+    GrpcRelay,
+    Scene,
+    failure,
+    serve_rpcs,
+    show,
+    wait,
+)
 from labtools.grading.checks import primes
 from labtools.grading.checks.lab04.messages import (
     NAMES,
@@ -23,7 +33,6 @@ from labtools.grading.checks.lab04.messages import (
     values,
 )
 from labtools.grading.checks.lab04.peers import CLIENT, Server
-from labtools.grading.checks.layouts import serve, show
 
 
 def _answer(
@@ -57,7 +66,7 @@ def play_server(scene: Scene) -> int:
         with contextlib.suppress(Failed):  # the .proto lacks it
             handler = grpc.stream_stream_rpc_method_handler(functools.partial(handle, function))
             handlers[method_of(scene, function)] = handler
-    serve(scene, port, handlers)
+    serve_rpcs(scene, port, handlers)
     return port
 
 
@@ -93,7 +102,7 @@ class Client:
         self.scene.note_step(f"type in the client: {line}")
         self.program.type(line)
         expected = f"the client calls the server for `{line}`"
-        wait_for(self._is_answered, expected, *self.programs)
+        wait(self._is_answered, *self.programs, expected=expected)
 
     ask = command
 

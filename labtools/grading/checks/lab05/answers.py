@@ -7,8 +7,7 @@ from typing import Any
 
 from google.protobuf.message import Message
 
-from labtools.author import Call
-from labtools.grading.checks.layouts import flat, unfold
+from labtools.author import Call, flat, unfold
 
 ADDRESS = r"(?:(?:\d{1,3}\.){3}\d+|localhost)\D{1,14}(\d{4,5})"
 PEER = re.compile(rf"(?<![\d.])(\d+)[^\d.]{{1,30}}?{ADDRESS}")

@@ -8,10 +8,20 @@ import grpc
 from google.protobuf.descriptor import MethodDescriptor
 from google.protobuf.message import Message
 
-from labtools.author import GRADER, HOST, Call, Caller, Failed, GrpcRelay, Program, Scene
+from labtools.author import (
+    GRADER,
+    HOST,
+    Call,
+    Caller,
+    Failed,
+    GrpcRelay,
+    Program,
+    Scene,
+    fill,
+    status_of,
+)
 from labtools.grading.checks.lab05.answers import Result, has_key, peers_in
 from labtools.grading.checks.lab05.programs import Habits
-from labtools.grading.checks.layouts import fill, status_of
 
 ANSWER_TIME = 4.0  # s
 # What the name of a command's RPC contains.

@@ -158,7 +158,7 @@ class Cluster:
         expected, call = "the node registers its address", wait(node.registration, node.program)
         if not call or call.replies:  # A node whose call has failed may have ended for that.
             self._await(node.program, node.port)
-            call = self.scene.until(node.registration, expected, _JOIN_TIME, node.program)
+            call = wait(node.registration, node.program, timeout=_JOIN_TIME, expected=expected)
         has_raised = call.error == "UNKNOWN"  # No other try or command line would avoid that.
         require(call.replies, expected, f"{call.error}\n{self.registry.tail()}", has_raised)
         self.nodes.append(node)
@@ -202,7 +202,7 @@ class Cluster:
 
         what = "the other nodes hear of the new one only after its first call to a node"
         held = self.scene.network.hold(tells_of_it, what, replies=True)
-        self.scene.until(lambda: node.back.calls, "the node registers", 10, node.program)
+        wait(lambda: node.back.calls, node.program, timeout=10, expected="the node registers")
         is_first = wait(own_calls, timeout=_HOLD_TIME)
         # That call may be one that tells its receiver to poll, and so waits for the hold to end.
         wait(lambda: all(call.done for call in own_calls()), timeout=_HOLD_TIME / 2)

@@ -12,6 +12,7 @@ REGISTRY = Role(
     ["{host}:{0} {m}", "{0} {m}", "{host} {0} {m}", "{m} {host}:{0}", "{m} {0}"],
     [REGISTRY_PORT],
     {"port": ["{0}"], "host|ip|addr|listen|node": ["{host}:{0}"], r"-m\b|bit|size": ["{m}"]},
+    words=["PORT"],
 )
 NODE = Role(
     "node",
@@ -30,6 +31,7 @@ NODE = Role(
         "port": ["{port}"],
         "host|ip|addr|listen|node": ["{host}:{port}"],
     },
+    words=["REGISTRY"],
 )
 
 

@@ -3,7 +3,7 @@
 import random
 import re
 
-from labtools.author import Scene, check, require
+from labtools.author import Scene, check, require, wait
 from labtools.grading.checks.lab05.answers import is_refusal, replied
 from labtools.grading.checks.lab05.cluster import Cluster, M
 from labtools.grading.checks.lab05.programs import Habits
@@ -65,8 +65,8 @@ def full_ring_takes_no_node(scene: Scene) -> None:
     before, expected = ring.listed(), "register returns -1 and a reason: the ring is full"
     if ring.nodes:
         third = ring.start_node()
-        scene.until(lambda: third.back.calls, "the node registers", 10, third.program)
-        call = scene.until(third.registration, expected, 3, ring.registry)
+        wait(lambda: third.back.calls, third.program, timeout=10, expected="the node registers")
+        call = wait(third.registration, ring.registry, timeout=3, expected=expected)
     else:
         call = ring.register(scene.new_port())
     is_refused = is_refusal(call) or re.search(r"(?i)-1|false|full", replied(call))

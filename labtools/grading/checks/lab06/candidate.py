@@ -2,8 +2,7 @@
 
 from labtools.author import Scene, check, require
 from labtools.grading.checks.lab06 import rules
-from labtools.grading.checks.lab06.server import LONGEST, SHORTEST
-from labtools.grading.checks.lab06.timeouts import DIFFERENT, TICK, Stopwatch, in_ms
+from labtools.grading.checks.lab06.timeouts import Stopwatch, in_ms
 from labtools.grading.checks.lab06.walks import Leg, judge, walked
 from labtools.grading.checks.lab06.world import World
 
@@ -14,20 +13,21 @@ _CLOCK = 0.02  # s by which a timeout may seem too short: some clocks tick only 
     points=5,
     requirement="R7",
     milestone=2,
-    name="An election begins 150 to 300 ms after the last heartbeat",
+    name="An election begins one timeout after the last heartbeat",
 )
 def heartbeats_reset_the_timer(scene: Scene) -> None:
-    """Each heartbeat restarts the timer, whose timeout lies between 150 and 300 ms."""
+    """Each heartbeat restarts the timer, whose timeout lies in the range that the task gives."""
     leg = Leg(3, [World.stand, World.heartbeats_come])
     walked(scene, leg).require(rules.HEARTBEAT_RESETS, rules.STANDS)
     watch, spans = Stopwatch(scene), []
+    shortest, longest, _ = watch.driver.times
     watch.start()
     for _ in range(10):
         span = watch.measure()
-        spans.append(watch.least(span) if span > LONGEST else span)
+        spans.append(watch.least(span) if span > longest else span)
         require(
-            SHORTEST - _CLOCK < spans[-1] < LONGEST + TICK,
-            "an election 150 to 300 ms after the last heartbeat",
+            shortest - _CLOCK < spans[-1] < longest + watch.tick,
+            f"an election {shortest * 1000:g} to {longest * 1000:g} ms after the last heartbeat",
             f"elections after {in_ms(spans)}",
         )
         watch.lose(spans[-1])
@@ -41,7 +41,7 @@ def timeout_is_random(scene: Scene) -> None:
     for occasion, draw in {"failed election": watch.lose, "start": lambda _: watch.start()}.items():
         spans = watch.until_two_differ(draw)
         expected = f"a new random timeout after each {occasion}"
-        require(max(spans) - min(spans) > DIFFERENT, expected, f"timeouts of {in_ms(spans)}")
+        require(max(spans) - min(spans) > watch.different, expected, f"timeouts of {in_ms(spans)}")
 
 
 @check(
@@ -74,8 +74,8 @@ def reset_keeps_the_timeout(scene: Scene) -> None:
     watch = Stopwatch(scene)
     watch.start()
     spans = [watch.measure() for _ in range(5)]
-    if max(spans) - min(spans) > DIFFERENT / 2:  # Load, or a coarse timer, may be the cause.
+    if max(spans) - min(spans) > watch.different / 2:  # Load, or a coarse timer, may be the cause.
         spans += [watch.measure() for _ in range(15)]
-        alike = [span for span in spans if span < min(spans) + TICK + 0.01]
+        alike = [span for span in spans if span < min(spans) + watch.tick + 0.01]
         seen = f"timeouts of {in_ms(spans)}, though no election has failed"
         require(len(alike) >= 0.75 * len(spans), "the same timeout after each reset", seen)

@@ -4,9 +4,21 @@ from collections.abc import Sequence
 
 from google.protobuf.message import Message
 
-from labtools.author import HOST, Call, Failed, GrpcPeer, Program, Scene, require, wait
+from labtools.author import (
+    HOST,
+    Call,
+    Failed,
+    GrpcPeer,
+    Program,
+    Scene,
+    fill,
+    flat,
+    require,
+    show,
+    unfold,
+    wait,
+)
 from labtools.grading.checks.lab06.server import configure, described
-from labtools.grading.checks.layouts import fill, flat, show, unfold
 
 SEPARATORS = " ", ":"  # between the host and the port of `connect`; one of them is enough
 
@@ -54,11 +66,11 @@ class Client:
         method, before = described(self.scene, name), len(self.calls)
         text = self.program.answer(line, timeout=1.5)
         expected = f"{line} calls {name}({', '.join(map(str, values))}) at the connected server"
-        request = self.scene.until(
+        request = wait(
             lambda: [call for call in self.calls[before:] if call.method is method],
-            expected,
-            2,
             self.program,
+            timeout=2,
+            expected=expected,
         )[0].request
         found = [str(value).removesuffix(".0") for value in flat(unfold(request))]
         require(

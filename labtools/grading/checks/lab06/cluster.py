@@ -33,7 +33,9 @@ from labtools.grading.checks.lab06.server import (
     described,
     offered,
     patience,
+    times_of,
 )
+from labtools.grading.checks.lab06.settings import Settings
 
 _T = TypeVar("_T")
 _ELECTIONS = 5  # for a favoured candidate, whose votes a busy machine can make late
@@ -53,7 +55,7 @@ class Cluster:
         self.servers: dict[int, Server] = {}  # that run
         self._read: dict[tuple[int, int], list[Sent]] = {}
         self._filter: Fault | None = None
-        scene.note_step(f"write config.conf with the ports {self.ports}")
+        scene.note_step(f"write {scene.known(Settings).config} with the ports {self.ports}")
         scene.history.add(Formed(size, offered(scene)))
         self._all = author.Cluster(scene, "server", size, start=self._start, ports=self.ports)
         pairs = itertools.permutations(range(size), 2) if self.relayed else ()
@@ -218,7 +220,9 @@ class Cluster:
 
     def until(self, fact: Callable[[], _T | None], expected: str, timeout: float = 0.0) -> _T:
         programs = [server.program for server in self.servers.values()]
-        return self.scene.until(fact, expected, timeout or patience(self.scene), *programs)
+        return wait(
+            fact, *programs, timeout=timeout or patience(self.scene), every=0.02, expected=expected
+        )
 
     def _latest(self, among: list[int], above: int) -> tuple[int, int] | None:
         term, leader = max(((t, i) for t, i in self.reigns() if i in among), default=(-1, 0))
@@ -252,7 +256,7 @@ class Cluster:
             heard = Counter(it.receiver for it in beats if it.call.replies)
             return latest is not None and all(heard[i] >= 2 for i in self.others(latest[0]))
 
-        wait(is_heard, timeout=2, every=0.02)
+        wait(is_heard, timeout=max(2, 4 * times_of(self.scene).heartbeat), every=0.02)
         return self.leader()
 
     def check_safety(self) -> None:

@@ -12,6 +12,7 @@ from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any, Protocol
 
+from labtools.grading.checks.lab06.settings import Times
 from labtools.grading.checks.lab06.state import State
 from labtools.grading.checks.lab06.steps import (
     PROBE,
@@ -35,7 +36,6 @@ from labtools.grading.checks.lab06.steps import (
 from labtools.grading.checks.lab06.waits import FALLING_ASLEEP
 
 CALL_TIME = 3.0  # s for a reply
-SOON = 0.8  # s for what a server does without a timer; some do it only when their timer runs out
 _IN_FLIGHT = 0.1  # s for a call that the server has made already
 _WAKING = 1.5  # s to answer again after a sleep, since some open their port anew
 
@@ -90,7 +90,10 @@ class Driver:
         refuses: whether a call for a vote that no step answers is refused, or else lost.
     """
 
-    def __init__(self, link: Link, patience: float, refuses: bool = True) -> None:
+    def __init__(
+        self, link: Link, patience: float, refuses: bool = True, times: Times | None = None
+    ) -> None:
+        self.times = times or Times()
         self.link, self.patience, self._refuses = link, patience, refuses
         self.reset(())
 
@@ -226,14 +229,14 @@ class Driver:
 
         def handle(call: OpenCall) -> None:
             # Some stand again only when their calls have returned, so none is kept for ever.
-            is_kept = step.keeps_calls and self.link.now() < began + SOON
+            is_kept = step.keeps_calls and self.link.now() < began + self.times.soon
             if call.called.request.term <= term and not is_kept:
                 self._dismiss(call)
             else:
                 self.follow(call)
 
         def is_over() -> bool:
-            return self.term > term or bool(self.called(AppendEntries, began + SOON))
+            return self.term > term or bool(self.called(AppendEntries, began + self.times.soon))
 
         self.serve(is_over, self.patience, handle)
 
@@ -255,7 +258,7 @@ class Driver:
             return leads or self.term > term or not (left or votes.may_lead)
 
         term, is_whole = self.term, len(results) == len(self.peers)
-        self.serve(is_over, SOON if is_whole or votes.may_lead else _IN_FLIGHT, handle)
+        self.serve(is_over, self.times.soon if is_whole or votes.may_lead else _IN_FLIGHT, handle)
 
     def _outdate(self, step: Outdate) -> int | None:
         told: list[int | None] = []
@@ -271,7 +274,7 @@ class Driver:
                 told[0] = self.link.call(PROBE, CALL_TIME).term
             return bool(told) and (told[0] or 0) >= step.term
 
-        self.serve(has_adopted, SOON, handle)
+        self.serve(has_adopted, self.times.soon, handle)
         self.term = max(self.term, step.term)
         return told[0] if told else None
 
@@ -282,7 +285,9 @@ class Driver:
             peers = [it.peer for it in self.called(AppendEntries) if it.time > began]
             return min(map(peers.count, self.peers)) >= step.beats
 
-        self.serve(has_heard, SOON + 0.1 * step.beats, self._dismiss)
+        self.serve(
+            has_heard, self.times.soon + 2 * self.times.heartbeat * step.beats, self._dismiss
+        )
         spans = []
         for _ in range(step.beats // 2):
             before = self.link.now()
@@ -306,7 +311,7 @@ class Driver:
         while not after and not answered and self.link.now() < awake + _WAKING:
             self.serve(lambda: False, 0.03, self.follow)
             with contextlib.suppress(NoAnswer):
-                after = self.link.call(PROBE, SOON)
+                after = self.link.call(PROBE, _WAKING / 2)
         self.serve(lambda: not after or self.term >= (after.term or 0), _IN_FLIGHT, self.follow)
         return Slept(answered, after)
 
@@ -320,7 +325,7 @@ class Driver:
             text = self.link.printed()[self._read :]
             return [line for line in lines if not re.search(_pattern(line), text)]
 
-        self.serve(lambda: not missing(), SOON, self.follow)
+        self.serve(lambda: not missing(), self.times.soon, self.follow)
         return missing()
 
 

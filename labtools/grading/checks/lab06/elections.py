@@ -9,11 +9,10 @@ from labtools.grading.checks.lab06.habits import Habits
 from labtools.grading.checks.lab06.invariants import TWO_LEADERS, one_leader
 from labtools.grading.checks.lab06.server import (
     APPEND,
-    HEARTBEAT,
-    LONGEST,
     VOTE,
     described,
     patience,
+    times_of,
 )
 from labtools.grading.checks.lab06.walks import judge
 
@@ -60,8 +59,9 @@ def leader_stays(scene: Scene) -> None:
     """While all servers run, heartbeats prevent further elections."""
     cluster = running(scene)
     leader, term = cluster.settled_leader()
-    scene.note_step("watch for 2 s")
-    pass_time(2)
+    seconds = max(2, 2 * times_of(scene).longest)
+    scene.note_step(f"watch for {seconds:g} s")
+    pass_time(seconds)
     later = [f"server {i} for term {t}" for t, i in sorted(cluster.elections()) if t > term]
     expected = f"heartbeats keep server {leader} the leader of term {term}"
     require(not later, expected, f"elections: {', '.join(later)}")
@@ -86,19 +86,19 @@ def never_two_leaders_in_a_term(scene: Scene) -> None:
 
 def shake_elections(cluster: Cluster, rounds: int) -> None:
     """Let two candidates meet in a term, so often in each way; then wait for a leader."""
-    network = cluster.scene.network
+    network, times = cluster.scene.network, times_of(cluster.scene)
     moves = [cluster.contest, cluster.split] * rounds
     cluster.scene.random.shuffle(moves)
     for turn, move in enumerate(moves):
         leader, term = cluster.settled_leader()
         if not cluster.relayed:
-            cluster.servers[leader].suspend(1)
+            cluster.servers[leader].suspend(int(3 * times.longest) + 1)
             cluster.leader(above=term)
             continue
         if turn >= rounds:
             network.disturb(duplicate=0.5, delay=0.05)
         move(leader, term)
-        pass_time(4 * HEARTBEAT)  # a second leader shows in its heartbeats
+        pass_time(4 * times.heartbeat)  # a second leader shows in its heartbeats
         cluster.heal()
     cluster.settled_leader()
 
@@ -130,7 +130,8 @@ def new_leader_after_a_suspension(scene: Scene) -> None:
     """The others replace a sleeping leader, which joins their term when it wakes."""
     cluster = Cluster(scene)
     old, term = cluster.settled_leader()
-    period = max(2, int(patience(scene) / 2))
+    longest = times_of(scene).longest
+    period = max(2, int(patience(scene) / 2), int(3 * longest))
     wakes = time.perf_counter() + period
     cluster.servers[old].suspend(period)
     cluster.leader(cluster.others(old), above=term, timeout=period)
@@ -143,7 +144,7 @@ def new_leader_after_a_suspension(scene: Scene) -> None:
 
     def has_given_up() -> bool:
         begun = time.perf_counter()
-        pass_time(LONGEST)
+        pass_time(longest)
         senders = {beat.sender for beat in cluster.sent(APPEND, begun)}
         return cluster.servers[old].term() > term and len(senders) <= 1
 
@@ -165,16 +166,14 @@ def clusters_of_one_and_five_elect(scene: Scene) -> None:
     """
     judge(scene, rules.LEADS, rules.BARE_MAJORITY)
     is_read = not scene.known(Habits).fixed_port
-    require(
-        is_read, "the size of the cluster comes from config.conf", "it is built in", certain=True
-    )
-    alone = Cluster(scene, 1)
+    require(is_read, "a cluster of any size", "its size is built in", certain=True)
+    alone, longest = Cluster(scene, 1), times_of(scene).longest
 
     def leads() -> bool:  # It has no peer to send heartbeats to, but its term stands still.
-        if wait(lambda: alone.printed("leader"), timeout=LONGEST):
+        if wait(lambda: alone.printed("leader"), timeout=longest):
             return True
         before = alone.servers[0].term()
-        pass_time(3 * LONGEST)
+        pass_time(3 * longest)
         return 0 < before == alone.servers[0].term() and not alone.printed("candidate")
 
     alone.until(leads, "the only server of a cluster elects itself")

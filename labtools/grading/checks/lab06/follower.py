@@ -1,6 +1,6 @@
 """Lab 6, milestone 1: a follower that answers requests."""
 
-from labtools.author import HOST, Scene, check, require
+from labtools.author import HOST, Scene, check, require, wait
 from labtools.grading.checks.habits import CommandLines
 from labtools.grading.checks.lab06 import rules
 from labtools.grading.checks.lab06.habits import Habits
@@ -23,14 +23,19 @@ def one_vote_in_a_term(scene: Scene) -> None:
     judge(scene, rules.ONE_VOTE)
 
 
-@check(points=2, requirement="R1", milestone=1, name="A server takes its address from config.conf")
+@check(
+    points=2,
+    requirement="R1",
+    milestone=1,
+    name="A server takes its address from its configuration",
+)
 def address_comes_from_the_config(scene: Scene) -> None:
-    """The only argument is the id; the address stands in that id's line of config.conf."""
+    """A server is started as the task says, and listens on the address that is given for its id."""
     scene.known(Habits).fixed_port = 0
     scene.known(CommandLines).forms.clear()
     server = Server(scene, 2, choose_ports(scene, 3))
     ports = server.wait()
-    expected = f"server 2 listens on {server.port}, its port in config.conf"
+    expected = f"server 2 listens on {server.port}, the port for its id"
     require(server.port in ports, expected, f"it listens on {sorted(ports)}", certain=True)
 
 
@@ -51,7 +56,7 @@ def server_tells_where_it_starts(scene: Scene) -> None:
         line = rf"(?i)server (starts|is started) at:? {address}\b"
         server.program.expect(line, f"The server starts at {address}", 1)
     expected = "I am a follower. Term: 0"
-    first = scene.until(server.states, expected, 1, server.program)[0]
+    first = wait(server.states, server.program, timeout=1, expected=expected)[0]
     with scene.essential():
         require(first == ("follower", 0), expected, server.program.tail())
 

@@ -5,9 +5,10 @@ import contextlib
 from labtools.author import Failed, Scene, failure
 from labtools.grading.checks.lab06.client import start_client
 from labtools.grading.checks.lab06.driver import Driver
-from labtools.grading.checks.lab06.habits import ELECTION_TIME, SERVER, Habits
+from labtools.grading.checks.lab06.habits import SERVER, Habits
 from labtools.grading.checks.lab06.link import Peers
 from labtools.grading.checks.lab06.messages import numbers
+from labtools.grading.checks.lab06.server import times_of
 from labtools.grading.checks.lab06.state import State
 from labtools.grading.checks.lab06.steps import (
     ME,
@@ -19,11 +20,14 @@ from labtools.grading.checks.lab06.steps import (
 )
 from labtools.grading.checks.lab06.timeouts import Stopwatch
 
+_TIMER_WAITS = 40.0  # s of the time limit that are for waits for our timeouts
 _EMPTY_LOGS = (0, 0), (-1, -1), (0, -1), (-1, 0)  # the index and the term; some count from -1
 
 
 def gate(scene: Scene) -> None:
     """A server listens, or at least the client starts."""
+    scene.time_limit += _TIMER_WAITS * (times_of(scene).slowdown - 1)
+    scene.known(Habits).patience = times_of(scene).any_election
     if failed := SERVER.learn(scene, _observe):
         client = "client" in scene.scripts and start_client(scene, [scene.new_port()])
         if not client or client.ends(0.5):
@@ -35,21 +39,22 @@ def _observe(scene: Scene) -> None:
     """Start a server, and note how soon it stands for election."""
     watch, habits = _start(scene), scene.known(Habits)
     driver, program = watch.driver, watch.peers.server.program
+    first, latest = driver.times.first_election, driver.times.any_election
     with contextlib.suppress(Failed):  # What does not work leaves no habit to follow.
         if driver.take(PROBE).error and failure("", "", program).certain:
-            habits.patience = 1.5  # It is unfinished, so there is nothing to wait for.
+            habits.patience = first  # It is unfinished, so there is nothing to wait for.
             return
-        if driver.term or _stands(driver, 1.5):
-            habits.asks_for_votes, habits.patience = True, ELECTION_TIME / 2
+        if driver.term or _stands(driver, first):
+            habits.asks_for_votes, habits.patience = True, latest / 2
         elif not driver.take(RequestVote(1, 0)).error:
-            habits.asks_for_votes = bool(habits.fixed_port) and _stands(driver, ELECTION_TIME)
-        elif _stands(driver, ELECTION_TIME):
+            habits.asks_for_votes = bool(habits.fixed_port) and _stands(driver, latest)
+        elif _stands(driver, latest):
             habits.asks_for_votes = habits.starts_late = True
             scene.remark(
-                "A server answers only some time after its start. The tests wait for that."
+                "A server answers only some time after its start. The checks wait for that."
             )
         else:  # There is nothing to wait for.
-            habits.patience = 1.5
+            habits.patience = first
         if habits.asks_for_votes:
             _observe_elections(watch, habits)
         _observe_empty_log(driver, habits)
@@ -84,14 +89,16 @@ def _observe_elections(watch: Stopwatch, habits: Habits) -> None:
     if (end := tuple(numbers(watch.peers.calls[0].requests[0])[2:4])) in _EMPTY_LOGS:
         habits.empty_ballot = end[0], end[1]
     seen = driver.take(Votes(term := driver.term, refused=driver.peers, may_lead=True))
-    driver.patience = ELECTION_TIME
+    driver.patience = latest = driver.times.any_election
     if seen.calls(AppendEntries):
         habits.counts_refusals = True
         watch.start()
         seen = driver.take(Votes(driver.term, driver.peers, may_lead=True))
         habits.counts_only_refusals = not seen.calls(AppendEntries)
     elif driver.term == term:
-        habits.patience = min(max(habits.patience, 8 * watch.measure()), 3 * ELECTION_TIME)
+        habits.patience = min(
+            max(habits.patience, 8 * watch.measure() / driver.times.slowdown), 3 * latest
+        )
 
 
 def _observe_empty_log(driver: Driver, habits: Habits) -> None:

@@ -6,13 +6,15 @@ The layout of its messages is guessed in messages.py.
 from dataclasses import dataclass
 
 from labtools.grading.checks.habits import Role
+from labtools.grading.checks.lab06.settings import Times
 
-ELECTION_TIME = 8.0  # s; the mean is 0.3 s, but some servers first wait for all to be started
+ELECTION_TIME = Times().any_election
 SERVER = Role(
     "server",
     forms=("{id}", "{id} config.conf", "config.conf {id}"),
     ports=(),
     options={"conf": ["config.conf"], "id|node|server|num|index": ["{id}"]},
+    words=(),
 )
 
 

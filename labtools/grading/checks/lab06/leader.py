@@ -16,7 +16,7 @@ from labtools.grading.checks.lab06.walks import judge
     excused_by="minority_elects_no_leader",
 )
 def five_servers_need_three(scene: Scene) -> None:
-    """A majority is more than half of the lines of config.conf, in one election."""
+    """A majority is more than half of all servers, in one election."""
     judge(scene, rules.MAJORITY, rules.LEADS)
 
 
@@ -66,11 +66,11 @@ def minority_elects_no_leader(scene: Scene) -> None:
     points=5,
     requirement="R9",
     milestone=3,
-    name="A leader sends a heartbeat every 50 ms",
+    name="A leader sends heartbeats at the pace of the task",
     batch="walk",
 )
 def heartbeats_are_sent_every_50_ms(scene: Scene) -> None:
-    """A leader sends each peer its term and its id every 50 ms."""
+    """A leader sends each peer its term and its id, again and again."""
     judge(scene, rules.HEARTBEATS)
 
 

@@ -12,7 +12,7 @@ from typing import Any
 import grpc
 from google.protobuf.message import Message
 
-from labtools.author import HOST, Call, GrpcPeer, Scene, wait_for
+from labtools.author import HOST, Call, GrpcPeer, Scene, fill, status_of, wait
 from labtools.grading.checks.lab06.driver import CALL_TIME, Driver, NoAnswer, OpenCall
 from labtools.grading.checks.lab06.habits import Habits
 from labtools.grading.checks.lab06.messages import agrees, build, numbers, places, renumber
@@ -23,6 +23,7 @@ from labtools.grading.checks.lab06.server import (
     choose_ports,
     described,
     offered,
+    times_of,
 )
 from labtools.grading.checks.lab06.steps import (
     ME,
@@ -34,7 +35,6 @@ from labtools.grading.checks.lab06.steps import (
     RequestVote,
     Suspend,
 )
-from labtools.grading.checks.layouts import fill, status_of
 
 LARGEST = 5  # servers in a cluster of the walk
 _FIELDS = "key", "value"  # of a client's step, which its request carries
@@ -94,7 +94,9 @@ class Peers:
         scene.callback(self.stop)
 
     def driver(self, kind: type[Driver] = Driver) -> Any:
-        return kind(self, self.habits.patience, refuses=not self.habits.counts_refusals)
+        return kind(
+            self, self.habits.patience, not self.habits.counts_refusals, times_of(self.scene)
+        )
 
     def start(self, size: int) -> None:
         # New peers, since the last calls of a server that has ended may still be on their way.
@@ -108,7 +110,7 @@ class Peers:
         self.listens_on = self.server.wait()
         if self.habits.starts_late:
             expected, program = "RequestVote when its timer has run out", self.server.program
-            wait_for(lambda: self.calls, expected, program, timeout=self.habits.patience)
+            wait(lambda: self.calls, program, timeout=self.habits.patience, expected=expected)
 
     def stop(self) -> None:
         """Free the ports of the peers."""

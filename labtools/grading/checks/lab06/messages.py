@@ -8,8 +8,7 @@ from google.protobuf import message_factory
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from google.protobuf.message import Message
 
-from labtools.grading.checks.layouts import UNSIGNED
-
+_UNSIGNED = FieldDescriptor.CPPTYPE_UINT32, FieldDescriptor.CPPTYPE_UINT64
 Slot = tuple[Message, FieldDescriptor]  # a field, and the message that holds it
 
 
@@ -55,7 +54,8 @@ def renumber(message: Message, changes: Mapping[int, int]) -> None:
         if field.type == field.TYPE_STRING:
             setattr(holder, field.name, str(value))
         else:
-            setattr(holder, field.name, int(max(value, 0) if field.cpp_type in UNSIGNED else value))
+            is_unsigned = field.cpp_type in _UNSIGNED
+            setattr(holder, field.name, int(max(value, 0) if is_unsigned else value))
 
 
 def build(descriptor: Descriptor, *values: int) -> Message:

@@ -16,7 +16,8 @@ from labtools.author import Case, Wrong
 from labtools.grading.checks.lab06 import rules, waits
 from labtools.grading.checks.lab06.invariants import OLD_TERM, TWO_LEADERS
 from labtools.grading.checks.lab06.runs import STRAY
-from labtools.grading.checks.lab06.state import CANDIDATE, FOLLOWER, LEADER, State, Times
+from labtools.grading.checks.lab06.settings import Times
+from labtools.grading.checks.lab06.state import CANDIDATE, FOLLOWER, LEADER, State
 from labtools.grading.checks.lab06.steps import (
     ME,
     PROBE,

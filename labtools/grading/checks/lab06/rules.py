@@ -17,7 +17,7 @@ BARE_MAJORITY = Rule("A majority is enough, whether the other servers run or not
 MAJORITY = Rule("A leader has the votes of more than half of the servers.")
 MINORITY = Rule("A candidate that no peer answers does not lead, and stands again.")
 LATE_VOTES = Rule("Votes that arrive after their election has ended do not count.")
-HEARTBEATS = Rule("A leader sends its term and its id to every peer every 50 ms.")
+HEARTBEATS = Rule("A leader sends its term and its id to every peer, at a steady pace.")
 NAMES_LEADER = Rule("GetLeader returns the leader of the server's term.", vital=True)
 NAMES_VOTE = Rule("Without a leader, GetLeader returns the server's vote, or nothing.")
 SLEEPS = Rule("A suspended server is silent for the given time, and then goes on.", vital=True)

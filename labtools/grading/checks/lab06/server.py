@@ -11,29 +11,34 @@ import grpc
 from google.protobuf.descriptor import MethodDescriptor
 from google.protobuf.message import Message
 
-from labtools.author import GRADER, HOST, Caller, Failed, Scene, await_server, require
+from labtools.author import (
+    GRADER,
+    HOST,
+    Caller,
+    Failed,
+    Scene,
+    await_server,
+    fill,
+    flat,
+    require,
+    show,
+    status_of,
+    unfold,
+)
 from labtools.grading.checks.lab06.habits import SERVER, Habits
-from labtools.grading.checks.lab06.messages import build, numbers
-from labtools.grading.checks.layouts import fill, flat, show, status_of, unfold
+from labtools.grading.checks.lab06.messages import build, numbers, places
+from labtools.grading.checks.lab06.settings import RPCS, Settings, Times
 
-HEARTBEAT = 0.050  # s
-SHORTEST, LONGEST = 0.150, 0.300  # s, of an election timeout
 CALL_TIME = 3.0  # s
-RPCS = {  # by the task's name: what a submission's name for it contains
-    "RequestVote": "(?<!pre)vote",
-    "AppendEntries": "append|heartbeat",
-    "GetLeader": "leader",
-    "Suspend": "suspend|sleep",
-    "SetVal": "setval|^set",
-    "GetVal": "getval|^get$",
-}
 VOTE, APPEND = "RequestVote", "AppendEntries"
 STATE = re.compile(r"I am (?:a |the )?(follower|candidate|leader)\W{1,4}Term:? *(\d+)", re.I)
 
 
 def described(scene: Scene, name: str) -> MethodDescriptor:
     """Return the submission's method for one of RPCS."""
-    method: MethodDescriptor = scene.services.find(RPCS[name], f"the RPC {name}")
+    settings = scene.known(Settings)
+    expected = f"the RPC {settings.rpcs.get(name, name)}"
+    method: MethodDescriptor = scene.services.find(settings.pattern_for(name), expected)
     return method
 
 
@@ -53,6 +58,10 @@ def choose_ports(scene: Scene, count: int) -> list[int]:
     return [scene.new_port() for _ in range(count)]
 
 
+def times_of(scene: Scene) -> Times:
+    return scene.known(Settings).times
+
+
 def patience(scene: Scene) -> float:
     """Return the seconds to wait for an election; the gate has seen how soon they begin."""
     return scene.known(Habits).patience
@@ -60,11 +69,12 @@ def patience(scene: Scene) -> float:
 
 def configure(scene: Scene, folder: Path, ports: Sequence[int]) -> None:
     """Write config.conf; its last line has a line end only if the submission's file has one."""
-    own = [path for path in folder.rglob("*") if path.name.lower() == "config.conf"]
+    config = scene.known(Settings).config
+    own = [path for path in folder.rglob("*") if path.name.lower() == config.lower()]
     text = "\n".join(f"{i} {HOST} {port}" for i, port in enumerate(ports))
     newline = "\n" if own and own[0].read_bytes().endswith(b"\n") else ""
     beside = [(folder / script).parent for script in scene.scripts.values()]
-    for path in {*own, *(at / name for at in beside for name in ("config.conf", "Config.conf"))}:
+    for path in {*own, *(at / name for at in beside for name in (config, config.capitalize()))}:
         path.unlink(missing_ok=True)
         path.write_text(text + newline)
 
@@ -75,12 +85,15 @@ class Server:
     def __init__(self, scene: Scene, number: int, ports: Sequence[int]) -> None:
         with scene.essential():
             why = scene.known(Habits).no_server
-            require(not why, "a server that listens on its port of config.conf", why, certain=True)
+            require(not why, "a server that listens on its port", why, certain=True)
         self.scene, self.id, self.ports = scene, number, ports
         self.port, self.lane = ports[number], f"server {number}"
-        folder = scene.copy_folder(f"copy{len(scene.programs)}")
+        folder = scene.copy_folder()
         configure(scene, folder, ports)
-        self.program = SERVER.start(scene, id=number, lane=self.lane, folder=folder)
+        peers = ",".join(f"{HOST}:{port}" for port in ports)  # for a variation's command line
+        self.program = SERVER.start(
+            scene, lane=self.lane, folder=folder, id=number, port=self.port, peers=peers
+        )
         self.program.title = self.lane
         self.caller = Caller(f"{HOST}:{self.port}", scene, self.lane)
         scene.callback(self.caller.close)
@@ -155,7 +168,14 @@ class Server:
 
     def named(self, reply: Message | None) -> int | None:
         """Return the server whose id and address are in a reply of GetLeader."""
-        return None if reply is None else self.named_in(" ".join(map(str, flat(unfold(reply)))))
+        if reply is None:
+            return None
+        if self.scene.known(Settings).leader_address:
+            return self.named_in(" ".join(map(str, flat(unfold(reply)))))
+        for holder, field in places(reply)[:1]:
+            if not field.has_presence or holder.HasField(field.name):
+                return next((it for it in numbers(reply)[:1] if it >= 0), None)
+        return None
 
     def named_in(self, text: str) -> int | None:
         """Return the server whose id and address are in a text."""

@@ -1,7 +1,6 @@
 """Lab 6: all that its model knows of a server."""
 
 from dataclasses import dataclass
-from typing import NamedTuple
 
 from labtools.author import Case, Rule
 from labtools.grading.checks.lab06 import rules
@@ -11,15 +10,6 @@ from labtools.grading.checks.lab06.steps import (
 )
 
 FOLLOWER, CANDIDATE, LEADER = "follower", "candidate", "leader"
-
-
-class Times(NamedTuple):
-    """The task's election timeouts, and the accepted time between two heartbeats."""
-
-    shortest: float = 0.150
-    longest: float = 0.300
-    fastest_beat: float = 0.040
-    slowest_beat: float = 0.070
 
 
 @dataclass(frozen=True)

@@ -7,9 +7,7 @@ from labtools.grading.checks.lab06.link import Peers
 from labtools.grading.checks.lab06.state import State
 from labtools.grading.checks.lab06.steps import AppendEntries, Pause, RequestVote, Timeout, Votes
 
-TICK = 0.05  # s; some servers look at their timer only so often
-DIFFERENT = 0.035  # s by which two timeouts differ beyond doubt
-_DRAWS = 9  # a right server draws as many within DIFFERENT in 1 run of 15,000
+_DRAWS = 9  # a right server draws as many that are not different in 1 run of 15,000
 
 
 def in_ms(spans: list[float]) -> str:
@@ -22,6 +20,9 @@ class Stopwatch:
     def __init__(self, scene: Scene, peers: Peers | None = None) -> None:
         self.scene, self.peers = scene, peers or scene.once(Peers)
         self.driver = self.peers.driver()
+        slowdown = self.driver.times.slowdown
+        self.tick = 0.05 * slowdown  # s; some servers look at their timer only so often
+        self.different = 0.035 * slowdown  # s by which two timeouts differ beyond doubt
 
     def start(self) -> None:
         """Start a new server, and wait until its timer runs."""
@@ -54,12 +55,12 @@ class Stopwatch:
         every, term = self.driver.peers, self.driver.term
         counts_refusals = self.peers.habits.counts_refusals
         self.driver.take(Votes(term, lost=every) if counts_refusals else Votes(term, refused=every))
-        self.driver.take(Pause(span + TICK))
+        self.driver.take(Pause(span + self.tick))
 
     def until_two_differ(self, draw: Callable[[float], None]) -> list[float]:
         """Return the timeouts that it has before and after each draw."""
         spans = [self.least()]
-        while len(spans) < _DRAWS and max(spans) - min(spans) <= DIFFERENT:
+        while len(spans) < _DRAWS and max(spans) - min(spans) <= self.different:
             draw(spans[-1])
             spans.append(self.least())
         return spans

@@ -10,7 +10,8 @@ from dataclasses import replace
 from labtools.author import Case, Wrong
 from labtools.grading.checks.lab06 import rules
 from labtools.grading.checks.lab06.runs import STRAY
-from labtools.grading.checks.lab06.state import CANDIDATE, FOLLOWER, LEADER, State, Times
+from labtools.grading.checks.lab06.settings import Times
+from labtools.grading.checks.lab06.state import CANDIDATE, FOLLOWER, LEADER, State
 from labtools.grading.checks.lab06.steps import (
     ME,
     Answered,
@@ -103,15 +104,15 @@ def after_listen(times: Times, before: State, state: State, listen: Listen, seen
     for peer in state.peers if before.role == LEADER else ():
         calls = [it for it in seen.calls(AppendEntries) if it.peer == peer]
         beats = [it.time for it in calls if it.time > seen.began]
-        expected = f"a leader sends heartbeats to server {peer}, one every 50 ms"
+        expected = f"a heartbeat to server {peer} every {times.heartbeat * 1000:g} ms"
         if len(beats) < listen.beats:
             seen_text = f"{len(beats)} in {seen.ended - seen.began:.1f} s"
             raise _miss(case, expected, seen_text)
         if listen.beats >= _ENOUGH_BEATS:
             # Many sleep between two rounds of calls, which a busy machine makes slow.
-            slowest = times.slowest_beat + min(4 * seen.reply, 0.025)
+            slowest = 1.4 * times.heartbeat + min(4 * seen.reply, 0.025)
             short, gap, _ = statistics.quantiles(b - a for a, b in itertools.pairwise(beats))
-            if gap < times.fastest_beat or short > slowest:
+            if gap < 0.8 * times.heartbeat or short > slowest:
                 raise _miss(case, expected, f"one every {gap * 1000:.0f} ms")
     return state
 

@@ -10,9 +10,20 @@ from labtools.grading.checks.lab06 import rules
 from labtools.grading.checks.lab06.driver import Driver
 from labtools.grading.checks.lab06.link import Peers
 from labtools.grading.checks.lab06.model import Elections
+from labtools.grading.checks.lab06.settings import Times
 from labtools.grading.checks.lab06.state import State
 from labtools.grading.checks.lab06.wording import ElectionWording
 from labtools.grading.checks.lab06.world import Play, World
+
+# A variation's task may lack these rules, so no step tries one unless its check is in the rubric.
+_OPTIONAL = {
+    rules.TELLS_TERM: "replies_have_term_and_result",
+    rules.ADOPTS_FROM_REPLY: "higher_term_in_a_reply_is_adopted",
+    rules.VOTE_RESETS: "votes_reset_the_timer",
+    rules.NAMES_LEADER: "all_know_the_leader",
+    rules.NAMES_VOTE: "getleader_during_an_election",
+    rules.PRINTS: "server_prints_the_required_lines",
+}
 
 
 class Leg(NamedTuple):
@@ -43,19 +54,22 @@ def take(walk: Walk, driver: Driver, some: Iterable[Leg], largest: int = 5) -> W
     """Walk these legs against the model of lab 6."""
     for number, leg in enumerate(some):
         dice = random.Random(f"{walk.seed} elections {number}")
-        new_world = functools.partial(_new_world, min(leg.size, largest), dice)
-        walk.leg(Elections(), driver, new_world, leg.plays, leg.without, ElectionWording())
+        new_world = functools.partial(_new_world, min(leg.size, largest), dice, driver.times)
+        model = Elections(driver.times)
+        walk.leg(model, driver, new_world, leg.plays, leg.without, ElectionWording())
     return walk
 
 
-def _new_world(size: int, dice: random.Random, ignored: Any) -> World:
-    return World(State(size, ignored), dice)
+def _new_world(size: int, dice: random.Random, times: Times, ignored: Any) -> World:
+    return World(State(size, ignored), dice, times)
 
 
 def walked(scene: Scene, *some: Leg) -> Walk:
     """Return a new walk of these legs with the submission's server."""
     peers = scene.once(Peers)
-    walk = take(Walk(scene), peers.driver(), some, peers.largest)
+    unasked = [rule for rule, check in _OPTIONAL.items() if check not in scene.rubric]
+    asked = [leg._replace(without=[*leg.without, *unasked]) for leg in some]
+    walk = take(Walk(scene), peers.driver(), asked, peers.largest)
     peers.stop()
     return walk
 

@@ -8,7 +8,8 @@ import random
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from labtools.grading.checks.lab06.state import CANDIDATE, FOLLOWER, LEADER, State, Times
+from labtools.grading.checks.lab06.settings import Times
+from labtools.grading.checks.lab06.state import CANDIDATE, FOLLOWER, LEADER, State
 from labtools.grading.checks.lab06.steps import (
     AppendEntries,
     GetLeader,
@@ -22,10 +23,10 @@ from labtools.grading.checks.lab06.steps import (
     Timeout,
     Votes,
 )
+from labtools.grading.checks.lab06.waits import FALLING_ASLEEP
 
 Steps = Iterator[Any]
 Play = Callable[[Any], Steps]
-_OFTEN = 0.04  # s between two requests that must keep a timer from running out
 
 
 class World:
@@ -33,6 +34,8 @@ class World:
 
     def __init__(self, state: State, dice: random.Random, times: Times | None = None) -> None:
         self.state, self.dice, self.times = state, dice, times or Times()
+        self._often = self.times.longest / 7.5  # s between requests that keep a timer running
+        self._sleep = int(self.times.longest + FALLING_ASLEEP) + 1  # s, longer than any timeout
         self.leaders: dict[int, int] = {}  # by term; the server is none of them
         self.won: set[int] = set()  # terms in which a majority has voted for the server
 
@@ -127,9 +130,9 @@ class World:
 
     def keep_resetting(self, request: Callable[[], Request | None]) -> Steps:
         yield from self.follow()
-        for _ in range(int(2 * self.times.longest / _OFTEN)):
+        for _ in range(int(2 * self.times.longest / self._often)):
             yield from filter(None, [request()])
-            yield Pause(_OFTEN)
+            yield Pause(self._often)
 
     def heartbeats_come(self) -> Steps:
         yield from self.keep_resetting(lambda: self.heartbeat(self.state.term))
@@ -142,10 +145,10 @@ class World:
         yield from self.stand()  # This measures its timeout.
         for kind in (AppendEntries, RequestVote):
             yield from self.follow()
-            for _ in range(int(4 * max(self.times.longest, self.state.timeout) / _OFTEN)):
+            for _ in range(int(4 * max(self.times.longest, self.state.timeout) / self._often)):
                 if self.state.role == FOLLOWER:
                     yield from self.stale(kind)
-                    yield Pause(_OFTEN)
+                    yield Pause(self._often)
 
     # Plays of a candidate
 
@@ -258,14 +261,14 @@ class World:
 
     def follower_sleeps(self) -> Steps:
         yield from self.follow()
-        yield Suspend(1)
+        yield Suspend(self._sleep)
         yield Timeout()
 
     def sleeps(self) -> Steps:
         """Suspend it in each role."""
-        for begin, seconds in ((self.follow, 1), (self.stand, 1), (self.elect, 3)):
+        for begin, longer in ((self.follow, 0), (self.stand, 0), (self.elect, 2)):
             yield from begin()
-            yield Suspend(seconds)
+            yield Suspend(self._sleep + longer)
             if self.state.role == LEADER:
                 yield GetLeader()
                 yield from self.follow()

@@ -5,4 +5,5 @@ from dataclasses import replace
 from labtools.grading.checks import lab06
 
 assert lab06.lab.signs
-lab = replace(lab06.lab, name="6b", signs=replace(lab06.lab.signs, extends="6", telling="set_?val"))
+_SIGNS = replace(lab06.lab.signs, extends="6", telling="set_?val")
+lab = replace(lab06.lab, name="6b", signs=_SIGNS, settings=None)

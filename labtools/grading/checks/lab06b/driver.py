@@ -5,7 +5,7 @@ import math
 from collections.abc import Callable
 from typing import Any
 
-from labtools.grading.checks.lab06.driver import SOON, Driver, NoAnswer, OpenCall
+from labtools.grading.checks.lab06.driver import Driver, NoAnswer, OpenCall
 from labtools.grading.checks.lab06.steps import AppendEntries
 from labtools.grading.checks.lab06b.steps import (
     Deliver,
@@ -116,7 +116,7 @@ class LogDriver(Driver):
 
         def has_given_up() -> bool:
             called = {peer for peer, _ in self._sent(began)}
-            is_silent = self.link.now() > began + SOON and not called >= {*step.peers}
+            is_silent = self.link.now() > began + self.times.soon and not called >= {*step.peers}
             return is_silent or self.term > term
 
         def has_returned() -> bool:
@@ -127,4 +127,4 @@ class LogDriver(Driver):
         if is_known() and not has_returned():  # SetVal may wait for a store that lags.
             with contextlib.suppress(NoAnswer):
                 self._get(GetVal(step.write.key, step.write.value, step.peers))
-            self.serve(has_returned, SOON + _ROUND * 4, handle)
+            self.serve(has_returned, self.times.soon + _ROUND * 4, handle)

@@ -6,7 +6,8 @@ from collections.abc import Callable
 
 from labtools.author import Scene, check, pass_time, wait
 from labtools.grading.checks.lab06.messages import agrees
-from labtools.grading.checks.lab06.server import APPEND, HEARTBEAT, VOTE, Server, described
+from labtools.grading.checks.lab06.server import APPEND, VOTE, Server, described
+from labtools.grading.checks.lab06.settings import HEARTBEAT
 from labtools.grading.checks.lab06b.rules import DIVERGENCE
 from labtools.grading.checks.lab06b.store import CAUSES, Pair, StoreCluster, pair
 

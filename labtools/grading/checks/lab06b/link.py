@@ -6,7 +6,7 @@ from typing import Any
 
 from google.protobuf.message import Message
 
-from labtools.author import Failed, Scene, Unobservable
+from labtools.author import Failed, Scene, Unobservable, fill, unfold
 from labtools.grading.checks.lab06.driver import CALL_TIME, NoAnswer
 from labtools.grading.checks.lab06.link import Peers, Wire
 from labtools.grading.checks.lab06.messages import agrees, build, numbers, places
@@ -17,7 +17,6 @@ from labtools.grading.checks.lab06b.driver import APPLY_TIME
 from labtools.grading.checks.lab06b.steps import GetVal, Returned, SetVal
 from labtools.grading.checks.lab06b.store import value_in
 from labtools.grading.checks.lab06b.wire import Hints, LogWire, Template, items, numbers_in
-from labtools.grading.checks.layouts import fill, unfold
 
 _WRITE_TIME = 60.0  # s; the task lets a write wait without a limit
 _ELECTIONS = 4  # for one leader, since a busy machine can make the votes late

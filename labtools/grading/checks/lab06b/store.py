@@ -6,13 +6,12 @@ from collections.abc import Iterable, Iterator
 
 from google.protobuf.message import Message
 
-from labtools.author import Call, Failed, Scene, Unsafe, require, wait
+from labtools.author import Call, Failed, Scene, Unsafe, flat, require, show, unfold, wait
 from labtools.grading.checks.lab06.cluster import running
 from labtools.grading.checks.lab06.messages import agrees
 from labtools.grading.checks.lab06.runs import Sent
 from labtools.grading.checks.lab06.server import APPEND, VOTE, Server, described
 from labtools.grading.checks.lab06b.rules import LOSS
-from labtools.grading.checks.layouts import flat, show, unfold
 
 APPLY_TIME = 3.0  # s
 BY_INDEX = (

@@ -1,0 +1,52 @@
+"""Turn a teacher's variation of one of our labs into a whole lab, with checks of its own."""
+
+import dataclasses
+import difflib
+from collections.abc import Collection, Mapping
+
+from labtools.grading.files import Unusable
+from labtools.grading.harness.lab import Check, Lab, Variation
+from labtools.grading.harness.scene import Scene
+
+
+def varied_lab(own: Lab, variation: Variation, base: Lab) -> Lab:
+    """Return the teacher's lab with a gate that hands the settings on, and then runs both gates."""
+    if not own.programs.keys() & base.programs.keys():
+        raise Unusable(f"programs has no role of lab {base.name}: {', '.join(base.programs)}")
+    names = vars(base.settings) if base.settings else {}
+    for name in variation.settings:
+        _require_among(name, names, f"lab {base.name} has no setting")
+    settings = base.settings and dataclasses.replace(base.settings, **variation.settings)
+
+    def gate(scene: Scene) -> None:
+        if settings:
+            vars(scene.known(type(settings))).update(vars(settings))
+        for each in filter(None, (base.gate, own.gate)):
+            each(scene)
+
+    return dataclasses.replace(own, gate=gate)
+
+
+def varied_checks(variation: Variation, base: Mapping[str, Check]) -> dict[str, Check]:
+    """Return the chosen checks in our order, in which those of a batch build on each other."""
+    if (chosen := variation.checks) is None:
+        return dict(base)
+    for name in chosen:
+        _require_among(name, base, f"lab {variation.lab} has no check")
+    return {name: _varied(it, chosen[name], chosen) for name, it in base.items() if name in chosen}
+
+
+def _varied(check: Check, row: object, chosen: Collection[str]) -> Check:
+    match row if isinstance(row, tuple | list) else (row, check.requirement):
+        case (int() | float() as points, str() as requirement) if points >= 0:
+            causes = tuple(name for name in check.excused_by if name in chosen)
+            return dataclasses.replace(
+                check, points=points, requirement=requirement, excused_by=causes
+            )
+    raise Unusable(f'{check.test} takes its points, such as 5 or (5, "R2"), not {row!r}')
+
+
+def _require_among(name: str, known: Collection[str], complaint: str) -> None:
+    if name not in known:
+        alike = difflib.get_close_matches(name, known) or known
+        raise Unusable(f"{complaint} {name}" + (f"; it has {', '.join(alike)}" if alike else ""))

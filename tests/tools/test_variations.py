@@ -1,0 +1,73 @@
+"""A teacher's lab that varies one of ours: what it takes, and how a mistake in it is named."""
+
+import pytest
+
+from labtools.catalog import PLAIN
+from labtools.grading import known
+from labtools.grading.files import Unusable
+from tests.tools.commands import labs, score
+
+
+@pytest.fixture
+def vary(tmp_path, monkeypatch):
+    known.every()
+    monkeypatch.setattr(known, "_loaded", dict(known._loaded))
+
+    def write(variation, programs='{"server": "node.py ID"}', more=""):
+        (tmp_path / "lab").mkdir()
+        source = f'lab = Lab("varied", programs={programs}, varies={variation})\n{more}'
+        (tmp_path / "lab/checks.py").write_text(f"from labtools.author import *\n{source}")
+        return tmp_path / "lab"
+
+    return write
+
+
+def test_it_has_the_chosen_checks_with_their_points_and_only_their_excuses(vary):
+    own = '@check(points=1, excused_by="leader_stays")\ndef mine(scene): ...'
+    chosen = {"leader_stays": (30, "R7"), "one_vote_in_a_term": 69}
+    lab = known.load(vary(f"Variation(6, {chosen})", more=own))
+    rows = [(row.test, row.points, row.requirement, row.cap) for row in lab.rubric()]
+    assert rows == [
+        ("one_vote_in_a_term", 69, "R4", 70),
+        ("leader_stays", 30, "R7", None),
+        ("mine", 1, "", None),
+    ]
+    assert lab.checks["leader_stays"].excused_by == ("one_vote_in_a_term",)
+    assert known.get(6).checks["leader_stays"].points == 4
+
+
+def test_without_a_choice_it_has_all_our_checks(vary):
+    assert known.load(vary('Variation("6b")')).checks == known.get(7).checks
+
+
+@pytest.mark.parametrize(
+    "variation, complaint",
+    [
+        ("6", r"varies takes a Variation"),
+        ("Variation(9)", "a lab from 1 to 6, or 6b, not '9'"),
+        ("Variation(6, ['leader_stays'])", "checks has points by name"),
+        ("Variation(6, {'leader_stay': 1})", "no check leader_stay; it has leader_stays"),
+        ("Variation(6, {'leader_stays': '1'})", "takes its points"),
+        ("Variation(6, {'leader_stays': -1})", "takes its points"),
+        ("Variation(6, heartbeats=1)", "no setting heartbeats; it has heartbeat"),
+        ("Variation(6, election_timeout=2)", r"election_timeout is \(least, most\) in seconds"),
+        ("Variation(6, election_timeout=(150, 300))", "in seconds"),
+        ("Variation(6, heartbeat=1)", r"2 \* heartbeat <= least"),
+        ("Variation(6, rpcs={'Sleep': 'Pause'})", "our RPCs are RequestVote"),
+        ("Variation(1, heartbeat=1)", "lab 1 has no setting heartbeat"),
+        ("Variation(5)", "no role of lab 5: registry, node, client"),
+    ],
+)
+def test_a_mistake_is_named(vary, variation, complaint):
+    with pytest.raises(Unusable, match=complaint):
+        known.load(vary(variation))
+
+
+@pytest.mark.slow
+def test_our_checks_start_the_teacher_s_file_with_the_teacher_s_command_line(vary, tmp_path):
+    lab = vary("Variation(1, {'file_is_saved': 10})", '{"server": "receiver.py --at PORT"}')
+    source = (PLAIN / "lab1/server.py").read_text().replace("argv[1]", "argv[2]")
+    (tmp_path / "mine").mkdir()
+    (tmp_path / "mine/receiver.py").write_text(source)
+    done = labs("check", lab, tmp_path / "mine")
+    assert score(done) == (10, 10), done.stdout
