@@ -7,6 +7,6 @@ __version__ = "1.3.0"  # pyproject.toml reads it here; docs/compatibility.md lis
 if sys.version_info < (3, 10):  # noqa: UP036  (a checkout runs without pip's check)
     sys.exit(f"labs: needs Python 3.10 or later, this is {sys.version.split()[0]}")
 
-from labtools.compat import moved  # noqa: E402  (an older Python cannot read it)
+from labtools.compat import redirects  # noqa: E402  (an older Python cannot read it)
 
-moved.install()
+redirects.install()

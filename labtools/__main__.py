@@ -15,11 +15,14 @@ COMMANDS = {
     "cluster": (LAUNCHER, "start a Raft cluster; of your own programs: labs cluster lab6"),
     "watch": (LAUNCHER, "start both, each with a live page"),
     "new": ("labtools.course.starter", "write a lab's task and starter: labs new 1 lab1"),
-    "check": ("labtools.grading.check", "check your own solution: labs check 1 lab1"),
+    "check": ("labtools.grading.commands.check_lab", "check your own solution: labs check 1 lab1"),
     "kit": ("labtools.course.kit", "write what a teacher gives out: labs kit course"),
     "author": ("labtools.course.authoring", "write a lab of your own: labs author new counter"),
     "rubric": ("labtools.course.rubric", "write the rubric to edit: labs rubric rubric.json"),
-    "grade": ("labtools.grading.__main__", "grade a class: labs grade submissions grades"),
+    "grade": (
+        "labtools.grading.commands.grade_class",
+        "grade a class: labs grade submissions grades",
+    ),
 }
 
 

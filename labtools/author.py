@@ -1,6 +1,7 @@
 """All that the checks of a lab need. docs/authoring.md teaches it."""
 
-from labtools.grading.files import sources
+from labtools.grading.common.files import sources
+from labtools.grading.common.trace import GRADER, show_bytes
 from labtools.grading.harness.calls import Call, Caller
 from labtools.grading.harness.cluster import Cluster
 from labtools.grading.harness.grpc_peer import GrpcPeer
@@ -20,7 +21,6 @@ from labtools.grading.harness.program import HOST, Program
 from labtools.grading.harness.protos import fill, flat, show, status_of, unfold
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.tcp import TcpPeer
-from labtools.grading.harness.trace import GRADER, show_bytes
 from labtools.grading.harness.udp import Datagram, UdpPeer, UdpRelay
 from labtools.grading.harness.verdicts import (
     Failed,

@@ -10,10 +10,11 @@ import sys
 import tempfile
 from pathlib import Path
 
-from labtools.grading import judge, known
-from labtools.grading.files import Unusable, work_files
+from labtools.grading.common.files import Unusable, work_files
+from labtools.grading.common.jobs import Findings, Job
 from labtools.grading.harness.scene import Scene
-from labtools.grading.jobs import Findings, Job
+from labtools.grading.loader import known
+from labtools.grading.runner import judge
 from labtools.grading.sandbox.plain import Sandbox
 from labtools.grading.submissions import Found, find_lab
 

@@ -11,12 +11,12 @@ from pathlib import Path
 from labtools import lab_folder, system
 from labtools.author import HOST, Failed, Program, Scene, await_server, require
 from labtools.children import Command, Work, show
-from labtools.grading import stray_imports
 from labtools.grading.checks.habits import CommandLines, Role, changed_copy
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY
 from labtools.grading.checks.lab06.habits import SERVER
 from labtools.grading.checks.lab06.server import configure
-from labtools.grading.files import sources
+from labtools.grading.common.files import sources
+from labtools.grading.runner import stray_imports
 from labtools.grading.submissions import Found
 from labtools.ports import listens
 

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from labtools.catalog import ROOT
-from labtools.grading import check
+from labtools.grading.commands import check_lab
 from labtools.processes import spawning
 from labtools.waiting import pass_time, wait_until
 from tests.grading.zoo.specimens import plant, read
@@ -78,7 +78,7 @@ def cause(spawn, folder: Path, browser) -> bytes:
     """Return the report on a Chord whose requests go round in a loop."""
     [bug] = (row for row in read("bugs", [5]) if row["bug"] == "an interval does not wrap")
     page = folder / "report.html"
-    check.main(["5", str(plant(bug, folder)), "--only", bug["test"], "--report", str(page)])
+    check_lab.main(["5", str(plant(bug, folder)), "--only", bug["test"], "--report", str(page)])
     look(browser, WIDTH)
     browser.get(page.as_uri())
     return clip(browser, ".test[open]")

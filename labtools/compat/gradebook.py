@@ -4,11 +4,11 @@ from dataclasses import replace
 from pathlib import Path
 
 from labtools.catalog import LabId
+from labtools.grading.common.results import LabResult
 from labtools.grading.reports import write_class
 from labtools.grading.reports.formats import Table, as_csv
 from labtools.grading.reports.marks import Entry, Sheet
 from labtools.grading.reports.review import Overview
-from labtools.grading.results import LabResult
 from labtools.grading.submissions import Overrides, Roster, Student
 from labtools.grading.submissions.exports import Receipt
 from labtools.grading.term import gradebook as writer

@@ -16,11 +16,13 @@ from labtools.arguments import Parser
 from labtools.catalog import LAB_NAME, PACKAGE
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
-from labtools.grading import command, known, reports, submissions
-from labtools.grading.files import Unusable, work_files
-from labtools.grading.grade import Grader, Options
-from labtools.grading.machine import Machine
-from labtools.grading.results import LOST, NO_BUILD, LabResult, Test, gaps_due
+from labtools.grading import reports, submissions
+from labtools.grading.commands import cli
+from labtools.grading.common.files import Unusable, work_files
+from labtools.grading.common.results import LOST, NO_BUILD, LabResult, Test, gaps_due
+from labtools.grading.engine.grade import Grader, Options
+from labtools.grading.loader import known
+from labtools.grading.runner.machine import Machine
 
 _EXAMPLES = PACKAGE / "course" / "examples"
 _SOLVED = 9  # the highest milestone that a gap can have
@@ -44,13 +46,13 @@ def _check(args: argparse.Namespace) -> int:
     lab = known.load(args.folder)
     files = starter(lab.id)  # a mistake in the marks shows before any program runs
     lab.bundle()
-    options = command.read_options(args, [lab.id])
+    options = cli.read_options(args, [lab.id])
     tests = options.tests(lab.id)
     milestones = sorted({test.milestone for test in tests} - {0})
     gaps = set(map(int, re.findall(r"TODO milestone (\d)", "".join(files.values()))))
     if unchecked := gaps - set(milestones) if milestones else None:
         raise Unusable(f"milestone {min(unchecked)} has a gap but no check: is a @check missing?")
-    with command.installed(args.packages) as options.site, command.this_machine(args) as machine:
+    with cli.installed(args.packages) as options.site, cli.this_machine(args) as machine:
 
         def stage(solved: int) -> LabResult:
             later = min((k for k in milestones if k > solved), default=_SOLVED)
@@ -146,15 +148,15 @@ def main(argv: list[str] | None = None) -> int:
     parser = Parser("author", "Write a lab of your own.", "new counter")
     actions = "new: write a working example; check: prove that solution, starter and checks agree"
     parser.add_argument("action", choices=["new", "check"], help=actions)
-    parser.add_argument("folder", type=command.parse_path, help="of the lab")
+    parser.add_argument("folder", type=cli.parse_path, help="of the lab")
     parser.add_argument(
         "--example",
         choices=[path.parent.name for path in sorted(_EXAMPLES.glob("*/checks.py"))],
         default="nim",
         help="for new: nim is a lab of its own (default), raft varies lab 6",
     )
-    command.add_options(parser)
+    cli.add_options(parser)
     args = parser.parse_intermixed_args(argv)
     if args.action == "new":
-        return command.run("labs author", lambda: _new(args.folder, _EXAMPLES / args.example))
-    return command.run("labs author", lambda: _check(args))
+        return cli.run("labs author", lambda: _new(args.folder, _EXAMPLES / args.example))
+    return cli.run("labs author", lambda: _check(args))

@@ -13,7 +13,7 @@ In other languages the marks begin with //, --, ; or %, or stand between /* and 
 import re
 from pathlib import Path
 
-from labtools.grading.languages import C_FAMILY, OPEN_GAP
+from labtools.grading.loader.languages import C_FAMILY, OPEN_GAP
 
 _MARK = r"#|//|--|;+|%+|/\*(?=.*\*/$)"
 BEGIN = re.compile(rf"(?P<indent>\s*)(?P<mark>{_MARK}) Milestone (?P<milestone>\d): (?P<todo>.+)")

@@ -15,8 +15,8 @@ from labtools.catalog import PACKAGE, REQUIRED, ROOT, LabId, label, order, slug
 from labtools.course import rubric
 from labtools.course.files import Files, write_missing, write_zip
 from labtools.course.starter import starter, with_checks
-from labtools.grading import known
-from labtools.grading.results import Test
+from labtools.grading.common.results import Test
+from labtools.grading.loader import known
 from labtools.grading.submissions import Unusable
 from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, lost_caps, read_rubric
 

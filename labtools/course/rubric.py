@@ -8,8 +8,8 @@ from pathlib import Path
 from labtools.arguments import Parser
 from labtools.catalog import REQUIRED, label
 from labtools.course.files import write_missing
-from labtools.grading.known import parse_labs
-from labtools.grading.results import Test
+from labtools.grading.common.results import Test
+from labtools.grading.loader.known import parse_labs
 from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
 
 

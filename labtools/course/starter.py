@@ -8,9 +8,9 @@ from labtools.arguments import Parser
 from labtools.catalog import PLAIN, TASKS, LabId, label
 from labtools.course import gaps
 from labtools.course.files import Files, write_missing
-from labtools.grading import known
-from labtools.grading.files import Unusable, verbatim, work_files
-from labtools.grading.results import Test
+from labtools.grading.common.files import Unusable, verbatim, work_files
+from labtools.grading.common.results import Test
+from labtools.grading.loader import known
 from labtools.grading.submissions.tables import located, read_text
 
 SOURCES = ".py", ".proto", ".conf"

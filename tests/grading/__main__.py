@@ -2,7 +2,7 @@
 
 import sys
 
-from labtools.grading.__main__ import main
+from labtools.grading.commands.grade_class import main
 
 if __name__ == "__main__":
     sys.exit(main())

@@ -4,7 +4,7 @@ import contextlib
 
 import pytest
 
-from labtools.grading import command
+from labtools.grading.commands import cli
 from labtools.grading.term import similarity
 from tests.grading.scripted import ScriptedMachine, lab1, write_rubric
 
@@ -30,5 +30,5 @@ def machine(monkeypatch):
     """Let commands here use a machine that starts no programs, and compare no sources."""
     monkeypatch.setattr(similarity, "is_available", lambda: False)
     scripted = ScriptedMachine()
-    monkeypatch.setattr(command, "this_machine", lambda args: contextlib.nullcontext(scripted))
+    monkeypatch.setattr(cli, "this_machine", lambda args: contextlib.nullcontext(scripted))
     return scripted

@@ -18,7 +18,7 @@ from labtools.grading.checks.lab06.steps import ME, Called, Reply
 from labtools.grading.checks.lab06b import walks as log_walks
 from labtools.grading.checks.lab06b.driver import LogDriver
 from labtools.grading.checks.lab06b.steps import GetVal, Returned, SetVal
-from labtools.grading.harness.trace import Trace
+from labtools.grading.common.trace import Trace
 from tests.lab06.core import protocol
 
 CALL = 0.0005  # s that a call takes

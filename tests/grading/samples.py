@@ -6,9 +6,10 @@ import zipfile
 from pathlib import Path
 
 from labtools.catalog import PLAIN, label
-from labtools.grading import reports, results, submissions
-from labtools.grading.harness.trace import Event
-from labtools.grading.results import PASSED, LabResult, Result
+from labtools.grading import reports, submissions
+from labtools.grading.common import results
+from labtools.grading.common.results import PASSED, LabResult, Result
+from labtools.grading.common.trace import Event
 from labtools.grading.submissions import Roster, Submission
 
 

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import psutil
 
 from labtools.catalog import PLAIN
-from labtools.grading.jobs import Outcome
+from labtools.grading.common.jobs import Outcome
 from tests.tools import commands
 
 HANGS = "import time; time.sleep(300)"

@@ -10,10 +10,10 @@ from xml.etree import ElementTree
 import pytest
 
 from labtools.grading import reports
-from labtools.grading.harness.trace import Event
+from labtools.grading.common.results import as_json, from_json
+from labtools.grading.common.trace import Event
 from labtools.grading.reports import console, words
 from labtools.grading.reports.pictures import layout
-from labtools.grading.results import as_json, from_json
 from tests.grading.failures import logs, ring, routing_loop, worth
 from tests.grading.samples import lab, result, write_reports
 from tests.grading.test_reports import student_texts

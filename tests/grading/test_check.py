@@ -6,10 +6,10 @@ import sys
 
 import pytest
 
-from labtools.grading import __main__ as grading
-from labtools.grading import check
-from labtools.grading.harness.trace import Event
-from labtools.grading.jobs import Outcome
+from labtools.grading.commands import check_lab
+from labtools.grading.commands import grade_class as grading
+from labtools.grading.common.jobs import Outcome
+from labtools.grading.common.trace import Event
 from tests.grading.scripted import lab1, python, write_rubric
 from tests.grading.zoo.specimens import plant
 
@@ -31,19 +31,19 @@ def arguments(tmp_path, rubric):
     ],
 )
 def test_only_the_chosen_checks_run(machine, arguments, more, ran):
-    assert check.main([*arguments, *more.split()]) == 0
+    assert check_lab.main([*arguments, *more.split()]) == 0
     assert set(machine.jobs) == set(ran.split())
 
 
 def test_the_list_needs_no_folder(rubric, capsys):
-    assert check.main(["1", "--list", "--rubric", str(rubric)]) == 0
+    assert check_lab.main(["1", "--list", "--rubric", str(rubric)]) == 0
     assert capsys.readouterr().out.splitlines()[-1].split()[:3] == ["3", "12", "file_is_saved"]
 
 
 def test_the_list_fits_80_columns_with_all_its_words(monkeypatch, capsys):
     def listed(columns):
         monkeypatch.setenv("COLUMNS", columns)
-        check.main(["6b", "--list"])
+        check_lab.main(["6b", "--list"])
         return capsys.readouterr().out
 
     narrow = listed("80")
@@ -52,11 +52,11 @@ def test_the_list_fits_80_columns_with_all_its_words(monkeypatch, capsys):
 
 def test_the_printed_command_repeats_the_failure(machine, arguments, capsys):
     machine.outcomes["file_is_saved"] = [Outcome("failed", certain=True)] * 2
-    check.main(arguments)
+    check_lab.main(arguments)
     out = capsys.readouterr().out.replace("\\\n", "")
     [command] = re.findall("labs check (.*)", out)
     machine.jobs.clear()
-    assert check.main([word.strip("'\"") for word in shlex.split(command, posix=False)]) == 1
+    assert check_lab.main([word.strip("'\"") for word in shlex.split(command, posix=False)]) == 1
     assert set(machine.jobs) == {"gate", "file_is_saved"}
     assert "0 of 12 points" in capsys.readouterr().out and "--seed" in command
 
@@ -71,14 +71,17 @@ def test_the_printed_command_repeats_the_failure(machine, arguments, capsys):
 )
 def test_a_mistake_is_one_line(machine, arguments, capsys, more, complaint):
     with pytest.raises(SystemExit, match="2"):
-        sys.exit(check.main([*arguments, *more.split()]))
+        sys.exit(check_lab.main([*arguments, *more.split()]))
     [line] = capsys.readouterr().err.splitlines()
     assert complaint in line and not machine.jobs
 
 
 def test_a_failure_is_shown_at_its_first_try_and_drawn(machine, arguments, tmp_path, capsys):
     machine.outcomes["file_is_saved"] = [FAILURE] * 3
-    assert check.main([*arguments, f"--report={tmp_path}/a.html", f"--report={tmp_path}/a.md"]) == 1
+    assert (
+        check_lab.main([*arguments, f"--report={tmp_path}/a.html", f"--report={tmp_path}/a.md"])
+        == 1
+    )
     out = capsys.readouterr().out
     assert out.index("retry") < out.index("FAIL") < out.index("13 of 25 points")
     assert "hello" in (tmp_path / "a.html").read_text("utf-8")
@@ -90,16 +93,16 @@ def test_repeat_stops_at_the_first_seed_that_fails_and_keeps_its_report(
 ):
     monkeypatch.chdir(tmp_path)
     machine.outcomes["file_is_saved"] = [Outcome("passed"), *[FAILURE] * 3]
-    assert check.main([*arguments, "--repeat", "9", "--seed", "5"]) == 1
+    assert check_lab.main([*arguments, "--repeat", "9", "--seed", "5"]) == 1
     assert [job.seed for job in machine.jobs["gate"]] == [5, 6]
     assert "hello" in (tmp_path / "report-seed-6.html").read_text("utf-8")
 
 
 def test_x_begins_with_what_has_failed_and_tries_that_once(machine, arguments):
     machine.outcomes["file_is_saved"] = [FAILURE] * 4
-    check.main(arguments)
+    check_lab.main(arguments)
     machine.jobs.clear()
-    assert check.main([*arguments, "-x"]) == 1
+    assert check_lab.main([*arguments, "-x"]) == 1
     assert list(machine.jobs)[:2] == ["gate", "file_is_saved"]
     assert len(machine.jobs["file_is_saved"]) == 1
 
@@ -114,10 +117,10 @@ def test_the_older_option_lab_does_the_same(machine, arguments, status, code):
 def test_of_many_failures_the_earliest_milestone_is_explained(
     machine, arguments, monkeypatch, capsys, more, explained
 ):
-    monkeypatch.setattr(check, "EXPLAINED", 2)
+    monkeypatch.setattr(check_lab, "EXPLAINED", 2)
     for test in ("start_is_acked", "client_sends_start", "file_is_saved"):
         machine.outcomes[test] = [FAILURE] * 3
-    check.main([*arguments, *more])
+    check_lab.main([*arguments, *more])
     out = capsys.readouterr().out
     assert "--only start_is_acked" in out and out.count("Repeat it") == explained
     assert ("details of 2 more" in out) == (not more)
@@ -142,7 +145,7 @@ def test_an_exception_in_an_rpc_handler_is_shown_with_its_line(tmp_path):
 def test_the_line_of_a_failure_does_not_mix_two_programs(machine, arguments, capsys, last, cause):
     seen = f"the client printed:\n    {last}\nthe server printed:\n    nothing"
     machine.outcomes["file_is_saved"] = [Outcome("failed", seen=seen, certain=True)]
-    check.main(arguments)
+    check_lab.main(arguments)
     assert f"Seen: {cause}\n" in capsys.readouterr().out
 
 

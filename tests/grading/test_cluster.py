@@ -3,7 +3,7 @@
 import pytest
 
 from labtools.author import Cluster, Datagram, Failed, Scene, Segment, wait
-from labtools.grading.jobs import Job
+from labtools.grading.common.jobs import Job
 from labtools.grading.sandbox.plain import Sandbox
 
 # It greets each peer on a typed line, and answers a greeting at the address that it came from.

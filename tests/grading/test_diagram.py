@@ -1,6 +1,6 @@
 """Which events of a run a sequence diagram shows, and which it folds."""
 
-from labtools.grading.harness.trace import Event
+from labtools.grading.common.trace import Event
 from labtools.grading.reports.diagram import Diagram
 from tests.grading.samples import lost_ack
 

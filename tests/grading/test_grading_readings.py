@@ -6,14 +6,15 @@ from unittest.mock import Mock
 import pytest
 
 from labtools.compat.udp.played_server import RawServer
-from labtools.grading import grade, reports
+from labtools.grading import reports
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import FIXED_PORT
 from labtools.grading.checks.lab01.protocol import DATA, START
 from labtools.grading.checks.lab02.habits import used_names
 from labtools.grading.checks.lab02.peers import Dialect, results
+from labtools.grading.engine import grade
 from labtools.grading.harness.protos import Services, fill, unfold
-from labtools.grading.judge import without_folders
+from labtools.grading.runner.judge import without_folders
 
 
 @pytest.mark.parametrize("message", [b"d | 1 |  x", b"d|1| x"])

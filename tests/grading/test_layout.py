@@ -1,6 +1,7 @@
-"""The grader's floors: imports go down only, and our labs use what a teacher's lab uses."""
+"""The grader's layers: imports go down only, and our labs use what a teacher's lab uses."""
 
 import ast
+import functools
 import graphlib
 import importlib
 import re
@@ -14,6 +15,7 @@ CHECKS = "labtools.grading.checks"
 COMPAT = "labtools.compat"
 
 
+@functools.cache
 def imports():
     """Return the modules that each module imports: anywhere, also only for a type."""
     trees = {
@@ -36,30 +38,52 @@ def imports():
     }
 
 
-IMPORTS = imports()
-
-
 def below(package):
-    return {name for module in IMPORTS if module.startswith(package) for name in IMPORTS[module]}
+    return {
+        name for module in imports() if module.startswith(package) for name in imports()[module]
+    }
+
+
+@functools.cache
+def layers():
+    """Return the folders in the map of docs/grading.md, from the top layer down."""
+    page = (PACKAGE.parent / "docs/grading.md").read_text("utf-8")
+    return re.findall(r"(?m)^\| `(\w+)/` \|", page)
+
+
+def test_the_map_names_every_folder_and_no_module_lies_between_them():
+    folders = {path.parent.name for path in PACKAGE.glob("grading/*/__init__.py")}
+    assert sorted(layers()) == sorted(folders)
+    assert [path.name for path in PACKAGE.glob("grading/*.py")] == ["__init__.py"]
+
+
+def test_a_layer_imports_only_those_below_it_in_the_map():
+    def depth(module):
+        path = module.replace("labtools.author", "labtools.grading.harness").split(".")
+        return layers().index(path[2]) if path[1:2] == ["grading"] and path[2:] else None
+
+    pairs = [(module, name) for module, names in imports().items() for name in names]
+    depths = {pair: tuple(map(depth, pair)) for pair in pairs}
+    assert not [pair for pair, its in depths.items() if None not in its and its[0] > its[1]]
 
 
 def test_no_modules_import_each_other():
-    graphlib.TopologicalSorter({m: names - {m} for m, names in IMPORTS.items()}).prepare()
+    graphlib.TopologicalSorter({m: names - {m} for m, names in imports().items()}).prepare()
 
 
 def test_our_code_uses_no_module_by_an_earlier_name():
-    assert below("labtools") <= IMPORTS.keys()
+    assert below("labtools") <= imports().keys()
 
 
 def test_only_the_list_of_known_labs_and_the_launcher_import_a_lab():
-    users = {module for module, names in IMPORTS.items() for name in names if CHECKS in name}
+    users = {module for module, names in imports().items() for name in names if CHECKS in name}
     outside = {module for module in users if not module.startswith((CHECKS, COMPAT))}
     # `labs ring` and `labs cluster` are about labs 5 and 6, and follow their gates' command lines.
-    assert outside <= {"labtools.grading.known", "labtools.rehearsal"}
+    assert outside <= {"labtools.grading.loader.known", "labtools.rehearsal"}
 
 
 def test_no_live_code_needs_what_is_kept_for_earlier_releases():
-    users = {module for module, names in IMPORTS.items() for name in names if COMPAT in name}
+    users = {module for module, names in imports().items() for name in names if COMPAT in name}
     assert {module for module in users if not module.startswith(COMPAT)} == {"labtools"}
 
 

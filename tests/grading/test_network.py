@@ -1,7 +1,7 @@
 """What the network's faults do to a message, and what a failure's trace keeps."""
 
 from labtools.author import Record
-from labtools.grading.harness import trace
+from labtools.grading.common import trace
 from labtools.grading.harness.network import Network
 
 THERE, BACK, OTHER = (Record(sender=a, receiver=b) for a, b in ("ab", "ba", "ac"))

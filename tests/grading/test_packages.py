@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from labtools.grading import command
+from labtools.grading.commands import cli
 from labtools.grading.submissions import Unusable
 
 FAKE_UV = """#!/bin/sh
@@ -23,16 +23,16 @@ def no_pip(monkeypatch, tmp_path):
 def test_uv_installs_for_this_python(tmp_path):
     (tmp_path / "uv").write_text(FAKE_UV)
     (tmp_path / "uv").chmod(0o755)
-    with command.installed(["sympy"]) as site:
+    with cli.installed(["sympy"]) as site:
         called = Path(site, "sympy").read_text()
     assert called.startswith(" pip install ") and f" --python {sys.executable} " in called
 
 
 def test_without_uv_the_error_names_the_way_out():
-    with pytest.raises(Unusable, match="-m ensurepip"), command.installed(["sympy"]):
+    with pytest.raises(Unusable, match="-m ensurepip"), cli.installed(["sympy"]):
         pass
 
 
 def test_a_run_without_packages_needs_no_installer():
-    with command.installed([]) as site:
+    with cli.installed([]) as site:
         assert site == ""

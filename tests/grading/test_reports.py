@@ -7,8 +7,8 @@ from xml.etree import ElementTree
 import pytest
 
 from labtools.grading import reports
-from labtools.grading.harness.trace import Event
-from labtools.grading.results import BUSY, from_json
+from labtools.grading.common.results import BUSY, from_json
+from labtools.grading.common.trace import Event
 from labtools.grading.submissions import Student, Submission
 from tests.grading.samples import a_class, lab, result, write_reports
 

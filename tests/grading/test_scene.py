@@ -6,9 +6,9 @@ from socket import AF_INET, AF_INET6, SOCK_STREAM
 import pytest
 
 from labtools.author import Failed, Scene, Unobservable
-from labtools.grading import judge
+from labtools.grading.common.jobs import Job
 from labtools.grading.harness import patience, ports, program
-from labtools.grading.jobs import Job
+from labtools.grading.runner import judge
 from labtools.grading.sandbox.plain import Sandbox
 
 NEVER = 3600  # s; a wait that takes its whole timeout hangs the test
@@ -51,7 +51,7 @@ def test_no_line_of_a_failed_grpc_call_is_an_answer(scene):
     error = "<_InactiveRpcError of RPC that terminated with:\n\tdetails = 7\n>"
     client = start(scene, "client", f"raise Exception({error!r})")
     assert client.ends(20) and client.out == ""
-    assert "\tdetails = 7" in judge.with_causes(scene, "")
+    assert "\tdetails = 7" in scene.with_exceptions("")
 
 
 def test_a_wait_ends_when_the_server_has_died_and_the_report_says_why(scene):
@@ -60,9 +60,9 @@ def test_a_wait_ends_when_the_server_has_died_and_the_report_says_why(scene):
         scene.until(lambda: False, "a file", NEVER, server)
     with pytest.raises(Failed) as failure:
         client.expect("an answer", timeout=NEVER)
-    seen = judge.with_causes(scene, failure.value.seen)
+    seen = scene.with_exceptions(failure.value.seen)
     assert "the server, server.py had an exception" in seen and "ZeroDivisionError" in seen
-    assert judge.with_causes(scene, seen) == seen
+    assert scene.with_exceptions(seen) == seen
 
 
 @pytest.mark.linux

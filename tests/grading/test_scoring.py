@@ -8,10 +8,11 @@ import pytest
 
 from labtools.author import check
 from labtools.catalog import ROOT
-from labtools.grading import grade, results
-from labtools.grading.jobs import Outcome
+from labtools.grading.common import results
+from labtools.grading.common.jobs import Outcome
+from labtools.grading.engine import grade
+from labtools.grading.engine.scoring import Tally
 from labtools.grading.reports import words
-from labtools.grading.scoring import Tally
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric
 
 OK, FAILED = Outcome("passed"), Outcome("failed", "an ack", "none")

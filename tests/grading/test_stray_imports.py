@@ -2,7 +2,7 @@
 
 import pytest
 
-from labtools.grading import stray_imports
+from labtools.grading.runner import stray_imports
 
 
 @pytest.mark.parametrize(

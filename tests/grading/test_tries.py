@@ -7,12 +7,15 @@ import threading
 import pytest
 
 from labtools.catalog import PLAIN
-from labtools.grading import budget, delays, grade, results, submissions
-from labtools.grading.budget import Budget, Turn
-from labtools.grading.harness import trace
-from labtools.grading.jobs import Findings, Job, Outcome
-from labtools.grading.machine import Machine
+from labtools.grading import submissions
+from labtools.grading.common import results, trace
+from labtools.grading.common.jobs import Findings, Job, Outcome
+from labtools.grading.engine import grade
+from labtools.grading.harness import delays
 from labtools.grading.reports.words import first_step
+from labtools.grading.runner import budget
+from labtools.grading.runner.budget import Budget, Turn
+from labtools.grading.runner.machine import Machine
 from labtools.waiting import wait_until
 from tests.grading.scripted import HANGS, ScriptedMachine, lab1
 

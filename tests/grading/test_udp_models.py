@@ -5,10 +5,10 @@ from collections import Counter
 import pytest
 
 from labtools.author import Failed, Rule, Unobservable, Unsafe, Wrong
-from labtools.grading import known
 from labtools.grading.checks.lab01 import receiver_model, rules
 from labtools.grading.checks.lab01.protocol import Disk
 from labtools.grading.checks.lab01.receiver_model import File, Look, Receiver, Seen, Send, Session
+from labtools.grading.loader import known
 from tests.grading.memory_udp import scene_with
 
 CHECKS = known.get(1).checks

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 import pytest
 
 from labtools.author import Case, Failed, Rule, Unobservable, Unsafe, Walk, Wrong
-from labtools.grading.delays import Delays
+from labtools.grading.harness.delays import Delays
 from tests.grading.memory_raft import empty_scene
 
 ADDS = Rule("Add returns the new total.", vital=True)

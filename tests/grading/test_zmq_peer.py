@@ -6,9 +6,9 @@ import pytest
 import zmq
 
 from labtools.author import Failed, Scene, wait
+from labtools.grading.common.jobs import Job
 from labtools.grading.harness import patience
 from labtools.grading.harness.zmq_peer import ZmqMessage, ZmqPeer
-from labtools.grading.jobs import Job
 from labtools.grading.sandbox.plain import Sandbox
 
 NEVER = 3600  # s; a wait that takes its whole timeout hangs the test

@@ -11,9 +11,9 @@ from labtools.__main__ import main
 from labtools.catalog import ROOT
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
-from labtools.grading import known
-from labtools.grading.files import Unusable
-from labtools.grading.grade import Options
+from labtools.grading.common.files import Unusable
+from labtools.grading.engine.grade import Options
+from labtools.grading.loader import known
 from labtools.grading.submissions import find, pack
 from tests.tools.commands import labs, python, score
 
@@ -152,7 +152,9 @@ def test_gradescope_grades_it(counter, tmp_path):
 
 @pytest.mark.slow
 def test_a_dask_worker_gets_the_lab_with_its_task(counter, tmp_path):
-    spread = pytest.importorskip("labtools.grading.spread", reason="needs the extra `cluster`")
+    spread = pytest.importorskip(
+        "labtools.grading.commands.dask_workers", reason="needs the extra `cluster`"
+    )
     work, lab = pack(solved(counter, tmp_path / "mine")), known.load(counter)
     options = Options([lab.id], lab.rubric()[:1])
     sent = spread._own_labs(options)

@@ -5,8 +5,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from labtools.grading import fixed_ports
-from labtools.grading.jobs import Outcome
+from labtools.grading.common.jobs import Outcome
+from labtools.grading.runner import fixed_ports
 from labtools.ports import free_port
 from tests.tools.commands import python, score
 from tests.tools.twice import change, only_this_test_knows_its_labs, solved, write_lab
@@ -16,7 +16,7 @@ pytestmark = pytest.mark.linux
 WITHOUT_SANDBOX = """
 import sys
 from labtools.__main__ import main
-from labtools.grading.machine import Machine
+from labtools.grading.runner.machine import Machine
 Machine._choose_isolation = lambda machine: setattr(machine, "isolation", "none")
 sys.exit(main(sys.argv[1:]))
 """

@@ -13,10 +13,12 @@ from labtools.author import Lab
 from labtools.course import gaps
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
-from labtools.grading import building, judge, known, recipes, sandbox
-from labtools.grading.files import Unusable
-from labtools.grading.grade import Options
-from labtools.grading.jobs import BUILD, Job
+from labtools.grading import sandbox
+from labtools.grading.common.files import Unusable
+from labtools.grading.common.jobs import BUILD, Job
+from labtools.grading.engine.grade import Options
+from labtools.grading.loader import known, recipes
+from labtools.grading.runner import building, judge
 from labtools.grading.submissions import find, pack
 from labtools.grading.term import similarity
 from tests.grading.scripted import scores
@@ -170,7 +172,9 @@ def test_a_kit_has_no_solution_and_checks_the_lab(lab, tmp_path):
 
 @pytest.mark.slow
 def test_a_dask_worker_builds_it(lab, mine):
-    spread = pytest.importorskip("labtools.grading.spread", reason="needs the extra `cluster`")
+    spread = pytest.importorskip(
+        "labtools.grading.commands.dask_workers", reason="needs the extra `cluster`"
+    )
     options = Options(["twice"], known.load(lab).rubric())
     sent = spread._own_labs(options)
     shutil.rmtree(lab)

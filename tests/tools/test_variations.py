@@ -3,8 +3,8 @@
 import pytest
 
 from labtools.catalog import PLAIN
-from labtools.grading import known
-from labtools.grading.files import Unusable
+from labtools.grading.common.files import Unusable
+from labtools.grading.loader import known
 from tests.tools.commands import labs, score
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
-from labtools.grading import known
+from labtools.grading.loader import known
 
 CHECKS = """
 from labtools.author import Lab, TcpPeer, check, expect

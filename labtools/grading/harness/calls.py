@@ -10,10 +10,10 @@ from google.protobuf import message_factory
 from google.protobuf.descriptor import MethodDescriptor
 from google.protobuf.message import Message
 
+from labtools.grading.common.trace import GRADER, Trace
 from labtools.grading.harness.history import Record
 from labtools.grading.harness.program import Stage
 from labtools.grading.harness.protos import CHANNEL_OPTIONS, SILENCE, fill, path_of, show, unfold
-from labtools.grading.harness.trace import GRADER, Trace
 
 
 @dataclass(eq=False)

@@ -15,12 +15,12 @@ from google.protobuf import empty_pb2, message_factory
 from google.protobuf.descriptor import Descriptor, MethodDescriptor
 from google.protobuf.message import DecodeError, Message
 
+from labtools.grading.common.trace import GRADER
 from labtools.grading.harness.calls import Call
 from labtools.grading.harness.patience import wait
 from labtools.grading.harness.program import Program
 from labtools.grading.harness.protos import CHANNEL_OPTIONS, SILENCE, path_of
 from labtools.grading.harness.scene import START_TIME, Scene
-from labtools.grading.harness.trace import GRADER
 from labtools.grading.harness.verdicts import Failed
 
 WORKERS = 64  # calls in flight; a sleeping server holds many

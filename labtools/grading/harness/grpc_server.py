@@ -8,11 +8,11 @@ from google.protobuf import json_format
 from google.protobuf.descriptor import MethodDescriptor
 from google.protobuf.message import Message
 
+from labtools.grading.common.trace import GRADER
 from labtools.grading.harness.calls import Caller
 from labtools.grading.harness.patience import failure
 from labtools.grading.harness.program import ANSWER_TIME, HOST, Program, Stage
 from labtools.grading.harness.protos import Services, fill, show, status_of
-from labtools.grading.harness.trace import GRADER
 from labtools.grading.harness.verdicts import Failed
 
 

@@ -15,11 +15,11 @@ from typing import Any, Protocol, TypeVar
 
 import psutil
 
+from labtools.grading.common.trace import Trace
 from labtools.grading.harness import ports
 from labtools.grading.harness.history import History
 from labtools.grading.harness.network import Network
 from labtools.grading.harness.output import Output
-from labtools.grading.harness.trace import Trace
 from labtools.grading.harness.verdicts import Failed
 from labtools.grading.sandbox.plain import Sandbox, family
 

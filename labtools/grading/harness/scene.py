@@ -22,6 +22,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, TypeVar
 
+from labtools.grading.common.jobs import GATE, Job
+from labtools.grading.common.trace import GRADER, Trace
 from labtools.grading.harness import commands, ports
 from labtools.grading.harness.grpc_server import GrpcServer
 from labtools.grading.harness.history import History, Record
@@ -29,9 +31,7 @@ from labtools.grading.harness.network import Network
 from labtools.grading.harness.patience import wait, wait_for
 from labtools.grading.harness.program import ANSWER_TIME, HOST, Program
 from labtools.grading.harness.protos import Services
-from labtools.grading.harness.trace import GRADER, Trace
 from labtools.grading.harness.verdicts import Failed, Unobservable, require
-from labtools.grading.jobs import GATE, Job
 from labtools.grading.sandbox.plain import Sandbox, copy_work
 from labtools.ports import free_port
 

@@ -2,9 +2,9 @@
 
 from collections.abc import Iterable
 
+from labtools.grading.common.trace import Event
 from labtools.grading.harness.history import Record
 from labtools.grading.harness.pictures import Picture
-from labtools.grading.harness.trace import Event
 
 
 class Failed(Exception):

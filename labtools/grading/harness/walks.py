@@ -12,13 +12,13 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from labtools.grading.delays import Delays
+from labtools.grading.common.results import BLOCKED
+from labtools.grading.common.trace import GRADER
+from labtools.grading.harness.delays import Delays
 from labtools.grading.harness.models import Case, Driver, Model, Rule, Wording, World, Wrong
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.shrinking import shrink
-from labtools.grading.harness.trace import GRADER
 from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe
-from labtools.grading.results import BLOCKED
 
 _SHRINK_TIME = 4.0  # s after which no further replay of the first failure begins
 _MOST_RESTARTS = 30

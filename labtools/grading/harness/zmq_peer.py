@@ -14,10 +14,10 @@ from dataclasses import dataclass
 
 import zmq
 
+from labtools.grading.common.trace import GRADER, show_bytes
 from labtools.grading.harness.history import Record
 from labtools.grading.harness.patience import failure, wait
 from labtools.grading.harness.program import ANSWER_TIME, HOST, Program, Stage
-from labtools.grading.harness.trace import GRADER, show_bytes
 from labtools.waiting import pass_time
 
 # A ROUTER socket plays REP, because it can leave a request unanswered and take the next.

@@ -6,9 +6,9 @@ import sys
 import textwrap
 from textwrap import indent
 
+from labtools.grading.common.results import LOST, LabResult, Result
 from labtools.grading.reports import words
 from labtools.grading.reports.words import number, plain
-from labtools.grading.results import LOST, LabResult, Result
 
 TAGS = {"good": "ok", "bad": "FAIL", "odd": "--"}
 _ENOUGH = 20  # lines of details; one more failure would push the first one off the screen

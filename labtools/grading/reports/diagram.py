@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from itertools import groupby
 
-from labtools.grading.harness.trace import Event
+from labtools.grading.common.trace import Event
 
 LANDMARKS = "start", "typed", "fault", "exit", "failure", "gap"
 CONTEXT = 2  # events that are shown before and after a landmark

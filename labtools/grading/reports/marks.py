@@ -4,9 +4,9 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field, replace
 
 from labtools.catalog import LabId, label, order
+from labtools.grading.common.results import LabResult, Result
 from labtools.grading.reports.packages import lacking
 from labtools.grading.reports.words import number
-from labtools.grading.results import LabResult, Result
 from labtools.grading.submissions import Overrides, Submission
 from labtools.grading.submissions.overrides import WHOLE_LAB, Override
 

@@ -3,7 +3,7 @@
 import re
 import sys
 
-from labtools.grading.results import PASSED, LabResult
+from labtools.grading.common.results import PASSED, LabResult
 
 NO_MODULE = re.compile(r"No module named '([A-Za-z]\w*)'", re.ASCII)
 PACKAGE_OF = {  # modules that pip knows under another name

@@ -6,10 +6,10 @@ import time
 from typing import TYPE_CHECKING
 
 from labtools.catalog import label
+from labtools.grading.common.results import LOST
 from labtools.grading.reports import words
 from labtools.grading.reports.diagram import Diagram
 from labtools.grading.reports.pictures import layout
-from labtools.grading.results import LOST
 
 if TYPE_CHECKING:
     import jinja2

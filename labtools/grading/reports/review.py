@@ -7,10 +7,10 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from labtools.catalog import LabId, label, order
+from labtools.grading.common.results import BUSY, LOST, PASSED, LabResult, Test
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Entry, Mark, Sheet
 from labtools.grading.reports.packages import NO_MODULE, lacking
-from labtools.grading.results import BUSY, LOST, PASSED, LabResult, Test
 from labtools.grading.submissions.finding import NO_PROGRAM
 
 MANY = 5  # tests with one cause, which may be a habit that the checks do not know

@@ -5,9 +5,7 @@ import re
 from collections.abc import Iterator
 
 from labtools.catalog import label
-from labtools.grading.harness.trace import Event
-from labtools.grading.reports.pictures import layout
-from labtools.grading.results import (
+from labtools.grading.common.results import (
     BLOCKED,
     GAP,
     LOST,
@@ -17,6 +15,8 @@ from labtools.grading.results import (
     Result,
     gaps_due,
 )
+from labtools.grading.common.trace import Event
+from labtools.grading.reports.pictures import layout
 
 STATUS = {
     "passed": "passed",

@@ -14,7 +14,7 @@ import sys
 import sysconfig
 from pathlib import Path
 
-from labtools.grading.jobs import Job
+from labtools.grading.common.jobs import Job
 from labtools.grading.sandbox import python
 from labtools.grading.sandbox.limited import Limited, spare_uid, tool
 from labtools.ports import free_port

@@ -12,7 +12,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from labtools.grading.jobs import Job
+from labtools.grading.common.jobs import Job
 from labtools.grading.sandbox import mounts, python
 from labtools.grading.sandbox.limited import Limited, spare_uid, tool
 from labtools.grading.sandbox.mounts import MS_BIND, MS_NODEV, MS_NOSUID, MS_REC, mount

@@ -11,8 +11,8 @@ from pathlib import Path
 import psutil
 
 from labtools import system
-from labtools.grading.files import work_paths
-from labtools.grading.jobs import Job
+from labtools.grading.common.files import work_paths
+from labtools.grading.common.jobs import Job
 from labtools.grading.sandbox import python
 
 MAX_COPY = 64 << 20  # bytes of a submission's folder

@@ -3,7 +3,7 @@
 `collect` splits a class into submissions, `unpack` makes a folder of one, `find` locates its labs.
 """
 
-from labtools.grading.files import Unusable, digest
+from labtools.grading.common.files import Unusable, digest
 from labtools.grading.harness import commands
 from labtools.grading.submissions.archives import Unpacked, pack, unpack
 from labtools.grading.submissions.exports import Student

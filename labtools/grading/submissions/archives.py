@@ -18,8 +18,7 @@ from functools import partial
 from pathlib import Path
 from typing import IO, cast
 
-from labtools.grading import known
-from labtools.grading.files import (
+from labtools.grading.common.files import (
     IGNORED,
     Unusable,
     decode_name,
@@ -28,6 +27,7 @@ from labtools.grading.files import (
     work_files,
     work_paths,
 )
+from labtools.grading.loader import known
 
 MAX_UNPACKED = 1 << 30  # bytes in all archives of a submission
 MAX_FILES = 20_000

@@ -12,7 +12,7 @@ from collections.abc import Container
 from dataclasses import dataclass
 from pathlib import Path
 
-from labtools.grading.files import Unusable, readable
+from labtools.grading.common.files import Unusable, readable
 from labtools.grading.submissions.archives import is_archive
 
 MOODLE, CANVAS, GRADESCOPE = "Moodle", "Canvas", "Gradescope"

@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from labtools.catalog import LabId, label
-from labtools.grading import known, languages
-from labtools.grading.files import Unusable, encoding_of, work_paths
+from labtools.grading.common.files import Unusable, encoding_of, work_paths
 from labtools.grading.harness.lab import Signs
+from labtools.grading.loader import known, languages
 
 MAX_SOURCE = 400_000  # bytes read from a file
 UNTOUCHED = languages.OPEN_GAP[".py"].format(1)  # in a starter; see course/gaps.py

@@ -4,9 +4,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from labtools.catalog import LabId, label
-from labtools.grading import known
+from labtools.grading.common.results import Test
 from labtools.grading.harness import commands
-from labtools.grading.results import Test
+from labtools.grading.loader import known
 from labtools.grading.submissions import tables
 from labtools.grading.submissions.finding import LABS
 from labtools.grading.submissions.roster import Roster

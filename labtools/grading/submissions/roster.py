@@ -9,8 +9,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from labtools.catalog import LabId
-from labtools.grading import known
-from labtools.grading.files import (
+from labtools.grading.common.files import (
     IGNORED,
     Unusable,
     digest,
@@ -20,6 +19,7 @@ from labtools.grading.files import (
     readable,
     work_files,
 )
+from labtools.grading.loader import known
 from labtools.grading.submissions import archives, exports
 from labtools.grading.submissions.exports import Receipt, Student, Upload
 from labtools.grading.submissions.finding import lab_in_name

@@ -5,9 +5,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from labtools.catalog import PACKAGE, LabId, label, order
-from labtools.grading import known
-from labtools.grading.files import Unusable
-from labtools.grading.results import Test
+from labtools.grading.common.files import Unusable
+from labtools.grading.common.results import Test
+from labtools.grading.loader import known
 from labtools.grading.submissions import tables
 
 DEFAULT_RUBRIC = PACKAGE / "grading" / "rubric"  # only a kit has it; else the checks tell

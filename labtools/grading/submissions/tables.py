@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from labtools import catalog
-from labtools.grading.files import Unusable, encoding_of
+from labtools.grading.common.files import Unusable, encoding_of
 
 DELIMITERS = "\t;,|"
 WORKBOOKS = b"PK\x03\x04", b"\xd0\xcf\x11\xe0"  # how .xlsx and .xls files begin

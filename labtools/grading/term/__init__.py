@@ -1,7 +1,8 @@
-"""A term of grading: one record in OUT, to which downloads add, and from which all reports come.
+"""A semester of grading: downloads add to one record in OUT, and all reports come from it.
 
 record       students, their works by lab, and every mark with its date and its reasons
-older        takes the results of earlier releases into the record
+basis        what a mark depends on, and so when a submission is graded again
+migration    takes the results of earlier releases into the record
 class_lists  reads the LMS's list of the class; students finds a submission's students
 downloads    looks into the submissions; intake enters their works
 decisions    ties the overrides to works

@@ -6,7 +6,7 @@ import warnings
 from collections.abc import Collection, Iterator
 from pathlib import Path
 
-from labtools.grading.files import is_litter, work_files
+from labtools.grading.common.files import is_litter, work_files
 
 _BEFORE_ANNOTATION = re.compile(rb"(?::|->)\s*\Z")
 

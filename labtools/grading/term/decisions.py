@@ -11,9 +11,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from labtools.catalog import LabId, label
-from labtools.grading.grade import Options, unjudged
+from labtools.grading.common.results import Test
+from labtools.grading.engine.grade import Options, unjudged
 from labtools.grading.reports.words import number
-from labtools.grading.results import Test
 from labtools.grading.submissions import Roster, tables
 from labtools.grading.submissions.exports import MOODLE, Receipt
 from labtools.grading.submissions.overrides import OPTIONAL, REQUIRED, Override, apply_row

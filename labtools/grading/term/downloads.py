@@ -7,14 +7,16 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from labtools.catalog import REQUIRED, LabId, label
-from labtools.grading import earlier, known, languages, submissions
-from labtools.grading.files import LITTER, encoding_of, work_files
-from labtools.grading.grade import Options, seed_of
+from labtools.grading import submissions
+from labtools.grading.common.files import LITTER, encoding_of, work_files
+from labtools.grading.common.results import LabResult
+from labtools.grading.engine.grade import Options, seed_of
+from labtools.grading.loader import known, languages
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Mark
-from labtools.grading.results import LabResult
 from labtools.grading.submissions import Found, Roster, Submission, Unusable
 from labtools.grading.submissions.finding import MAX_SOURCE
+from labtools.grading.term import basis
 from labtools.grading.term.comparable import source_files
 from labtools.grading.term.record import NOTHING, PROGRAMS, STARTER, Account, Term, Work
 from labtools.grading.term.students import Directory, Members
@@ -61,7 +63,7 @@ class HandIn:
             work.lab
             for account, work in self.works
             if not work.result.judged
-            or work.basis != earlier.basis(work.lab, options, packages)
+            or work.basis != basis.basis(work.lab, options, packages)
             or account.name in term.to_regrade
         }
         # The engine would grade the files that are left, and so give a wrong mark.
@@ -83,7 +85,7 @@ class HandIn:
                 self.doubt(account, work.lab, f"could not be graded again ({why})")
             else:
                 work.result, work.sandbox = result, sandbox
-                work.basis = earlier.basis(work.lab, options, packages)
+                work.basis = basis.basis(work.lab, options, packages)
         return list({account.name: account for account, _ in self.works}.values())
 
 

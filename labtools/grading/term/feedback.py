@@ -12,7 +12,7 @@ import zipfile
 from collections import defaultdict
 
 from labtools.catalog import LabId, slug
-from labtools.grading.files import portable
+from labtools.grading.common.files import portable
 from labtools.grading.reports.marks import Sheet
 from labtools.grading.reports.pages import render
 from labtools.grading.submissions.exports import CANVAS, MOODLE, TAKES_REPORT, Receipt

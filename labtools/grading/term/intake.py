@@ -6,7 +6,7 @@ from pathlib import Path
 
 from labtools.catalog import LabId, label
 from labtools.grading import submissions
-from labtools.grading.grade import Options, unjudged
+from labtools.grading.engine.grade import Options, unjudged
 from labtools.grading.reports.marks import labs_in_order
 from labtools.grading.submissions import Unusable
 from labtools.grading.term import assignments, decisions, downloads

@@ -7,14 +7,14 @@ from urllib.parse import quote
 
 from labtools.catalog import label, slug
 from labtools.grading import reports
-from labtools.grading.earlier import GRADER, NEW_WORK, OVERRIDE, RUBRIC, hashed
+from labtools.grading.common.results import VERSION
 from labtools.grading.reports.marks import Sheet, labs_in_order
 from labtools.grading.reports.review import Overview, Reason, some
 from labtools.grading.reports.words import counted
-from labtools.grading.results import VERSION
 from labtools.grading.submissions import Overrides
 from labtools.grading.submissions.exports import MOODLE
 from labtools.grading.term import columns, decisions, gradebook, similarity
+from labtools.grading.term.basis import GRADER, NEW_WORK, OVERRIDE, RUBRIC, hashed
 from labtools.grading.term.feedback import feedback_zip, left_out
 from labtools.grading.term.record import NOTHING, Account, Run, Term
 

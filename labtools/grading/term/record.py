@@ -15,13 +15,13 @@ from typing import Any
 from labtools import system
 from labtools.catalog import LabId
 from labtools.grading import reports
-from labtools.grading.earlier import NEW_WORK, OVERRIDE, Basis, hashed
+from labtools.grading.common.results import LabResult, from_json
 from labtools.grading.reports.marks import Entry, Mark, labs_in_order
-from labtools.grading.results import LabResult, from_json
 from labtools.grading.submissions import Overrides, Roster, Student, Submission, Unusable
 from labtools.grading.submissions.exports import Receipt
 from labtools.grading.submissions.overrides import Override
 from labtools.grading.submissions.roster import CLASS_FILES
+from labtools.grading.term.basis import NEW_WORK, OVERRIDE, Basis, hashed
 from labtools.grading.term.class_lists import ClassList
 
 FORMAT = 3  # formats 1 and 2 of OUT had no record

@@ -17,9 +17,10 @@ from typing import Any
 from labtools import catalog
 from labtools.catalog import LabId
 from labtools.course import gaps
-from labtools.grading import known, reports
-from labtools.grading.earlier import hashed
+from labtools.grading import reports
+from labtools.grading.loader import known
 from labtools.grading.reports.pages import render
+from labtools.grading.term.basis import hashed
 from labtools.grading.term.comparable import bare_code, lines_of, source_files
 from labtools.grading.term.downloads import source_of
 from labtools.grading.term.record import Term

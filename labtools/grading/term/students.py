@@ -12,7 +12,7 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from labtools.catalog import LabId
-from labtools.grading.files import portable
+from labtools.grading.common.files import portable
 from labtools.grading.submissions import Student, Submission
 from labtools.grading.submissions.exports import CANVAS, GRADESCOPE, MOODLE, Receipt
 from labtools.grading.term.class_lists import ClassList, Line

@@ -10,9 +10,9 @@ from unittest import mock
 
 import pytest
 
-from labtools.grading import __main__ as grading
-from labtools.grading import command
-from labtools.grading.jobs import Outcome
+from labtools.grading.commands import cli
+from labtools.grading.commands import grade_class as grading
+from labtools.grading.common.jobs import Outcome
 from labtools.grading.term import similarity
 from tests.grading.samples import put, zipped
 from tests.grading.scripted import ScriptedMachine
@@ -97,6 +97,6 @@ class Teacher:
 @pytest.fixture
 def teacher(tmp_path, monkeypatch, capsys):
     machine = ReadingMachine()
-    monkeypatch.setattr(command, "this_machine", lambda args: contextlib.nullcontext(machine))
+    monkeypatch.setattr(cli, "this_machine", lambda args: contextlib.nullcontext(machine))
     monkeypatch.setattr(similarity, "is_available", lambda: False)
     return Teacher(tmp_path, machine, capsys)

@@ -10,8 +10,8 @@ import pytest
 from labtools.catalog import PLAIN, REPLICATION, REQUIRED, ROOT, label
 from labtools.course import gaps
 from labtools.course.starter import starter
-from labtools.grading import known
-from labtools.grading.results import LabResult
+from labtools.grading.common.results import LabResult
+from labtools.grading.loader import known
 from labtools.grading.submissions import Student
 from labtools.grading.submissions.exports import Receipt
 from labtools.grading.term import similarity

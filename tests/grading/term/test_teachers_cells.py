@@ -2,7 +2,7 @@
 
 import pytest
 
-from labtools.grading.jobs import Outcome
+from labtools.grading.common.jobs import Outcome
 from labtools.grading.term.class_lists import read_class_list
 from tests.grading.samples import put
 from tests.grading.term.test_gradebooks import as_excel_saves, worksheet

@@ -8,9 +8,8 @@ from functools import partial
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.grading import earlier
-from labtools.grading.jobs import Outcome
-from labtools.grading.term import intake
+from labtools.grading.common.jobs import Outcome
+from labtools.grading.term import basis, intake
 from tests.grading.samples import lab, put, result, write_reports
 from tests.grading.term.works import RUBRIC, canvas, moodle, work
 
@@ -97,7 +96,7 @@ def test_each_change_is_listed_with_both_values_and_its_reason(week1, monkeypatc
     assert "bob_2: Lab 1: changed from 60 to 70 (rubric)" in week1.grade("week1.zip")
     week1.decide("bob,1,,-5")
     assert "changed from 70 to 65 (override)" in week1.grade("week1.zip")
-    monkeypatch.setattr(earlier, "edition", lambda: "next")
+    monkeypatch.setattr(basis, "edition", lambda: "next")
     week1.machine.outcomes["start_is_acked"] = [Outcome("failed", certain=True)] * 2
     assert "ann_1: Lab 1: changed from 100 to 30 (grader)" in week1.grade("week1.zip")
     assert "changed" not in week1.grade("week1.zip")

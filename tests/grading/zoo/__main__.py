@@ -13,9 +13,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from labtools.catalog import REPLICATION, REQUIRED, ROOT, label, parse_lab
-from labtools.grading import grade, reports, submissions
-from labtools.grading.machine import Machine
+from labtools.grading import reports, submissions
+from labtools.grading.engine import grade
 from labtools.grading.reports.words import status
+from labtools.grading.runner.machine import Machine
 from tests.grading.zoo import specimens
 from tests.grading.zoo.specimens import Specimen
 

@@ -27,8 +27,8 @@ from pathlib import Path
 
 from labtools.catalog import LABS, PLAIN, ROOT, label
 from labtools.course import gaps
+from labtools.grading.common.results import LOST, PASSED
 from labtools.grading.reports.words import by_urgency
-from labtools.grading.results import LOST, PASSED
 from tests.support.releases import unpacked
 
 HERE = Path(__file__).parent

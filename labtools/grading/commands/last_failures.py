@@ -6,7 +6,7 @@ import os
 from pathlib import Path
 
 from labtools.catalog import LabId
-from labtools.grading.results import LOST, PASSED, LabResult
+from labtools.grading.common.results import LOST, PASSED, LabResult
 
 
 def failed(folder: Path, lab: LabId) -> list[str]:

@@ -1,10 +1,10 @@
 """Why a program has ended that is no Python script, and so has left no traceback that we read."""
 
-from labtools.grading.building import NOT_RUNNABLE
+from labtools.grading.common.jobs import Outcome
+from labtools.grading.common.results import GAP
 from labtools.grading.harness.patience import wait
 from labtools.grading.harness.program import Program
-from labtools.grading.jobs import Outcome
-from labtools.grading.results import GAP
+from labtools.grading.runner.building import NOT_RUNNABLE
 
 __all__ = ["explain"]
 

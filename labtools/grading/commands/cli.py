@@ -17,10 +17,10 @@ from pathlib import Path
 
 from labtools import system
 from labtools.catalog import LabId, label
-from labtools.grading import known
-from labtools.grading.grade import Options
-from labtools.grading.machine import Machine
+from labtools.grading.engine.grade import Options
+from labtools.grading.loader import known
 from labtools.grading.reports.console import wrap
+from labtools.grading.runner.machine import Machine
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric
 
 LATE = "the deadline of the run has passed"

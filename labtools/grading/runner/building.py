@@ -9,12 +9,12 @@ import zlib
 from collections.abc import Collection
 from pathlib import Path
 
-from labtools.grading import languages
+from labtools.grading.common.jobs import Job
 from labtools.grading.harness.program import Program
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.verdicts import Failed, Unobservable
-from labtools.grading.jobs import Job
-from labtools.grading.recipes import Recipe
+from labtools.grading.loader import languages
+from labtools.grading.loader.recipes import Recipe
 from labtools.grading.sandbox.plain import MAX_COPY, descendants, kill_all
 
 __all__ = ["BUILD_TIME", "NOT_RUNNABLE", "build", "clean", "install"]

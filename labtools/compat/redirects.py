@@ -5,15 +5,18 @@ import operator
 import sys
 from collections.abc import Callable, Sequence
 from importlib.machinery import ModuleSpec, PathFinder
-from types import ModuleType
+from types import CodeType, ModuleType
 from typing import Any, cast
 
 # For each module or package below labtools that is gone or has lost names: the modules that have
 # its names now, of which the first one counts. `old=module:new` is a single name, and `new` may
 # have dots. A module on the right may have a row too, so a second move needs only one more row.
 _MOVED = {
-    "catalog": "parse_labs=compat.retired:parse_labs",
-    "grading.checks": "compat.retired",
+    "catalog": "parse_labs=compat.single_names:parse_labs",
+    "grading.__main__": "grading.commands.grade_class",
+    "grading.budget": "grading.runner.budget",
+    "grading.check": "grading.commands.check_lab",
+    "grading.checks": "compat.single_names",
     "grading.checks.grpc_relay": "grading.harness.grpc_relay",
     "grading.checks.lab01": "grading.checks.lab01.server grading.checks.lab01.sessions"
     " grading.checks.lab01.client grading.checks.lab01.habits grading.checks.lab01.protocol",
@@ -58,7 +61,7 @@ _MOVED = {
     "grading.checks.lab05_registry": "grading.checks.lab05.registry"
     " EXAMPLE_IDS=grading.checks.lab05.registry:_EXAMPLE_IDS",
     "grading.checks.lab05_ring": "grading.checks.lab05.ring grading.checks.lab05.members"
-    " grading.checks.lab05.programs compat.retired"
+    " grading.checks.lab05.programs compat.single_names"
     " JOIN_TIME=grading.checks.lab05.cluster:_JOIN_TIME"
     " POLL_TIME=grading.checks.lab05.cluster:_POLL_TIME",
     "grading.checks.lab06": "grading.checks.lab06.follower grading.checks.lab06.candidate"
@@ -92,40 +95,52 @@ _MOVED = {
     "grading.checks.lab06b.replay": "compat.raft.replay",
     "grading.checks.lab06b.store": "compat.raft.store",
     "grading.checks.lab06b_replay": "grading.checks.lab06b.replay",
-    "grading.checks.lab06b_store": "grading.checks.lab06b.store compat.retired",
-    "grading.checks.launching": "grading.checks.habits grading.files compat.retired",
+    "grading.checks.lab06b_store": "grading.checks.lab06b.store compat.single_names",
+    "grading.checks.launching": "grading.checks.habits grading.common.files compat.single_names",
     "grading.checks.layouts": "grading.harness.protos serve=grading.harness.grpc_relay:serve",
     "grading.checks.patience": "grading.harness.patience expect=grading.harness.patience:wait_for",
     "grading.checks.protos": "grading.harness.protos grading.harness.calls",
-    "grading.checks.wire": "grading.harness.wire show=grading.harness.trace:show_bytes",
-    "grading.earlier": "compat.retired",
-    "grading.files": "NOT_COPIED=compat.retired:NOT_COPIED",
-    "grading.grade": "grading.scoring",
-    "grading.judge": "compat.retired",
-    "grading.machine": "TEST_TIME=grading.jobs:TEST_TIME",
+    "grading.checks.wire": "grading.harness.wire show=grading.common.trace:show_bytes",
+    "grading.command": "grading.commands.cli",
+    "grading.delays": "grading.harness.delays",
+    "grading.earlier": "grading.term.basis grading.term.migration compat.single_names",
+    "grading.files": "grading.common.files NOT_COPIED=compat.single_names:NOT_COPIED",
+    "grading.grade": "grading.engine.grade grading.engine.scoring",
+    "grading.gradescope": "grading.commands.gradescope",
+    "grading.harness.trace": "grading.common.trace",
+    "grading.jobs": "grading.common.jobs",
+    "grading.judge": "grading.runner.judge compat.single_names",
+    "grading.known": "grading.loader.known",
+    "grading.machine": "grading.runner.machine TEST_TIME=grading.common.jobs:TEST_TIME",
     "grading.output": "grading.harness.output",
     "grading.ports": "grading.harness.ports",
     "grading.program": "grading.harness.program",
+    "grading.recent": "grading.commands.last_failures",
     "grading.reports": "write_all=compat.gradebook:write_all",
-    "grading.reports.diagram": "compat.retired",
+    "grading.reports.diagram": "compat.single_names",
     "grading.reports.formats": "gradebook=compat.gradebook:gradebook"
     " with_gaps=compat.gradebook:with_gaps moodle_date=grading.term.gradebook:_moodle_date",
     "grading.reports.review": "grading.reports.packages",
-    "grading.results": "GATE=grading.jobs:GATE",
-    "grading.retired": "compat.retired",
+    "grading.results": "grading.common.results GATE=grading.common.jobs:GATE",
+    "grading.retired": "compat.single_names",
     "grading.scene": "grading.harness.scene grading.harness.verdicts"
     " check=grading.harness.verdicts:require",
-    "grading.submissions": "read_overrides=compat.retired:read_overrides",
+    "grading.scoring": "grading.engine.scoring",
+    "grading.spread": "grading.commands.dask_workers",
+    "grading.stray_imports": "grading.runner.stray_imports",
+    "grading.submissions": "read_overrides=compat.single_names:read_overrides",
     "grading.submissions.commands": "grading.harness.commands",
     "grading.submissions.files": "grading.files",
-    "grading.submissions.finding": "Lab=grading.harness.lab:Signs compat.retired",
-    "grading.submissions.overrides": "read_overrides=compat.retired:read_overrides",
-    "grading.submissions.rubrics": "has_test=compat.retired:has_test",
-    "grading.trace": "grading.harness.trace",
+    "grading.submissions.finding": "Lab=grading.harness.lab:Signs compat.single_names",
+    "grading.submissions.overrides": "read_overrides=compat.single_names:read_overrides",
+    "grading.submissions.rubrics": "has_test=compat.single_names:has_test",
+    "grading.term.older": "grading.term.migration",
+    "grading.trace": "grading.common.trace",
     "grading.verdicts": "grading.harness.verdicts check=grading.harness.verdicts:require",
-    "lab_folder": "script=compat.retired:script",
+    "grading.warden": "grading.runner.warden",
+    "lab_folder": "script=compat.single_names:script",
     "launcher": "READY=children:READY",
-    "moved": "compat.moved",
+    "moved": "compat.redirects",
 }
 _TOP = "labtools."
 
@@ -147,7 +162,8 @@ class _Finder:
             return None
         is_package = any((_TOP + old).startswith(f"{name}.") for old in _MOVED)
         spec = PathFinder.find_spec(name, path) or ModuleSpec(name, None, is_package=is_package)
-        spec.loader = cast(Any, _Loader(spec.loader))  # importlib.abc is slow to import
+        loader = _Loader(spec.loader) if spec.loader else _GoneLoader(None)
+        spec.loader = cast(Any, loader)  # importlib.abc is slow to import
         return spec
 
 
@@ -160,13 +176,34 @@ class _Loader:
     def __getattr__(self, name: str) -> Any:
         return getattr(self._real, name)  # such as get_code, which `python -m` calls
 
-    def create_module(self, spec: ModuleSpec) -> None:
-        """Let Python make an ordinary module."""
+    def create_module(self, spec: ModuleSpec) -> ModuleType | None:
+        return None  # Python then makes an ordinary module.
 
     def exec_module(self, module: ModuleType) -> None:
         if self._real:
             self._real.exec_module(module)
         vars(module)["__getattr__"] = _lookup(module)
+
+
+class _GoneLoader(_Loader):
+    """Stands for a module whose file is gone."""
+
+    def create_module(self, spec: ModuleSpec) -> ModuleType | None:
+        return _Gone(spec.name) if spec.submodule_search_locations is None else None
+
+    def get_code(self, name: str) -> CodeType:
+        """Let `python -m` run the first module of its row."""
+        home = _TOP + _places(name.removeprefix(_TOP))[0][1]
+        return compile(f"import runpy; runpy.run_module({home!r}, None, '__main__')", name, "exec")
+
+
+class _Gone(ModuleType):
+    """Passes an assignment on, so that `grade.TRIES = 1` still reaches the code that reads it."""
+
+    def __setattr__(self, name: str, value: object) -> None:
+        homes = [] if name.startswith("__") else _places(self.__name__.removeprefix(_TOP))[0][1:]
+        home = next((names for names in map(_names_in, homes) if name in names), vars(self))
+        home[name] = value
 
 
 def _places(module: str) -> tuple[list[str], dict[str, str]]:
@@ -202,9 +239,10 @@ def _lookup(module: ModuleType) -> Callable[[str], Any]:
         if name == "__all__":  # for `import *`
             return [*single, *(key for home in homes for key in _names_in(home) if key[0] != "_")]
         # `from package import module` asks here before it imports the module.
-        for home in homes if not name.startswith("__") and not is_submodule(name) else ():
-            if name in (names := _names_in(home)):
-                return names[name]
+        if not name.startswith("__") and not is_submodule(name):
+            for names in map(_names_in, homes):
+                if name in names:
+                    return names[name]
         raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
 
     return find

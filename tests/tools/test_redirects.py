@@ -1,10 +1,11 @@
 """The table of moved names serves any module of labtools, in every way of importing."""
 
 import importlib
+import importlib.util
 
 import pytest
 
-from labtools.compat import moved
+from labtools.compat import redirects
 from tests.tools.commands import python
 
 ROWS = {
@@ -22,17 +23,29 @@ PROGRAMS = {
     "all names of a module that has lost some": "from labtools.streams import *; free_port, os",
     "all names of a module that lists them": "from labtools.grading.submissions import *;"
     " read_overrides, read_map",
+    "an assignment to a module that is gone": "from labtools.gone import other;"
+    " from labtools import ports; other.free_port = 1; assert ports.free_port == 1",
     "the table's own earlier place": "from labtools import moved; moved.install()",
 }
 
 
 @pytest.mark.parametrize("program", PROGRAMS.values(), ids=PROGRAMS)
 def test_a_row_serves(program):
-    done = python("-c", f"from labtools.compat.moved import _MOVED; _MOVED |= {ROWS}\n{program}")
+    done = python(
+        "-c", f"from labtools.compat.redirects import _MOVED; _MOVED |= {ROWS}\n{program}"
+    )
     assert done.returncode == 0, done.stderr
 
 
 def test_every_row_leads_to_modules_and_names_that_are_there():
-    for old in moved._MOVED:
+    for old in redirects._MOVED:
+        if old == "grading.spread" and not importlib.util.find_spec("distributed"):
+            continue
         module = importlib.import_module(f"labtools.{old}")
         assert all(hasattr(module, name) for name in module.__all__), old
+
+
+@pytest.mark.parametrize("module", ["grading", "grading.check", "grading.gradescope"])
+def test_a_command_runs_at_its_earlier_place(module):
+    done = python("-m", f"labtools.{module}", "--help")
+    assert done.returncode == 0 and "--rubric" in done.stdout, done.stderr

@@ -18,7 +18,9 @@ import sys
 import time
 from typing import BinaryIO
 
-from labtools.grading import jobs, judge, known
+from labtools.grading.common import jobs
+from labtools.grading.loader import known
+from labtools.grading.runner import judge
 from labtools.grading.sandbox.plain import descendants, kill_all
 from labtools.libc import libc
 

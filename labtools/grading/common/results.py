@@ -5,7 +5,7 @@ from dataclasses import asdict, dataclass, field
 from typing import Any
 
 from labtools.catalog import LabId
-from labtools.grading.harness.trace import Event
+from labtools.grading.common.trace import Event
 
 VERSION = 3  # of the grader; the results of version 1 name none
 PASSED = "passed", "unsteady", "excused", "remarked"  # statuses that bring all points

@@ -12,9 +12,11 @@ from pathlib import Path
 from typing import IO, Any
 
 from labtools import catalog, system
-from labtools.grading import fixed_ports, jobs, sandbox
-from labtools.grading.budget import Budget, Turn, default_jobs
-from labtools.grading.jobs import GATE, PROBE, Job, Outcome
+from labtools.grading import sandbox
+from labtools.grading.common import jobs
+from labtools.grading.common.jobs import GATE, PROBE, Job, Outcome
+from labtools.grading.runner import fixed_ports
+from labtools.grading.runner.budget import Budget, Turn, default_jobs
 from labtools.grading.sandbox.plain import family, kill_all
 
 SOLUTIONS = catalog.ROOT, catalog.PACKAGE, *(catalog.ROOT / lab for lab in catalog.LABS)
@@ -22,7 +24,7 @@ SOLUTIONS = catalog.ROOT, catalog.PACKAGE, *(catalog.ROOT / lab for lab in catal
 
 def _start(*arguments: str, **streams: Any) -> subprocess.Popen[bytes]:
     return subprocess.Popen(
-        [sys.executable, "-m", "labtools.grading.warden", *arguments],
+        [sys.executable, "-m", "labtools.grading.runner.warden", *arguments],
         cwd=catalog.PACKAGE.parent,
         env={"GRPC_VERBOSITY": "NONE", "GRPC_ENABLE_FORK_SUPPORT": "0", **os.environ},
         **streams,

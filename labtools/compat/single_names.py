@@ -1,4 +1,4 @@
-"""Names that only programs written against an earlier release still use. See moved.py."""
+"""Names that only programs written against an earlier release still use."""
 
 import functools
 import importlib
@@ -12,15 +12,14 @@ from typing import TypeVar
 
 from labtools.catalog import REPLICATION, LabId, label, parse_lab
 from labtools.compat.raft.store import NoSuccessor
-from labtools.grading import known
 from labtools.grading.checks.habits import CLIENT_NAMES, SERVER_NAMES
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY
-from labtools.grading.earlier import Earlier, basis, hashed
-from labtools.grading.files import IGNORED, digest
-from labtools.grading.grade import Options
+from labtools.grading.common.files import IGNORED, digest
+from labtools.grading.common.jobs import Job
+from labtools.grading.common.results import VERSION, LabResult, Test
+from labtools.grading.engine.grade import Options
 from labtools.grading.harness.scene import Scene
-from labtools.grading.jobs import Job
-from labtools.grading.results import VERSION, LabResult, Test
+from labtools.grading.loader import known
 from labtools.grading.submissions import Roster, tables
 from labtools.grading.submissions.overrides import (
     OPTIONAL,
@@ -30,6 +29,8 @@ from labtools.grading.submissions.overrides import (
     apply_row,
     key_of,
 )
+from labtools.grading.term.basis import basis, hashed
+from labtools.grading.term.migration import Earlier
 from labtools.lab_folder import NotRunnable
 
 _T = TypeVar("_T")

@@ -4,22 +4,79 @@ import contextlib
 import csv
 import json
 import re
+import shutil
+from collections.abc import Container
+from dataclasses import dataclass
 from pathlib import Path
 
-from labtools.catalog import label
-from labtools.grading import earlier
-from labtools.grading.earlier import GRADER, NEW_WORK, OVERRIDE
+from labtools.catalog import LabId, label
+from labtools.grading.common.results import VERSION, LabResult, from_json
 from labtools.grading.reports.marks import Entry, rounded
-from labtools.grading.results import VERSION, LabResult
-from labtools.grading.submissions import Student, Submission, exports
+from labtools.grading.submissions import Student, Submission, Unusable, exports
 from labtools.grading.submissions.exports import GRADESCOPE, Receipt
+from labtools.grading.term.basis import GRADER, NEW_WORK, OVERRIDE
 from labtools.grading.term.record import NOTHING, PROGRAMS, Account, Term, Work
 from labtools.grading.term.students import Directory
 
+SUMMARIES = "index.html", "summary.csv", "gradebook.csv", "junit.xml"
 
-def adopt(term: Term) -> dict[str, earlier.Earlier]:
+
+@dataclass
+class Earlier:
+    """The stored results of a submission."""
+
+    results: list[LabResult]
+    fingerprint: str
+
+    @property
+    def version(self) -> int:
+        return self.results[0].version
+
+    def holds(self, fingerprint: str) -> bool:
+        """Tell whether they are complete, and nothing has changed that they depend on."""
+        return self.fingerprint == fingerprint and all(lab.judged for lab in self.results)
+
+
+def read(
+    out: Path, labs: list[LabId] | None = None, skipped: Container[str] = ()
+) -> dict[str, Earlier]:
+    """Return the results by folder; raise Unusable for a newer grader's, or other `labs`."""
+    found = {}
+    for path in sorted(out.glob("*/results.json")):
+        if path.parent.name in skipped:
+            continue
+        try:
+            stored = json.loads(path.read_bytes())["extra_data"]
+            if stored["labs"][0].get("version", 1) > VERSION:
+                raise Unusable(f"{path} is from a newer grader: update, or give another folder")
+            earlier = Earlier(from_json(stored), stored["fingerprint"])
+        except (OSError, ValueError, LookupError, TypeError, AttributeError):
+            continue  # damaged, so it is graded again
+        if labs and (graded := [lab.lab for lab in earlier.results]) != labs:
+            there, wanted = (", ".join(map(label, numbers)) for numbers in (graded, labs))
+            raise Unusable(
+                f"{out} has results of the labs {there}: give another folder for the labs {wanted}"
+            )
+        found[path.parent.name] = earlier
+    return found
+
+
+def keep_older(out: Path, older: dict[str, Earlier]) -> Path:
+    """Copy what an older grader wrote to a folder in OUT, which is returned; replace nothing."""
+    kept = out / f"grader-version-{min(earlier.version for earlier in older.values())}"
+    files = [out / name for name in (*SUMMARIES, "overrides.csv")]
+    files += [file for name in older for file in (out / name).iterdir()]
+    for file in files:
+        copy = kept / file.relative_to(out)
+        if file.is_file() and not copy.exists():
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            Path(shutil.copy2(file, kept / ".partial")).replace(copy)
+    return kept
+
+
+def adopt(term: Term) -> dict[str, Earlier]:
     """Enter the results that the record lacks; return those of an older grader, by folder."""
-    stored = earlier.read(term.out, skipped=term.accounts)
+    stored = read(term.out, skipped=term.accounts)
     known = {word for account in term for word in account.aliases}
     known |= {word for account in term for work in account.works for word in work.receipt.group}
     download = _as_download(term.out, [name for name in stored if name not in known])

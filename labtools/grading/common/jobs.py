@@ -5,7 +5,7 @@ from dataclasses import asdict, dataclass, field
 from typing import Any
 
 from labtools.catalog import LabId
-from labtools.grading.harness.trace import Event
+from labtools.grading.common.trace import Event
 
 GATE = "gate"
 BUILD = "the build"  # in place of a test, before the gate; no function can have this name

@@ -21,11 +21,12 @@ from types import ModuleType
 
 from labtools import catalog
 from labtools.catalog import LabId
-from labtools.grading import checks, recipes, variations
-from labtools.grading.files import Unusable, verbatim, work_files
+from labtools.grading import checks
+from labtools.grading.common.files import Unusable, verbatim, work_files
+from labtools.grading.common.results import Test
 from labtools.grading.harness import commands
 from labtools.grading.harness.lab import CAP, Check, Lab, Signs
-from labtools.grading.results import Test
+from labtools.grading.loader import recipes, variations
 
 HELP = "1 to 6, 6b, or the folder of a lab of your own"
 BUNDLED = "grading/bundled"  # in a kit's copy of the package: the teacher's labs, by name

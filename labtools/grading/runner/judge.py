@@ -12,18 +12,20 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TypeVar
 
-from labtools.grading import building, crashes, known, sandbox, stray_imports
-from labtools.grading.delays import Delays
-from labtools.grading.files import sources
+from labtools.grading import sandbox
+from labtools.grading.common.files import sources
+from labtools.grading.common.jobs import BUILD, GATE, PROBE, Findings, Job, Outcome
+from labtools.grading.common.results import GAP, LOST
+from labtools.grading.common.trace import GRADER
 from labtools.grading.harness import pictures, protos
+from labtools.grading.harness.delays import Delays
 from labtools.grading.harness.history import History, Record
 from labtools.grading.harness.lab import sentence_of
 from labtools.grading.harness.program import Program
 from labtools.grading.harness.scene import Scene
-from labtools.grading.harness.trace import GRADER
 from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe
-from labtools.grading.jobs import BUILD, GATE, PROBE, Findings, Job, Outcome
-from labtools.grading.results import GAP, LOST
+from labtools.grading.loader import known
+from labtools.grading.runner import building, crashes, stray_imports
 from labtools.grading.sandbox.plain import Sandbox
 
 _Kind = TypeVar("_Kind", bound=Record)

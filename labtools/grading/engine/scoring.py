@@ -4,9 +4,9 @@ from collections import Counter, defaultdict
 from collections.abc import Mapping
 from dataclasses import replace
 
+from labtools.grading.common.jobs import Outcome
+from labtools.grading.common.results import GAP, LOST, PASSED, Result, Test
 from labtools.grading.harness.lab import Check
-from labtools.grading.jobs import Outcome
-from labtools.grading.results import GAP, LOST, PASSED, Result, Test
 
 
 class Tally:

@@ -11,10 +11,12 @@ import threading
 from pathlib import Path
 
 from labtools.catalog import REQUIRED, LabId
-from labtools.grading import budget, command, reports
-from labtools.grading.grade import Grader, Listener, unjudged
-from labtools.grading.known import parse_labs
-from labtools.grading.results import LabResult
+from labtools.grading import reports
+from labtools.grading.commands import cli
+from labtools.grading.common.results import LabResult
+from labtools.grading.engine.grade import Grader, Listener, unjudged
+from labtools.grading.loader.known import parse_labs
+from labtools.grading.runner import budget
 from labtools.grading.submissions import Unusable
 
 DEADLINE = 540  # s; Gradescope's default timeout is 600
@@ -45,12 +47,12 @@ def grade(args: argparse.Namespace) -> int:
     results = ResultsFile(args.root / "results" / "results.json")
     results.explain("The autograder has ended before its first test. Please tell your teacher.")
     try:
-        options = command.read_options(args, args.labs, args.root)
+        options = cli.read_options(args, args.labs, args.root)
         for lab in unjudged(options, "the autograder has ended before it came to this lab"):
             results.changed(lab)
         with (
-            command.installed(args.packages) as options.site,
-            command.this_machine(args) as machine,
+            cli.installed(args.packages) as options.site,
+            cli.this_machine(args) as machine,
         ):
             for lab in Grader(machine, options, results).grade(args.root / "submission"):
                 results.changed(lab)
@@ -65,14 +67,14 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add = parser.add_argument
     add("--labs", type=parse_labs, default=list(REQUIRED), help="such as 1,3,6b (default: 1 to 6)")
     add("--root", type=Path, default=Path("/autograder"), help="it has submission/ and results/")
-    command.add_options(parser)
+    cli.add_options(parser)
     parser.set_defaults(deadline=DEADLINE, jobs=min(JOBS, budget.jobs_in_memory()))
     return parser.parse_args(argv)
 
 
 def main(argv: list[str] | None = None) -> int:
     args = parse_args(argv)
-    return command.run("autograder", lambda: grade(args))
+    return cli.run("autograder", lambda: grade(args))
 
 
 if __name__ == "__main__":

@@ -19,16 +19,17 @@ from tqdm import tqdm
 
 from labtools.arguments import Parser
 from labtools.catalog import REQUIRED, LabId, label
-from labtools.grading import check, command, earlier, reports, submissions
-from labtools.grading.command import parse_path
-from labtools.grading.grade import Grader, Options
-from labtools.grading.known import parse_labs
+from labtools.grading import reports, submissions
+from labtools.grading.commands import check_lab, cli
+from labtools.grading.commands.cli import parse_path
+from labtools.grading.common.results import LabResult
+from labtools.grading.engine.grade import Grader, Options
+from labtools.grading.loader.known import parse_labs
 from labtools.grading.reports.marks import Sheet
 from labtools.grading.reports.review import Overview, undecided_packages
-from labtools.grading.results import LabResult
 from labtools.grading.submissions import Overrides, Roster, Unusable
 from labtools.grading.submissions.rubrics import lost_caps
-from labtools.grading.term import columns, intake, older, publishing
+from labtools.grading.term import columns, intake, migration, publishing
 from labtools.grading.term.class_lists import read_class_list
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.record import Run, Term
@@ -69,11 +70,11 @@ def grade_all(
     if not work:
         return
     if args.scheduler:
-        from labtools.grading.spread import over_a_cluster  # only this needs Dask
+        from labtools.grading.commands.dask_workers import over_a_cluster  # only this needs Dask
 
         yield from over_a_cluster(work, args.scheduler, args.deadline)
         return
-    with command.installed(args.packages) as site, command.this_machine(args) as machine:
+    with cli.installed(args.packages) as site, cli.this_machine(args) as machine:
         warn(machine.warning)
 
         def grade(name: str) -> Graded:
@@ -107,18 +108,18 @@ def show_progress(sheets: Iterable[Sheet], total: int) -> None:
 def grade_class(args: argparse.Namespace, scratch: Path) -> int:
     """Add SUBS to the term, grade what needs it, and write all reports; return the exit status."""
     private = args.subs, args.out, args.map, args.overrides, args.roster
-    options = command.read_options(args, args.labs, *private)
+    options = cli.read_options(args, args.labs, *private)
     with Term(args.out) as term:
         run = Run(_labs_with_tests(args, options), overrides=args.overrides)
         run.class_list = read_class_list(args.roster) if args.roster else None
         columns.choose(run.class_list, args.column, args.out)
-        kept = older.adopt(term)
+        kept = migration.adopt(term)
         hand_ins = intake.take_in(term, run, args.subs, scratch, options, args.map)
         if warning := lost_caps(args.rubric, [t for t in options.rubric if t.lab in run.due]):
             run.facts.append(warning)
         term.claim()
         if kept:
-            place, count = earlier.keep_older(args.out, kept), reports.submissions(len(kept))
+            place, count = migration.keep_older(args.out, kept), reports.submissions(len(kept))
             say(f"an older grader's results of {count} are kept in {place}")
         term.save()
         _grade_outdated(args, term, hand_ins, options)
@@ -208,7 +209,7 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("--map", type=parse_path, metavar="FILE", help="CSV of submission, lab, path")
     decisions = "CSV of your points, comments and command lines (default: OUT/overrides.csv)"
     add("--overrides", type=parse_path, metavar="FILE", help=decisions)
-    command.add_options(parser)
+    cli.add_options(parser)
     add("--scheduler", metavar="HOST:PORT", help="spread over a Dask cluster")
     add("--lab", metavar="N=PATH", help="the same as `labs check N PATH -v`")
     args = parser.parse_intermixed_args(argv)
@@ -230,12 +231,12 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
 def main(argv: list[str] | None = None) -> int:
     args = parse_args(argv)
     if args.lab:
-        own = check.parse_args(args.lab.split("=", 1))
+        own = check_lab.parse_args(args.lab.split("=", 1))
         vars(own).update(vars(args), lab=own.lab, verbose=True)
-        return command.run("labs grade", lambda: check.check(own))
+        return cli.run("labs grade", lambda: check_lab.check(own))
     with tempfile.TemporaryDirectory(prefix="export-") as scratch:
         interrupted = "interrupted; the same command goes on where it stopped"
-        return command.run("labs grade", lambda: grade_class(args, Path(scratch)), interrupted)
+        return cli.run("labs grade", lambda: grade_class(args, Path(scratch)), interrupted)
 
 
 if __name__ == "__main__":

@@ -4,7 +4,7 @@ import dataclasses
 import difflib
 from collections.abc import Collection, Mapping
 
-from labtools.grading.files import Unusable
+from labtools.grading.common.files import Unusable
 from labtools.grading.harness.lab import Check, Lab, Variation
 from labtools.grading.harness.scene import Scene
 

@@ -15,11 +15,21 @@ from pathlib import Path
 from typing import TypeVar
 
 from labtools.catalog import PLAIN, LabId, label
-from labtools.grading import known, submissions
-from labtools.grading.jobs import BUILD, GATE, Job, Outcome
-from labtools.grading.machine import Machine
-from labtools.grading.results import BUSY, GAP, NO_BUILD, PASSED, LabResult, Result, Test, gaps_due
-from labtools.grading.scoring import Tally, without_unsafe_parts
+from labtools.grading import submissions
+from labtools.grading.common.jobs import BUILD, GATE, Job, Outcome
+from labtools.grading.common.results import (
+    BUSY,
+    GAP,
+    NO_BUILD,
+    PASSED,
+    LabResult,
+    Result,
+    Test,
+    gaps_due,
+)
+from labtools.grading.engine.scoring import Tally, without_unsafe_parts
+from labtools.grading.loader import known
+from labtools.grading.runner.machine import Machine
 from labtools.grading.submissions import Found, Unusable
 
 TRIES = 3  # a test fails only if it fails each time

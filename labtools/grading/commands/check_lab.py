@@ -14,12 +14,14 @@ from textwrap import indent
 
 from labtools.arguments import Parser
 from labtools.catalog import PACKAGE, PLAIN, label
-from labtools.grading import command, known, recent, reports, submissions
-from labtools.grading.grade import Grader, Listener, Options
-from labtools.grading.jobs import Outcome
-from labtools.grading.machine import Machine
+from labtools.grading import reports, submissions
+from labtools.grading.commands import cli, last_failures
+from labtools.grading.common.jobs import Outcome
+from labtools.grading.common.results import LOST, LabResult, Result, Test
+from labtools.grading.engine.grade import Grader, Listener, Options
+from labtools.grading.loader import known
 from labtools.grading.reports import console, words
-from labtools.grading.results import LOST, LabResult, Result, Test
+from labtools.grading.runner.machine import Machine
 from labtools.grading.submissions import DEFAULT_RUBRIC, Found, Unusable
 from labtools.grading.submissions.rubrics import lost_caps
 
@@ -118,7 +120,7 @@ def _command(args: argparse.Namespace) -> str:
 
 def check(args: argparse.Namespace) -> int:
     """Check one lab folder and print the report; return the exit status."""
-    options = command.read_options(args, [args.lab])
+    options = cli.read_options(args, [args.lab])
     chosen = select(options.tests(args.lab), args.milestone, args.only)
     if args.list:
         sys.stdout.write(f"{listing(chosen)}\n")  # in one piece, for `| head`
@@ -133,15 +135,15 @@ def check(args: argparse.Namespace) -> int:
         )
         options.milestone = max(checks[test.test].milestone for test in due)
     if args.exitfirst:
-        options.first = recent.failed(top, args.lab)
-    with command.installed(args.packages) as options.site, command.this_machine(args) as machine:
+        options.first = last_failures.failed(top, args.lab)
+    with cli.installed(args.packages) as options.site, cli.this_machine(args) as machine:
         if args.repeat:
             result = _repeat(args, machine, options, found, chosen)
         else:
             grader = Grader(machine, options, Lines(machine, args.exitfirst))
             result = grader.grade_lab(args.lab, found, top, chosen)
     result.results = [row for row in result.results if not row.seen.startswith(STOPPED)]
-    recent.remember(top, result)
+    last_failures.remember(top, result)
     _say(reports.terminal(result, None if args.verbose else EXPLAINED, _command(args)))
     if left := len(chosen) - len(result.results):
         _say(f"{STOPPED.capitalize()}: {left} of {len(chosen)} checks have not run.")
@@ -184,29 +186,29 @@ def parse_report(text: str) -> Path:
     """Refuse other endings: a slip must not overwrite the student's server.py."""
     if not text.lower().endswith((".html", ".htm", ".md")):
         raise argparse.ArgumentTypeError(f"expected a name that ends in .html or .md, not {text!r}")
-    return command.parse_path(text)
+    return cli.parse_path(text)
 
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
     parser = Parser("check", "Check your own solution of a lab.", "4 lab4 --milestone 1")
     add = parser.add_argument
     add("lab", type=known.parse_lab, help=known.HELP)
-    add("path", nargs="?", default=".", type=command.parse_path, help="its folder (default: here)")
-    add("--milestone", type=command.parse_count, metavar="K", help="the checks up to this one")
+    add("path", nargs="?", default=".", type=cli.parse_path, help="its folder (default: here)")
+    add("--milestone", type=cli.parse_count, metavar="K", help="the checks up to this one")
     add("--only", action="append", default=[], metavar="NAME", help="this check; may be repeated")
     add("-x", "--exitfirst", action="store_true", help="stop at a failure; old ones run first")
-    add("--repeat", type=command.parse_count, metavar="N", help="new seeds, until one fails")
+    add("--repeat", type=cli.parse_count, metavar="N", help="new seeds, until one fails")
     add("-v", "--verbose", action="store_true", help="explain every failure, with all steps")
     add("--list", action="store_true", help="list the checks, and run none")
     forms = "write FILE.html, with a diagram of each failure, or FILE.md; may be repeated"
     add("--report", type=parse_report, action="append", default=[], metavar="FILE", help=forms)
-    command.add_options(parser)
+    cli.add_options(parser)
     return parser.parse_intermixed_args(argv)
 
 
 def main(argv: list[str] | None = None) -> int:
     args = parse_args(argv)
-    return command.run("labs check", lambda: check(args))
+    return cli.run("labs check", lambda: check(args))
 
 
 if __name__ == "__main__":

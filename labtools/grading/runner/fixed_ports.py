@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import BinaryIO
 
 from labtools import system
+from labtools.grading.common.jobs import Outcome
 from labtools.grading.harness import ports as sockets
 from labtools.grading.harness.program import HOST
-from labtools.grading.jobs import Outcome
 
 __all__ = ["run"]
 

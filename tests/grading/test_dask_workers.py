@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from labtools.catalog import PLAIN, ROOT
-from labtools.grading.earlier import edition
-from labtools.grading.grade import Options
+from labtools.grading.engine.grade import Options
 from labtools.grading.submissions import Unusable, pack
+from labtools.grading.term.basis import edition
 from labtools.ports import free_port
 from labtools.processes import spawning
 from tests.grading.scripted import ScriptedMachine, scores
@@ -18,7 +18,9 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture
 def spread():
-    return pytest.importorskip("labtools.grading.spread", reason="needs the extra `cluster`")
+    return pytest.importorskip(
+        "labtools.grading.commands.dask_workers", reason="needs the extra `cluster`"
+    )
 
 
 def test_a_worker_hides_the_teacher_s_folders_and_tells_what_it_lacks(spread, monkeypatch):

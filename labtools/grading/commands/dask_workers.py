@@ -21,13 +21,13 @@ from pathlib import Path
 
 from distributed import Client, Future, Security
 
-from labtools.grading import known
-from labtools.grading.command import LATE, installed
-from labtools.grading.earlier import edition
-from labtools.grading.grade import Grader, Options, unjudged
-from labtools.grading.machine import Machine
-from labtools.grading.results import LabResult
+from labtools.grading.commands.cli import LATE, installed
+from labtools.grading.common.results import LabResult
+from labtools.grading.engine.grade import Grader, Options, unjudged
+from labtools.grading.loader import known
+from labtools.grading.runner.machine import Machine
 from labtools.grading.submissions import Unusable, pack
+from labtools.grading.term.basis import edition
 
 RETRIES = 3
 _Bundle = tuple[tuple[str, str], ...]  # the names and texts of the files of a teacher's lab

@@ -1,0 +1,52 @@
+"""What the result of a lab depends on. `labs grade` grades a submission again if that changes."""
+
+import functools
+import hashlib
+import sys
+
+from labtools.catalog import PACKAGE, LabId
+from labtools.grading.common.files import work_files
+from labtools.grading.common.results import VERSION
+from labtools.grading.engine.grade import Options
+from labtools.grading.loader import known
+from labtools.grading.submissions import digest
+
+NEW_WORK, RUBRIC, GRADER, OVERRIDE = "new work", "rubric", "grader", "override"
+Basis = dict[str, str]  # a hash for each of these causes, by which a mark can change
+
+
+@functools.cache
+def edition() -> str:
+    """Return the grader's version with a hash of its checks, which a course may have edited."""
+    folders = (PACKAGE / "grading" / name for name in ("checks", "harness"))
+    sources = sorted(path for folder in folders for path in folder.rglob("*.py"))
+    text = "".join(path.read_text(encoding="utf-8") for path in sources)
+    return f"{VERSION}-{hashlib.sha256(text.encode()).hexdigest()[:8]}"
+
+
+def basis(lab: LabId, options: Options, packages: list[str]) -> Basis:
+    """Return what the result of a lab depends on, beside the work."""
+    python = sys.version_info[:2]  # a program may work on one Python and not on the next
+    choices = options.mapped.get(lab), options.commands.get(lab) or None
+    return {
+        RUBRIC: hashed(options.tests(lab)),
+        GRADER: hashed(edition(), _own_checks(lab), python, options.seed, sorted(packages)),
+        OVERRIDE: hashed(choices) if any(choices) else "",
+    }
+
+
+def _own_checks(lab: LabId) -> list[tuple[str, str]]:
+    """Return the digests of a teacher's lab, without the files that no check reads."""
+    folder = known.get(lab).folder
+    if not folder:
+        return []
+    return [
+        (name, digest(path))
+        for path in work_files(folder)
+        if not (name := path.relative_to(folder).as_posix()).startswith("solution/")
+        if path.suffix != ".md" and "_pb2" not in path.name
+    ]
+
+
+def hashed(*values: object) -> str:
+    return hashlib.sha256(ascii(values).encode()).hexdigest()[:16]
