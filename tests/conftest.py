@@ -18,6 +18,9 @@ from labtools.catalog import LABS, ROOT
 from labtools.processes import STATE, leftovers, spawning
 from labtools.waiting import Failure, wait_until
 from tests.support import chromium, namespaces
+from tests.support.sharing import SharedServers
+
+SHARED = SharedServers(ROOT)  # each worker of xdist has its own
 
 # The suite starts the same scripts hundreds of times: let Python keep them compiled, also in a
 # container that switches this off.
@@ -76,6 +79,15 @@ def is_slow(item) -> bool:
     return item.get_closest_marker("slow") is not None
 
 
+def row_of(item):
+    """Return what a test has in common with the tests that should run in a row with it."""
+    if "browser" in item.fixturenames:
+        return "browser"
+    if "shared_spawn" in item.fixturenames:
+        return item.path
+    return item.path.parent if "shared" in item.fixturenames else item
+
+
 @pytest.hookimpl(trylast=True)  # when `-m` has left some tests out
 def pytest_collection_modifyitems(config, items):
     # xdist gives each worker one contiguous piece. Mix tests that wait with tests that compute,
@@ -84,8 +96,7 @@ def pytest_collection_modifyitems(config, items):
     if workers := getattr(config, "workerinput", {}).get("workercount"):
         groups = collections.defaultdict(list)
         for item in items:
-            group = item.path if "shared_spawn" in item.fixturenames else item
-            groups["browser" if "browser" in item.fixturenames else group].append(item)
+            groups[row_of(item)].append(item)
         chance = random.Random(0).random
 
         def moment(group):
@@ -119,6 +130,27 @@ def spawn(request, labs):
     with spawning(labs) as start:
         request.node.scripts = start.scripts
         yield start
+
+
+@pytest.fixture
+def shared(request):
+    """Return `start(spawn, *arguments)`, called once for a folder: `shared(start, *arguments)`.
+
+    Use it for servers that a test only asks. The test fails if one ends or prints a traceback.
+    """
+    request.node.shared_scripts = SHARED.scripts
+    yield SHARED.get
+    SHARED.check()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_teardown(item, nextitem):
+    """End the shared servers before a test of another folder, which may count the processes."""
+    try:
+        return (yield)
+    finally:
+        if nextitem and nextitem.path.parent != item.path.parent:
+            SHARED.close()
 
 
 @pytest.fixture(scope="module")
@@ -189,7 +221,7 @@ def pytest_runtest_makereport(item, call):
     report = yield
     if report.failed:
         for node in item.listchain():
-            for script in getattr(node, "scripts", []):
+            for script in getattr(node, "shared_scripts", []) + getattr(node, "scripts", []):
                 report.sections.append(("process", script.transcript()))
     return report
 
@@ -200,6 +232,7 @@ def nothing_left_behind():
     threads = set(threading.enumerate())
     files = set(_lab_files())
     yield
+    SHARED.close()
     shutil.rmtree(STATE, ignore_errors=True)
     assert leftovers() == []
     held_back = signal.pthread_sigmask(signal.SIG_BLOCK, ())  # scripts inherit it

@@ -16,12 +16,16 @@ def pipeline(parts):
     return parts.start_all()
 
 
-@pytest.fixture(scope="module")
-def shared_ports(shared_spawn):
-    return Parts(shared_spawn).start_all().ports
+def start_pipeline(spawn):
+    return Parts(spawn).start_all()
+
+
+@pytest.fixture
+def shared_ports(shared):
+    return list(shared(start_pipeline).ports)
 
 
 @pytest.fixture
 def shared_pipeline(shared_ports, spawn):
-    """A pipeline for the tests of a file that only start clients, and wait for all answers."""
+    """A pipeline for the tests that only start clients, and wait for all answers."""
     return Parts(spawn, shared_ports)

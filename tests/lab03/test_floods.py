@@ -240,12 +240,12 @@ def test_a_worker_with_a_full_backlog_answers_that_it_is_busy(pipeline):
         wait_until(lambda: outputs.poll(1000) and b" : isprime is busy" in outputs.recv())
 
 
-def test_lines_that_are_not_utf_8_cost_no_other_client_an_answer(pipeline):
-    client = pipeline.client()
+def test_lines_that_are_not_utf_8_cost_no_other_client_an_answer(shared_pipeline):
+    client = shared_pipeline.client()
     with Peer() as peer:
-        outputs = peer.connect(zmq.SUB, pipeline.ports[1], b"gcd \xff")
+        outputs = peer.connect(zmq.SUB, shared_pipeline.ports[1], b"gcd \xff")
         for number in range(20):
-            assert peer.ask(pipeline.ports[0], b"gcd " + NO_TEXT) == b"accepted"
+            assert peer.ask(shared_pipeline.ports[0], b"gcd " + NO_TEXT) == b"accepted"
             client.send(f"gcd {number} 7")
             client.expect(f"^gcd for {number} 7 is ")
         assert outputs.poll(20_000)
@@ -253,12 +253,12 @@ def test_lines_that_are_not_utf_8_cost_no_other_client_an_answer(pipeline):
     assert "No answer" not in client.out
 
 
-def test_the_longest_line_gets_its_answer_which_is_longer(pipeline):
+def test_the_longest_line_gets_its_answer_which_is_longer(shared_pipeline):
     line = b"gcd " + b"x" * ((1 << 16) - 4)
     with Peer() as peer:
-        outputs = peer.connect(zmq.SUB, pipeline.ports[1], b"gcd x")
-        wait_until(lambda: peer.ask(pipeline.ports[0], b"gcd x") and outputs.poll(200))
-        assert peer.ask(pipeline.ports[0], line) == b"accepted"
+        outputs = peer.connect(zmq.SUB, shared_pipeline.ports[1], b"gcd x")
+        wait_until(lambda: peer.ask(shared_pipeline.ports[0], b"gcd x") and outputs.poll(200))
+        assert peer.ask(shared_pipeline.ports[0], line) == b"accepted"
         wait_until(lambda: outputs.poll(1000) and outputs.recv().startswith(line))
 
 

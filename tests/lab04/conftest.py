@@ -21,10 +21,10 @@ def server(spawn):
     return start_server(spawn)
 
 
-@pytest.fixture(scope="module")
-def shared_server(shared_spawn):
-    """A server for the tests of a file that only call it."""
-    return start_server(shared_spawn)
+@pytest.fixture
+def shared_server(shared):
+    """A server for the tests that only call it."""
+    return shared(start_server)
 
 
 @pytest.fixture(scope="session")

@@ -56,8 +56,8 @@ def test_a_server_that_hangs_is_one_line(server, spawn):
     client.expect("zyx")
 
 
-def test_a_connection_that_a_tunnel_has_forgotten_fails_one_command(server, spawn):
-    with TcpRelay(int(server.address.split(":")[1])) as relay:
+def test_a_connection_that_a_tunnel_has_forgotten_fails_one_command(shared_server, spawn):
+    with TcpRelay(int(shared_server.address.split(":")[1])) as relay:
         client = spawn(CLIENT, f"127.0.0.1:{relay.port}")
         client.send("reverse abc")
         client.expect("cba")
@@ -179,8 +179,8 @@ def test_a_stream_that_ends_early_is_reported(fake, spawn):
     client.expect("has not answered all numbers")
 
 
-def test_a_connection_cut_in_mid_session_is_made_again(server, spawn):
-    with TcpRelay(int(server.address.split(":")[1])) as relay:
+def test_a_connection_cut_in_mid_session_is_made_again(shared_server, spawn):
+    with TcpRelay(int(shared_server.address.split(":")[1])) as relay:
         client = spawn(CLIENT, f"127.0.0.1:{relay.port}")
 
         def answered(line, answer):

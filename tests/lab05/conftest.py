@@ -1,6 +1,7 @@
 """Fixtures of the tests of lab 5."""
 
 import contextlib
+import copy
 
 import pytest
 
@@ -34,7 +35,9 @@ def loop():
         yield loop
 
 
-@pytest.fixture(scope="module")
-def lone_ring(shared_spawn):
-    """A ring of one node, for the tests of a file that leave it so and have keys of their own."""
-    return Ring(shared_spawn, 1)
+@pytest.fixture
+def lone_ring(shared, spawn):
+    """A ring of one node, for the tests that leave it so and have keys of their own."""
+    ring = copy.copy(shared(Ring, 1))
+    ring.spawn = spawn  # its clients end with the test
+    return ring

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import copy
 
 import pytest
 
@@ -29,11 +30,17 @@ def three(running_three):
         server.resume()
 
 
-@pytest.fixture(scope="module")
-def one(shared_spawn, tmp_path_factory):
-    """The same with one server, which leads."""
-    cluster = Cluster(shared_spawn, tmp_path_factory.mktemp("one"), 1)
+def start_one(spawn, make_folder):
+    cluster = Cluster(spawn, make_folder("one"), 1)
     cluster.leader()
+    return cluster
+
+
+@pytest.fixture
+def one(shared, spawn, tmp_path_factory):
+    """One server, which leads, for the tests that leave it so and have keys of their own."""
+    cluster = copy.copy(shared(start_one, tmp_path_factory.mktemp))
+    cluster.spawn = spawn  # its clients end with the test
     return cluster
 
 

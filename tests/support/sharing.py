@@ -1,0 +1,40 @@
+"""Servers that a worker of pytest keeps from one test to the next; see the fixture `shared`."""
+
+import contextlib
+
+from labtools.processes import spawning
+
+
+class SharedServers:
+    """Starts each kind of server once, and again only after it has failed or has been closed."""
+
+    def __init__(self, labs):
+        self._labs = labs
+        self._stack = contextlib.ExitStack()
+        self._spawn = self._stack.enter_context(spawning(labs))
+        self._started = {}
+
+    @property
+    def scripts(self):
+        return self._spawn.scripts
+
+    def get(self, start, *arguments):
+        """Return the result of `start(spawn, *arguments)`, which only the first call runs."""
+        key = start, arguments
+        if key not in self._started:
+            self._started[key] = start(self._spawn, *arguments)
+        return self._started[key]
+
+    def check(self):
+        """Fail if a server has ended or has printed a traceback; the next test gets new ones."""
+        broken = [each for each in self.scripts if not each.running or "Traceback" in each.err]
+        if broken:
+            self.close()
+            transcripts = "\n".join(each.transcript() for each in broken)
+            raise AssertionError(f"a shared server has ended or failed:\n{transcripts}")
+
+    def close(self):
+        """End all servers; `get` then starts them again."""
+        self._started.clear()
+        self._stack.close()
+        self._spawn = self._stack.enter_context(spawning(self._labs))
