@@ -178,6 +178,7 @@ def test_a_server_that_was_suspended_continues_the_upload(server):
         wait_until(lambda: client.ask(b"d | 2 | cd") == b"a | 3")  # perhaps after another a | 2
 
 
+@pytest.mark.slow
 def test_sixteen_uploads_at_once_are_all_identical(server, spawn, tmp_path):
     (tmp_path / "source").write_bytes(CONTENT)
     target = f"127.0.0.1:{server.port()}"

@@ -154,6 +154,7 @@ def test_the_client_answers_every_line_until_the_end_of_its_input(spawn):
     assert "commands:" in client.lines[0] and "commands:" in client.lines[1]
 
 
+@pytest.mark.slow
 def test_info_and_keys_tell_what_each_node_has(spawn):
     registry = spawn("lab05_chord/Registry.py", "127.0.0.1:0", 5)
     address = f"127.0.0.1:{registry.port()}"

@@ -198,6 +198,7 @@ def test_no_call_of_a_stranger_stops_a_ring(spawn, rpc):
 HOSTILE = "\x1b]0;owned\x07\x9b31m\u202e"  # sets a window's title, colours, turns the text round
 
 
+@pytest.mark.slow
 def test_no_text_of_others_controls_a_terminal(spawn, rpc):
     """A key and a text of another client, the addresses of a false node, errors, a registry."""
     ring = Ring(spawn, 1)

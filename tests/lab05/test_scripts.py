@@ -163,6 +163,7 @@ def test_a_node_that_others_cannot_reach_is_refused(spawn):
     ring.join()
 
 
+@pytest.mark.slow
 def test_nodes_that_join_at_once_and_the_registry_print_the_same_lines(spawn):
     ring = Ring(spawn, 0)
     nodes = [ring.start_node() for _ in range(5)]

@@ -13,6 +13,7 @@ from tests.lab06.cluster import SERVER, Cluster, messages
 from tests.lab06.disks import MEMBERS, Disk
 
 
+@pytest.mark.slow
 def test_with_data_dir_term_vote_and_values_survive_kill_9_of_all(start):
     cluster = start(3, "--data-dir", "data")
     cluster.followers()  # all three are there

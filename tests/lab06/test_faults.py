@@ -13,6 +13,7 @@ from tests.lab06.cluster import TROUBLED, messages, rpc, services
 from tests.support.harness import load
 
 
+@pytest.mark.slow
 def test_commands_go_on_without_a_follower_which_then_catches_up(start):
     cluster = start(3)
     for fault in ("kill", "stop", "suspend"):

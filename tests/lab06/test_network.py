@@ -70,6 +70,7 @@ def test_a_large_value_crosses_a_slow_link_once(cluster):
     cluster.settled(scene)
 
 
+@pytest.mark.slow
 def test_a_leader_whose_machine_vanishes_is_replaced_and_follows_when_it_is_back(cluster):
     cluster.followers()
     old = cluster.leader()

@@ -100,6 +100,7 @@ def test_two_of_five_may_be_lost_and_not_three(start):
         assert "leader. Term" not in server.out[server.out.rindex("The leader is dead") :]
 
 
+@pytest.mark.slow
 def test_every_server_in_turn_can_be_killed_and_started_again(start):
     cluster = start(3)
     for n in range(3):

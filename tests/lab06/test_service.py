@@ -50,6 +50,7 @@ def test_a_read_that_a_leader_cannot_confirm_is_printed_with_a_warning_and_exit_
     cluster.settled(scene)
 
 
+@pytest.mark.slow
 def test_a_value_survives_the_loss_of_the_leader_that_committed_it(start):
     cluster = start(5)
     follower = cluster.followers()[0]
@@ -83,6 +84,7 @@ def test_a_write_with_a_session_is_passed_on_to_the_next_leader(three):
     assert three.value(three.leader(), "session") == str(number)
 
 
+@pytest.mark.slow
 def test_a_command_of_a_session_is_done_once_and_never_after_a_later_one(start):
     cluster = start(3, "--data-dir", "data")
     cluster.followers()
