@@ -69,22 +69,38 @@ def await_server(program: Program, port: int, expected: str) -> set[int]:
     return scene.wait_for_port(program, port, expected)
 
 
+class _Loss:
+    """Turns `relay.loses_request = when`, as version 1.1.0 has it, into a fault of the network."""
+
+    def __init__(self, replies: bool) -> None:
+        self._replies = replies
+
+    def __get__(self, relay: "Relay | None", owner: type) -> Callable[[Call], bool]:
+        return vars(relay or owner).get(f"_loses {self._replies}", lambda call: False)
+
+    def __set__(self, relay: "Relay", when: Callable[[Call], bool]) -> None:
+        def is_lost(call: Call) -> bool:
+            return self.__get__(relay, Relay) is when and call in relay.calls and when(call)
+
+        vars(relay)[f"_loses {self._replies}"] = when
+        relay.scene.network.lose(is_lost, replies=self._replies)
+
+
 class Relay:
     """Listens on `port`, and passes every call of the submission's .proto on to `target`.
 
     Args:
         sender, receiver: the lanes of the two programs in the diagram.
 
-    Unary calls meet the faults of `scene.network`; one that is lost fails as UNAVAILABLE. So do
-    those for which `loses_request` or `loses_reply` holds.
+    Unary calls meet the faults of `scene.network`; one that is lost fails as UNAVAILABLE.
     """
+
+    loses_request, loses_reply = _Loss(replies=False), _Loss(replies=True)
 
     def __init__(self, scene: Scene, port: int, target: int, sender: str, receiver: str) -> None:
         self.scene, self.port, self.target = scene, port, target
         self.sender, self.receiver = sender, receiver
         self.calls: list[Call] = []
-        self.loses_request: Callable[[Call], bool] = lambda call: False
-        self.loses_reply: Callable[[Call], bool] = lambda call: False
         self._channel = grpc.insecure_channel(f"127.0.0.1:{target}", options=CHANNEL_OPTIONS)
         scene.callback(self._channel.close)
         serve(scene, port, {method: self._handler(method) for method in scene.services.methods})
@@ -120,7 +136,7 @@ class Relay:
         self._begin(call)
         try:
             fate = self.scene.network.fate(call)
-            if self.loses_request(call) or fate.lost:
+            if fate.lost:
                 call.draw_request(self.scene.trace, lost=True)
                 _cut(context)
             fate.wait()
@@ -129,7 +145,7 @@ class Relay:
             timeout = min(context.time_remaining(), LONGEST_CALL)
             data = self._deliver(call, data, max(timeout, _LATE_CALL) if fate.is_late else timeout)
             fate = self.scene.network.fate(call, is_reply=True)
-            if self.loses_reply(call) or fate.lost:
+            if fate.lost:
                 call.draw_reply(self.scene.trace, lost=True)
                 _cut(context)
             fate.wait()

@@ -126,8 +126,6 @@ class Cluster:
 
     def heal(self) -> None:
         self.scene.network.heal()
-        for link in self.links.values():
-            link.loses_request = link.loses_reply = lambda call: False
 
     def contest(self, leader: int, term: int) -> None:
         """Make both followers ask their leader for its vote in the same term."""
