@@ -29,7 +29,6 @@ ABOUT_USERS_FILES = {
     "platforms.md",
     "reports.md",
     "submissions.md",
-    "term.md",
 }
 PORT = re.compile(r"(?<![\d.])(?:12300|5\d{3}|5000\d)(?!\d)")
 START = re.compile(r"(?<!\S)\$ python3 ")
@@ -207,6 +206,8 @@ def test_every_link_in_a_readme_leads_to_a_file_and_a_heading():
 
 def test_every_file_in_a_readme_is_there():
     for page, file in found_in_readmes(r"`([\w./]+\.(?:py|md|proto|conf|json|txt))`"):
+        if file.startswith("OUT/"):  # written by `labs grade`
+            continue
         path = ROOT / page
         homes = [ROOT / "tests", *ROOT.glob("lab*")] if page.startswith("docs") else [path.parent]
         places = [ROOT, *homes, *(each for home in homes for each in home.iterdir())]
