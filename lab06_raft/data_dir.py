@@ -136,7 +136,7 @@ def _choose(*paths: Path) -> tuple[Path, str | None]:
     unused, used = sorted(paths, key=lambda path: contents[path].version)
     return used, (
         f"both {used.name} and {unused.name} have data; using {used.name}"
-        " (all servers must make the same choice: see docs/raft-data.md)"
+        " (all servers must make the same choice: see docs/raft.md)"
     )
 
 

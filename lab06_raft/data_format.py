@@ -4,7 +4,7 @@
     format 2   today's tables, but `snapshot` has its values inside its index
     format 3   SCHEMA; the first one with its number in PRAGMA user_version
 
-../docs/raft-data.md describes them.
+../docs/raft.md describes them.
 """
 
 import contextlib
