@@ -1,0 +1,59 @@
+"""A variation of lab 6: some of its checks, with other times and messages, and one more check."""
+
+from labtools.author import Cluster, Lab, Scene, Variation, check, pass_time, require, wait
+
+ELECTION_TIMEOUT, HEARTBEAT = (2, 4), 0.5  # s, as in solution/node.py and TASK.md
+CONFIG = "nodes.conf"
+
+lab = Lab(
+    "raft",
+    programs={"server": "node.py ID"},
+    varies=Variation(
+        "6",
+        checks={
+            "old_terms_are_refused": (5, "R1"),
+            "higher_term_of_a_leader_is_adopted": (5, "R1"),
+            "one_vote_in_a_term": (15, "R2"),
+            "heartbeats_reset_the_timer": (10, "R4"),
+            "candidate_asks_every_peer": (10, "R5"),
+            "one_leader_is_elected": (10, "R6"),
+            "five_servers_need_three": (5, "R6"),
+            "heartbeats_are_sent_every_50_ms": (5, "R7"),  # It expects HEARTBEAT, despite its name.
+            "never_two_leaders_in_a_term": (10, "R8"),
+            "all_know_the_leader": (5, "R9"),
+            "suspended_server_is_silent": (10, "R10"),
+        },
+        election_timeout=ELECTION_TIMEOUT,
+        heartbeat=HEARTBEAT,
+        config=CONFIG,
+        leader_address=False,
+    ),
+)
+
+
+def await_leader(nodes: Cluster, ids: list[int], expected: str) -> int:
+    """Wait until these nodes all name the same one of them, and return its id."""
+    named: dict[int, int] = {}
+
+    def agree() -> bool:
+        pass_time(HEARTBEAT)  # Each call is a step in the report, so ask no more often than needed.
+        named.update({i: nodes.grpc(i).call("GetLeader").leader_id for i in ids})
+        return len(set(named.values())) == 1 and named[ids[0]] in ids
+
+    # A split vote costs two timeouts, and may happen twice.
+    have_agreed = wait(agree, timeout=6 * ELECTION_TIMEOUT[1])
+    require(have_agreed, expected, ", ".join(f"server {i} names {named[i]}" for i in ids))
+    return named[ids[0]]
+
+
+@check(points=10, requirement="R8", milestone=4, excused_by="all_know_the_leader")
+def all_agree_after_a_partition(scene: Scene) -> None:
+    """A leader that is cut off is replaced, and all agree once the network heals."""
+    nodes, everyone = Cluster(scene, "server", 3, config=CONFIG), [0, 1, 2]
+    with scene.essential():  # Empty replies all name node 0, so only a change shows an election.
+        old = await_leader(nodes, everyone, "all three name one leader")
+        scene.network.isolate(f"server {old}")
+        others = [i for i in everyone if i != old]
+        await_leader(nodes, others, f"a new leader while server {old} is cut off")
+    scene.network.heal()
+    await_leader(nodes, everyone, "all three name one leader after the network has healed")
