@@ -85,7 +85,8 @@ class WrongAnswer:
             answer = f"True without the text {write.text}"
         story = [f"{write} returned True" if write else "the key was never saved"]
         story = story if write or not self.rivals else []
-        story += [f"then {self.change}"] * bool(self.change)
+        if self.change:
+            story.append(f"then {self.change}")
         story += [f"{rival} returned {rival.success} meanwhile" for rival in self.rivals[:2]]
         expected = f"the answers about the key {operation.key} are those of one dictionary"
         if self.change:

@@ -112,7 +112,7 @@ def next_hops(layout: Layout, node: int, owner: int) -> list[int]:
     """Return where a node may send a request: its last finger before the owner, or the owner."""
     fingers = sorted(layout.fingers(node), key=lambda finger: layout.distance(node, finger))
     before = [it for it in fingers if layout.distance(node, it) < layout.distance(node, owner)]
-    return before[-1:] + [owner] * (owner in fingers)
+    return [*before[-1:], owner] if owner in fingers else before[-1:]
 
 
 def _told(layout: Layout, hop: Call, operations: list[Operation]) -> Iterator[int]:

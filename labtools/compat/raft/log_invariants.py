@@ -141,7 +141,9 @@ def committed_in_its_term(logs: Logs) -> Iterator[Unsafe]:
 
     for write, carriers in logs.carriers.items():
         terms = [term_of(e, it) for it in carriers for e in it.entries if e.write is write]
-        for claim in _claims(logs, write)[: bool(terms)]:
+        if not terms:
+            continue
+        for claim in _claims(logs, write)[:1]:
             time, own = claim.call.answered, min(terms)
             fresh = [
                 it

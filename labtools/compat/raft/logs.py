@@ -82,7 +82,7 @@ def _entries_in(request: Any) -> list[Any]:
     for each in sorted(request.DESCRIPTOR.fields, key=lambda it: it.number)[1:]:
         value = getattr(request, each.name)
         if isinstance(value, Message):
-            found.append([value] * request.HasField(each.name))
+            found.append([value] if request.HasField(each.name) else [])
         elif hasattr(value, "append"):
             found.append(list(value))
     return found[0] if len(found) == 1 else []

@@ -50,7 +50,8 @@ def _replay(logs: Logs, server: int, time: float) -> tuple[_Log, int]:
             commit = max(commit, min(append.commit, append.last))
     for write, carriers in logs.carriers.items():  # that it had appended, but not yet sent
         is_unsent = carriers and write.calls[0].began < time < carriers[0].sent.call.began
-        if is_unsent and server == carriers[0].sent.sender == number_of(write.calls[0].receiver):
+        is_sender = is_unsent and server == carriers[0].sent.sender
+        if is_sender and server == number_of(write.calls[0].receiver):
             _store(log, [entry for entry in carriers[0].entries if entry.write is write])
     return log, commit
 

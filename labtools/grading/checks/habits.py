@@ -104,7 +104,8 @@ class Role:
     def learn(self, scene: Scene, trial: Callable[[Scene], object]) -> Failed | None:
         """Note the first form with which `trial` passes; else return its failure in the task's."""
         fixed = self._fixed_ports(scene)
-        others = [*self.forms[: bool(fixed)], *self._named_options(scene), *self.forms[1:]]
+        again = self.forms[:1] if fixed else []
+        others = [*again, *self._named_options(scene), *self.forms[1:]]
         failures, deadline = [], time.monotonic() + SEARCH_TIME
         known = scene.known(CommandLines)
         for form, replaced in [(self.forms[0], []), *((other, fixed) for other in others)]:

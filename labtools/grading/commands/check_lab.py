@@ -112,7 +112,8 @@ def _command(args: argparse.Namespace) -> str:
     lab = known.get(args.lab)
     is_known = not lab.folder or lab.folder.is_relative_to(PACKAGE)
     parts = ["labs", "check", label(args.lab) if is_known else str(lab.folder), str(args.path)]
-    parts += ["--rubric", str(args.rubric)] * (args.rubric != DEFAULT_RUBRIC)
+    if args.rubric != DEFAULT_RUBRIC:
+        parts += ["--rubric", str(args.rubric)]
     if packages := [package for package in args.packages if package not in lab.packages]:
         parts += ["--with", *packages]
     return subprocess.list2cmdline(parts) if sys.platform == "win32" else shlex.join(parts)

@@ -45,7 +45,8 @@ class Call(Record):
 
     def draw_request(self, trace: Trace, lost: bool = False) -> None:
         """Show the latest request in the diagram."""
-        text = f"{self.method.name} {show(self.requests[-1])}{' (duplicate)' * self.is_copy}"
+        note = " (duplicate)" if self.is_copy else ""
+        text = f"{self.method.name} {show(self.requests[-1])}{note}"
         self.events.append(trace.message(self.sender, self.receiver, text, lost))
 
     def draw_reply(self, trace: Trace, lost: bool = False) -> None:

@@ -59,7 +59,7 @@ def _carry(scene: Stage, datagram: Datagram, deliver: Callable[[], object], show
     if fate.lost:
         return draw()
     copies = [(Fate(delay=delay, gates=fate.gates), " (duplicate)") for delay in fate.copies]
-    for own, note in [(fate, " (late)" * bool(fate.gates)), *copies]:
+    for own, note in [(fate, " (late)" if fate.gates else ""), *copies]:
         if own.is_late:
             threading.Thread(target=arrive, args=(own, note), daemon=True).start()
         else:

@@ -67,7 +67,9 @@ class Walk:
     def require(self, *rules: Rule) -> None:
         """End a check by the verdicts of its rules: return only if all were tried, and held."""
         for rule in rules:
-            self.scene.counts[rule.sentence] += self.tried[rule] + (rule in self.broken)
+            self.scene.counts[rule.sentence] += self.tried[rule]
+            if rule in self.broken:
+                self.scene.counts[rule.sentence] += 1
         failures = [failure for rule, failure in self.broken.items() if rule in rules]
         if failures:
             raise max(failures, key=_gravity)

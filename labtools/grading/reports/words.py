@@ -54,7 +54,7 @@ def capped(lab: LabResult) -> str:
     harm = cause.harm or cause.test.outcome or "a violation of safety"
     most = number(lab.most * (cause.test.cap or 0) / 100)
     where = cause.test.test if cause.test.visibility == "visible" else "in a hidden test"
-    share = f" ({number(cause.test.cap or 0)}%)" * (lab.most != 100)
+    share = f" ({number(cause.test.cap or 0)}%)" if lab.most != 100 else ""
     return f"At most {most} points{share}, because the checks have seen {harm} ({where})."
 
 
@@ -64,7 +64,7 @@ def number(value: float) -> str:
 
 
 def counted(count: int, noun: str) -> str:
-    return f"{count} {noun}{'s' * (count != 1)}"
+    return f"{count} {noun}" if count == 1 else f"{count} {noun}s"
 
 
 def submissions(count: int) -> str:
@@ -88,7 +88,8 @@ def shorten(text: str, width: int = 160) -> str:
     if len(line) <= width:
         return line
     blank = line.rfind(" ", width // 2, width - 3)
-    return f"{line[: blank + 1 or width - 3]}..."
+    end = blank + 1 if blank >= 0 else width - 3
+    return f"{line[:end]}..."
 
 
 def seen(result: Result) -> str:
@@ -115,7 +116,8 @@ def cause(text: str) -> str:
     if rest and rest[0].startswith(" "):  # one program's lines; those of the next may follow
         rest = list(itertools.takewhile(lambda line: line.startswith(" "), rest))
     if rest and first.endswith(":"):
-        first += f"{' ...' * (len(rest) > 1)} {rest[-1].strip()}"
+        gap = " ... " if len(rest) > 1 else " "
+        first += gap + rest[-1].strip()
     return shorten(first)
 
 
@@ -149,10 +151,14 @@ def explain(result: Result, brief: bool = False) -> str:
     if evidence := list(_evidence(result)):
         finding, output = seen_apart(result)
         lines += [expected, "Seen: " + finding.replace("\n", "\n  "), *evidence]
-        lines += [output] * bool(output) + ([] if brief else steps)
+        if output:
+            lines.append(output)
+        if not brief:
+            lines += steps
     else:
         lines += [*steps, expected, f"Seen: {seen(result)}"]
-    lines += [f"It was tried {result.tries} times."] * (result.tries > 1)
+    if result.tries > 1:
+        lines.append(f"It was tried {result.tries} times.")
     return plain("\n".join(lines))
 
 
@@ -178,7 +184,9 @@ def _evidence(result: Result) -> Iterator[str]:
 def _event(event: Event) -> str:
     lanes = f"{event.lane} -> {event.receiver}" if event.receiver else event.lane
     verb = f" {event.kind}" if event.kind in ("typed", "printed") else ""
-    text = " ".join(event.text.splitlines()) + " (lost)" * event.lost
+    text = " ".join(event.text.splitlines())
+    if event.lost:
+        text += " (lost)"
     return f"{event.time:6.2f} s  {lanes}{verb}: {text}"
 
 
@@ -240,7 +248,7 @@ def to_explain(lab: LabResult) -> list[list[Result]]:
 def explain_once(alike: list[Result], brief: bool = False) -> str:
     """Return the explanation for one group of `to_explain`."""
     others = f"\nThe same gap stops {counted(len(alike) - 1, 'more test')}."
-    return explain(alike[0], brief) + others * (len(alike) > 1)
+    return explain(alike[0], brief) + (others if len(alike) > 1 else "")
 
 
 def first_step(lab: LabResult) -> str:
@@ -256,12 +264,12 @@ def first_step(lab: LabResult) -> str:
     if gaps := gaps_due(lab.fault, 0) or gaps_due("\n".join(due), first.test.milestone):
         return f'fill in the gaps marked "TODO milestone {min(gaps)}"'
     test = first.test
-    places = [f"milestone {test.milestone}" * bool(test.milestone), test.requirement]
+    places = [f"milestone {test.milestone}" if test.milestone else "", test.requirement]
     where = f" ({', '.join(filter(None, places))} in the task)" if any(places) else ""
     if lab.fault:
         return f"make the programs start and answer{where}"
     others = len(_excused(lab, first))
-    effect = f"; it is also the cause of {counted(others, 'excused test')}" * bool(others)
+    effect = f"; it is also the cause of {counted(others, 'excused test')}" if others else ""
     return f'make "{test.name}" pass{where}{effect}'
 
 
@@ -278,17 +286,21 @@ def to_repeat(lab: LabResult, result: Result, command: str = "") -> str:
     causes = [result, *(r for r in lab.results if r.test.part == part and r.status == "unsafe")]
     causes[1:] = [cause for cause in causes[1:] if cause.trace][:1]
     names = dict.fromkeys(name for r in causes for name in (r.test.test, r.witness) if name)
-    options = [f"--only {name}" for name in names] + [f"--seed {lab.seed}"] * (lab.seed is not None)
+    options = [f"--only {name}" for name in names]
+    if lab.seed is not None:
+        options.append(f"--seed {lab.seed}")
     return plain(" ".join([command or f"labs check {label(lab.lab)}", *options]))
 
 
 def points(score: float, most: float, judged: bool = True) -> str:
     """Return a mark in words; one that is not final must not read as if it were."""
-    return f"{number(score)} of {number(most)} points{' so far, not fully judged' * (not judged)}"
+    mark = f"{number(score)} of {number(most)} points"
+    return mark if judged else f"{mark} so far, not fully judged"
 
 
 def headline(lab: LabResult, score: float, judged: bool = True) -> str:
-    before = f", {number(lab.uncapped)} before the cap" if lab.uncapped > lab.score == score else ""
+    is_capped = score == lab.score and lab.score < lab.uncapped
+    before = f", {number(lab.uncapped)} before the cap" if is_capped else ""
     return f"Lab {label(lab.lab)}: {points(score, lab.most, judged)}{before}"
 
 

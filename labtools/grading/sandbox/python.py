@@ -32,7 +32,9 @@ def packages() -> dict[str, Path]:
         top = module.partition(".")[0]
         spec = importlib.util.find_spec(top) and importlib.util.find_spec(module)
         if spec and spec.origin:
-            depth = module.count(".") + bool(spec.submodule_search_locations)
+            depth = module.count(".")
+            if spec.submodule_search_locations:  # a package, whose origin is its __init__.py
+                depth += 1
             found[top] = Path(spec.origin).parents[depth].resolve()
     return found
 

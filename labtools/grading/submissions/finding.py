@@ -299,7 +299,7 @@ class _Folder:
             and not re.search(rf"\b(from|import) +{re.escape(name[:-3])}\b", text)
             and re.search(r"\b(argv|argparse|input|stdin)\b", self.sources[name])
         ]
-        if len(absent) == len(spare) == 1:
+        if len(absent) == 1 and len(spare) == 1:
             found.scripts[absent[0]] = spare[0]
             found.notes.append(f"{spare[0]} was taken for the {absent[0]}: no name fits that role")
 
@@ -367,8 +367,10 @@ class _Folder:
             (8, telling, f"its {telling and telling[0].lower()}"),
         ]
         score = sum(points for points, holds, _ in reasons if holds)
-        score += len(scripts) == len(lab.roles)
+        if len(scripts) == len(lab.roles):
+            score += 1
         score -= 7 if languages.is_untouched(text) else 0
-        score -= 20 * any(role not in scripts for role in lab.needed or list(lab.roles)[:1])
+        if any(role not in scripts for role in lab.needed or list(lab.roles)[:1]):
+            score -= 20
         why = ", ".join(reason for _, holds, reason in reasons if holds)
         return Found(number, self.folder, scripts, why, score)

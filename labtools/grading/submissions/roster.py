@@ -251,7 +251,8 @@ def _without_wrapper(folder: Path) -> Path:
         return folder
     below = entries(inside[0])
     labs = [lab_in_name(path.name) for path in below if lab_in_name(path.name)]
-    has_labs = 0 < len(labs) == len(set(labs)) or any(map(known.is_source, below))
+    has_each_once = bool(labs) and len(labs) == len(set(labs))
+    has_labs = has_each_once or any(map(known.is_source, below))
     return folder if has_labs else inside[0]
 
 

@@ -131,7 +131,8 @@ def follow_map(term: Term, hand_ins: list[HandIn], path: Path, labs: list[LabId]
 def _labs_in(hand_ins: list[HandIn], labs: list[LabId]) -> list[LabId]:
     """Return the labs that some submission has. A kit's untouched starters count last."""
     most = {lab: max(hand_in.of(lab).content for hand_in in hand_ins) for lab in labs}
-    return [lab for lab in labs if most[lab] == max(most.values()) != NOTHING]
+    best = max(most.values(), default=NOTHING)
+    return [lab for lab in labs if most[lab] == best and best != NOTHING]
 
 
 def _look_into(hand_in: HandIn, labs: list[LabId]) -> None:

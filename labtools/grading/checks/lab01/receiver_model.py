@@ -17,8 +17,7 @@ from labtools.grading.checks.lab01.protocol import ABANDON_AFTER, KEEP_FINISHED,
 
 SWEEP_TIME = 1.3  # s by which a server may be late: many look for old sessions once a second
 LARGE = 350_000  # bytes
-_AGAIN = {False: rules.START_AGAIN, True: rules.DATA_AGAIN}  # by whether it is a data message
-_DUPLICATES = {*_AGAIN.values(), rules.LATE}
+_DUPLICATES = {rules.START_AGAIN, rules.DATA_AGAIN, rules.LATE}
 
 
 @dataclass(eq=False)
@@ -122,6 +121,11 @@ def _traits(state: State, file: File) -> list[Rule]:
     return [*state.marks, *(rule for rule, applies in facts.items() if applies)]
 
 
+def _duplicate_rule(number: int) -> Rule:
+    """Return the rule for a duplicate of a message; the start message has the number 0."""
+    return rules.DATA_AGAIN if number > 0 else rules.START_AGAIN
+
+
 def _marks(state: State, step: Send | Look) -> tuple[Rule, ...]:
     """Return the marks of a step's session, with those that the step adds."""
     session = state.sessions.get(step.file)
@@ -135,7 +139,9 @@ def _marks(state: State, step: Send | Look) -> tuple[Rule, ...]:
         elif step.first > session.awaited:
             marks.append(rules.EARLY)
         elif step.first < session.awaited:
-            marks.append(rules.LATE if step.first < session.awaited - 1 else _AGAIN[step.first > 0])
+            marks.append(
+                rules.LATE if step.first < session.awaited - 1 else _duplicate_rule(step.first)
+            )
     return tuple(dict.fromkeys(marks))
 
 
@@ -154,9 +160,8 @@ class Receiver:
             return [Case(rules.NO_SESSION)]
         else:
             basic = [rules.ACKS_DATA if step.first else rules.ACKS_START]
-            basic += (
-                [_AGAIN[step.first > 0]] if session and step.first < session.awaited - 1 else []
-            )
+            if session and step.first < session.awaited - 1:
+                basic.append(_duplicate_rule(step.first))
         marks = _marks(state, step)
         if len(marks) > 1:
             marks += (rules.RECEIVES_ANYHOW,)
@@ -223,7 +228,8 @@ def _send(state: State, step: Send, seen: Seen, case: Case) -> State:
         if is_needed and then:  # It may have saved a wrong file early, so the play looks for that.
             then = state.having(file, replace(new, awaited=new.count, is_suspect=True))
         raise Wrong(case, expected, answer(seen), certain, then=then if old.awaited else None)
-    if awaited == old.awaited == 1 and not step.first and old.buf_size and not seen.buf_size:
+    is_start_again = awaited == 1 and old.awaited == 1 and not step.first
+    if is_start_again and old.buf_size and not seen.buf_size:
         raise Wrong(case, "the buf_size in this ack too", answer(seen))
     return state.having(file, new)
 

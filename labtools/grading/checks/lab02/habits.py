@@ -88,7 +88,8 @@ def used_names(folder: Path) -> set[str]:
             for node in (n for n in nodes if isinstance(n, ast.Import | ast.ImportFrom)):
                 module = f"{node.module}." if isinstance(node, ast.ImportFrom) else ""
                 imported |= {a.asname or a.name: module + a.name for a in node.names}
-                starred += [module] * (node.names[0].name == "*")
+                if node.names[0].name == "*":
+                    starred.append(module)
             for use in (n for n in nodes if isinstance(n, ast.Name | ast.Attribute)):
                 first, dot, rest = ast.unparse(use).partition(".")
                 unknown = [module + first for module in ("", *starred)]

@@ -39,7 +39,8 @@ def _check_catches_up(programs: Together, client: Program, commands: list[str]) 
         return [command for command in commands if not re.search(any_answer(command), client.out)]
 
     def has_all_after(lines: int) -> bool:
-        scene.note_step(f"type in the {client.lane}{f', {lines} times' * (lines > 1)}: {NUDGE}")
+        times = f", {lines} times" if lines > 1 else ""
+        scene.note_step(f"type in the {client.lane}{times}: {NUDGE}")
         for _ in range(lines):
             client.type(NUDGE)
         return bool(wait(lambda: not missing(), client, *others, idle=POLL_TIME))

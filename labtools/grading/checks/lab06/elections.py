@@ -174,7 +174,8 @@ def clusters_of_one_and_five_elect(scene: Scene) -> None:
             return True
         before = alone.servers[0].term()
         pass_time(3 * longest)
-        return 0 < before == alone.servers[0].term() and not alone.printed("candidate")
+        keeps_term = before > 0 and alone.servers[0].term() == before
+        return keeps_term and not alone.printed("candidate")
 
     alone.until(leads, "the only server of a cluster elects itself")
     alone.kill(0)

@@ -132,10 +132,12 @@ def learn_hints(scene: Scene, peers: LogPeers, wire: LogWire, most: int) -> Hint
         at = max(length + ahead, 0)
         entries, before = log[at : at + min(count, most)], log[at - 1].term if at else 0
         request = AppendEntries(_TERM + 20, 0, at, before, entries)
-        length = max(length, request.last) if ahead <= 0 else length
+        fits = ahead <= 0
+        length = max(length, request.last) if fits else length
         with contextlib.suppress(NoAnswer):
-            if agrees(reply := peers.send(peers.server, request, CALL_TIME)) == (ahead <= 0):
-                samples[ahead <= 0].append((request, length, reply))
+            reply = peers.send(peers.server, request, CALL_TIME)
+            if (result := agrees(reply)) == fits:
+                samples[result].append((request, length, reply))
     for result, found in samples.items():
         if unknown := found and hints.learn(result, found):
             raise Unobservable(f"the grader cannot tell what {unknown[0]} in a reply stands for")

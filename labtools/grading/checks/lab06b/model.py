@@ -37,6 +37,13 @@ _DELICATE = [rules.KEEPS, rules.CONFLICTS, STALE]  # A walk tries their steps in
 _EARLY_FOLLOWER = Case(rules.NEEDS_MAJORITY, "as a follower")
 
 
+def _compare(a: int, b: int) -> int:
+    """Return -1, 0 or 1 if `a` is less than, equal to or greater than `b`."""
+    if a == b:
+        return 0
+    return 1 if a > b else -1
+
+
 def _end(state: State) -> str:
     return f"its log ends at index {len(state.log)}, term {state.term_at(len(state.log))}"
 
@@ -119,7 +126,7 @@ class Replication(Elections):
             results = results | {False}
         if own == other:
             return allowed._replace(results=results)
-        order = [(a > b) - (a < b) for a, b in zip(other, own, strict=True)]
+        order = [_compare(a, b) for a, b in zip(other, own, strict=True)]
         why = f"{_end(state)}, so the candidate's is {'as new' if by_term else 'older'}"
         case, harm = Case(rules.UP_TO_DATE, str(order)), "" if by_term or by_index else LOSS
         return Allowed(case, results, why, harm, certain=not by_term, blamed=state.delicate)

@@ -87,7 +87,8 @@ class LogWorld(World):
     def commit(self, uncommitted: int = 0) -> None:
         """Let a majority have the latest leader's log, but for so many entries."""
         log = self.logs[self.term][: len(self.logs[self.term]) - uncommitted]
-        if len(log) > len(self.committed) and log[-1].term == self.term >= max(self.won, default=0):
+        is_latest = self.term >= max(self.won, default=0)
+        if is_latest and len(log) > len(self.committed) and log[-1].term == self.term:
             self._committed, self.commit_indexes[self.term] = log, len(log)
 
     # Single requests
