@@ -103,7 +103,8 @@ class World:
         failed = 0
         for key in keys:
             yield from (Ask(command, key, self._owner(key)) for command in commands)
-            failed += not self.state.keys.get(key)
+            if not self.state.keys.get(key):
+                failed += 1
             if failed == 3:
                 return
 
