@@ -11,8 +11,8 @@ LAUNCHER = "labtools.launcher"
 COMMANDS = {
     "demo": ("labtools.demo", "run every lab and show what it does"),
     "run": ("labtools.run", "run one script of a lab: labs run 4 server 5555"),
-    "ring": (LAUNCHER, "start a Chord ring; of your own programs: labs ring lab5"),
-    "cluster": (LAUNCHER, "start a Raft cluster; of your own programs: labs cluster lab6"),
+    "ring": (LAUNCHER, "start a Chord ring, also of your own programs: labs ring lab5"),
+    "cluster": (LAUNCHER, "start a Raft cluster, also of your programs: labs cluster lab6"),
     "watch": (LAUNCHER, "start both, each with a live page"),
     "new": ("labtools.course.starter", "write a lab's task and starter: labs new 1 lab1"),
     "check": ("labtools.grading.commands.check_lab", "check your own solution: labs check 1 lab1"),

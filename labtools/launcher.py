@@ -59,7 +59,7 @@ def run(commands: list[Command], work: Work | None = None) -> int:
     try:
         while child := next_event(events):  # None is a stop signal
             if child.status is not None and not child.is_ready:
-                show("all", f"{child.name} has ended while it was starting, so all end")
+                show("all", f"{child.name} ended during its start; stopping all programs")
                 break
             if all(each.status is not None for each in children):
                 break

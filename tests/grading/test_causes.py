@@ -168,7 +168,7 @@ def test_a_hidden_test_that_caps_and_excuses_is_not_named(tmp_path):
     hidden = worth(result("root", "unsafe", "hidden"), 90, cap=70, outcome="a corrupt file")
     files = write_reports(tmp_path, {"ann": [lab(hidden, EXCUSED)]})
     for text in student_texts(files, "ann"):
-        assert "At most 70 points" in text and "excused by a hidden test" in text
+        assert "At most 70 points" in text and "excused by a hidden check" in text
         assert not re.search(r"(?<!:)root", text)
 
 

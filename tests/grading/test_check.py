@@ -160,7 +160,7 @@ def test_x_stops_at_the_first_failure(subs, rubric):
 @pytest.mark.slow
 def test_a_program_that_does_not_start_is_reported_with_its_last_output(tmp_path):
     result = python("labtools", "check", 1, lab1(tmp_path, "import packagethatisnotthere"))
-    assert (result.returncode, result.stdout.count("No test was run")) == (1, 1)
+    assert (result.returncode, result.stdout.count("No check was run")) == (1, 1)
     assert "No module named 'packagethatisnotthere'" in result.stdout
 
 
@@ -172,7 +172,9 @@ def test_a_rubric_without_a_row_for_duplicate_fingers_charges_them_with_the_tabl
     older = python(*command, "--rubric", "tests/grading/rubric.json")
     assert "each once" in " ".join(older.stdout.split())
     today = python(*command, "--only", "fingers_are_listed_once")
-    assert older.returncode == 1 and "the cause of 1 excused test" in " ".join(today.stdout.split())
+    assert older.returncode == 1 and "the cause of 1 excused check" in " ".join(
+        today.stdout.split()
+    )
 
 
 @pytest.mark.slow

@@ -45,7 +45,7 @@ def test_the_run_ends_at_its_deadline(arguments, stored, tmp_path):
     lab1(tmp_path / "submission", HANGS)
     assert gradescope.main([*arguments, "--deadline", "1"]) == 0
     assert "the deadline of the run has passed" in stored()["tests"][0]["output"]
-    assert "Not all tests could be judged" in stored()["output"]
+    assert "Not all checks could be judged" in stored()["output"]
 
 
 @pytest.mark.parametrize("limit, jobs", [(384 << 20, 1), (768 << 20, 3), (6 << 30, 4), ("max", 4)])

@@ -112,8 +112,8 @@ def test_the_record_of_a_newer_grader_stays(machine, arguments, out, capsys):
     "more, complaint",
     [
         ("--map absent.csv", "absent.csv"),
-        ("--labs 2", "has no test of lab 2"),
-        ("--labs 1,4", "has no test of lab 4"),
+        ("--labs 2", "has no check of lab 2"),
+        ("--labs 1,4", "has no check of lab 4"),
         ("--roster absent.csv", "absent.csv"),
         ("--jobs 0", "from 1 on"),
         ("--with numpy --scheduler 127.0.0.1:1", "this machine only"),

@@ -12,6 +12,7 @@ from labtools.grading.common.trace import Event
 from labtools.grading.submissions import Student, Submission
 from tests.grading.samples import a_class, lab, result, write_reports
 
+BUSY_OF_OLDER_RELEASES = "The machine was busy during each try: repeat this check on a calm one."
 OVERRIDES = """\
 submission;lab;test;points;adjust;comment
 bob;1;retries;7,5;;Shown in class
@@ -45,7 +46,7 @@ def test_every_report_has_the_seed_the_python_the_notes_and_each_remark_once(tmp
 def test_nothing_of_a_hidden_test_reaches_the_student(tmp_path, visibility):
     trace = [Event(0, "typed", "client", "secret")]
     hidden = result("secret", "unsafe", visibility, seen="secret", remarks=["secret"], trace=trace)
-    same_part = result("elects", "unsafe", expected="secret", seen="two (in the test: It secret)")
+    same_part = result("elects", "unsafe", expected="secret", seen="two (in the check: It secret)")
     overrides = "submission,lab,test,points,comment\nann,1,secret,1,secret"
     files = write_reports(tmp_path, {"ann": [lab(hidden, same_part)]}, overrides)
     for text in student_texts(files, "ann"):
@@ -53,8 +54,9 @@ def test_nothing_of_a_hidden_test_reaches_the_student(tmp_path, visibility):
     assert "It secret" in files["index.html"]
 
 
-def test_a_failure_on_a_busy_machine_needs_review(tmp_path):
-    graded = lab(result("acks", "failed", seen=f"none\n{BUSY}"), result("saves", "passed"))
+@pytest.mark.parametrize("busy", [BUSY, BUSY_OF_OLDER_RELEASES])
+def test_a_failure_on_a_busy_machine_needs_review(tmp_path, busy):
+    graded = lab(result("acks", "failed", seen=f"none\n{busy}"), result("saves", "passed"))
     assert "failed on a busy machine" in review_list(write_reports(tmp_path, {"ann": [graded]}))
 
 
@@ -79,7 +81,7 @@ def test_a_case_leaves_the_review_list_when_the_teacher_has_decided(tmp_path):
 @pytest.mark.parametrize(
     "graded, reason",
     [
-        (lab(result("acks", "unsteady")), "passed only when repeated: It acks"),
+        (lab(result("acks", "unsteady")), "flaky, passed only on a retry: It acks"),
         (lab(result("acks", "failed", seen="No module named 'rich'")), "cannot import rich"),
         (lab(result("acks", "failed", seen="no datagram")), "no points; first seen: no datagram"),
         (
@@ -87,7 +89,7 @@ def test_a_case_leaves_the_review_list_when_the_teacher_has_decided(tmp_path):
                 result("a", "passed"),
                 *(result(f"t{k}", "failed", seen=f"port {k}") for k in range(5)),
             ),
-            "5 tests fail in the same way: port 0",
+            "5 checks fail in the same way: port 0",
         ),
         (lab(result("acks", "passed"), notes=["would fit as well"]), "would fit as well"),
         (lab(result("acks", "passed")), "Needs review: nothing"),
@@ -158,7 +160,7 @@ def test_a_gap_of_a_starter_is_explained_once():
     rows = (result(name, "failed", seen="NotImplementedError: milestone 2") for name in "abc")
     starter = lab(*rows)
     for report in reports.terminal(starter), reports.markdown("ann", [starter]):
-        assert report.count("NotImplementedError") == 1 and "stops 2 more tests" in report
+        assert report.count("NotImplementedError") == 1 and "stops 2 more checks" in report
 
 
 def test_a_report_says_when_its_points_are_not_final(tmp_path):
@@ -173,7 +175,7 @@ def test_the_first_thing_to_do_is_in_the_earliest_milestone():
     later, sooner = result("saves", "failed", milestone=3), result("acks", "failed", milestone=2)
     report = reports.terminal(lab(later, sooner, result("mixes", "teacher")))
     assert report.endswith('make "It acks" pass (milestone 2, R1 in the task).')
-    assert "Run by the teacher: 1 more test, for 10 points\nLab 1: 0 of 20 points" in report
+    assert "Run by the teacher: 1 more check, for 10 points\nLab 1: 0 of 20 points" in report
     gap = result("votes", "failed", milestone=2, seen="NotImplementedError: milestone 2")
     assert reports.terminal(lab(sooner, gap)).endswith('gaps marked "TODO milestone 2".')
     starter = lab(result("acks", "blocked"), fault="NotImplementedError: milestone 1")

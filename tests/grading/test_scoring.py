@@ -84,7 +84,7 @@ def test_a_violation_in_any_check_costs_the_check_of_its_rule_and_caps_the_lab(c
     rule = row("rule", 5, cap=cap, outcome="two leaders")
     lab = tallied({"save": BREAKS, "rule": OK}, save=row("save", 95), rule=rule)
     assert ([r.status for r in lab.results], lab.score) == (["passed", "unsafe"], score)
-    assert lab.results[1].seen == "two (in the test: save)"
+    assert lab.results[1].seen == "two (in the check: save)"
     assert ("have seen two leaders" in words.capped(lab)) == (cap is not None)
 
 

@@ -9,7 +9,7 @@ import pytest
 from labtools.catalog import REPLICATION
 from labtools.grading import submissions
 from labtools.grading.harness import commands
-from labtools.grading.submissions import Roster, Student, Submission, Unusable
+from labtools.grading.submissions import Roster, Student, Submission, Unusable, overrides
 from tests.grading.samples import put, result
 
 ROSTER = Roster(
@@ -96,11 +96,11 @@ def test_a_row_with_only_points_has_the_words_of_the_default_rubric(file):
         ([ROW | {"points": "1,000"}], "must be a number"),
         ([ROW | {"points": float("nan")}], "must be a number"),
         ([ROW | {"points": -1}], "cannot be negative"),
-        ([ROW, ROW | {"test": "x"}], "row 2: lab 1 has no test 'x'"),
+        ([ROW, ROW | {"test": "x"}], "row 2: lab 1 has no check 'x'"),
         ([ROW | {"visiblity": "hidden"}], "did you mean 'visibility'"),
         ([ROW | {"visibility": "secret"}], "must be one of visible, hidden"),
         (ROW, "expected a list of rows"),
-        ([], "has no tests"),
+        ([], "has no checks"),
     ],
 )
 def test_an_unclear_rubric_is_refused_with_the_cause(file, content, complaint):
@@ -122,7 +122,7 @@ def read_overrides(file, columns, *rows):
         ("points", ["1", "2"], "line 3: an earlier row"),
         ("mark", ["5"], "nothing under points"),
         ("point,comment", ["5,fine"], "did you mean 'points'"),
-        ("test,points", ["x,1"], "no test 'x'"),
+        ("test,points", ["x,1"], "no check 'x'"),
         ("command", ["main.py {1}"], "which it starts: server or client"),
         ("command", ["server.py {prot}"], "is not known"),
         ("command", ["--port {1}"], "expected a command"),
@@ -131,6 +131,16 @@ def read_overrides(file, columns, *rows):
 def test_an_override_that_cannot_be_applied_is_refused(file, columns, rows, complaint):
     with pytest.raises(Unusable, match=complaint):
         read_overrides(file, columns, *rows)
+
+
+@pytest.mark.parametrize("former, name", overrides._RENAMED.items())
+def test_an_override_may_name_a_check_as_an_older_release_did(file, former, name):
+    rubric = submissions.read_rubric(submissions.DEFAULT_RUBRIC)
+    check = next(row for row in rubric if row.name == name)
+    text = f"submission,lab,test,points\ns1,{check.lab},{former},0"
+    by_former = submissions.read_overrides(file(text), ROSTER, rubric)
+    by_function = submissions.read_overrides(file(text.replace(former, check.test)), ROSTER, rubric)
+    assert by_former == by_function
 
 
 def test_a_command_gets_the_arguments_of_the_assignment(file):

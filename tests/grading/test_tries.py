@@ -90,7 +90,7 @@ def test_a_try_that_runs_out_of_time_counts_as_delayed(monkeypatch, tmp_path):
     with Machine() as machine:
         monkeypatch.setattr(grade, "Job", functools.partial(Job, findings=Findings(time_limit=0.5)))
         lab = graded(machine, row("a"), folder=lab1(tmp_path / "lab1", HANGS).parent)
-    assert "Expected: an end of the test" in lab.fault and results.BUSY in lab.fault
+    assert "Expected: the check ends" in lab.fault and results.BUSY in lab.fault
 
 
 def test_after_a_failed_gate_nothing_is_tried():
@@ -110,7 +110,7 @@ def test_a_violation_of_safety_costs_its_part_and_no_more():
     machine = ScriptedMachine(a=[Outcome("unsafe", "one leader", "two", certain=True)])
     lab = graded(machine, row("a", part="votes"), row("b", part="votes"), row("c"))
     assert [result.score for result in lab.results] == [0, 0, 5]
-    assert lab.results[1].seen == "two (in the test: a)"
+    assert lab.results[1].seen == "two (in the check: a)"
 
 
 @pytest.mark.parametrize(

@@ -75,7 +75,7 @@ def test_a_crash_at_the_start_is_shown_and_ends_all(start, tmp_path):
     ring = start("ring", tmp_path, "--port", port)
     assert ring.wait() == 1 and not listens(port)
     assert f"node {port + 1} | ZeroDivisionError" in ring.out
-    assert f"node {port + 1} has ended while it was starting" in ring.out
+    assert f"node {port + 1} ended during its start; stopping all programs" in ring.out
 
 
 @pytest.mark.parametrize("again", [True, pytest.param(False, marks=pytest.mark.slow)])

@@ -1,7 +1,7 @@
 """Guess how a student's programs are started, if they take other arguments than the task's.
 
-The gate tries the common forms of each command line and notes the first that works. All tests use
-that one, so a wrong command line costs only the test that is about it. A port that is fixed in the
+The gate tries the common forms of each command line and notes the first that works. All checks use
+that one, so a wrong command line costs only the check that is about it. A port that is fixed in the
 source is replaced in a copy.
 """
 
@@ -181,7 +181,7 @@ def attempt(scene: Scene, trial: Callable[[Scene], object]) -> Failed | None:
 
 
 def note_broken(scene: Scene, roles: Iterable[Role]) -> None:
-    """End the gate: a test need not be repeated if a program ends that has never worked."""
+    """End the gate: a check need not be repeated if a program ends that has never worked."""
     scene.broken[:] = [role.name for role in roles if not role.works(scene)]
 
 
@@ -195,9 +195,9 @@ def check_command_lines(scene: Scene, trials: dict[Role, Callable[[Scene], objec
         if failed := attempt(scene, trials[role]):
             if form != role.forms[0]:
                 words = form.format(*role.ports, host=HOST, path="FILE", name="NAME")
-                failed.seen += f"\nThe other tests start it as: {scene.scripts[role.name]} {words}"
+                failed.seen += f"\nThe other checks start it as: {scene.scripts[role.name]} {words}"
             elif fixed:
-                failed.seen += f"\nThe other tests replace {fixed} in its source by their ports."
+                failed.seen += f"\nThe other checks replace {fixed} in its source by their ports."
             raise failed
 
 

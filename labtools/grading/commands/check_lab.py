@@ -64,7 +64,7 @@ class Lines(Listener):
 
 
 def select(tests: list[Test], milestone: int | None, names: list[str]) -> list[Test]:
-    """Return the chosen tests, those of earlier milestones first."""
+    """Return the chosen checks, those of earlier milestones first."""
     last = max(test.milestone for test in tests)
     if milestone and milestone > last:
         known = f"the milestones 1 to {last}" if last else "no milestones in this rubric"
@@ -79,7 +79,7 @@ def select(tests: list[Test], milestone: int | None, names: list[str]) -> list[T
 
 
 def named(tests: list[Test], name: str) -> list[Test]:
-    """Return the tests with this name or requirement, or else with these words in their names."""
+    """Return the checks with this name or requirement, or else with these words in their names."""
     word = name.casefold()
     found = [test for test in tests if word in (test.test, test.requirement.casefold())]
     found = found or [test for test in tests if word in f"{test.test} {test.name}".casefold()]
@@ -89,7 +89,7 @@ def named(tests: list[Test], name: str) -> list[Test]:
 
 
 def listing(tests: list[Test]) -> str:
-    """Return a table of tests. If it is too wide, each requirement stands below its check."""
+    """Return a table of checks. If it is too wide, each requirement stands below its check."""
     rows = [("milestone  points", "check", "requirement")]
     for test in tests:
         note = " (run by the teacher)" if test.reference and not PLAIN.is_dir() else ""
@@ -174,7 +174,9 @@ def _repeat(
 
 def _status(lab: LabResult) -> int:
     has_failed = lab.score < lab.most or lab.fault or any(r.status in LOST for r in lab.results)
-    return 2 if not lab.judged else int(bool(has_failed))
+    if not lab.judged:
+        return 2
+    return 1 if has_failed else 0
 
 
 def write_report(path: Path, name: str, result: LabResult) -> None:
@@ -197,8 +199,18 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("path", nargs="?", default=".", type=cli.parse_path, help="its folder (default: here)")
     add("--milestone", type=cli.parse_count, metavar="K", help="the checks up to this one")
     add("--only", action="append", default=[], metavar="NAME", help="this check; may be repeated")
-    add("-x", "--exitfirst", action="store_true", help="stop at a failure; old ones run first")
-    add("--repeat", type=cli.parse_count, metavar="N", help="new seeds, until one fails")
+    add(
+        "-x",
+        "--exitfirst",
+        action="store_true",
+        help="stop at a failure; last run's failures go first",
+    )
+    add(
+        "--repeat",
+        type=cli.parse_count,
+        metavar="N",
+        help="repeat with new seeds, until a run fails",
+    )
     add("-v", "--verbose", action="store_true", help="explain every failure, with all steps")
     add("--list", action="store_true", help="list the checks, and run none")
     forms = "write FILE.html, with a diagram of each failure, or FILE.md; may be repeated"

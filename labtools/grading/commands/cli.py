@@ -41,13 +41,30 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     """Add the options that every command of the grader has."""
     add = parser.add_argument
     add(
-        "--rubric", type=parse_path, default=DEFAULT_RUBRIC, metavar="FILE", help="tests and points"
+        "--rubric",
+        type=parse_path,
+        default=DEFAULT_RUBRIC,
+        metavar="FILE",
+        help="checks and points",
     )
     add(
-        "--jobs", type=parse_count, metavar="N", help="most tests at a time (default: by the cores)"
+        "--jobs",
+        type=parse_count,
+        metavar="N",
+        help="most checks at a time (default: by the cores)",
     )
-    add("--seed", type=int, metavar="N", help="of ports, numbers and keys; a report names its own")
-    add("--deadline", type=parse_count, metavar="SECONDS", help="leave the rest unjudged after it")
+    add(
+        "--seed",
+        type=int,
+        metavar="N",
+        help="seed of ports, numbers and keys; each report names its seed",
+    )
+    add(
+        "--deadline",
+        type=parse_count,
+        metavar="SECONDS",
+        help="after this time, leave the remaining checks unjudged",
+    )
     more = "packages that the programs may use as well"
     add("--with", dest="packages", nargs="+", default=[], metavar="PACKAGE", help=more)
 
@@ -63,7 +80,9 @@ def read_options(args: argparse.Namespace, labs: list[LabId], *hidden: Path | No
     options = Options(labs, read_rubric(args.rubric), hidden=paths, seed=args.seed)
     options.hurried = bool(args.deadline)
     if not any(map(options.tests, labs)):
-        raise Unusable(f"the rubric {args.rubric} has no test of lab {', '.join(map(label, labs))}")
+        raise Unusable(
+            f"the rubric {args.rubric} has no check of lab {', '.join(map(label, labs))}"
+        )
     return options
 
 

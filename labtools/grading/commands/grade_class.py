@@ -136,7 +136,7 @@ def _labs_with_tests(args: argparse.Namespace, options: Options) -> list[LabId]:
     """Return the labs to look for. Without --labs, they are those of the rubric."""
     without = [lab for lab in options.labs if not options.tests(lab)]
     if without and args.labs != list(REQUIRED):
-        raise Unusable(f"the rubric {args.rubric} has no test of lab {label(without[0])}")
+        raise Unusable(f"the rubric {args.rubric} has no check of lab {label(without[0])}")
     return [lab for lab in options.labs if lab not in without]
 
 

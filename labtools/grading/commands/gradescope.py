@@ -1,7 +1,7 @@
 """Gradescope's autograder: python -m labtools.grading.gradescope [--labs 1,2] [--rubric FILE]
 
 Gradescope gives 0 points to a run that exceeds its timeout or leaves no results.json. So this run
-ends by a deadline of its own, and the file is valid from the start and after every test.
+ends by a deadline of its own, and the file is valid from the start and after every check.
 """
 
 import argparse
@@ -32,7 +32,7 @@ class ResultsFile(Listener):
         self._lock = threading.Lock()
 
     def explain(self, text: str) -> None:
-        """Write a result that has no tests."""
+        """Write a result that has no checks."""
         reports.write(self._path, json.dumps({"score": 0, "output": text}))
 
     def changed(self, lab: LabResult) -> None:
@@ -45,7 +45,7 @@ class ResultsFile(Listener):
 
 def grade(args: argparse.Namespace) -> int:
     results = ResultsFile(args.root / "results" / "results.json")
-    results.explain("The autograder has ended before its first test. Please tell your teacher.")
+    results.explain("The autograder has ended before its first check. Please tell your teacher.")
     try:
         options = cli.read_options(args, args.labs, args.root)
         for lab in unjudged(options, "the autograder has ended before it came to this lab"):

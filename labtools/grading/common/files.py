@@ -1,4 +1,4 @@
-"""Which files of a submission are the student's work, and how their names and texts are read."""
+"""Which files of a submission are the student's own, and how their names and texts are read."""
 
 import codecs
 import hashlib
@@ -9,7 +9,7 @@ import zlib
 from collections.abc import Iterator
 from pathlib import Path
 
-IGNORED = {  # folders that have no work of a student
+IGNORED = {  # folders that have no files of a student
     *(".git", ".idea", ".venv", "venv", "site-packages"),
     *("node_modules", "__pycache__", "__MACOSX"),
 }

@@ -8,14 +8,14 @@ from labtools.catalog import LabId
 from labtools.grading.common.trace import Event
 
 GATE = "gate"
-BUILD = "the build"  # in place of a test, before the gate; no function can have this name
+BUILD = "the build"  # in place of a check, before the gate; no function can have this name
 TEST_TIME = 240.0  # s for a try
-PROBE = ""  # in place of a test: only see whether Python starts in the sandbox
+PROBE = ""  # in place of a check: only see whether Python starts in the sandbox
 
 
 @dataclass
 class Findings:
-    """What a lab's gate has found out; each of its tests gets them."""
+    """What a lab's gate has found out; each of its checks gets them."""
 
     learned: dict[str, Any] = field(default_factory=dict)  # Scene.learned
     fixed_port: bool = False  # a program listens on a port that it was not given
@@ -29,7 +29,7 @@ class Findings:
 
 @dataclass
 class Job:
-    """One try of one test."""
+    """One try of one check."""
 
     lab: LabId
     test: str
@@ -39,7 +39,7 @@ class Job:
     seed: int = 0
     hidden: list[str] = field(default_factory=list)  # paths that programs must not read
     site: str = ""  # a folder with more packages
-    rubric: list[str] = field(default_factory=list)  # the lab's tests, also those that do not run
+    rubric: list[str] = field(default_factory=list)  # the lab's checks, also those that do not run
     findings: Findings = field(default_factory=Findings)
     # The machine that runs the job fills in the rest.
     isolation: str = ""
@@ -70,7 +70,7 @@ class Outcome:
     tries: int = 1
     excusable: bool = True  # the failure of another check may be its cause
     picture: dict[str, Any] = field(default_factory=dict)
-    witness: str = ""  # of a violation: the test in which it was seen
+    witness: str = ""  # of a violation: the check in which it was seen
     notes: list[str] = field(default_factory=list)  # for the teacher
     # The invariants that its history breaks, by the name of the check that states each.
     violations: dict[str, "Outcome"] = field(default_factory=dict)

@@ -10,8 +10,10 @@ from labtools.grading.common.trace import Event
 VERSION = 3  # of the grader; the results of version 1 name none
 PASSED = "passed", "unsteady", "excused", "remarked"  # statuses that bring all points
 LOST = "failed", "unsafe"
-BUSY = "The machine was busy during each try: repeat this check on a calm one."
-BLOCKED = "This fault has kept the check from its own steps."
+# Stored results are recognised by the first part; older releases went on in other words.
+WAS_BUSY = "The machine was busy during each try"
+BUSY = f"{WAS_BUSY}: repeat this check on an idle machine."
+BLOCKED = "This fault stopped the check before it reached its own steps."
 NO_BUILD = "The build fails:"
 GAP = re.compile(r"NotImplementedError: milestone (\d)")  # of a starter; see course/gaps.py
 
@@ -30,25 +32,25 @@ class Test:
     points: float
     name: str
     sentence: str
-    part: str = ""  # when a test sees safety violated, all tests of its part fail
+    part: str = ""  # when a check sees safety violated, all checks of its part fail
     visibility: str = "visible"  # as Gradescope has it
     requirement: str = ""  # its id in the task, such as "R3"
     milestone: int = 0  # of the task; 0 for none
     reference: bool = False  # it runs this project's solutions
-    outcome: str = ""  # the harm that a violation of safety in this test does
+    outcome: str = ""  # the harm that a violation of safety in this check does
     cap: float | None = None  # % of the lab's points that it then keeps at most
 
 
 @dataclass
 class Result:
-    """The outcome of a test. Its status is one of:
+    """The outcome of a check. Its status is one of:
 
     passed
-    unsteady  passed, but not at the first try
-    excused   failed, but the test `excused_by` has paid for the fault
+    unsteady  passed, but not at the first try (flaky)
+    excused   failed, but the check `excused_by` has paid for the fault
     remarked  failed, but is worth no points
     failed
-    unsafe    safety was violated: here, in the test `witness`, or in another test of its part
+    unsafe    safety was violated: here, in the check `witness`, or in another check of its part
     blocked   not tried, because the gate failed
     missing   the lab was not found
     unjudged  the grader could not tell; `seen` says why
@@ -63,13 +65,13 @@ class Result:
     tried: list[str] = field(default_factory=list)
     seconds: float = 0.0
     remarks: list[str] = field(default_factory=list)  # they cost no points
-    trace: list[Event] = field(default_factory=list)  # of a test that did not pass
+    trace: list[Event] = field(default_factory=list)  # of a check that did not pass
     tries: int = 0  # how often it ran
     excused_by: str = ""
     witness: str = ""
     picture: dict[str, Any] = field(default_factory=dict)  # see harness/pictures.py
     steps: list[str] = field(default_factory=list)  # of a walk: those that lead to the failure
-    harm: str = ""  # that a violation does, if it is not the test's `outcome`
+    harm: str = ""  # that a violation does, if it is not the check's `outcome`
     counts: dict[str, int] = field(default_factory=dict)  # how often each of its rules was tried
 
 
@@ -81,7 +83,7 @@ class LabResult:
     found: str  # which folder was taken for this lab and why, or that there is none
     fault: str = ""  # why only the gate was tried
     results: list[Result] = field(default_factory=list)
-    seed: int | None = None  # of the tests' ports, numbers and keys
+    seed: int | None = None  # of the checks' ports, numbers and keys
     remarks: list[str] = field(default_factory=list)  # about the lab as a whole
     trace: list[Event] = field(default_factory=list)  # of a gate that did not pass
     notes: list[str] = field(default_factory=list)  # reasons for the teacher to have a look
@@ -90,7 +92,7 @@ class LabResult:
 
     @property
     def score(self) -> float:
-        """The points of all tests, or the cap."""
+        """The points of all checks, or the cap."""
         points = self.uncapped
         if (cause := self.capped_by) and cause.test.cap is not None:
             points = min(points, self.most * cause.test.cap / 100)
@@ -98,7 +100,7 @@ class LabResult:
 
     @property
     def uncapped(self) -> float:
-        """The points of all tests."""
+        """The points of all checks."""
         return _rounded(sum(result.score for result in self.results))
 
     @property

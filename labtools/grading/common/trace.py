@@ -1,4 +1,4 @@
-"""What was observed during a test, in order: the material of a report's sequence diagram."""
+"""What was observed during a check, in order: the material of a report's sequence diagram."""
 
 import threading
 import time
@@ -6,16 +6,16 @@ from collections import deque
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
-GRADER = "grader"  # the lane of the test itself
+GRADER = "grader"  # the lane of the check itself
 FIRST, LAST = 500, 2500  # events that are kept of a long run
 MAX_TEXT = 300  # characters
 
 
 @dataclass
 class Event:
-    """Something that happened in a lane, which is a program or a peer that the grader plays."""
+    """Something that happened in a lane, which is a program or a fake peer."""
 
-    time: float  # s since the start of the test
+    time: float  # s since the start of the check
     kind: str  # start, typed, printed, exit, message, fault, fact, failure, or gap: events left out
     lane: str  # of a message: its sender
     text: str

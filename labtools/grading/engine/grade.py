@@ -1,4 +1,4 @@
-"""Grade a submission: find its labs, run the gate of each, then all their tests side by side."""
+"""Grade a submission: find its labs, run the gate of each, then all their checks side by side."""
 
 import contextlib
 import functools
@@ -32,7 +32,7 @@ from labtools.grading.loader import known
 from labtools.grading.runner.machine import Machine
 from labtools.grading.submissions import Found, Unusable
 
-TRIES = 3  # a test fails only if it fails each time
+TRIES = 3  # a check fails only if it fails each time
 T = TypeVar("T")
 R = TypeVar("R")
 
@@ -48,9 +48,9 @@ class Options:
     hidden: list[str] = field(default_factory=list)  # paths that its programs do not see
     site: str = ""  # a folder with more packages
     seed: int | None = None  # default: a hash of the lab's programs
-    hurried: bool = False  # a deadline is near: try every test once before any is repeated
-    first: list[str] = field(default_factory=list)  # tests that have failed in the run before
-    milestone: int = 0  # the last that the work is to have built; 0 for all
+    hurried: bool = False  # a deadline is near: try every check once before any is repeated
+    first: list[str] = field(default_factory=list)  # checks that have failed in the run before
+    milestone: int = 0  # the last that the submission is to have built; 0 for all
 
     def tests(self, lab: LabId) -> list[Test]:
         return [test for test in self.rubric if test.lab == lab]
@@ -60,18 +60,18 @@ class Listener:
     """Hears of results as they come, from several threads."""
 
     def repeating(self, name: str, failure: Outcome) -> None:
-        """A test, or the gate, has failed for the first time."""
+        """A check, or the gate, has failed for the first time."""
 
     def judged(self, result: Result) -> None:
-        """A test has its result."""
+        """A check has its result."""
 
     def changed(self, lab: LabResult) -> None:
-        """A lab has a new result; its tests that have not ended are unjudged."""
+        """A lab has a new result; its checks that have not ended are unjudged."""
 
 
 @dataclass
 class _Tries:
-    """The tries of a test that has no outcome yet."""
+    """The tries of a check that has no outcome yet."""
 
     title: str
     milestone: int
@@ -130,13 +130,13 @@ class Grader:
     def grade_lab(
         self, lab: LabId, found: Found | None, top: Path, chosen: list[Test] | None = None
     ) -> LabResult:
-        """Grade one lab of the submission, with the chosen tests or else with all."""
+        """Grade one lab of the submission, with the chosen checks or else with all."""
         tests = self.options.tests(lab) if chosen is None else chosen
         if found:
             result = LabResult(lab, submissions.describe(found, top), notes=list(found.notes))
             self._run_tests(result, self._job(found), tests)
         else:
-            signs = "neither a folder with its name and programs nor a source that speaks of it"
+            signs = "neither a folder with its name and programs nor a source file that mentions it"
             fault = f"Lab {label(lab)} was not found in the submission."
             missing = [Result(t, 0, "missing", t.sentence, "the lab was not found") for t in tests]
             result = LabResult(lab, f"not found: {signs}", fault, missing)
@@ -208,7 +208,7 @@ class Grader:
     def _outcomes(
         self, job: Job, batch: list[Test], place: int, tally: Tally
     ) -> Iterator[tuple[Test, Outcome]]:
-        """Yield the tests of a batch, each when it needs no further try."""
+        """Yield the checks of a batch, each when it needs no further try."""
         if _is_the_teachers(batch[0]):
             yield batch[0], Outcome("teacher", tries=0)
             return
@@ -234,15 +234,15 @@ class Grader:
         milestone: int = 0,
         is_moot: Callable[[Outcome], bool] = lambda failure: False,
     ) -> Outcome:
-        """Run a test until it passes, at most TRIES times; return the last outcome."""
+        """Run a check until it passes, at most TRIES times; return the last outcome."""
         return next(self._try(job, {job.test: _Tries(name, milestone, is_moot)}, place))[1]
 
     def _try(self, job: Job, tests: dict[str, _Tries], place: int) -> Iterator[tuple[str, Outcome]]:
-        """Run a job again for those of its tests that have failed; yield each last outcome.
+        """Run a job again for those of its checks that have failed; yield each last outcome.
 
         If a busy machine may have caused all failures of one so far, the last try runs alone.
         """
-        # The later labs have the longest tests, which should not be the last to start.
+        # The later labs have the longest checks, which should not be the last to start.
         later = self.options.labs.index(job.lab) if job.lab in self.options.labs else 0
         for done in range(TRIES):
             is_last = done == TRIES - 1
@@ -276,7 +276,7 @@ class Grader:
 
 
 def _is_the_teachers(test: Test) -> bool:
-    """Tell whether a test needs solutions that this copy of the grader lacks."""
+    """Tell whether a check needs solutions that this copy of the grader lacks."""
     return test.reference and not PLAIN.is_dir()
 
 
@@ -286,7 +286,7 @@ def _batch_of(test: Test) -> str:
 
 
 def _batches(tests: list[Test]) -> list[list[Test]]:
-    """Return the tests that share a scene together, in their lab's order, and the others alone."""
+    """Return the checks that share a scene together, in their lab's order, and the others alone."""
     found: dict[tuple[str, str], list[Test]] = {}
     for test in tests:
         word = _batch_of(test)
@@ -307,7 +307,7 @@ def seed_of(found: Found) -> int:
 
 
 def is_final(outcome: Outcome, milestone: int) -> bool:
-    """Tell whether another try of a test of this milestone would end the same way."""
+    """Tell whether another try of a check of this milestone would end the same way."""
     if outcome.status == "failed" and GAP.search(outcome.seen):
         # Chance can lead into the gap of a later milestone, as when Raft elects a new leader.
         return bool(gaps_due(outcome.seen, milestone))
@@ -315,7 +315,7 @@ def is_final(outcome: Outcome, milestone: int) -> bool:
 
 
 def concluded(last: Outcome, earlier: list[Outcome]) -> Outcome:
-    """Return the outcome of a test from that of each try."""
+    """Return the outcome of a check from that of each try."""
     failures = [outcome for outcome in earlier if outcome.status == "failed"]
     passed = [outcome for outcome in earlier if outcome.status == "passed"]
     if passed and last.status != "passed" and not last.certain:  # Only a proof takes a pass back.

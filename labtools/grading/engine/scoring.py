@@ -10,9 +10,9 @@ from labtools.grading.harness.lab import Check
 
 
 class Tally:
-    """Takes the outcomes of the chosen tests as they end, and tells which results are final.
+    """Takes the outcomes of the chosen checks as they end, and tells which results are final.
 
-    A result waits for other tests in two cases: one of them may yet excuse its failure, or may yet
+    A result waits for other checks in two cases: one of them may yet excuse its failure, or may yet
     break one of its invariants.
     """
 
@@ -25,7 +25,7 @@ class Tally:
         self.results: dict[str, Result] = {}  # that are final
 
     def add(self, test: Test, outcome: Outcome) -> list[Result]:
-        """Take the outcome of a test; return the results that have become final."""
+        """Take the outcome of a check; return the results that have become final."""
         self._outcomes[test.test] = outcome
         for owner, counts in outcome.counts.items():
             self._counts[owner].update(counts)
@@ -36,7 +36,7 @@ class Tally:
             elif owner == test.test:
                 self._violations.setdefault(owner, violation)
             else:
-                seen = f"{violation.seen} (in the test: {test.name})"
+                seen = f"{violation.seen} (in the check: {test.name})"
                 self._violations.setdefault(owner, replace(violation, seen=seen))
         before = len(self.results)
         for name in self._tests:
@@ -49,7 +49,7 @@ class Tally:
         return any(self._excuses(cause, outcome) for cause in causes)
 
     def _excuses(self, cause: Result, outcome: Outcome) -> bool:
-        """Tell whether a fault has been paid for: by this test, or by the one that excuses it."""
+        """Tell whether a fault has been paid for: by this check, or by the one that excuses it."""
         root = self.results[cause.excused_by] if cause.excused_by else cause
         has_paid = root.status in LOST and root.test.points > 0 and not GAP.search(root.seen)
         # Only what has capped the lab can excuse a violation, so that the cap stays.
@@ -57,7 +57,7 @@ class Tally:
         return has_paid and cause.test.points > 0 and (has_capped or outcome.status != "unsafe")
 
     def _causes(self, test: Test, outcome: Outcome) -> list[str]:
-        """Return the chosen tests that could excuse this outcome. Work not yet done has none."""
+        """Return the chosen checks that could excuse this outcome. An open gap has none."""
         check = self._checks.get(test.test)
         is_open = outcome.status in LOST and outcome.excusable and not GAP.search(outcome.seen)
         names = [name for name in check.excused_by if name in self._tests] if check else []
@@ -96,7 +96,7 @@ def _in_words(outcome: Outcome) -> str:
 
 
 def scored(test: Test, outcome: Outcome) -> Result:
-    """Return the result of a test by itself; one without points can only make a remark."""
+    """Return the result of a check by itself; one without points can only make a remark."""
     is_free = outcome.status == "failed" or (outcome.status == "unsafe" and test.cap is None)
     if not test.points and is_free:
         later = f'"{test.name}" can be tried when the gaps are filled.'
@@ -121,14 +121,14 @@ def scored(test: Test, outcome: Outcome) -> Result:
 
 
 def without_unsafe_parts(results: list[Result]) -> list[Result]:
-    """Take all points from each `part` of a rubric in which a test saw safety violated."""
+    """Take all points from each `part` of a rubric in which a check saw safety violated."""
     unsafe = {r.test.part: r for r in results if r.status == "unsafe" and r.test.part}
 
     def charged(result: Result) -> Result:
         cause = unsafe.get(result.test.part)
         if not cause or result.status not in PASSED:
             return result
-        seen = f"{cause.seen} (in the test: {cause.test.name})"
+        seen = f"{cause.seen} (in the check: {cause.test.name})"
         return replace(result, score=0, status="unsafe", expected=cause.expected, seen=seen)
 
     return list(map(charged, results))

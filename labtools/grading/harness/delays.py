@@ -1,4 +1,4 @@
-"""Tell whether a busy machine may be the cause of a failed test."""
+"""Tell whether a busy machine may be the cause of a failed check."""
 
 import contextlib
 import threading
@@ -8,7 +8,7 @@ from pathlib import Path
 
 TICK = 0.025  # s
 MAX_LATE = 0.04  # s; the shortest time that the assignment names is a heartbeat of 50 ms
-MAX_SHARE = 0.25  # of a test's time that a thread may wait for a processor
+MAX_SHARE = 0.25  # of a check's time that a thread may wait for a processor
 
 
 class Delays:
@@ -43,7 +43,7 @@ class Delays:
 
 
 def too_much(late: float, waited: float, seconds: float) -> bool:
-    """Tell whether these delays can decide a test of this length."""
+    """Tell whether these delays can decide a check of this length."""
     return late > MAX_LATE or waited > MAX_SHARE * seconds
 
 

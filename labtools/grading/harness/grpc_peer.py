@@ -1,4 +1,4 @@
-"""A gRPC server that the grader plays, for a program under test to call."""
+"""A fake gRPC server, for a program under test to call."""
 
 import functools
 import time

@@ -40,7 +40,7 @@ def decode(descriptor: Descriptor, data: bytes) -> Message:
 def serve(
     scene: Scene, port: int, handlers: dict[MethodDescriptor, grpc.RpcMethodHandler]
 ) -> grpc.Server:
-    """Answer these methods on a port until the test ends."""
+    """Answer these methods on a port until the check ends."""
     generic = [
         grpc.method_handlers_generic_handler(method.containing_service.full_name, {method.name: it})
         for method, it in handlers.items()

@@ -1,7 +1,7 @@
 """What a lab brings to a walk: its rules, a model of its task, a world and a driver.
 
 model    pure: the state, and for each step the answers that the task allows
-world    seeded plays, which yield the steps that right peers could take next
+world    seeded plays, which yield the steps that correct peers could take next
 driver   takes a step with the real program, and returns what it has seen
 """
 

@@ -65,7 +65,7 @@ class Program:
         self.scene, self.role, self.title, self.lane = scene, role, title, lane
         self.process, self.pid = process, process.pid
         self.port = 0  # on which it serves, if the scene has started it as a server
-        self.stopped = False  # by the test
+        self.stopped = False  # by the check
         self.interrupted = False
         self._stdin = process.stdin
         self._takes_input = True
@@ -115,7 +115,7 @@ class Program:
 
     @property
     def crashed(self) -> bool:
-        """Whether it has ended with an error, and not because the test told it to."""
+        """Whether it has ended with an error, and not because the check told it to."""
         return bool(self.process.poll()) and not (self.stopped or self.interrupted)
 
     @property
@@ -264,7 +264,7 @@ class Program:
         self.stop()
 
     def stop(self) -> None:
-        """End it with its children, because the test no longer needs it."""
+        """End it with its children, because the check no longer needs it."""
         self.stopped = True
         self.scene.note_ports(self)
         if not self._ended.is_set():

@@ -64,7 +64,7 @@ class Scene(contextlib.ExitStack):
         self.folder = sandbox.folder  # of the submission's copy
         self.scripts = job.scripts  # its programs, by role
         self.rubric = job.rubric  # the names of the lab's checks that count
-        self.milestone = job.milestone  # the last that the work is to have built; 0 for all
+        self.milestone = job.milestone  # the last that the submission is to have built; 0 for all
         self.broken = job.findings.broken  # the roles that the gate could not get to work
         self.learned = job.findings.learned  # for checks of version 2; `known` has types
         self.tried: list[str] = []
@@ -192,7 +192,7 @@ class Scene(contextlib.ExitStack):
         return self.port(self._last_port, kind)
 
     def note_ports(self, program: Program) -> None:
-        """In a shared network, let the gate find out whether tests would meet on a fixed port."""
+        """In a shared network, let the gate find out whether checks would meet on a fixed port."""
         if self._job.test == GATE and not self.sandbox.isolated:
             udp = {port for port in program.ports(socket.SOCK_DGRAM) if port < EPHEMERAL}
             if (program.ports() | udp) - set(self._ports.values()):
@@ -206,7 +206,7 @@ class Scene(contextlib.ExitStack):
         return copy
 
     def work(self) -> Path:
-        """Return a folder for files of the test, which programs can read and write."""
+        """Return a folder for files of the check, which programs can read and write."""
         path = self.sandbox.home / "work"
         path.mkdir(exist_ok=True)
         path.chmod(0o777)

@@ -1,4 +1,4 @@
-"""Datagrams: a peer that the grader plays, and a relay. Both apply the network's faults."""
+"""Datagrams: a fake peer, and a relay. Both apply the network's faults."""
 
 import contextlib
 import functools

@@ -92,7 +92,7 @@ class Walk:
         for cause in [*self._obstacles, *(self.broken[each] for each in broken if each.vital)]:
             return _as_obstacle(cause) if isinstance(cause, Failed) else cause
         if broken:
-            return Unobservable(f"first mend what breaks this rule: {broken[0].sentence}")
+            return Unobservable(f"first fix what breaks this rule: {broken[0].sentence}")
         why = Unobservable(f"no step has tried this rule: {rule.sentence}")
         why.certain = False
         return why

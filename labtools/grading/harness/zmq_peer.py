@@ -20,7 +20,7 @@ from labtools.grading.harness.patience import failure, wait
 from labtools.grading.harness.program import ANSWER_TIME, HOST, Program, Stage
 from labtools.waiting import pass_time
 
-# A ROUTER socket plays REP, because it can leave a request unanswered and take the next.
+# A ROUTER socket stands in for REP, because it can leave a request unanswered and take the next.
 _TYPES = {"REQ": zmq.REQ, "REP": zmq.ROUTER, "PUB": zmq.XPUB, "SUB": zmq.SUB}
 _PARTNERS = {"REQ": "REP", "REP": "REQ", "PUB": "SUB", "SUB": "PUB"}
 _LOOK = 0.02  # s for one look at a socket

@@ -1,4 +1,4 @@
-"""The report on a terminal: a line for each test as it ends, and then the details."""
+"""The report on a terminal: a line for each check as it ends, and then the details."""
 
 import re
 import shutil
@@ -50,7 +50,7 @@ def _wrapped(line: str, width: int) -> str:
 
 
 def line(result: Result) -> str:
-    """Return the line of a test, and for a failure the reason in short."""
+    """Return the line of a check, and for a failure the reason in short."""
     score = "-" if result.status in ("teacher", "unjudged") else number(result.score)
     points = f"{score}/{number(result.test.points)}"
     tag = "ok" if result.status == "unsteady" else TAGS[words.tone(result)]
@@ -69,7 +69,7 @@ def terminal(lab: LabResult, most: int | None = None, command: str = "") -> str:
         most: explain at most so many failures, and briefly, the largest cause first.
         command: how the commands that repeat a failure begin, if with more than the lab.
     """
-    fault = f"No test was run:\n{indent(lab.fault, '    ')}"
+    fault = f"No check was run:\n{indent(lab.fault, '    ')}"
     blocks = [fault] if lab.fault else _details(lab, most, command)
     if most is None and (rules := words.tried_rules(lab)):
         blocks.insert(0, rules)
@@ -77,7 +77,7 @@ def terminal(lab: LabResult, most: int | None = None, command: str = "") -> str:
     lines = [f"Taken for this lab: {taken}", *(f"Note: {note}" for note in lab.notes)]
     lines += [f"Remark (costs no points): {remark}" for remark in words.remarks(lab)]
     if later := [result.test.points for result in lab.results if result.status == "teacher"]:
-        tests = words.counted(len(later), "more test")
+        tests = words.counted(len(later), "more check")
         lines.append(f"Run by the teacher: {tests}, for {number(sum(later))} points")
     python = lab.python and f", Python {lab.python}"
     lines += filter(None, [words.capped(lab)])
@@ -89,7 +89,7 @@ def terminal(lab: LabResult, most: int | None = None, command: str = "") -> str:
 
 
 def _details(lab: LabResult, most: int | None, command: str) -> list[str]:
-    """Return a block for each failure; tests that end in the same gap of a starter share one."""
+    """Return a block for each failure; checks that end in the same gap of a starter share one."""
     due = groups = words.to_explain(lab)
     if most and sum(map(len, groups)) > most and words.is_unfinished(lab):
         due = [group for group in groups if group[0].test.milestone == groups[0][0].test.milestone]

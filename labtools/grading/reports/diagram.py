@@ -1,4 +1,4 @@
-"""Lay out the trace of a test as a sequence diagram: a column for each lane, a row for each event.
+"""Lay out the trace of a check as a sequence diagram: a column for each lane, a row for each event.
 
 A run has hundreds of heartbeats or datagrams, and a few events that matter. So an event is folded
 away when it repeats an earlier one but for its numbers. The events around a landmark (a fault, a
@@ -41,7 +41,7 @@ class Diagram:
     """The lanes and rows for a trace.
 
     Args:
-        seen: what the test says of its failure.
+        seen: what the check says of its failure.
         only_marked: draw the evidence alone, in only its lanes.
     """
 

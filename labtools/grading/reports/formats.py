@@ -38,7 +38,7 @@ def _overview(mark: Mark) -> str:
     if cap := words.capped(mark.lab):
         lines += [cap, words.headline(mark.lab, mark.score, mark.judged)]
     if not mark.judged:
-        lines.append("Not all tests could be judged, and those count as 0: tell your teacher.")
+        lines.append("Not all checks could be judged, and those count as 0: tell your teacher.")
     if lab.seed is not None:
         lines.append(f"Seed: {lab.seed}")
     if lab.python:

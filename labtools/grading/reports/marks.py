@@ -39,7 +39,7 @@ class Mark:
 
     @property
     def judged(self) -> bool:
-        """Whether the grader or the teacher has decided on every test, and on missing packages."""
+        """Whether the grader or the teacher has decided on every check, and on missing packages."""
         if WHOLE_LAB in self.override.points:
             return True
         if self.lacking and not self.override.findings:
@@ -59,23 +59,23 @@ class Mark:
         return "blocked" if self.lab.fault else "graded"
 
     def for_student(self) -> LabResult:
-        """Return the lab without its hidden tests, and without what other tests quote of them."""
+        """Return the lab without its hidden checks, and without what other checks quote of them."""
         hidden = [r for r in self.lab.results if r.test.visibility != "visible"]
 
         def discreet(result: Result) -> Result:
             quotes = (r.test.name in result.seen or r.test.test == result.witness for r in hidden)
             if result.status == "unsafe" and any(quotes):
-                expected, seen = "no violation of safety in any test", "one in a hidden test"
+                expected, seen = "no violation of safety in any check", "one in a hidden check"
                 return Result(result.test, result.score, result.status, expected, seen)
             if any(r.test.test == result.excused_by for r in hidden):
-                return replace(result, excused_by="a hidden test")
+                return replace(result, excused_by="a hidden check")
             return result
 
         shown = [discreet(r) for r in self.lab.results if r.test.visibility == "visible"]
         return replace(self.lab, results=shown)
 
     def decisions(self, shown: LabResult) -> list[str]:
-        """Return what the teacher has decided on the lab and on the tests that are shown."""
+        """Return what the teacher has decided on the lab and on the checks that are shown."""
         override = self.override
         about = {WHOLE_LAB: ""} | {r.test.test: f"{r.test.name}: " for r in shown.results}
         lines = [(test, f"Points set to {number(to)}.") for test, to in override.points.items()]
@@ -91,7 +91,7 @@ class Entry:
     """A mark in a student's history."""
 
     lab: LabId
-    work: int  # 1 for the student's first work on this lab
+    work: int  # 1 for the student's first submission on this lab
     points: float
     most: float
     date: float
@@ -99,16 +99,21 @@ class Entry:
     before: float | None = None  # the mark that it replaces
     reasons: list[str] = field(default_factory=list)  # for the difference
     listed: bool = False  # a run has ended since, and has shown it
-    answered: bool = False  # the teacher has changed the work's overrides since
+    answered: bool = False  # the teacher has changed the submission's overrides since
 
     @property
     def is_change(self) -> bool:
         return self.before is not None and self.before != self.points
 
+    @property
+    def why(self) -> str:
+        """The reasons in words. The record stores a new submission as "new work"."""
+        return ", ".join("new submission" if it == "new work" else it for it in self.reasons)
+
     def describe(self) -> str:
         """Return a line on a change."""
         change = f"from {number(self.before or 0)} to {number(self.points)}"
-        return f"Lab {label(self.lab)}: changed {change} ({', '.join(self.reasons)})"
+        return f"Lab {label(self.lab)}: changed {change} ({self.why})"
 
 
 @dataclass

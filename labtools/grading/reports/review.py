@@ -7,18 +7,18 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from labtools.catalog import LabId, label, order
-from labtools.grading.common.results import BUSY, LOST, PASSED, LabResult, Test
+from labtools.grading.common.results import LOST, PASSED, WAS_BUSY, LabResult, Test
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Entry, Mark, Sheet
 from labtools.grading.reports.packages import NO_MODULE, lacking
 from labtools.grading.submissions.finding import NO_PROGRAM
 
-MANY = 5  # tests with one cause, which may be a habit that the checks do not know
+MANY = 5  # checks with one cause, which may be a habit that the checks do not know
 
 
 @dataclass
 class Rate:
-    """How a test went in the class."""
+    """How a check went in the class."""
 
     test: Test
     failed: int = 0
@@ -36,7 +36,7 @@ class Reason(NamedTuple):
 
 @dataclass
 class Overview:
-    """What the teacher's page says of a term, beside the marks."""
+    """What the teacher's page says of a semester, beside the marks."""
 
     facts: list[str] = field(default_factory=list)
     notices: list[str] = field(default_factory=list)  # for review, about no one student
@@ -47,7 +47,7 @@ class Overview:
     is_complete: bool = True  # the gradebook has a place for each mark
 
     def to_review(self, sheets: list[Sheet]) -> list[tuple[Sheet, list[Reason]]]:
-        """Return each student who needs a look, with the term's reasons and the results'."""
+        """Return each student who needs a look, with the semester's reasons and the results'."""
         of_results = {sheet.submission.name: texts for sheet, texts in needs_review(sheets)}
         listed = []
         for sheet in sheets:
@@ -96,7 +96,7 @@ def _reasons(mark: Mark) -> list[str]:
     if mark.is_reviewed:
         return excess
     unsteady = "; ".join(result.test.name for result in lab.results if result.status == "unsteady")
-    busy = "; ".join(result.test.name for result in lab.results if BUSY in result.seen)
+    busy = "; ".join(result.test.name for result in lab.results if WAS_BUSY in result.seen)
     modules = ", ".join(sorted({m for r in lab.results for m in NO_MODULE.findall(r.seen)}))
     has_nothing = mark.state == "graded" and lab.score == 0 and lab.most > 0
     first_loss = next((words.seen(r) for r in lab.results if r.status in LOST), "")
@@ -108,21 +108,21 @@ def _reasons(mark: Mark) -> list[str]:
         shared: bool(shared) and not (has_nothing or modules),
         f"a program cannot import {modules}": bool(modules),
         lab.found: NO_PROGRAM in lab.found,
-        f"passed only when repeated: {unsteady}": bool(unsteady),
+        f"flaky, passed only on a retry: {unsteady}": bool(unsteady),
         f"failed on a busy machine; delete its folder in OUT to grade again: {busy}": bool(busy),
     }
     return [reason for reason, holds in reasons.items() if holds] + excess + lab.notes
 
 
 def _shared_cause(lab: LabResult) -> str:
-    """Return a line on the tests that fail in one way, if they cost a large part of the points."""
+    """Return a line on the checks that fail in one way, if they cost a large part of the points."""
     alike = defaultdict(list)
     for result in (result for result in lab.results if result.status == "failed"):
         alike[re.sub(r"\d+", "", words.cause(words.seen(result)))].append(result)
     most = max(alike.values(), key=len, default=[])
     if len(most) < MANY or sum(result.test.points for result in most) < lab.most / 4:
         return ""
-    return f"{len(most)} tests fail in the same way: {words.cause(words.seen(most[0]))}"
+    return f"{len(most)} checks fail in the same way: {words.cause(words.seen(most[0]))}"
 
 
 def missing_packages(graded: dict[str, list[LabResult]]) -> dict[str, int]:
@@ -140,7 +140,7 @@ def undecided_packages(sheets: list[Sheet]) -> dict[str, int]:
 
 
 def failure_rates(sheets: list[Sheet]) -> dict[LabId, list[Rate]]:
-    """Return the tests of each lab, the most failed first. Only tests that ran are counted."""
+    """Return the checks of each lab, the most failed first. Only checks that ran are counted."""
     rates: dict[tuple[LabId, str], Rate] = {}
     for result in (r for sheet in sheets for m in sheet.marks.values() for r in m.lab.results):
         if result.status in (*PASSED, *LOST):

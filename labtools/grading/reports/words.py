@@ -38,12 +38,12 @@ UNPRINTABLE = re.compile(
 
 
 def status(result: Result) -> str:
-    """Return how a test has ended, in words."""
+    """Return how a check has ended, in words."""
     return STATUS[result.status] + (f" by {result.excused_by}" if result.excused_by else "")
 
 
 def excuse(result: Result) -> str:
-    """Return why an excused test keeps its points."""
+    """Return why an excused check keeps its points."""
     return f"It failed, but one fault costs points only once. Make {result.excused_by} pass first."
 
 
@@ -53,7 +53,7 @@ def capped(lab: LabResult) -> str:
         return ""
     harm = cause.harm or cause.test.outcome or "a violation of safety"
     most = number(lab.most * (cause.test.cap or 0) / 100)
-    where = cause.test.test if cause.test.visibility == "visible" else "in a hidden test"
+    where = cause.test.test if cause.test.visibility == "visible" else "in a hidden check"
     share = f" ({number(cause.test.cap or 0)}%)" if lab.most != 100 else ""
     return f"At most {most} points{share}, because the checks have seen {harm} ({where})."
 
@@ -93,7 +93,7 @@ def shorten(text: str, width: int = 160) -> str:
 
 
 def seen(result: Result) -> str:
-    """Return what was seen in a test, in words where that was an empty value."""
+    """Return what was seen in a check, in words where that was an empty value."""
     return re.sub(r"\A(b?''|\[\]|\{\}|set\(\)|\s*\Z)(?=\n|\Z)", "nothing", result.seen)
 
 
@@ -129,13 +129,13 @@ def gist(result: Result) -> str:
 
 
 def requirement(result: Result) -> str:
-    """Return the sentence that a test checks, with its id in the task."""
+    """Return the sentence that a check checks, with its id in the task."""
     test = result.test
     return f"{test.sentence} ({test.requirement})" if test.requirement else test.sentence
 
 
 def explain(result: Result, brief: bool = False) -> str:
-    """Return what was tried, expected and seen in a test. Evidence stands before the details.
+    """Return what was tried, expected and seen in a check. Evidence stands before the details.
 
     Args:
         brief: list only the first and the last steps, and none beside evidence.
@@ -198,13 +198,13 @@ def tried_rules(lab: LabResult) -> str:
 
 
 def remarks(lab: LabResult) -> list[str]:
-    """Return the remarks on a lab and its tests, each once."""
+    """Return the remarks on a lab and its checks, each once."""
     of_tests = (text for result in lab.results for text in result.remarks)
     return list(dict.fromkeys([*lab.remarks, *of_tests]))
 
 
 def is_unfinished(lab: LabResult) -> bool:
-    """Tell whether the work is still to be written, so that the task's order is the best one."""
+    """Tell whether the submission is unfinished, so that the task's order is the best one."""
     tried = [result for result in lab.results if result.status in (*PASSED, *LOST)]
     if lab.fault or any(GAP.search(result.seen) for result in tried):
         return True
@@ -214,10 +214,10 @@ def is_unfinished(lab: LabResult) -> bool:
 
 
 def by_urgency(lab: LabResult) -> list[Result]:
-    """Return the tests that lost points or were not judged, the largest cause first.
+    """Return the checks that lost points or were not judged, the largest cause first.
 
     That is the cause of a cap, or else the failure that costs most with all that it excuses.
-    Unfinished work goes by milestones.
+    An unfinished submission goes by milestones.
     """
     cap, in_order = lab.capped_by, is_unfinished(lab)
 
@@ -236,7 +236,7 @@ def _excused(lab: LabResult, cause: Result) -> list[Result]:
 
 
 def to_explain(lab: LabResult) -> list[list[Result]]:
-    """Return the lost and unjudged tests; those that end in the same gap of a starter together."""
+    """Return the lost and unjudged checks; those that end in the same gap of a starter together."""
     alike: dict[str, list[Result]] = {}
     for result in by_urgency(lab):
         if result.status in (*LOST, "unjudged"):
@@ -247,17 +247,17 @@ def to_explain(lab: LabResult) -> list[list[Result]]:
 
 def explain_once(alike: list[Result], brief: bool = False) -> str:
     """Return the explanation for one group of `to_explain`."""
-    others = f"\nThe same gap stops {counted(len(alike) - 1, 'more test')}."
+    others = f"\nThe same gap stops {counted(len(alike) - 1, 'more check')}."
     return explain(alike[0], brief) + (others if len(alike) > 1 else "")
 
 
 def first_step(lab: LabResult) -> str:
-    """Return what the student should do first; nothing if no test failed."""
+    """Return what the student should do first; nothing if no check failed."""
     failed = [result for result in by_urgency(lab) if result.status != "unjudged"]
     if not failed:
         return ""
     if lab.fault.startswith(NO_BUILD):
-        return "mend the first error of the build"
+        return "fix the first error of the build"
     first = failed[0]
     peers = [first] if lab.capped_by else failed
     due = (result.seen for result in peers if result.test.milestone == first.test.milestone)
@@ -269,19 +269,19 @@ def first_step(lab: LabResult) -> str:
     if lab.fault:
         return f"make the programs start and answer{where}"
     others = len(_excused(lab, first))
-    effect = f"; it is also the cause of {counted(others, 'excused test')}" if others else ""
+    effect = f"; it is also the cause of {counted(others, 'excused check')}" if others else ""
     return f'make "{test.name}" pass{where}{effect}'
 
 
 def to_repeat(lab: LabResult, result: Result, command: str = "") -> str:
-    """Return the command that repeats a lost test; nothing for any other.
+    """Return the command that repeats a lost check; nothing for any other.
 
     Args:
         command: its beginning, if that is more than `labs check` and the lab.
     """
     if result.status not in LOST:
         return ""
-    # A violation is charged to the test of its rule, and to the rest of that test's part.
+    # A violation is charged to the check of its rule, and to the rest of that check's part.
     part = result.status == "unsafe" and not result.trace and result.test.part
     causes = [result, *(r for r in lab.results if r.test.part == part and r.status == "unsafe")]
     causes[1:] = [cause for cause in causes[1:] if cause.trace][:1]

@@ -1,6 +1,6 @@
-"""Decide when a test may start. All tests of a machine share one budget.
+"""Decide when a check may start. All checks of a machine share one budget.
 
-Tests mostly wait, but starting their programs takes processor time. So a few tests always run, and
+Checks mostly wait, but starting their programs takes processor time. So a few always run, and
 more start only while a processor is idle.
 """
 
@@ -15,7 +15,7 @@ from pathlib import Path
 
 import psutil
 
-# Tests at a time. On Windows, starting a process and looking at ports cost far more.
+# Checks at a time. On Windows, starting a process and looking at ports cost far more.
 LEAST_PER_CORE, MOST_PER_CORE = (1, 1) if sys.platform == "win32" else (2, 8)
 MEMORY_PER_TEST = 200 << 20  # bytes
 _OWN_MEMORY = 100 << 20  # bytes that the grader itself takes of a container's limit
@@ -36,12 +36,12 @@ def cores() -> float:
 
 
 def default_jobs() -> int:
-    """Return how many tests at most this machine should run at a time."""
+    """Return how many checks at most this machine should run at a time."""
     return max(1, min(int(MOST_PER_CORE * cores()), jobs_in_memory()))
 
 
 def jobs_in_memory() -> int:
-    """Return how many tests at a time fit into the memory of this machine or container."""
+    """Return how many checks at a time fit into the memory of this machine or container."""
     memory = psutil.virtual_memory().available
     for file in _MEMORY_LIMITS:
         with contextlib.suppress(OSError, ValueError):
@@ -56,22 +56,22 @@ def idle_cores() -> int:
 
 @dataclass(eq=False)
 class Turn:
-    """A test that waits or runs."""
+    """A check that waits or runs."""
 
     rank: tuple[float, ...] = ()  # the lowest starts first
     alone: bool = False  # nothing else may run
-    party: str = ""  # only tests of the same party may run together
-    fixed_port: bool = False  # no other test with a fixed port may run
+    party: str = ""  # only checks of the same party may run together
+    fixed_port: bool = False  # no other check with a fixed port may run
     granted: threading.Event = field(default_factory=threading.Event)
 
     def fits(self, other: "Turn") -> bool:
-        """Tell whether two tests may run at the same time."""
+        """Tell whether two checks may run at the same time."""
         clash = self.alone or other.alone or (self.fixed_port and other.fixed_port)
         return not clash and self.party == other.party
 
 
 class Budget:
-    """Lets up to `most` tests run at a time."""
+    """Lets up to `most` checks run at a time."""
 
     def __init__(self, most: int, idle: Callable[[], int] = idle_cores) -> None:
         self.most = most
@@ -85,7 +85,7 @@ class Budget:
 
     @contextlib.contextmanager
     def turn(self, turn: Turn) -> Iterator[None]:
-        """Wait until a test may run; it counts as running within the with statement."""
+        """Wait until a check may run; it counts as running within the with statement."""
         with self._lock:
             self._waiting.append(turn)
         self._admit()
@@ -106,7 +106,7 @@ class Budget:
             self._admit(self._idle())
 
     def _admit(self, extra: int = 0) -> None:
-        """Start what fits. Tests that run alone wait until the machine is empty, then go first."""
+        """Start what fits. Checks that run alone wait until the machine is empty, then go first."""
         with self._lock:
             limit = min(self.most, max(self._least, len(self._running) + extra))
             self._waiting.sort(key=lambda turn: (not turn.alone, turn.rank))

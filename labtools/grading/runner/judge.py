@@ -1,4 +1,4 @@
-"""The judge: runs one try of one test in a sandbox."""
+"""The judge: runs one try of one check in a sandbox."""
 
 import itertools
 import os
@@ -55,7 +55,7 @@ def judge(job: Job) -> Outcome:
         seen = f"a fault of the grader or of its machine: {error!r}"
         if job.source and (not isinstance(error, OSError) or job.source in traceback.format_exc()):
             shown = known.explain(error, Path(job.source)).replace(job.source + os.sep, "")
-            seen = f"an error in the lab's checks, for the teacher to mend:\n{shown}"
+            seen = f"an error in the lab's checks, for the teacher to fix:\n{shown}"
             return Outcome("unjudged", seen=seen)
         return Outcome("unjudged", seen=seen, error=traceback.format_exc())
 
@@ -70,7 +70,7 @@ def probe(box: Sandbox) -> Outcome:
 
 
 def observe(scene: Scene, job: Job) -> Outcome:
-    """Run a test, or the tests of a batch; return the verdict with all that a report needs."""
+    """Run a check, or the checks of a batch; return the verdict with all that a report needs."""
     lab = lab_of(job)
     _lay_out(scene, job, lab)
     scene.sandbox.seal()
@@ -162,7 +162,7 @@ def _judge_history(scene: Scene, lab: known.KnownLab, test: str, own: Outcome) -
             history = _Watched(scene.history)
             found = invariant(history)
             has_judged = bool(found) or (found is None and history.has_shown)
-            own.counts.setdefault(name, {})[sentence_of(invariant)] = int(has_judged)
+            own.counts.setdefault(name, {})[sentence_of(invariant)] = 1 if has_judged else 0
             if isinstance(found, Failed) and name not in own.violations:
                 outcome = replace(_outcome_of(scene, found), status="unsafe", certain=True)
                 outcome.tried, outcome.seconds, outcome.witness = own.tried, own.seconds, test
@@ -213,7 +213,7 @@ def _outcome_of(scene: Scene, failure: Failed) -> Outcome:
 
 
 def without_folders(scene: Scene, text: str) -> str:
-    """Shorten the paths in the copies of any test, also the gate, to what the student knows."""
+    """Shorten the paths in the copies of any check, also the gate, to what the student knows."""
     homes, sep = re.escape(str(scene.sandbox.home.parent)), re.escape(os.sep)
     return re.sub(rf"{homes}{sep}\w+{sep}\w+{sep}", "", text)
 

@@ -73,11 +73,11 @@ class Warden:
             self._requests.flush()
             return jobs.decode_outcome(self._answers.readline())
         except (OSError, ValueError):
-            if self._requests.closed:  # each wait of a test is bounded, so load is the likely cause
+            if self._requests.closed:  # a check bounds each wait, so load is the likely cause
                 seen = f"none within {job.findings.time_limit:g} s"
-                return Outcome("failed", "an end of the test", seen, delayed=True)
+                return Outcome("failed", "the check ends", seen, delayed=True)
             self.reusable = False
-            return Outcome("unjudged", seen="the process that ran the test has died")
+            return Outcome("unjudged", seen="the process that ran the check has died")
         finally:
             timer.cancel()
 
@@ -102,7 +102,7 @@ class Machine(contextlib.ExitStack):
     """Runs the jobs of any number of threads.
 
     Args:
-        most: tests at a time (default: what processors and memory allow).
+        most: checks at a time (default: what processors and memory allow).
     """
 
     def __init__(self, most: int | None = None) -> None:

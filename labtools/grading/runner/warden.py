@@ -1,7 +1,7 @@
 """The process between the grader and its judges: reads jobs from stdin, writes their outcomes.
 
-On Linux it forks a judge for each job, which saves importing gRPC for each test. Afterwards it ends
-all that the test has left, and so it does when the grader closes stdin or dies. On other systems it
+On Linux it forks a judge for each job, which saves importing gRPC each time. Afterwards it ends
+all that the check has left, as it does when the grader closes stdin or dies. On other systems it
 judges one job itself, and the grader ends it with its descendants.
 
 With `--nursery` it takes no job, but forks a warden for each pair of pipes that it is sent. So all

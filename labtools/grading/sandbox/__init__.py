@@ -1,4 +1,4 @@
-"""Sandboxes for untrusted programs: one test runs in each, and all its processes end with it.
+"""Sandboxes for untrusted programs: one check runs in each, and all its processes end with it.
 
 The grader takes the first kind that works on its machine; docs/sandbox.md compares them.
 """

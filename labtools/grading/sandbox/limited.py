@@ -15,7 +15,7 @@ from labtools.grading.sandbox.plain import Sandbox, descendants, kill_all
 MAX_PROCESSES = 300
 MAX_MEMORY = 2 << 30  # bytes, of all processes together
 LIMITS = {  # that the kernel enforces, by their names in prlimit(1)
-    "nproc": 600,  # threads of all processes; more than MAX_PROCESSES, which ends the test
+    "nproc": 600,  # threads of all processes; more than MAX_PROCESSES, which ends the check
     # Bytes that one process may map for writing. Node and Java reserve far more address space.
     "data": 6 << 30,
     "fsize": 256 << 20,  # bytes in a file

@@ -1,4 +1,4 @@
-"""The full sandbox: a test has its own network, process and mount namespaces.
+"""The full sandbox: a check has its own network, process and mount namespaces.
 
 The network is only a loopback, so every port is free. The programs run in a further process and
 mount namespace. There they cannot see, signal or trace the judge, and the hidden paths are empty.

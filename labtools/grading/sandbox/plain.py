@@ -35,7 +35,7 @@ class Sandbox:
         """Finish the isolation; called once, before the first program starts."""
 
     def give(self, top: Path) -> None:
-        """Let the programs write in a folder that the test has made."""
+        """Let the programs write in a folder that the check has made."""
 
     def command(self, cwd: Path) -> list[str]:
         """Return the command that runs Python in this directory."""

@@ -133,7 +133,7 @@ def _canvas(names: list[str]) -> dict[str, Upload]:
 
 
 def _gradescope(path: Path) -> dict[str, Upload]:
-    import yaml  # here, since the process of every test imports this package
+    import yaml  # here, since the process of every check imports this package
 
     # Some exports have document markers between submissions.
     text = re.sub(r"(?m)^(---|\.\.\.) *$", "", path.read_text("utf-8-sig", errors="replace"))

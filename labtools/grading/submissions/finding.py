@@ -227,7 +227,7 @@ class _Folder:
         return [self, *(folder for child in self.children for folder in child.tree())]
 
     def has(self, name: str) -> bool:
-        """Tell whether a file with this relative path is part of the work."""
+        """Tell whether a file with this relative path is part of the submission."""
         path = self.folder / name
         return any(each.folder == path.parent and path.name in each.files for each in self.tree())
 

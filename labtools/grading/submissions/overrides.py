@@ -13,17 +13,35 @@ from labtools.grading.submissions.roster import Roster
 
 REQUIRED = "submission", "lab"
 OPTIONAL = "test", "points", "adjust", "program", "command", "comment", "work"
-WHOLE_LAB = ""  # in the place of a test's name
+WHOLE_LAB = ""  # in the place of a check's name
+# Names that checks had in earlier releases, and that a teacher's file may still use.
+_RENAMED = {
+    "Votes of an election that is over do not count": (
+        "Votes that arrive after their election do not count"
+    ),
+    "An ack that comes again is not taken for the next one": (
+        "A duplicate ack is not taken for the next one"
+    ),
+    "The client sends a message again when no ack comes": (
+        "The client retries a message when no ack comes"
+    ),
+    "Clients that reset their connections or just go cost no worker": (
+        "A worker survives a client's reset, half-close or silent close"
+    ),
+    "The client has a text reversed": "The client calls reverse and prints the reply",
+    "The client has a text split at its blanks": "The client calls split and prints the parts",
+    "A request of an older term is refused": "A request with a stale term is refused",
+}
 
 
 @dataclass
 class Override:
     """The decisions about one lab of one submission."""
 
-    points: dict[str, float] = field(default_factory=dict)  # by test, or for WHOLE_LAB
+    points: dict[str, float] = field(default_factory=dict)  # by check, or for WHOLE_LAB
     adjust: float = 0  # added to the lab's points
     commands: dict[str, list[str]] = field(default_factory=dict)  # by role
-    comments: list[tuple[str, str]] = field(default_factory=list)  # (test or WHOLE_LAB, text)
+    comments: list[tuple[str, str]] = field(default_factory=list)  # (check or WHOLE_LAB, text)
     about_adjust: list[str] = field(default_factory=list)  # the comments beside an adjustment
 
     @property
@@ -70,9 +88,10 @@ def apply_row(row: tables.Row, override: Override, lab: LabId, tests: list[Test]
         raise ValueError("it has nothing under points, adjust, command or comment")
     subject = WHOLE_LAB
     if "test" in row:
-        tests = [test for test in tests if row["test"] in (test.test, test.name)]
+        names = row["test"], _RENAMED.get(row["test"])
+        tests = [test for test in tests if row["test"] == test.test or test.name in names]
         if not tests:
-            raise ValueError(f"the rubric has no test {row['test']!r} for lab {label(lab)}")
+            raise ValueError(f"the rubric has no check {row['test']!r} for lab {label(lab)}")
         subject = tests[0].test
     if "points" in row:
         points = _points(row["points"], round(sum(test.points for test in tests), 9))

@@ -35,7 +35,7 @@ CLASS_FILES = (
 
 @dataclass
 class Submission:
-    """The work of a student or group in a download, or all that a student has in the term.
+    """The files of a student or group in a download, or all of a student's in the semester.
 
     Args:
         name: of its folder in OUT. path: a folder or an archive.
@@ -48,7 +48,7 @@ class Submission:
     lms: str = ""
     receipt: Receipt = Receipt()  # in a download
     fault: str = ""  # why some of its files could not be taken out of the download
-    receipts: dict[LabId, Receipt] = field(default_factory=dict)  # in the term, by lab
+    receipts: dict[LabId, Receipt] = field(default_factory=dict)  # in the semester, by lab
     marked: dict[LabId, float] = field(default_factory=dict)  # when each lab got its last mark
     also_known_as: tuple[str, ...] = ()
 

@@ -1,4 +1,4 @@
-"""Read a rubric: the tests and their points, as a JSON list or a CSV table."""
+"""Read a rubric: the checks and their points, as a JSON list or a CSV table."""
 
 import json
 from collections.abc import Iterator
@@ -21,7 +21,7 @@ YES, NO = ("true", "yes", "1"), ("false", "no", "0")
 
 
 def read_rubric(path: Path) -> list[Test]:
-    """Return the tests in a file, or in a folder of JSON files; raise Unusable for a mistake.
+    """Return the checks in a file, or in a folder of JSON files; raise Unusable for a mistake.
 
     A row that has no name, sentence or milestone gets that of its check, but a cap only from the
     rubric. Rows of a teacher's lab that this run does not know are left out.
@@ -36,7 +36,7 @@ def read_rubric(path: Path) -> list[Test]:
         with tables.located(place):
             lab, name = key = _key(row)
             if key in tests:
-                raise ValueError(f"lab {label(lab)} has the test {name!r} twice")
+                raise ValueError(f"lab {label(lab)} has the check {name!r} twice")
             if key in default:
                 tests[key] = _parse(row, default[key])
                 if "outcome" in row:
@@ -44,9 +44,9 @@ def read_rubric(path: Path) -> list[Test]:
                 elif "cap" not in row:
                     silent.append(tests[key])
             elif any(lab == other for other, _ in default):
-                raise ValueError(f"lab {label(lab)} has no test {name!r}")
+                raise ValueError(f"lab {label(lab)} has no check {name!r}")
     if not tests:
-        raise Unusable(f"the rubric {path} has no tests")
+        raise Unusable(f"the rubric {path} has no checks")
     # A check may show a harm today that only other checks showed when the rubric was written.
     for test in silent:
         test.cap = caps.get((test.lab, test.outcome))
@@ -54,7 +54,7 @@ def read_rubric(path: Path) -> list[Test]:
 
 
 def lost_caps(path: Path, tests: list[Test]) -> str:
-    """Return a warning if these tests of a teacher's rubric leave a lab without any of its caps."""
+    """Return a warning if these checks of a teacher's rubric leave a lab without any cap."""
     labs = {lab.id for lab in known.every() if any(test.cap is not None for test in lab.rubric())}
     labs &= {test.lab for test in tests}
     labs -= {test.lab for test in tests if test.cap is not None}
@@ -62,7 +62,7 @@ def lost_caps(path: Path, tests: list[Test]) -> str:
         return ""
     return (
         f"the rubric {path} has no cap for lab {', '.join(map(label, sorted(labs, key=order)))}, "
-        "so work that violates safety can keep most of its points; `labs rubric` writes the caps"
+        "so a submission that violates safety can keep most points; `labs rubric` writes the caps"
     )
 
 

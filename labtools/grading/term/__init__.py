@@ -1,11 +1,11 @@
 """A semester of grading: downloads add to one record in OUT, and all reports come from it.
 
-record       students, their works by lab, and every mark with its date and its reasons
+record       students, their submissions by lab, and every mark with its date and its reasons
 basis        what a mark depends on, and so when a submission is graded again
 migration    takes the results of earlier releases into the record
 class_lists  reads the LMS's list of the class; students finds a submission's students
-downloads    looks into the submissions; intake enters their works
-decisions    ties the overrides to works
+downloads    looks into the submissions; intake enters them
+decisions    ties the overrides to submissions
 publishing   writes the pages, with gradebook, feedback and similarity
 columns      finds a lab's column in the gradebook; assignments, the marks of a Moodle worksheet
 comparable   chooses the files, and the parts of their code, that similarity compares

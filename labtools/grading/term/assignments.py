@@ -1,6 +1,6 @@
 """Tell which marks belong to the assignment of a Moodle worksheet.
 
-A student has another id in each assignment, so the id that a work came with names its assignment.
+A student has another id in each assignment, so a submission's id names its assignment.
 One lab can be in several, as when it has a retake.
 """
 
@@ -13,7 +13,7 @@ from labtools.grading.term.record import NOTHING, Account, Term, Work
 
 
 class Assignment:
-    """The works that were handed in under the ids of a worksheet."""
+    """The submissions that were handed in under the ids of a worksheet."""
 
     def __init__(
         self, rows: list[tuple[Line, Account]], handed_in: Container[tuple[Work, str]]
@@ -36,7 +36,7 @@ class Assignment:
     def has(self, line: Line, account: Account, lab: LabId) -> bool:
         """Tell whether a student's mark in a lab belongs here.
 
-        Work without an id, such as an appeal's folder, belongs where the work before it does.
+        A submission without an id, such as an appeal's folder, belongs with the one before it.
         Points for a student who has handed in nothing belong to the lab's first assignment.
         """
         work = account.current[lab]
@@ -47,7 +47,7 @@ class Assignment:
         return work.content == NOTHING and lab not in self._retaken
 
     def _came_in(self, work: Work, line: Line) -> bool:
-        # A work that is handed in again unchanged keeps its first receipt.
+        # A submission that is handed in again unchanged keeps its first receipt.
         return work.receipt.id == line.student.id or (work, line.student.id) in self._handed_in
 
 

@@ -25,7 +25,7 @@ def edition() -> str:
 
 
 def basis(lab: LabId, options: Options, packages: list[str]) -> Basis:
-    """Return what the result of a lab depends on, beside the work."""
+    """Return what the result of a lab depends on, beside the submission."""
     python = sys.version_info[:2]  # a program may work on one Python and not on the next
     choices = options.mapped.get(lab), options.commands.get(lab) or None
     return {

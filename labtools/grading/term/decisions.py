@@ -1,7 +1,7 @@
-"""Tie each row of the overrides to the work that it was written for.
+"""Tie each row of the overrides to the submission that it was written for.
 
 The file belongs to the teacher and is never changed, so the record keeps the ties. A row that is
-new was written for the work that the teacher could see, which is the one that counted before this
+new was written for the submission that the teacher could see: the one that counted before this
 run. The column `work` names another.
 """
 
@@ -24,16 +24,16 @@ from labtools.grading.term.record import NOTHING, Account, Term, Work
 class _Row:
     place: str
     cells: tables.Row  # without submission and lab
-    back: int | None  # 0 if it names the last work, 1 for the one before
+    back: int | None  # 0 if it names the last submission, 1 for the one before
 
 
 def tie(
     term: Term, path: Path | None, options: Options, seen: Container[Work], due: Container[Work]
 ) -> None:
-    """Give each work its overrides; raise Unusable for a row that cannot be applied.
+    """Give each submission its overrides; raise Unusable for a row that cannot be applied.
 
     Args:
-        seen: the works that the record had before this run.
+        seen: the submissions that the record had before this run.
         due: those that this run grades by its rubric.
     """
     is_default = not path or path.resolve() == (term.out / "overrides.csv").resolve()
@@ -61,12 +61,12 @@ def tie(
 
 
 def lapsed(account: Account, lab: LabId) -> list[str]:
-    """Return a line for each override that new work has put out of force, and that is undecided."""
+    """Return a line for each undecided override that a new submission has put out of force."""
     *before, _ = works = account.works_on(lab)
     return [
-        f"your override ({', '.join(f'{key} {row[key]}' for key in said)}) was for work {count} "
-        f"and does not apply to work {len(works)}: delete its row, or write under `work` the "
-        "number of the work that it is for"
+        f"your override ({', '.join(f'{key} {row[key]}' for key in said)}) was for submission "
+        f"{count} and does not apply to submission {len(works)}: delete its row, or write under "
+        "`work` the number of the submission that it is for"
         for count, work in enumerate(before, 1)
         for row in work.rows
         if "work" not in row and (said := [k for k in ("points", "adjust", "command") if k in row])
@@ -109,7 +109,7 @@ def _read(term: Term, path: Path, options: Options) -> dict[tuple[str, LabId], l
                 if tests:
                     apply_row(cells, Override(), lab, tests)
                 if lab not in graded or "points" not in cells:
-                    continue  # it waits for the work
+                    continue  # it waits for the submission
                 _not_handed_in(accounts[0], lab, replace(options, rubric=tests))
             back = _back(cells, accounts[0], lab)
         for account in accounts:
@@ -118,7 +118,7 @@ def _read(term: Term, path: Path, options: Options) -> dict[tuple[str, LabId], l
 
 
 def _not_handed_in(account: Account, lab: LabId, options: Options) -> None:
-    """Add an empty work, to which the teacher can give points."""
+    """Add an empty submission, to which the teacher can give points."""
     [result] = unjudged(replace(options, labs=[lab]), "")
     result.found, result.fault = "not found: it was not handed in", "Nothing was handed in."
     for row in result.results:
@@ -133,7 +133,7 @@ def _concerned(
     """Return the students of a row: one, or all members of a group."""
     names = roster.members(word, lab) or [roster.resolve(word)]
     work = term.accounts[names[0]].current.get(lab)
-    # A group's work runs once for all. In earlier releases, a member's name stood for the group.
+    # A group's submission runs once. In earlier releases, a member's name stood for the group.
     if work and work.receipt.group and (is_command or work.adopted):
         names = list(dict.fromkeys(names + roster.members(work.receipt.name, lab)))
     return [term.accounts[name] for name in names]
@@ -149,7 +149,7 @@ def _back(cells: tables.Row, account: Account, lab: LabId) -> int | None:
 
 
 def _assign(rows: list[_Row], works: list[Work], seen: Container[Work]) -> list[list[_Row]]:
-    """Return the rows of each work."""
+    """Return the rows of each submission."""
     tied: list[list[_Row]] = [[] for _ in works]
     left = [[_essence(cells) for cells in work.rows if "work" not in cells] for work in works]
     visible = max((i for i, work in enumerate(works) if work in seen), default=-1)

@@ -1,4 +1,4 @@
-"""The submissions in SUBS: which labs each has, whose it is, and which of its works to grade."""
+"""The submissions in SUBS: which labs each has, whose it is, and which of its labs to grade."""
 
 import hashlib
 import tempfile
@@ -21,7 +21,7 @@ from labtools.grading.term.comparable import source_files
 from labtools.grading.term.record import NOTHING, PROGRAMS, STARTER, Account, Term, Work
 from labtools.grading.term.students import Directory, Members
 
-_MAX_SOURCES = 30  # files of a work that are compared with others
+_MAX_SOURCES = 30  # files of a submission that are compared with others
 
 
 @dataclass
@@ -72,7 +72,7 @@ class HandIn:
     def record(
         self, results: list[LabResult], options: Options, packages: list[str], sandbox: str
     ) -> list[Account]:
-        """Give its works their results; return their accounts."""
+        """Give its labs their results; return their accounts."""
         by_lab = {result.lab: result for result in results}
         for account, work in self.works:
             if not (result := by_lab.get(work.lab)):
@@ -155,7 +155,8 @@ def _read(found: Found, lab_folders: list[Path]) -> Files:
     digest, littered = hashlib.sha256(), hashlib.sha256()
     is_built = bool(known.get(found.lab).lab.build)
     for path in work_files(found.folder):
-        if is_built and languages.is_compiled(path):  # No check gets it, so it is no new work.
+        # No check gets a compiled file, so it does not make a submission new.
+        if is_built and languages.is_compiled(path):
             continue
         name = path.relative_to(found.folder).as_posix()
         # An archive has been unpacked beside itself, and its bytes differ each time it is packed.

@@ -156,7 +156,7 @@ def fill(
 
     Args:
         due: the labs of this run's downloads. allowed: those of --labs.
-        handed_in: the works in those downloads, each with the id that it has there.
+        handed_in: the submissions in those downloads, each with the id that it has there.
     """
     filled = Filled(class_list.table)
     rows = [(line, term.accounts[line.account]) for line in class_list.lines]
@@ -218,7 +218,7 @@ def _moodle(
         else:
             elsewhere.append(line.student.name)
     if elsewhere:
-        filled.facts.append(f"left out, as their work did not come in here: {some(elsewhere)}")
+        filled.facts.append(f"left out, with no submission to this assignment: {some(elsewhere)}")
     _check_language(sheet, filled)
 
 

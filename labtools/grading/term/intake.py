@@ -1,4 +1,4 @@
-"""Enter the submissions of SUBS into the record, and tell which of their works count."""
+"""Enter the submissions of SUBS into the record, and tell which of them count."""
 
 from collections import defaultdict
 from dataclasses import replace
@@ -20,7 +20,7 @@ _Offer = tuple[HandIn, Work]
 def take_in(
     term: Term, run: Run, subs: Path, scratch: Path, options: Options, map_file: Path | None
 ) -> list[HandIn]:
-    """Add SUBS, the class list and the overrides to the term; raise Unusable for a mistake."""
+    """Add SUBS, the class list and the overrides to the semester; raise Unusable for a mistake."""
     seen = {work for account in term for work in account.works}
     lines = run.class_list.lines if run.class_list else []
     ids = {one.student.id for one in term} | {line.student.id for line in lines}
@@ -54,9 +54,9 @@ def _is_own_file(name: str, run: Run, map_file: Path | None) -> bool:
 def _add_notices(term: Term, run: Run, hand_ins: list[HandIn], options: Options) -> None:
     for lab in (lab for lab in options.labs if lab not in run.labs):
         if any(lab in hand_in.others for hand_in in hand_ins):
-            run.notices.append(f"Lab {label(lab)} is not graded: the rubric has no test of it")
+            run.notices.append(f"Lab {label(lab)} is not graded: the rubric has no check of it")
     for path in term.damaged:
-        run.notices.append(f"{path} was damaged, so that student's history begins anew")
+        run.notices.append(f"{path} was damaged, so that student's history starts again")
     first, *others = hand_ins
     if not others and not first.submission.lms and any(f.has_rival for f in first.files.values()):
         name = first.submission.name
@@ -67,7 +67,7 @@ def _add_notices(term: Term, run: Run, hand_ins: list[HandIn], options: Options)
 
 
 def _enter(run: Run, hand_ins: list[HandIn], options: Options, elsewhere: set[LabId]) -> None:
-    """Add the works that are new to their students' accounts, and fill in `works`.
+    """Add the submissions that are new to their students' accounts, and fill in `works`.
 
     Args:
         elsewhere: the labs for which a teacher's own folder must not get the worksheet's id.
@@ -129,7 +129,7 @@ def _offer(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
 
 
 def _is_repeat(old: Work, new: Work, files: Files) -> bool:
-    """Tell whether the record shows that two works have the same files."""
+    """Tell whether the record shows that two submissions have the same files."""
     if old.upload:
         return old.upload == new.upload or old.digest in {new.digest, files.littered} - {""}
     # An older grader stored no digest. Its seed is a hash of the programs, unless it was given one.
@@ -139,7 +139,7 @@ def _is_repeat(old: Work, new: Work, files: Files) -> bool:
 
 
 def _is_same(old: Work, new: Work, files: Files) -> bool:
-    """Tell whether a work is the one that counts. An older grader's is, unless it must differ."""
+    """Tell whether a submission counts. One from an older grader does, unless it must differ."""
     if old.upload or (old.receipt.serial and new.receipt.serial):
         return _is_repeat(old, new, files)
     if (old.content == NOTHING) != (new.content == NOTHING):
@@ -148,7 +148,7 @@ def _is_same(old: Work, new: Work, files: Files) -> bool:
 
 
 def _is_later(new: Work, works: list[Work], files: Files) -> bool:
-    """Tell whether a work replaces the last of these. A starter never replaces programs."""
+    """Tell whether a submission replaces the last of these. A starter never replaces programs."""
     old, serial = works[-1], max(work.receipt.serial for work in works)
     if new.content != old.content:
         return new.content > old.content
@@ -163,7 +163,7 @@ def _is_later(new: Work, works: list[Work], files: Files) -> bool:
 
 
 def _refresh(old: Work, new: Work, is_alone: bool) -> None:
-    """Keep what is now known of a work that was there before."""
+    """Keep what is now known of a submission that was there before."""
     before, now = old.receipt, new.receipt
     # A later week's submission may have this lab too, but its receipt is of another assignment.
     is_same_assignment = is_alone or old.upload in ("", new.upload)
@@ -175,29 +175,30 @@ def _refresh(old: Work, new: Work, is_alone: bool) -> None:
 
 
 def _pass_over(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
-    """Tell why a work does not count, unless that is to be expected."""
+    """Tell why a submission does not count, unless that is to be expected."""
     works, name = account.works_on(new.lab), hand_in.submission.name
     repeated = [work for work in works if _is_repeat(work, new, hand_in.of(new.lab))]
     for work in repeated:
-        work.sources = work.sources or new.sources  # Release 1.2.0 erased those of replaced work.
+        # Release 1.2.0 erased the sources of replaced submissions.
+        work.sources = work.sources or new.sources
     counting = works[-1].receipt
     is_newer = new.receipt.date >= counting.date or new.receipt.place == counting.place
     if repeated and is_newer and new.content == PROGRAMS:
         run.notices.append(
-            f"{account.name}: Lab {label(new.lab)}: the submission {name} is work "
-            f"{works.index(repeated[-1]) + 1} again, so work {len(works)} still counts; "
+            f"{account.name}: Lab {label(new.lab)}: {name} is submission "
+            f"{works.index(repeated[-1]) + 1} again, so submission {len(works)} still counts; "
             "to let it count instead, add a file to its lab"
         )
     elif not repeated and (why := _surprise(hand_in, new)):
-        hand_in.doubt(account, new.lab, f"{why}, so the work before it counts")
+        hand_in.doubt(account, new.lab, f"{why}, so the submission before it counts")
 
 
 def _surprise(hand_in: HandIn, new: Work) -> str:
-    """Return why a work that is new to the record does not count, unless that is to be expected."""
+    """Return why a new submission does not count, unless that is to be expected."""
     name = hand_in.submission.name
     if hand_in.fault:
         return f"the submission {name} cannot be read ({hand_in.fault})"
     if new.content == PROGRAMS:
         return f"the submission {name} is older (to let it count, give its file a new date)"
     has_other_labs = any(files.content == PROGRAMS for files in hand_in.files.values())
-    return "" if has_other_labs else f"the submission {name} has no work on it"
+    return "" if has_other_labs else f"the submission {name} has nothing for this lab"

@@ -1,7 +1,8 @@
-"""The record of a term: each student's works, and each mark that was ever given.
+"""The record of a semester: each student's submissions, and each mark that was ever given.
 
 OUT/record has one file for each student, which is replaced in one step. So a run that is killed
-leaves each student's record as it was before or after a change. Works and marks are only added.
+leaves each student's record as it was before or after a change. Submissions and marks are only
+added.
 """
 
 import contextlib
@@ -26,7 +27,7 @@ from labtools.grading.term.class_lists import ClassList
 
 FORMAT = 3  # formats 1 and 2 of OUT had no record
 FOLDER = "record"
-NOTHING, STARTER, PROGRAMS = range(3)  # how much of a lab a work has
+NOTHING, STARTER, PROGRAMS = range(3)  # how much of a lab a submission has
 
 
 @dataclass(eq=False)
@@ -41,10 +42,10 @@ class Work:
     sources: dict[str, str] = field(default_factory=dict)  # for the similarity report
     basis: Basis = field(default_factory=dict)  # of the result
     sandbox: str = ""  # what the sandbox lacked, if anything
-    rows: list[dict[str, str]] = field(default_factory=list)  # of the overrides, for this work
+    rows: list[dict[str, str]] = field(default_factory=list)  # its rows of the overrides
     rows_file: str = ""  # where they stand; empty for OUT/overrides.csv
     override: Override = field(default_factory=Override)  # what they say
-    like: str = ""  # the work that the teacher has been told it resembles
+    like: str = ""  # the submission that the teacher has been told it resembles
     is_explained: bool = False  # the teacher has written a comment on the lab since
     adopted: bool = False  # it comes from an OUT without a record
 
@@ -69,7 +70,7 @@ class Account:
 
     @property
     def current(self) -> dict[LabId, Work]:
-        """The work that counts for each lab."""
+        """The submission that counts for each lab."""
         last = {work.lab: work for work in self.works}
         return {lab: last[lab] for lab in labs_in_order(last)}
 
@@ -95,7 +96,7 @@ class Account:
             if last:
                 causes = [key for key in basis if last.basis.get(key, basis[key]) != basis[key]]
                 if NEW_WORK in causes and OVERRIDE in causes and not work.rows:
-                    causes.remove(OVERRIDE)  # it has only stayed with the work before
+                    causes.remove(OVERRIDE)  # it has only stayed with the submission before
                 entry.before, entry.reasons = last.points, causes or ["graded again"]
             self.history.append(entry)
 
@@ -118,9 +119,9 @@ class Run:
     overrides: Path | None = None
     strays: list[str] = field(default_factory=list)
     notices: list[str] = field(default_factory=list)  # for review, about no one student
-    doubts: list[tuple[str, str]] = field(default_factory=list)  # (account, why work is ungraded)
+    doubts: list[tuple[str, str]] = field(default_factory=list)  # (account, why it is ungraded)
     facts: list[str] = field(default_factory=list)  # that need no decision
-    # Each work in SUBS that counts, with the id under which SUBS has it.
+    # Each submission in SUBS that counts, with the id under which SUBS has it.
     handed_in: set[tuple[Work, str]] = field(default_factory=set)
 
 
@@ -175,7 +176,7 @@ class Term(contextlib.ExitStack):
         return {name: [work.result for work in current[name].values()] for name in current}
 
     def overrides(self, path: Path | None = None) -> Overrides:
-        """Return the overrides of the works that count."""
+        """Return the overrides of the submissions that count."""
         works = ((one.name, work) for one in self for work in one.current.values())
         return Overrides(path, {(name, work.lab): work.override for name, work in works})
 

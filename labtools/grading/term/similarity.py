@@ -1,7 +1,7 @@
-"""Find works that resemble each other or this project's solutions. It never changes a mark.
+"""Find submissions that resemble each other or this project's solutions. It never changes a mark.
 
 copydetect reduces a source to its tokens without names, strings and comments, and hashes each run
-of them. Two works are alike if they share most of these runs. Annotations, docstrings and the
+of them. Two submissions are alike if they share most of these runs. Annotations, docstrings and the
 starter's runs are left out, and between students also the runs that most of a large class has.
 """
 
@@ -27,7 +27,7 @@ from labtools.grading.term.record import Term
 
 FOLDER = "similarity"
 _RUN = 25  # characters of reduced source, which is about two lines
-_SHARE = 0.6  # of the runs of the smaller work
+_SHARE = 0.6  # of the runs of the smaller submission
 _LEAST = 150  # shared runs; below that, two right solutions may well be the same
 _LARGE_CLASS = 20
 _METHOD = 2  # A stored comparison is made again when this number changes.
@@ -36,7 +36,7 @@ Sources = dict[str, str]
 
 @dataclass
 class Match:
-    """A student's work and the solution, or the other student's, that it resembles most."""
+    """A student's submission and the solution, or the other student's, that it resembles most."""
 
     name: str
     other: str  # a student's folder, or which of our solutions
@@ -46,7 +46,7 @@ class Match:
 
 @dataclass
 class _Text:
-    """The sources of one work."""
+    """The sources of one submission."""
 
     name: str
     title: str
@@ -61,7 +61,7 @@ def is_available() -> bool:
 
 
 def compare(term: Term, lab: LabId, is_due: bool) -> list[Match]:
-    """Return the works on a lab that resemble another, and write the page that shows them.
+    """Return the submissions on a lab that resemble another, and write the page that shows them.
 
     A lab that is not due in this run keeps its last comparison.
     """
@@ -143,7 +143,7 @@ def _fingerprint(name: str, source: str) -> Any:
 
 
 def _pairs(texts: list[_Text], ours: list[_Text]) -> list[tuple[_Text, _Text, set[int], int]]:
-    """Return each work with its closest solution and classmate, the shared runs and their share."""
+    """Return each submission, its closest solution and classmate, shared runs and their share."""
     distinct = list({text.upload: text for text in texts if text.runs}.values())
     counts = Counter(itertools.chain.from_iterable(text.runs for text in distinct))
     common = {run for run in counts if counts[run] > max(len(distinct), _LARGE_CLASS) / 2}

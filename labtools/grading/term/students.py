@@ -1,6 +1,6 @@
 """Find the accounts of a submission's students.
 
-Canvas and Gradescope give a student one id for the term. Moodle gives a new one in each
+Canvas and Gradescope give a student one id for the semester. Moodle gives a new one in each
 assignment, so only the worksheet's email address, or else the name, joins the weeks. In a group
 assignment, Moodle's file names look the same but have the group's name and id.
 """

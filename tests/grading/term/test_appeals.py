@@ -39,7 +39,7 @@ def test_a_fresh_download_does_not_undo_an_appeal(teacher, bobs, name):
     appeal(teacher)
     teacher.grade("appeal")
     teacher.download(name, bobs(1, 0), work("cy/", 1, 60))
-    assert "is work 1 again, so work 2 still counts" in teacher.grade(name)
+    assert "is submission 1 again, so submission 2 still counts" in teacher.grade(name)
     assert (marks(teacher), teacher.graded) == (["100", "60"], 1)
 
 
@@ -48,7 +48,7 @@ def test_a_download_that_is_unpacked_over_an_appeal_does_not_undo_it(teacher):
         teacher.grade(put(teacher.folder / "subs", work("bob/", 1, points)))
     assert marks(teacher) == ["100"]
     put(teacher.folder / "subs", {"bob/note.txt": "This one counts."})
-    assert "changed from 100 to 0 (new work)" in teacher.grade("subs")
+    assert "changed from 100 to 0 (new submission)" in teacher.grade("subs")
 
 
 def test_an_unchanged_lab_in_next_week_s_repository_does_not_undo_an_appeal(teacher):

@@ -88,7 +88,7 @@ def test_a_student_who_handed_in_nothing_can_get_points_until_work_comes(teacher
     teacher.grade("week2.zip", *roster)
     assert [row[7] for row in teacher.table()[3:]] == ["100", "0", ""]
     teacher.download("late.zip", canvas("roebob_LATE_2", 21, 2))
-    assert "changed from 0 to 100 (new work" in teacher.grade("late.zip", *roster)
+    assert "changed from 0 to 100 (new submission" in teacher.grade("late.zip", *roster)
 
 
 @pytest.mark.parametrize("form", [(",", "utf-8-sig"), (";", "utf-8-sig")])

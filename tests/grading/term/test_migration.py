@@ -61,7 +61,7 @@ def test_an_override_of_format_2_stays_only_if_the_work_is_the_same(teacher):
     teacher.decide("Ann,1,40", "Bob,1,40", columns="points")
     grade_in_format_2(teacher, "week1.zip")
     os.utime(teacher.download("again.zip", moodle("Ann_1"), moodle("Bob_2", 1, 60)))
-    assert "changed from 40 to 60 (new work" in teacher.grade("again.zip")
+    assert "changed from 40 to 60 (new submission" in teacher.grade("again.zip")
     assert list(teacher.marks().values()) == [["40"], ["60"]]
 
 

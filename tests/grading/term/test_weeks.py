@@ -58,7 +58,10 @@ def test_an_earlier_download_does_not_undo_a_resubmission(teacher):
         teacher.grade(name)
     assert (list(teacher.marks().values()), teacher.graded) == ([["100"], ["100"]], 0)
     history = teacher.section("marks")
-    assert "40 points for work 1" in history and "100 points for work 2 (new work)" in history
+    assert (
+        "40 points for submission 1" in history
+        and "100 points for submission 2 (new submission)" in history
+    )
 
 
 def test_older_work_that_was_never_seen_is_named_and_does_not_count(week1):
@@ -72,7 +75,7 @@ def test_a_folder_whose_files_are_replaced_by_older_ones_is_new_work(teacher):
     teacher.grade("subs")
     for path in put(teacher.folder, work("subs/ann/", 1, 60)).glob("subs/ann/*"):
         os.utime(path, (1, 1))
-    assert "changed from 100 to 60 (new work)" in teacher.grade("subs")
+    assert "changed from 100 to 60 (new submission)" in teacher.grade("subs")
 
 
 def test_a_starter_or_a_missing_lab_never_replaces_work(week1):
@@ -117,7 +120,7 @@ def test_an_override_stays_with_its_work_until_the_teacher_moves_it(week1):
     week1.decide('bob,1,"40,0",,As Excel saves it')
     week1.grade("late.zip")
     assert week1.marks()["bob_2"] == ["100"]
-    assert "(points 40,0) was for work 1" in week1.section("review")
+    assert "(points 40,0) was for submission 1" in week1.section("review")
     week1.decide("bob,1,40,,,1", "bob,1,,-10")
     week1.grade("late.zip")
     assert week1.marks()["bob_2"] == ["90"] and "nothing" in week1.section("review")
@@ -129,7 +132,7 @@ def test_a_row_that_comes_with_new_work_was_written_for_the_work_before(week1):
     week1.decide("bob,1,40")
     week1.download("late.zip", canvas("bob_2", 12))
     week1.grade("late.zip")
-    assert week1.marks()["bob_2"] == ["100"] and "was for work 1" in week1.section("review")
+    assert week1.marks()["bob_2"] == ["100"] and "was for submission 1" in week1.section("review")
 
 
 def test_an_old_comment_does_not_hide_a_loss_and_a_new_one_settles_it(week1):
@@ -138,7 +141,7 @@ def test_an_old_comment_does_not_hide_a_loss_and_a_new_one_settles_it(week1):
     week1.download("late.zip", canvas("ann_1", 12, 1, 0))
     for _ in range(2):
         week1.grade("late.zip")
-        assert "changed from 100 to 0 (new work)" in week1.section("review")
+        assert "changed from 100 to 0 (new submission)" in week1.section("review")
     assert "Well done" not in (week1.out / "ann_1/report.md").read_text()
     week1.decide("ann,1,,,Well done", "ann,1,,,The second upload is broken")
     week1.grade("late.zip")
@@ -204,7 +207,7 @@ def test_a_weak_sandbox_is_named_on_the_page(teacher):
 def test_a_lab_that_the_rubric_lacks_is_named_and_has_no_column(teacher):
     teacher.write("rubric.csv", "lab,test,points\n2,client_prints_all_results,5")
     put(teacher.folder, work("subs/ann/lab1/") | work("subs/ann/lab2/", 2))
-    assert "Lab 1 is not graded: the rubric has no test" in teacher.grade("subs")
+    assert "Lab 1 is not graded: the rubric has no check" in teacher.grade("subs")
     assert teacher.table()[0] == ["Name", "SID", "Email", "Lab 2", "Total"]
 
 
@@ -213,7 +216,7 @@ def test_a_run_that_is_killed_at_any_write_loses_no_mark(week1):
     week1.download("late.zip", canvas("ann_1", 12, 1, 40), canvas("cy_3", 13))
     for _ in week1.killed_at_each_write("late.zip"):
         assert week1.marks() == {"ann_1": ["40"], "bob_2": ["60"], "cy_3": ["100"]}
-        assert "changed from 100 to 40 (new work)" in week1.section("review")
+        assert "changed from 100 to 40 (new submission)" in week1.section("review")
         assert "Changed marks: 1" in week1.section("changes")
 
 

@@ -69,13 +69,13 @@ def client_waits_for_each_ack(scene: Scene) -> None:
     judge(scene.once(client_walk), rules.WAITS, rules.SENDS_ON)
 
 
-@_walked(2, "R13", 5, "An ack that comes again is not taken for the next one", _WAITS)
+@_walked(2, "R13", 5, "A duplicate ack is not taken for the next one", _WAITS)
 def client_takes_the_awaited_ack_only(scene: Scene) -> None:
     """An ack with another number than the awaited one does not count."""
     judge(scene.once(client_walk), rules.OWN_ACK, after=[rules.WAITS])
 
 
-@declare(3, "R14", 5, "The client sends a message again when no ack comes", _WAITS, batch="retries")
+@declare(3, "R14", 5, "The client retries a message when no ack comes", _WAITS, batch="retries")
 def client_repeats_what_is_not_acked(scene: Scene) -> None:
     """If the ack to a start or data message does not come, the client sends the same again."""
     walk = scene.once(_waits)

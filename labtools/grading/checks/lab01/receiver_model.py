@@ -208,7 +208,7 @@ def _send(state: State, step: Send, seen: Seen, case: Case) -> State:
     file, shown = step.file, f"`{show(seen.message)}`"
     old = state.sessions.get(file) or Session(len(file.messages(seen.buf_size)), seen.buf_size)
     if bool(step.listens) != (step.first > old.awaited):
-        raise Unobservable("no right client sends this here")
+        raise Unobservable("no correct client sends this here")
     awaited = old.awaited if step.listens else max(old.awaited, seen.number + 1)
     new = replace(old, awaited=awaited, silence=0.0, marks=_marks(state, step))
     then = None if old.is_suspect else state.having(file, replace(new, is_suspect=True))

@@ -1,4 +1,4 @@
-"""Lab 1: what right clients and a bad network can send to a server. Each play yields steps."""
+"""Lab 1: what correct clients and a bad network can send to a server. Each play yields steps."""
 
 import random
 from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -94,7 +94,7 @@ class Sender:
         is_legal = {ACK: not state.is_complete, FINISH: state.is_complete}
         is_legal |= {OLD_ACK: step.number <= state.count, INSIST: state.has_skipped}
         if (step.kind == BEGIN) == bool(state.in_flight) or not is_legal.get(step.kind, True):
-            raise Unobservable("no right server does this here")
+            raise Unobservable("no correct server does this here")
         case, state = self.cases(state, step)[-1], replace(state, marks=_marks(state, step))
         if step.kind == FINISH and not seen.has_ended:  # A last, empty piece is allowed.
             raise _missing(case, "the client ends after the last ack", seen)

@@ -133,12 +133,12 @@ def _visit(server: Server, way: str) -> None:
     points=6,
     requirement="R8",
     milestone=3,
-    name="Clients that reset their connections or just go cost no worker",
+    name="A worker survives a client's reset, half-close or silent close",
     excused_by=workers_go_on_to_the_next_client,
 )
 def lost_clients_cost_no_worker(scene: Scene) -> None:
     """A worker takes the next connection from the queue however its client has left: with a
-    reset, with a half-close, or without a word.
+    reset, with a half-close, or silently.
     """
     with scene.essential():
         server = Server(scene)

@@ -52,7 +52,9 @@ def _check_catches_up(programs: Together, client: Program, commands: list[str]) 
     if not has_all_after(3 * len(commands)):
         raise failure(expected, seen, client, *others)
     with scene.essential():  # no other check sees a client that only lags
-        raise failure(expected, f"{seen} until more lines were typed: it stays behind", client)
+        raise failure(
+            expected, f"{seen} until more lines were typed: its output lags behind", client
+        )
 
 
 def _check_conversation(scene: Scene, workers: list[Role]) -> None:

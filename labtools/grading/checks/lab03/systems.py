@@ -62,7 +62,7 @@ def any_answer(command: str) -> str:
 
 
 class Bench:
-    """Some programs of the submission. The grader carries their messages and plays the others."""
+    """Some programs of the submission. The grader carries their messages and fakes the others."""
 
     def __init__(self, scene: Scene, roles: Sequence[Role], workers_last: bool = False) -> None:
         self.scene = scene

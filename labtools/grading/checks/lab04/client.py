@@ -81,7 +81,7 @@ def _isprime(client: Client, numbers: list[int]) -> None:
     points=8,
     requirement="R6",
     milestone=1,
-    name="The client has a text reversed",
+    name="The client calls reverse and prints the reply",
     excused_by=_GOES_ON,
 )
 def client_reverses(scene: Scene) -> None:
@@ -111,7 +111,7 @@ def client_sends_the_whole_text(scene: Scene) -> None:
     points=8,
     requirement="R7",
     milestone=2,
-    name="The client has a text split at its blanks",
+    name="The client calls split and prints the parts",
     excused_by=_GOES_ON,
 )
 def client_splits(scene: Scene) -> None:

@@ -1,4 +1,4 @@
-"""The submission's client behind a relay, with its own server or one that the grader plays."""
+"""The submission's client behind a relay, with its own server or a fake one."""
 
 import contextlib
 import functools
@@ -74,7 +74,7 @@ class Client:
     """The submission's client behind a relay.
 
     Args:
-        functions: what the check needs; if the student's server lacks one, the grader plays it.
+        functions: what the check needs; if the student's server lacks one, a fake one is used.
     """
 
     def __init__(self, scene: Scene, *functions: str) -> None:

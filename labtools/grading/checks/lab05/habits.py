@@ -15,7 +15,7 @@ _KEY, _TEXT = "probe", "sample"
 
 def gate(scene: Scene) -> None:
     """The registry listens. All else that fails here costs only the checks that need it."""
-    if not (failed := attempt(scene, _learn_all)):  # most work needs no search
+    if not (failed := attempt(scene, _learn_all)):  # most submissions need no search
         return
     if not any(program.role == "node" for program in scene.programs):
         if unheard := REGISTRY.learn(scene, lambda scene: Cluster(scene, 0)):

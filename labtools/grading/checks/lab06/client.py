@@ -1,4 +1,4 @@
-"""Labs 6 and 6b: the client under test, with a server that the judge plays or relays."""
+"""Labs 6 and 6b: the client under test, with a fake server or a relayed one."""
 
 from collections.abc import Sequence
 

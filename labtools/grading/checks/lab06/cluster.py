@@ -142,7 +142,7 @@ class Cluster:
         def all_stand() -> bool:
             return {i for term, i in self.elections() if term > above} >= set(ids)
 
-        self.until(all_stand, f"the servers {ids} hear no leader, and stand for election")
+        self.until(all_stand, f"the servers {ids} hear no leader, and start an election")
 
     def favour(self, candidate: int, voters: list[int]) -> int | None:
         """Let only this server be elected, by these; return its term, or None if they refuse.

@@ -1,4 +1,4 @@
-"""Lab 6: the tests of the client."""
+"""Lab 6: the checks of the client."""
 
 import re
 

@@ -65,12 +65,12 @@ def server_tells_where_it_starts(scene: Scene) -> None:
     points=4,
     requirement="R3",
     milestone=1,
-    name="A request of an older term is refused",
+    name="A request with a stale term is refused",
     outcome=OLD_TERM,
     batch="walk",
 )
 def old_terms_are_refused(scene: Scene) -> None:
-    """A request with a lower term changes nothing, and gets False and the server's own term."""
+    """A request with a stale term changes nothing, and gets False and the server's own term."""
     judge(scene, rules.STALE)
 
 

@@ -84,7 +84,7 @@ def _stands(driver: Driver, patience: float) -> bool:
 
 
 def _observe_elections(watch: Stopwatch, habits: Habits) -> None:
-    """Note what would fail many tests: refusals that count as votes, and a slow timer."""
+    """Note what would fail many checks: refusals that count as votes, and a slow timer."""
     driver = watch.driver
     if (end := tuple(numbers(watch.peers.calls[0].requests[0])[2:4])) in _EMPTY_LOGS:
         habits.empty_ballot = end[0], end[1]

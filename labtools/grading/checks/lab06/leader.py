@@ -1,4 +1,4 @@
-"""Lab 6, milestone 3: one server counts the votes of played peers, and leads."""
+"""Lab 6, milestone 3: one server counts the votes of fake peers, and leads."""
 
 from labtools.author import Scene, check
 from labtools.grading.checks.lab06 import rules
@@ -24,7 +24,7 @@ def five_servers_need_three(scene: Scene) -> None:
     points=2,
     requirement="R8",
     milestone=3,
-    name="Votes of an election that is over do not count",
+    name="Votes that arrive after their election do not count",
     outcome=TWO_LEADERS,
     batch="walk",
     excused_by=["five_servers_need_three", "minority_elects_no_leader"],

@@ -1,4 +1,4 @@
-"""Lab 6: the link of a driver to a real server, whose peers the grader plays over gRPC."""
+"""Lab 6: the link of a driver to a real server, with fake peers over gRPC."""
 
 import functools
 import queue

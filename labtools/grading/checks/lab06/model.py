@@ -38,7 +38,7 @@ from labtools.grading.checks.lab06.steps import (
     Votes,
 )
 
-# Rules in whose steps it shows if a request of a lower term has changed the vote, leader or role.
+# Rules in whose steps it shows if a request with a stale term has changed the vote, leader or role.
 _SHOW_A_CHANGE = (
     *(rules.ONE_VOTE, rules.NAMES_LEADER, rules.NAMES_VOTE),
     *(rules.LEADS, rules.BARE_MAJORITY, rules.HEARTBEATS),
@@ -187,8 +187,8 @@ class Elections:
         is_early = term == state.term + 1 and waited < self.times.shortest / 2
         if is_early and state.judges(state.reset_by):
             assert state.reset_by
-            expected = f"the timer begins anew at {state.reset_by.situation}"
-            seen = f"it stands for election only {max(waited, 0) * 1000:.0f} ms later"
+            expected = f"the timer is reset at {state.reset_by.situation}"
+            seen = f"it starts an election only {max(waited, 0) * 1000:.0f} ms later"
             raise Wrong(state.reset_by, expected, seen, certain=False)
         is_measured = state.role == FOLLOWER and state.reset_by and not state.met_leader
         state = replace(
@@ -228,7 +228,7 @@ class Elections:
         is_current = (state.role, state.term) == (CANDIDATE, term)
         if is_current and len(state.votes) >= state.majority:
             return self.beat(self.lead(state), called)
-        if term in state.led:  # It may have been under way when the reign ended.
+        if term in state.led:  # It may have been in flight when its leadership ended.
             return state
         if state.led and term not in state.stood and state.strays.count(called.peer) < STRAY:
             return replace(state, strays=(*state.strays, called.peer))
@@ -262,9 +262,11 @@ class Elections:
             expected = f"a reply with the term {step.term} makes it a follower of that term"
             told = f"it stays in term {seen.reply}" if seen.reply else "it does not tell its term"
             raise Wrong(case, expected, told, certain=False)
-        reset = Case(rules.VOTE_RESETS, "the end of its reign") if state.role == LEADER else None
+        reset = (
+            Case(rules.VOTE_RESETS, "the end of its leadership") if state.role == LEADER else None
+        )
         state = replace(self.observe(state, step.term, case), reset_at=seen.began, reset_by=reset)
-        # The term was read from a stale request, which a server that is known to obey it obeys.
+        # The term was read from a stale request, which a server that is known to accept it accepts.
         is_harmless = state.judges(Case(rules.STALE, _name(PROBE)))
         return state if is_harmless else replace(state, stale=PROBE)
 

@@ -53,7 +53,7 @@ class Announced(Record):
 
 
 class Sent(NamedTuple):
-    """A request from one server to another. The grader may play either."""
+    """A request from one server to another. Either may be a fake peer."""
 
     sender: int
     receiver: int
@@ -76,7 +76,7 @@ def is_student(lane: str) -> bool:
 
 
 def number_of(lane: str) -> int:
-    """Return the id of a server, also of a played one; -1 for another lane."""
+    """Return the id of a server, also of a fake one; -1 for another lane."""
     found = re.search(r"server (\d+)$", lane)
     return int(found[1]) if found else -1
 

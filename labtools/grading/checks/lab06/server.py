@@ -46,7 +46,7 @@ def offered(scene: Scene) -> dict[MethodDescriptor, str]:
     """Return the task's names for those of RPCS that the submission has."""
     names = {}
     for name in RPCS:
-        with contextlib.suppress(Failed):  # only a test that needs an RPC fails without it
+        with contextlib.suppress(Failed):  # only a check that needs an RPC fails without it
             names[described(scene, name)] = name
     return names
 

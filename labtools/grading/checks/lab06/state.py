@@ -33,9 +33,9 @@ class State:
     timeout: float = 0.0  # as last measured, or longer
     # Earlier steps, which get the blame for what shows only later
     asked: Case | None = None  # the latest answers to its RequestVote
-    deposed: Case | None = None  # what has ended its reign, until it stands again
+    deposed: Case | None = None  # what has ended its leadership, until it is a candidate
     met_leader: bool = False  # a heartbeat has ended its election, and nothing has come since
-    stale: Request | None = None  # the latest request of a lower term, in this role and term
+    stale: Request | None = None  # the latest request with a stale term, in this role and term
 
     @property
     def majority(self) -> int:

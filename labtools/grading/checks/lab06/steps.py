@@ -1,6 +1,6 @@
 """Labs 6 and 6b: what the grader can do to a server, and what it can see. These are plain values.
 
-Times are in seconds. The server under test is ME, and the grader plays all its peers.
+Times are in seconds. The server under test is ME, and all its peers are fake.
 """
 
 from dataclasses import dataclass, field
@@ -41,7 +41,7 @@ class AppendEntries:
     previous_term: int = 0
     entries: Log = ()
     commit: int = 0
-    log: Log = field(default=(), repr=False)  # all that a played leader has; it is not sent
+    log: Log = field(default=(), repr=False)  # all that a fake leader has; it is not sent
 
     @property
     def last(self) -> int:
@@ -68,7 +68,7 @@ class Pause:
 
 @dataclass(frozen=True)
 class Timeout:
-    """Send nothing until the server stands for election. Its new calls stay unanswered.
+    """Send nothing until the server is a candidate for election. Its new calls stay unanswered.
 
     Args:
         keeps_calls: so do those of its earlier elections; otherwise these are refused.

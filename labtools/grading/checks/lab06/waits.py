@@ -57,7 +57,7 @@ def after_timeout(times: Times, before: State, state: State, seen: Seen) -> Stat
     limit = max(times.longest, before.timeout + times.shortest * 0.75)
     if before.met_leader and before.timeout and waited > limit and state.judges(follows):
         expected = "a heartbeat of its term makes a candidate a follower"
-        seen_text = f"it stands after {waited * 1000:.0f} ms, as a candidate does"
+        seen_text = f"it starts an election after {waited * 1000:.0f} ms, as a candidate does"
         seen_text += f"; as a follower it has taken {before.timeout * 1000:.0f} ms"
         raise _miss(follows, expected, seen_text)
     return state
@@ -68,7 +68,7 @@ def after_pause(times: Times, state: State, seen: Seen) -> State:
     if state.role == CANDIDATE and waited > timeout:
         return replace(state, role=FOLLOWER, reset_at=seen.ended)  # Its election has failed.
     if state.role == FOLLOWER and state.stale and state.timeout and waited > 3 * timeout:
-        expected = "a request with a lower term does not reset the timer"
+        expected = "a request with a stale term does not reset the timer"
         seen_text = f"no election in {waited:.1f} s, in which only such requests have come"
         raise _miss(state.stale_case, expected, seen_text)
     return state
@@ -118,7 +118,7 @@ def after_listen(times: Times, before: State, state: State, listen: Listen, seen
 
 
 def check_silence(before: State, seen: Seen) -> None:
-    """Judge the heartbeats of a deposed leader by their time; some may be under way."""
+    """Judge the heartbeats of a deposed leader by their time; some may be in flight."""
     late = [it for it in seen.calls(AppendEntries) if it.time > before.reset_at + _IN_FLIGHT]
     if before.deposed and len(late) > STRAY * len(before.peers) / 2:
         seen_text = f"it goes on with heartbeats of term {late[-1].request.term}"

@@ -1,4 +1,4 @@
-"""Lab 6: what right peers could do next. A play yields steps, and reads `state` after each.
+"""Lab 6: what correct peers could do next. A play yields steps, and reads `state` after each.
 
 The other servers are a majority by themselves, so they elect their leaders without the server. A
 walk may skip any step, as if it were lost, so a play never counts on one.
@@ -141,7 +141,7 @@ class World:
         yield from self.keep_resetting(lambda: self.ballot(self.next_term(), self.peer()))
 
     def stale_requests_come(self) -> Steps:
-        """Send only requests of a lower term, until the server stands."""
+        """Send only requests with a stale term, until the server is a candidate."""
         yield from self.stand()  # This measures its timeout.
         for kind in (AppendEntries, RequestVote):
             yield from self.follow()

@@ -272,9 +272,9 @@ class Replication(Elections):
         is_cut_off = before.waited and not called >= {*step.peers}
         is_deposed = state.term != before.term and case.rule != rules.REPAIRS
         if before.role != LEADER or (write, before.term) not in state.writes:
-            raise Unobservable("the write was not made in this reign")
+            raise Unobservable("the write was not made in this leader's term")
         if is_cut_off or is_deposed:  # The task does not say what follows a failed call.
-            raise Unobservable("the leader has given its peers up")
+            raise Unobservable("the leader has stopped calling its peers")
         if lacking := {*step.peers} - have:
             expected = f"the leader sends {name} to server {min(lacking)}"
             raise Wrong(case, expected, "that server never gets it", certain=False)

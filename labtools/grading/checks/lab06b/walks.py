@@ -38,7 +38,7 @@ def legs(milestone: int = 4, leads: bool = True) -> Iterator[Leg]:
     """Yield the legs with a log, as far as a milestone has built the server.
 
     Args:
-        leads: whether the played peers can answer the server as its followers.
+        leads: whether the fake peers can answer the server as its followers.
     """
 
     def as_leader(*plays: Play) -> list[Play]:

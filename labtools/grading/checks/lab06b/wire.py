@@ -1,7 +1,7 @@
 """Lab 6b: write and read entries, in whichever form a submission has chosen for them.
 
 The grader lets the server lead and write two values. An entry of its requests, with the term, the
-key and the value taken out, is then the template for those that the played leaders send.
+key and the value taken out, is then the template for those that the fake leaders send.
 """
 
 import contextlib

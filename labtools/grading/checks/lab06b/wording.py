@@ -25,7 +25,7 @@ from labtools.grading.checks.lab06b.steps import (
 
 _CAPTION = (
     "The logs at the wrong step, as the steps require them. t2 x=5 is an entry of term 2 that"
-    " sets x to 5. A box is solid if that server may take it for committed, and else open."
+    " sets x to 5. A box is solid if that server may treat it as committed, and open otherwise."
 )
 
 

@@ -1,4 +1,4 @@
-"""Lab 6b: the logs of right peers, and the plays that they and the clients can make of them.
+"""Lab 6b: the logs of correct peers, and the plays that they and the clients can make of them.
 
 Each term's leader has a log. A new leader takes an earlier log that has all committed entries, cut
 anywhere after them. Every request is a slice of such a log.
@@ -269,7 +269,7 @@ class LogWorld(World):
         yield self.write()
         yield Timeout()
 
-    # Plays of a leader. Each begins with a reign in which every peer has been reached.
+    # Plays of a leader. Each begins with a term in which every peer has been reached.
 
     def _reign(self, *parts: Any) -> Steps:
         if self.state.role != LEADER or self.state.waited:
@@ -360,7 +360,7 @@ class LogWorld(World):
         yield from self._reign(play)
 
     def leads_again(self) -> Steps:
-        """Let a peer's replies of one reign cover the index of a new entry in the next."""
+        """Let a peer's replies of one term cover the index of a new entry in the next."""
         count, peers = self.state.majority - 2, self.state.peers
 
         def play() -> Steps:
