@@ -63,7 +63,7 @@ def test_a_compiler_s_error_is_the_one_reason_even_beside_a_right_binary(lab, mi
     done = labs("check", lab, mine)
     assert done.returncode == 1 and score(done) == (0, 100)
     assert "The build fails: make" in done.stdout and done.stdout.count("error:") == 1
-    assert "mend the first error of the build" in said(done)
+    assert "fix the first error of the build" in said(done)
 
 
 @pytest.mark.slow
