@@ -143,8 +143,8 @@ endef
 lint: $(VENV)/ready
 	$(RUN) -m ruff check .
 	$(RUN) -m ruff format --check .
-	@$(call mypy,$(filter-out lab0% labtools/course/plain/%,$(TYPED)))
-	@$(foreach folder,$(wildcard lab0* labtools/course/plain/*),$(call mypy,$(filter $(folder)/%,$(TYPED))))
+	@$(call mypy,$(filter-out lab0% labtools/course/plain/% labtools/course/examples/%,$(TYPED)))
+	@$(foreach folder,$(wildcard lab0* labtools/course/plain/* labtools/course/examples/*),$(call mypy,$(filter $(folder)/%,$(TYPED))))
 
 clean:
 	rm -rf $(VENV)

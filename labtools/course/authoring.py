@@ -4,13 +4,17 @@ docs/authoring.md teaches it. Exit status of `check`: 0 if the lab is sound, 1 i
 """
 
 import argparse
+import functools
+import itertools
 import re
+import sys
 import tempfile
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 from textwrap import indent
+from typing import NamedTuple
 
 from labtools.arguments import Parser
 from labtools.catalog import LAB_NAME, PACKAGE
@@ -19,13 +23,23 @@ from labtools.course.starter import starter
 from labtools.grading import reports, submissions
 from labtools.grading.commands import cli
 from labtools.grading.common.files import Unusable, work_files
-from labtools.grading.common.results import LOST, NO_BUILD, LabResult, Test, gaps_due
+from labtools.grading.common.results import LOST, NO_BUILD, LabResult, Result, gaps_due
 from labtools.grading.engine.grade import Grader, Options
 from labtools.grading.loader import known
 from labtools.grading.runner.machine import Machine
 
 _EXAMPLES = PACKAGE / "course" / "examples"
 _SOLVED = 9  # the highest milestone that a gap can have
+
+
+class _Stage(NamedTuple):
+    """The last milestone whose gaps are filled, and the one that is checked, or 0 for all."""
+
+    filled: int
+    checked: int
+
+
+_WHOLE, _STARTER = _Stage(_SOLVED, 0), _Stage(0, 0)
 
 
 def _new(folder: Path, example: Path) -> int:
@@ -53,38 +67,27 @@ def _check(args: argparse.Namespace) -> int:
     if unchecked := gaps - set(milestones) if milestones else None:
         raise Unusable(f"milestone {min(unchecked)} has a gap but no check: is a @check missing?")
     with cli.installed(args.packages) as options.site, cli.this_machine(args) as machine:
-
-        def stage(solved: int) -> LabResult:
-            later = min((k for k in milestones if k > solved), default=_SOLVED)
-            due = [t for t in tests if solved in (0, _SOLVED) or 0 < t.milestone <= later]
-            return _graded(machine, options, lab, solved, due)
-
-        with ThreadPoolExecutor() as executor:
-            try:
-                stages = [0, *milestones, _SOLVED]
-                results = dict(zip(stages, executor.map(stage, stages), strict=True))
-            finally:
-                machine.stop("the run was interrupted")
-    if lab.recipe and (whole := results[_SOLVED]).fault and not whole.judged:
+        results = _stages(machine, options, lab, milestones)
+    if lab.recipe and (whole := results[_WHOLE]).fault and not whole.judged:
         raise Unusable(whole.fault)  # A tool is missing, so nothing can be shown.
-    faults = 0
+    is_sound = True
     for claim, holds, shown in _claims(results, milestones, bool(lab.lab.build)):
         print(f"{'ok' if holds else 'FAIL':5}{'' if holds else 'not shown that '}{claim}")
-        if not holds and not faults:  # the others often have the same cause
+        if not holds and is_sound:  # the others often have the same cause
             print(indent(reports.terminal(shown), "     "), end="\n\n")
-            if shown.fault.startswith(NO_BUILD) and shown is not results[_SOLVED]:
+            if shown.fault.startswith(NO_BUILD) and shown is not results[_WHOLE]:
                 print("     End that gap with code that compiles: `// End. Starter: int n = 0;`.\n")
             elif any(
                 gap > r.test.milestone > 0 for r in shown.results for gap in gaps_due(r.seen, 0)
             ):
                 print("     A later gap is in the way: end it with `# End. Starter: pass`.\n")
-        faults += not holds
+        is_sound = is_sound and holds
     for cause, points in _excusable(lab).items():
         excuse = f"can excuse {reports.number(points)} points"
         print(f"note {cause} {excuse}: see that a program that does nothing gets none")
     if lab.recipe:
         print(f"note students get: {', '.join(files)}")
-    return int(faults > 0)
+    return 0 if is_sound else 1
 
 
 def _excusable(lab: known.KnownLab) -> dict[str, float]:
@@ -95,25 +98,47 @@ def _excusable(lab: known.KnownLab) -> dict[str, float]:
 
     found: dict[str, float] = {}
     for name, check in lab.checks.items():
+        if check.function.__module__.startswith("labtools."):  # A variation has taken it from us.
+            continue
         for cause in causes(name):
             found[cause] = found.get(cause, 0) + check.points
     return found
 
 
-def _graded(
-    machine: Machine, options: Options, lab: known.KnownLab, solved: int, tests: list[Test]
-) -> LabResult:
-    """Grade the starter with its gaps filled up to a milestone."""
+def _stages(
+    machine: Machine, options: Options, lab: known.KnownLab, milestones: list[int]
+) -> dict[_Stage, LabResult]:
+    """Grade the solution, the starter, and each milestone before and after its gaps are filled."""
+    stages = [_WHOLE, _STARTER]
+    for before, milestone in itertools.pairwise([0, *milestones]):
+        stages += [_Stage(before, milestone), _Stage(milestone, milestone)]
+    print(f"grading {len(stages)} states of the solution ...", file=sys.stderr)
+    with ThreadPoolExecutor(len(stages)) as executor:
+        try:
+            graded = executor.map(functools.partial(_graded, machine, options, lab), stages)
+            return dict(zip(stages, graded, strict=True))
+        finally:
+            machine.stop("the run was interrupted")
+
+
+def _graded(machine: Machine, options: Options, lab: known.KnownLab, stage: _Stage) -> LabResult:
+    """Grade the starter with some gaps filled, as a student's `--milestone` does."""
+    tests = options.tests(lab.id)
+    options = replace(options, milestone=stage.checked)
+    if stage.checked:
+        first = stage.checked if stage.filled < stage.checked else 1
+        tests = [test for test in tests if first <= test.milestone <= stage.checked]
+    if stage.filled < (stage.checked or _SOLVED):  # These are to fail, which needs no retry.
+        options.first = [test.test for test in tests]
     with tempfile.TemporaryDirectory(prefix="stage-") as scratch:
         folder = Path(scratch).resolve()
-        write_missing(starter(lab.id, solved), folder)
+        write_missing(starter(lab.id, stage.filled), folder)
         found = submissions.find_lab(folder, lab.id)
-        built = replace(options, milestone=0 if solved in (0, _SOLVED) else solved)
-        return Grader(machine, built).grade_lab(lab.id, found, folder, tests)
+        return Grader(machine, options).grade_lab(lab.id, found, folder, tests)
 
 
 def _claims(
-    results: dict[int, LabResult], milestones: list[int], has_build: bool
+    results: dict[_Stage, LabResult], milestones: list[int], has_build: bool
 ) -> Iterator[tuple[str, bool, LabResult]]:
     """Yield each claim, whether it holds, and the results that tell why."""
 
@@ -123,25 +148,27 @@ def _claims(
     def is_green(lab: LabResult) -> bool:
         return all(result.status in ("passed", "unsteady") for result in lab.results)
 
-    def of(lab: LabResult, wanted: range) -> LabResult:
-        return replace(lab, results=[r for r in lab.results if r.test.milestone in wanted])
-
-    whole, start = results[_SOLVED], results[0]
+    whole, start = results[_WHOLE], results[_STARTER]
     yield f"the solution passes every check: {points(whole)}", is_green(whole), whole
     yield f"the starter does not: {points(start)}", start.score < start.most, start
     if has_build:
         broken = [lab for lab in results.values() if lab.fault.startswith(NO_BUILD)]
         yield "the starter builds, and so does each milestone", not broken, [*broken, whole][0]
-    for before, milestone in zip([0, *milestones], milestones, strict=False):
-        earlier = of(results[before], range(milestone, milestone + 1))
+    for before, milestone in itertools.pairwise([0, *milestones]):
+        earlier = results[_Stage(before, milestone)]
         is_red = any(
             r.status in (*LOST, "blocked", "remarked", "unjudged") for r in earlier.results
         )
         yield f"milestone {milestone} fails before its gaps are filled", is_red, earlier
-        filled = of(results[milestone], range(1, milestone + 1))
+        filled = results[_Stage(milestone, milestone)]
         yield f"milestone {milestone} passes after that", is_green(filled), filled
-    unjudged = [lab for lab in results.values() if not lab.judged]
-    yield "no check ends in an error of its own", not unjudged, [*unjudged, whole][0]
+    # Before its gaps are filled, a check may well see nothing of its subject.
+    erring = [lab for lab in results.values() if any(map(_has_erred, lab.results))]
+    yield "no check ends in an error of its own", not erring, [*erring, whole][0]
+
+
+def _has_erred(result: Result) -> bool:
+    return result.status == "unjudged" and not result.seen.startswith("cannot be observed")
 
 
 def main(argv: list[str] | None = None) -> int:

@@ -146,6 +146,7 @@ def empty_scene(seed=0):
         trace=Trace(),
         tried=[],
         time_limit=240,
+        expects_failure=False,
         programs=[],
         is_in_doubt=False,
         counts=collections.Counter(),

@@ -147,7 +147,7 @@ def scene_with(seed, *edits, role="server", milestone=0):
     """Return a scene whose driver of this role is the plain program with these edits."""
     habits = Habits(buf_size=1024, acks_a_file=True, saved_as="{}.txt", is_slow=False)
     scene = MagicMock(random=random.Random(seed), milestone=milestone, counts=Counter())
-    scene.time_limit = 240
+    scene.time_limit, scene.expects_failure = 240, False
     scene.known, scene.with_exceptions = lambda _: habits, str
     scene.essential = lambda: Scene.essential(scene)
     kind = ReceiverDriver if role == "server" else SenderDriver

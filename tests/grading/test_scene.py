@@ -162,3 +162,9 @@ def test_ports_that_listen_are_counted_without_their_connections(
         with socket.create_connection(address[:2]), server.accept()[0]:
             assert ports.count(address[1], SOCK_STREAM, ports.TCP_LISTEN) == 1
     assert ports.count(address[1], SOCK_STREAM, ports.TCP_LISTEN) == 0
+
+
+def test_the_steps_of_a_check_that_polls_do_not_bury_the_others(scene):
+    for step in [*"ab" * 500, "cut", *"ab" * 500]:
+        scene.note_step(step, each_time=True)
+    assert scene.tried == [*"ababab", "and so on", "cut", "and so on"]

@@ -51,8 +51,9 @@ class World:
     state: int = 0
 
 
-def walked(counter, without=()):
+def walked(counter, without=(), expects_failure=False):
     dice, walk = random.Random(1), Walk(empty_scene())
+    walk.scene.expects_failure = expects_failure
 
     def play(world):
         return (dice.randint(-3, 9) for _ in range(100))
@@ -121,3 +122,10 @@ def test_a_program_that_does_not_start_fails_every_rule():
             raise Failed("it listens", "it has ended")
 
     assert verdict(walked(Broken()), REFUSES).seen.startswith("it has ended")
+
+
+def test_a_walk_that_expects_a_failure_ends_at_it_and_leaves_other_rules_to_a_retry():
+    walk = walked(Counter(lambda total, amount: total + abs(amount)), expects_failure=True)
+    assert isinstance(verdict(walk, REFUSES), Failed) and not walk.tried[LARGE]
+    assert isinstance(other := verdict(walk, ADDS), Unobservable) and not other.certain
+    assert verdict(walked(Counter(), expects_failure=True), ADDS, REFUSES, LARGE) is None

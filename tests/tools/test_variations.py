@@ -2,6 +2,7 @@
 
 import pytest
 
+from labtools.__main__ import main
 from labtools.catalog import PLAIN
 from labtools.grading.common.files import Unusable
 from labtools.grading.loader import known
@@ -71,3 +72,27 @@ def test_our_checks_start_the_teacher_s_file_with_the_teacher_s_command_line(var
     (tmp_path / "mine/receiver.py").write_text(source)
     done = labs("check", lab, tmp_path / "mine")
     assert score(done) == (10, 10), done.stdout
+
+
+@pytest.fixture
+def raft(tmp_path):
+    """Return the example, with shorter timeouts that are still not those of lab 6."""
+    assert main(["author", "new", str(tmp_path / "election"), "--example", "raft"]) == 0
+    for path in tmp_path / "election/checks.py", tmp_path / "election/solution/node.py":
+        assert "(2, 4), 0.5" in (source := path.read_text())
+        path.write_text(source.replace("(2, 4), 0.5", "(0.4, 0.8), 0.1"))
+    return tmp_path / "election"
+
+
+@pytest.mark.slow
+def test_the_varied_raft_gives_its_solution_all_points(raft):
+    done = labs("check", raft, raft / "solution")
+    assert score(done) == (100, 100), done.stdout
+
+
+@pytest.mark.slow
+def test_the_varied_raft_finds_a_double_vote(raft):
+    node = raft / "solution/node.py"
+    node.write_text(node.read_text().replace("self.term and is_free", "self.term"))
+    done = labs("check", raft, raft / "solution", "--only", "R2", "--milestone", 1)
+    assert score(done) == (0, 15) and "it has voted for server" in done.stdout, done.stdout

@@ -111,7 +111,8 @@ def _command(args: argparse.Namespace) -> str:
     """Return the command of this run, without its choice of checks and its seed."""
     lab = known.get(args.lab)
     is_known = not lab.folder or lab.folder.is_relative_to(PACKAGE)
-    parts = ["labs", "check", label(args.lab) if is_known else str(lab.folder), str(args.path)]
+    labs = ["labs"] if PLAIN.is_dir() else ["python", "-m", "labtools"]  # A kit has no `labs`.
+    parts = [*labs, "check", label(args.lab) if is_known else str(lab.folder), str(args.path)]
     if args.rubric != DEFAULT_RUBRIC:
         parts += ["--rubric", str(args.rubric)]
     if packages := [package for package in args.packages if package not in lab.packages]:

@@ -48,6 +48,7 @@ class Job:
     source: str = field(default="", kw_only=True)  # the folder of a teacher's own lab
     batch: list[str] = field(default_factory=list, kw_only=True)  # its checks, if `test` is one
     milestone: int = field(default=0, kw_only=True)  # Scene.milestone
+    expects_failure: bool = field(default=False, kw_only=True)  # Scene.expects_failure
     tools: list[str] = field(default_factory=list, kw_only=True)  # that commands start, such as cc
     ports: list[int] = field(default_factory=list, kw_only=True)  # that the lab has fixed
 

@@ -138,6 +138,9 @@ class Grader:
         else:
             signs = "neither a folder with its name and programs nor a source file that mentions it"
             fault = f"Lab {label(lab)} was not found in the submission."
+            if (own := known.get(lab)).folder:  # Few other names are guessed for a teacher's lab.
+                names = sorted(set(own.scripts.values()) - own.given.keys())
+                fault += f" Its files must keep their names: {', '.join(names)}."
             missing = [Result(t, 0, "missing", t.sentence, "the lab was not found") for t in tests]
             result = LabResult(lab, f"not found: {signs}", fault, missing)
         self.listener.changed(result)
@@ -250,6 +253,7 @@ class Grader:
             postponed = done if self.options.hurried else 0
             rank = self._begun, job.test not in (BUILD, GATE), postponed, -later, place
             job = replace(job, batch=[name for name in job.batch if name in tests])
+            job.expects_failure = not done and tests.keys() <= set(self.options.first)
             whole = self.machine.run(job, rank, alone, owner=str(id(self)))
             for name, tries in list(tests.items()):
                 outcome = whole.batch.get(name) or replace(whole)

@@ -71,7 +71,8 @@ class GrpcServer:
     def _send(self, name: str, values: Iterable[object], fields: dict[str, object]) -> Any:
         method = self._method(name)
         request = _request(method, values, fields)
-        self._scene.note_step(f"{self._lane} calls {name}({show(request)})", each_time=True)
+        step = f"{self._lane} calls {name}({show(request)}) at {self.program.lane}"
+        self._scene.note_step(step, each_time=True)
         return self._caller.send(method, request, ANSWER_TIME)
 
     def _method(self, name: str) -> MethodDescriptor:

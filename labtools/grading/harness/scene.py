@@ -38,6 +38,7 @@ from labtools.ports import free_port
 EPHEMERAL = 32768  # from this port on, a UDP socket is taken for a client's
 START_TIME = 10.0  # s for a program to listen, on a busy machine
 PROMPT_TIME = 2.0  # s for a client to show a prompt or a greeting; some show none
+_RECENT, _MOST_ALIKE = 30, 3  # steps of a report, and how many of those may be the same
 _T = TypeVar("_T")
 _Kind = TypeVar("_Kind", bound=Record)
 
@@ -65,6 +66,7 @@ class Scene(contextlib.ExitStack):
         self.scripts = job.scripts  # its programs, by role
         self.rubric = job.rubric  # the names of the lab's checks that count
         self.milestone = job.milestone  # the last that the submission is to have built; 0 for all
+        self.expects_failure = job.expects_failure  # Its checks have failed in the run before.
         self.broken = job.findings.broken  # the roles that the gate could not get to work
         self.learned = job.findings.learned  # for checks of version 2; `known` has types
         self.tried: list[str] = []
@@ -112,6 +114,8 @@ class Scene(contextlib.ExitStack):
 
     def note_step(self, step: str, each_time: bool = False) -> None:
         """Remember a step for the report; by default only once, if it is repeated at once."""
+        if self.tried[-_RECENT:].count(step) >= _MOST_ALIKE:  # The check polls.
+            step, each_time = "and so on", False
         if each_time or not self.tried or self.tried[-1] != step:
             self.tried.append(step)
 

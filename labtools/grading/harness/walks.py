@@ -73,6 +73,8 @@ class Walk:
         failures = [failure for rule, failure in self.broken.items() if rule in rules]
         if failures:
             raise max(failures, key=_gravity)
+        if self._has_enough():
+            raise _worth_a_retry("the walk has ended at the failure of another check")
         for rule in rules:
             if not self.scene.counts[rule.sentence]:
                 raise self._why_untried(rule)
@@ -93,9 +95,11 @@ class Walk:
             return _as_obstacle(cause) if isinstance(cause, Failed) else cause
         if broken:
             return Unobservable(f"first fix what breaks this rule: {broken[0].sentence}")
-        why = Unobservable(f"no step has tried this rule: {rule.sentence}")
-        why.certain = False
-        return why
+        return _worth_a_retry(f"no step has tried this rule: {rule.sentence}")
+
+    def _has_enough(self) -> bool:
+        """Tell whether it has found a failure, and was to see only whether one is still there."""
+        return self.scene.expects_failure and bool(self.broken)
 
     def leg(
         self,
@@ -119,6 +123,8 @@ class Walk:
             for play in plays:
                 # A play comes again if it has ended in doubt, or at a step that is now avoided.
                 for _ in range(_MOST_PLAYS):
+                    if self._has_enough():
+                        return
                     if self._restarts > most or time.monotonic() > self._deadline:
                         self._is_cut |= self._delays.matter([])
                         return
@@ -159,6 +165,7 @@ class _Run:
         self._wording, self._step_time = wording or Wording(), 0.0
         self._walk, self._model, self._driver = walk, model, driver
         self._new_world, self._ignored = new_world, ignored
+        self._starts_slowly = getattr(driver, "keeps_programs", False)
         self._begin()
 
     def _begin(self) -> None:
@@ -169,7 +176,7 @@ class _Run:
 
     def _start(self) -> None:
         scene = self._walk.scene
-        if not getattr(self._driver, "keeps_programs", False):
+        if not self._starts_slowly:
             scene.stop_programs()
         scene.trace.clear()
         self._driver.start(self._first)
@@ -246,7 +253,7 @@ class _Run:
             return
         # A wait that has outlasted the time for shrinking is not worth repeating here.
         is_repeated = not wrong.certain and self._step_time > _SHRINK_TIME
-        if not walk.shrinks:
+        if not walk.shrinks or (walk.scene.expects_failure and self._starts_slowly):
             is_repeated = True  # If it is in doubt, the engine tries the whole check again.
         elif is_repeated:
             failure.certain = not failure.may_be_late
@@ -351,6 +358,12 @@ class _Run:
         failure.may_be_late = not wrong.certain and self._walk._delays.matter(self._pids())
         failure.trace = scene.trace.events(failure=(GRADER, wrong.expected))
         return failure
+
+
+def _worth_a_retry(why: str) -> Unobservable:
+    unobservable = Unobservable(why)
+    unobservable.certain = False
+    return unobservable
 
 
 def _gravity(failure: Failed) -> tuple[bool, bool]:

@@ -12,7 +12,7 @@ from labtools.grading.reports.words import number, plain
 
 TAGS = {"good": "ok", "bad": "FAIL", "odd": "--"}
 _ENOUGH = 20  # lines of details; one more failure would push the first one off the screen
-_COMMAND = "labs check "
+_COMMAND = "labs check ", "python -m labtools check "
 # What the rest of a wrapped line stays clear of: indentation, short columns, a step's number.
 _MARGIN = re.compile(r"(.{0,13}  (?=\S))?(\d+\. )?")
 

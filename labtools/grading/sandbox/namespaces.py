@@ -23,14 +23,7 @@ CLONE_NEWNS, CLONE_NEWIPC, CLONE_NEWUSER = 0x20000, 0x8000000, 0x10000000
 CLONE_NEWPID, CLONE_NEWNET = 0x20000000, 0x40000000
 WRITABLE = "/tmp", "/var/tmp", "/dev/shm"  # a private one each
 PRIVATE = "~", "/run"  # the teacher's own files, and the sockets of the machine's services
-_OF_A_TOOL = (
-    "bin",
-    "lib",
-    "lib64",
-    "libexec",
-    "include",
-    "conf",
-)  # in the folder of its installation
+_OF_A_TOOL = "bin", "lib", "lib64", "libexec", "include", "conf"  # folders of its installation
 
 
 class Namespaces(Limited):

@@ -31,6 +31,13 @@ _RENAMED = {
     "The client has a text reversed": "The client calls reverse and prints the reply",
     "The client has a text split at its blanks": "The client calls split and prints the parts",
     "A request of an older term is refused": "A request with a stale term is refused",
+    "A server takes its address from config.conf": (
+        "A server takes its address from its configuration"
+    ),
+    "An election begins 150 to 300 ms after the last heartbeat": (
+        "An election begins one timeout after the last heartbeat"
+    ),
+    "A leader sends a heartbeat every 50 ms": "A leader sends heartbeats at the pace of the task",
 }
 
 

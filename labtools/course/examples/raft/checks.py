@@ -1,6 +1,6 @@
 """A variation of lab 6: some of its checks, with other times and messages, and one more check."""
 
-from labtools.author import Cluster, Lab, Scene, Variation, check, pass_time, require, wait
+from labtools.author import Cluster, Lab, Scene, Variation, check, require, wait
 
 ELECTION_TIMEOUT, HEARTBEAT = (2, 4), 0.5  # s, as in solution/node.py and TASK.md
 CONFIG = "nodes.conf"
@@ -36,12 +36,11 @@ def await_leader(nodes: Cluster, ids: list[int], expected: str) -> int:
     named: dict[int, int] = {}
 
     def agree() -> bool:
-        pass_time(HEARTBEAT)  # Each call is a step in the report, so ask no more often than needed.
         named.update({i: nodes.grpc(i).call("GetLeader").leader_id for i in ids})
         return len(set(named.values())) == 1 and named[ids[0]] in ids
 
     # A split vote costs two timeouts, and may happen twice.
-    have_agreed = wait(agree, timeout=6 * ELECTION_TIMEOUT[1])
+    have_agreed = wait(agree, timeout=6 * ELECTION_TIMEOUT[1], every=HEARTBEAT)
     require(have_agreed, expected, ", ".join(f"server {i} names {named[i]}" for i in ids))
     return named[ids[0]]
 

@@ -32,7 +32,8 @@ class Driver:
 
     def __init__(self, scene: Scene, m: int, count: int) -> None:
         self._scene, self._m, self._count = scene, m, count
-        self._deadline, self._runs = time.monotonic() + _LIFETIME, 0
+        self._deadline = time.monotonic() + _LIFETIME
+        self._runs = 1 if scene.expects_failure else 0  # Then a run that can only acquit is no use.
         self._readings: list[bool] = []  # for each handoff, whether its texts could be read
         self._build()
 

@@ -12,7 +12,17 @@ from collections.abc import Callable, Iterable
 from typing import TypeVar
 
 from labtools import author
-from labtools.author import Call, Failed, Fault, GrpcRelay, Program, Scene, Unobservable, wait
+from labtools.author import (
+    Call,
+    Failed,
+    Fault,
+    GrpcRelay,
+    Program,
+    Scene,
+    Unobservable,
+    failure,
+    wait,
+)
 from labtools.grading.checks.lab06.habits import Habits
 from labtools.grading.checks.lab06.invariants import one_leader
 from labtools.grading.checks.lab06.messages import agrees
@@ -218,9 +228,12 @@ class Cluster:
 
     def until(self, fact: Callable[[], _T | None], expected: str, timeout: float = 0.0) -> _T:
         programs = [server.program for server in self.servers.values()]
-        return wait(
-            fact, *programs, timeout=timeout or patience(self.scene), every=0.02, expected=expected
-        )
+        if found := wait(fact, *programs, timeout=timeout or patience(self.scene), every=0.02):
+            return found
+        counts = Counter(call.method.name for link in self.links.values() for call in link.calls)
+        calls = ", ".join(f"{count} of {name}" for name, count in counts.items()) or "none"
+        seen = f"calls between the servers so far: {calls}" if self.relayed else ""
+        raise failure(expected, seen, *programs)
 
     def _latest(self, among: list[int], above: int) -> tuple[int, int] | None:
         term, leader = max(((t, i) for t, i in self.reigns() if i in among), default=(-1, 0))
