@@ -78,14 +78,18 @@ class Cluster:
         """Start programs, as after `kill`, and wait until they listen."""
         for number in ids:
             self._launch(number)
-        for program in map(self.__getitem__, ids):
-            expected = f"{program.title} listens on port {program.port}"
-            with self._scene.essential():
-                if self._protocol == "udp":
-                    found = self._scene.wait_for_port(program, program.port, expected, self._kind)
-                else:
-                    found = await_server(program, program.port, expected)
-                require(program.port in found, expected, f"on {sorted(found)}")
+        with self._scene.essential():
+            for number in ids:
+                self.await_port(self[number])
+
+    def await_port(self, program: Program) -> None:
+        """Wait until one of its programs listens; raise Failed if it does not."""
+        expected = f"{program.title} listens on port {program.port}"
+        if self._protocol == "udp":
+            found = self._scene.wait_for_port(program, program.port, expected, self._kind)
+        else:
+            found = await_server(program, program.port, expected)
+        require(program.port in found, expected, f"on {sorted(found)}")
 
     def join(self, lane: str = "", port: int = 0) -> Program:
         """Start a program with the next id. It may call its peers first, so this does not wait."""

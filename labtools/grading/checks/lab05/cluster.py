@@ -5,17 +5,7 @@ import time
 from dataclasses import dataclass
 
 from labtools import author
-from labtools.author import (
-    HOST,
-    Call,
-    Failed,
-    GrpcRelay,
-    Program,
-    Scene,
-    await_server,
-    require,
-    wait,
-)
+from labtools.author import HOST, Call, Failed, GrpcRelay, Program, Scene, require, wait
 from labtools.grading.checks.lab05.answers import Result, ids_in, numbers_named, ports_in, replied
 from labtools.grading.checks.lab05.client import Client, call_past
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY, Habits
@@ -74,7 +64,7 @@ class Cluster:
         with scene.essential():
             self._all = author.Cluster(scene, "node", 0, start=self._start, swaps_ports=True)
             self.registry = self._all.join("registry", self.port)
-            self._await(self.registry, self.port)
+            self._all.await_port(self.registry)
             self.front = self._relay("client", _REGISTRY)
             for _ in range(count):
                 self.join()
@@ -107,11 +97,6 @@ class Cluster:
         relay: GrpcRelay = self._all.relay(lane, number)
         self.scene.note_step(f"relay port {relay.port} to {relay.target}; by hand, use the latter")
         return relay
-
-    def _await(self, program: Program, port: int) -> None:
-        expected = f"{program.title} listens on port {port}"
-        ports = await_server(program, port, expected)
-        require(port in ports, expected, f"on {sorted(ports)}")
 
     # The registry
 
@@ -157,7 +142,7 @@ class Cluster:
         """Wait until a node that was started listens and has registered."""
         expected, call = "the node registers its address", wait(node.registration, node.program)
         if not call or call.replies:  # A node whose call has failed may have ended for that.
-            self._await(node.program, node.port)
+            self._all.await_port(node.program)
             call = wait(node.registration, node.program, timeout=_JOIN_TIME, expected=expected)
         has_raised = call.error == "UNKNOWN"  # No other try or command line would avoid that.
         require(call.replies, expected, f"{call.error}\n{self.registry.tail()}", has_raised)
