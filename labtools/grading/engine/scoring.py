@@ -96,7 +96,7 @@ def _in_words(outcome: Outcome) -> str:
 
 
 def scored(test: Test, outcome: Outcome) -> Result:
-    """Return the result of a check by itself; one without points can only make a remark."""
+    """Return the result of a check by itself; one without points and cap only makes a remark."""
     is_free = outcome.status == "failed" or (outcome.status == "unsafe" and test.cap is None)
     if not test.points and is_free:
         later = f'"{test.name}" can be tried when the gaps are filled.'

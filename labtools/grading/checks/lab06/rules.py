@@ -1,4 +1,4 @@
-"""Lab 6: the rules of the task that its model judges, and the harm that breaking some can do."""
+"""Lab 6: the rules of the task that its model judges."""
 
 from labtools.author import Rule
 
