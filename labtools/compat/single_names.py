@@ -20,6 +20,7 @@ from labtools.grading.common.results import VERSION, LabResult, Test
 from labtools.grading.engine.grade import Options
 from labtools.grading.harness.scene import Scene
 from labtools.grading.loader import known
+from labtools.grading.loader.languages import OPEN_GAP
 from labtools.grading.submissions import Roster, tables
 from labtools.grading.submissions.overrides import (
     OPTIONAL,
@@ -38,6 +39,7 @@ _T = TypeVar("_T")
 TERM = re.compile(r"term[a-z_]*[ :=]*(\d+)", re.I)
 ELECTION = re.compile(r"vote|am (a|the) leader", re.I)
 NOT_COPIED = shutil.ignore_patterns(*IGNORED)
+UNTOUCHED = OPEN_GAP[".py"].format(1)
 FIRST_WITH_PROTO = 4  # lab
 CLIENT, SERVER = {"client": CLIENT_NAMES}, {"server": SERVER_NAMES}
 NEEDED = {5: ("registry", "node")}  # the programs that a lab's folder needs, if not a server

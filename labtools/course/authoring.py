@@ -23,7 +23,7 @@ from labtools.course.starter import starter
 from labtools.grading import reports, submissions
 from labtools.grading.commands import cli
 from labtools.grading.common.files import Unusable, work_files
-from labtools.grading.common.results import LOST, NO_BUILD, LabResult, Result, gaps_due
+from labtools.grading.common.results import LOST, NO_BUILD, UNOBSERVED, LabResult, Result, gaps_due
 from labtools.grading.engine.grade import Grader, Options
 from labtools.grading.loader import known
 from labtools.grading.runner.machine import Machine
@@ -168,7 +168,7 @@ def _claims(
 
 
 def _has_erred(result: Result) -> bool:
-    return result.status == "unjudged" and not result.seen.startswith("cannot be observed")
+    return result.status == "unjudged" and not result.seen.startswith(UNOBSERVED)
 
 
 def main(argv: list[str] | None = None) -> int:

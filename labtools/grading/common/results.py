@@ -14,6 +14,7 @@ LOST = "failed", "unsafe"
 WAS_BUSY = "The machine was busy during each try"
 BUSY = f"{WAS_BUSY}: repeat this check on an idle machine."
 BLOCKED = "This fault stopped the check before it reached its own steps."
+UNOBSERVED = "cannot be observed"  # begins the reason of an unjudged check that had no error
 NO_BUILD = "The build fails:"
 GAP = re.compile(r"NotImplementedError: milestone (\d)")  # of a starter; see course/gaps.py
 

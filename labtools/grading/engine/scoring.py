@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from labtools.grading.common.jobs import Outcome
-from labtools.grading.common.results import GAP, LOST, PASSED, Result, Test
+from labtools.grading.common.results import GAP, LOST, PASSED, UNOBSERVED, Result, Test
 from labtools.grading.harness.lab import Check
 
 
@@ -86,7 +86,7 @@ class Tally:
             return None
         untried = [rule for rule, count in self._counts[test.test].items() if not count]
         if untried and result.status in ("passed", "unsteady"):
-            seen = f"cannot be observed: no run had anything to judge by this rule: {untried[0]}"
+            seen = f"{UNOBSERVED}: no run had anything to judge by this rule: {untried[0]}"
             return replace(result, status="unjudged", score=0, seen=seen)
         return result
 

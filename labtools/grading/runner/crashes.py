@@ -1,7 +1,7 @@
 """Why a program has ended that is no Python script, and so has left no traceback that we read."""
 
 from labtools.grading.common.jobs import Outcome
-from labtools.grading.common.results import GAP
+from labtools.grading.common.results import GAP, UNOBSERVED
 from labtools.grading.harness.patience import wait
 from labtools.grading.harness.program import Program
 from labtools.grading.runner.building import NOT_RUNNABLE
@@ -33,5 +33,5 @@ def explain(failure: Outcome, programs: list[Program]) -> None:
             failure.delayed &= not failure.certain
         elif program.process.returncode in NOT_RUNNABLE and failure.status == "failed":
             failure.status, failure.certain = "unjudged", True
-            failure.seen = f"cannot be observed: a tool or a library is missing here\n{tail}"
+            failure.seen = f"{UNOBSERVED}: a tool or a library is missing here\n{tail}"
             return

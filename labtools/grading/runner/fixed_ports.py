@@ -9,7 +9,7 @@ from typing import BinaryIO
 
 from labtools import system
 from labtools.grading.common.jobs import Outcome
-from labtools.grading.harness import ports as sockets
+from labtools.grading.harness.ports import listening_ports
 from labtools.grading.harness.program import HOST
 
 __all__ = ["run"]
@@ -28,7 +28,8 @@ def run(
     with Path(tempfile.gettempdir(), f"labs-fixed-ports-{system.USER}").open("ab") as file:
         while not _lock(file) and not is_stopped():
             time.sleep(_INTERVAL)
-        if taken := [port for port in ports if _is_served(port)]:
+        served = listening_ports() | listening_ports(socket.SOCK_DGRAM)
+        if taken := [port for port in ports if port in served]:
             return _not_judged(taken[0])
         lingering = [port for port in ports if not _can_bind(port)]
         outcome = attempt()
@@ -54,11 +55,6 @@ def _lock(file: BinaryIO) -> bool:
     except OSError:
         return False
     return True
-
-
-def _is_served(port: int) -> bool:
-    tcp = sockets.count(port, socket.SOCK_STREAM, sockets.TCP_LISTEN)
-    return bool(tcp or sockets.count(port, socket.SOCK_DGRAM, sockets.UDP_BOUND))
 
 
 def _can_bind(port: int) -> bool:

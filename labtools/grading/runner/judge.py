@@ -15,7 +15,7 @@ from typing import TypeVar
 from labtools.grading import sandbox
 from labtools.grading.common.files import sources
 from labtools.grading.common.jobs import BUILD, GATE, PROBE, Findings, Job, Outcome
-from labtools.grading.common.results import GAP, LOST
+from labtools.grading.common.results import GAP, LOST, UNOBSERVED
 from labtools.grading.common.trace import GRADER
 from labtools.grading.harness import pictures, protos
 from labtools.grading.harness.delays import Delays
@@ -176,11 +176,11 @@ def verdict(scene: Scene, test: Callable[[Scene], object] | None) -> Outcome:
         if unknown := scene.network.lanes - scene.trace.lanes:
             raise ValueError(f"a fault of the network names the unknown lane {min(unknown)!r}")
     except Unobservable as why:
-        return Outcome("unjudged", seen=f"cannot be observed: {why}", certain=why.certain)
+        return Outcome("unjudged", seen=f"{UNOBSERVED}: {why}", certain=why.certain)
     except Failed as failure:
         if sys.platform == "win32" and any(p.interrupted and p.running for p in scene.programs):
             why = "on Windows, Ctrl-C does not interrupt a call that waits without a timeout"
-            return Outcome("unjudged", seen=f"cannot be observed: {why}", certain=True)
+            return Outcome("unjudged", seen=f"{UNOBSERVED}: {why}", certain=True)
         return _outcome_of(scene, failure)
     except OSError:
         if not scene.sandbox.overrun:  # after that, no program can be started

@@ -12,7 +12,6 @@ from labtools.grading.harness.lab import Signs
 from labtools.grading.loader import known, languages
 
 MAX_SOURCE = 400_000  # bytes read from a file
-UNTOUCHED = languages.OPEN_GAP[".py"].format(1)  # in a starter; see course/gaps.py
 NO_PROGRAM = "no program for:"
 ALSO_FIT = "would fit as well:"
 REACHES_UP = re.compile(r"""["']\.\.[/\\]+\w|sys\.path\..*(\.\.|parent|dirname)""")

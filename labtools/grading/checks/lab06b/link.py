@@ -83,9 +83,10 @@ def _own_requests(scene: Scene, peers: LogPeers) -> list[Message]:
     """Let a server lead, and write the samples; return its AppendEntries."""
     peers.wire, driver, state = Wire(scene), peers.driver(), State(3)
     driver.start(state)
+    append = described(scene, APPEND)
 
     def requests() -> list[Message]:
-        return [it.requests[0] for it in peers.calls if it.method is described(scene, APPEND)]
+        return [it.requests[0] for it in peers.calls if it.method is append]
 
     for _ in range(_ELECTIONS):
         driver.take(RequestVote(max(driver.term + 1, _TERM), 0))
