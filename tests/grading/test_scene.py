@@ -168,3 +168,8 @@ def test_the_steps_of_a_check_that_polls_do_not_bury_the_others(scene):
     for step in [*"ab" * 500, "cut", *"ab" * 500]:
         scene.note_step(step, each_time=True)
     assert scene.tried == [*"ababab", "and so on", "cut", "and so on"]
+
+
+def test_a_report_shortens_the_paths_in_each_copy_of_the_submission(scene):
+    for folder in scene.folder, scene.copy_folder(), scene.copy_folder():
+        assert judge.without_folders(scene, f'File "{folder / "node.py"}"') == 'File "node.py"'

@@ -204,7 +204,7 @@ class Scene(contextlib.ExitStack):
 
     def copy_folder(self, name: str = "") -> Path:
         """Return another copy of the submission, for a program that needs files of its own."""
-        copy = self.sandbox.home / (name or f"copy-{next(self._copies)}")
+        copy = self.sandbox.home / (name or f"copy_{next(self._copies)}")
         copy_work(self.folder, copy, with_modes=True)
         self.sandbox.give(copy)
         return copy
