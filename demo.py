@@ -2,7 +2,7 @@
 
 import sys
 
-from labtools.demo import main
+from labtools.demo.cli import main
 
 if __name__ == "__main__":
     sys.exit(main())

@@ -4,13 +4,14 @@ import importlib
 import importlib.util
 import sys
 
-from labtools import __version__, system
+from labtools import __version__
+from labtools.common import system
 
-LAUNCHER = "labtools.launcher"
+LAUNCHER = "labtools.launcher.cli"
 # A module is imported only for its command: `labs run 1` needs none of the grader's packages.
 COMMANDS = {
-    "demo": ("labtools.demo", "run every lab and show what it does"),
-    "run": ("labtools.run", "run one script of a lab: labs run 4 server 5555"),
+    "demo": ("labtools.demo.cli", "run every lab and show what it does"),
+    "run": ("labtools.launcher.one_script", "run one script of a lab: labs run 4 server 5555"),
     "ring": (LAUNCHER, "start a Chord ring, also of your own programs: labs ring lab5"),
     "cluster": (LAUNCHER, "start a Raft cluster, also of your programs: labs cluster lab6"),
     "watch": (LAUNCHER, "start both, each with a live page"),

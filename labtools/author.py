@@ -1,5 +1,6 @@
 """All that the checks of a lab need. docs/authoring.md teaches it."""
 
+from labtools.common.waiting import pass_time
 from labtools.grading.common.files import sources
 from labtools.grading.common.trace import GRADER, show_bytes
 from labtools.grading.harness.calls import Call, Caller
@@ -34,7 +35,6 @@ from labtools.grading.harness.walks import Walk
 from labtools.grading.harness.wire import Recorder as TcpRelay
 from labtools.grading.harness.wire import Segment
 from labtools.grading.harness.zmq_peer import ZmqMessage, ZmqPeer
-from labtools.waiting import pass_time
 
 __all__ = [
     # Declaring

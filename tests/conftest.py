@@ -15,8 +15,8 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from labtools.catalog import LABS, ROOT
-from labtools.processes import STATE, leftovers, spawning
-from labtools.waiting import Failure, wait_until
+from labtools.common.processes import STATE, leftovers, spawning
+from labtools.common.waiting import Failure, wait_until
 from tests.support import chromium, namespaces
 from tests.support.sharing import SharedServers
 

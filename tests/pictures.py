@@ -13,9 +13,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 from labtools.catalog import ROOT
+from labtools.common.processes import spawning
+from labtools.common.waiting import pass_time, wait_until
 from labtools.grading.commands import check_lab
-from labtools.processes import spawning
-from labtools.waiting import pass_time, wait_until
 from tests.grading.zoo.specimens import plant, read
 from tests.lab05.page import Page
 from tests.lab05.ring import Ring

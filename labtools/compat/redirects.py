@@ -12,7 +12,11 @@ from typing import Any, cast
 # its names now, of which the first one counts. `old=module:new` is a single name, and `new` may
 # have dots. A module on the right may have a row too, so a second move needs only one more row.
 _MOVED = {
+    "arguments": "common.arguments",
     "catalog": "parse_labs=compat.single_names:parse_labs",
+    "children": "launcher.children",
+    "demo": "demo.cli",
+    "demo.__main__": "demo.cli",
     "grading.__main__": "grading.commands.grade_class",
     "grading.budget": "grading.runner.budget",
     "grading.check": "grading.commands.check_lab",
@@ -138,9 +142,20 @@ _MOVED = {
     "grading.trace": "grading.common.trace",
     "grading.verdicts": "grading.harness.verdicts check=grading.harness.verdicts:require",
     "grading.warden": "grading.runner.warden",
-    "lab_folder": "script=compat.single_names:script",
-    "launcher": "READY=children:READY",
+    "lab_folder": "launcher.lab_folder script=compat.single_names:script",
+    "launcher": "launcher.cli READY=launcher.children:READY",
+    "launcher.__main__": "launcher.cli",
+    "libc": "common.libc",
     "moved": "compat.redirects",
+    "ports": "common.ports",
+    "processes": "common.processes",
+    "rehearsal": "launcher.rehearsal",
+    "relay": "common.relay",
+    "run": "launcher.one_script",
+    "stage": "demo.stage",
+    "streams": "common.streams",
+    "system": "common.system",
+    "waiting": "common.waiting",
 }
 _TOP = "labtools."
 

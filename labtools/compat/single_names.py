@@ -32,7 +32,7 @@ from labtools.grading.submissions.overrides import (
 )
 from labtools.grading.term.basis import basis, hashed
 from labtools.grading.term.migration import Earlier
-from labtools.lab_folder import NotRunnable
+from labtools.launcher.lab_folder import NotRunnable
 
 _T = TypeVar("_T")
 

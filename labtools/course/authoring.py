@@ -16,8 +16,8 @@ from pathlib import Path
 from textwrap import indent
 from typing import NamedTuple
 
-from labtools.arguments import Parser
 from labtools.catalog import LAB_NAME, PACKAGE
+from labtools.common.arguments import Parser
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
 from labtools.grading import reports, submissions

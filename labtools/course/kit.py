@@ -10,8 +10,8 @@ from pathlib import Path
 
 import jinja2
 
-from labtools.arguments import Parser
 from labtools.catalog import PACKAGE, REQUIRED, ROOT, LabId, label, order, slug
+from labtools.common.arguments import Parser
 from labtools.course import rubric
 from labtools.course.files import Files, write_missing, write_zip
 from labtools.course.starter import starter, with_checks
@@ -22,13 +22,16 @@ from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, lost_caps, read
 
 GRADER = (
     "*.py",
+    "common/*.py",
     "compat/**/*.py",
     "course/__init__.py",
     "course/gaps.py",
+    "demo/__init__.py",
     "grading/**/*.py",
     "grading/reports/templates/[a-z]*",
+    "launcher/**/*.py",
 )
-NEED_THE_LABS = {"demo.py", "run.py", "stage.py"}
+NEED_THE_LABS = {"launcher/one_script.py"}
 TEMPLATES = jinja2.Environment(
     loader=jinja2.PackageLoader("labtools.course"),
     undefined=jinja2.StrictUndefined,

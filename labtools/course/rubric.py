@@ -5,8 +5,8 @@ from collections.abc import Iterable
 from dataclasses import asdict
 from pathlib import Path
 
-from labtools.arguments import Parser
 from labtools.catalog import REQUIRED, label
+from labtools.common.arguments import Parser
 from labtools.course.files import write_missing
 from labtools.grading.common.results import Test
 from labtools.grading.loader.known import parse_labs

@@ -4,8 +4,8 @@ import itertools
 import re
 from pathlib import Path
 
-from labtools.arguments import Parser
 from labtools.catalog import PLAIN, TASKS, LabId, label
+from labtools.common.arguments import Parser
 from labtools.course import gaps
 from labtools.course.files import Files, write_missing
 from labtools.grading.common.files import Unusable, verbatim, work_files

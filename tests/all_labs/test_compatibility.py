@@ -12,7 +12,7 @@ import pytest
 
 from labtools import __version__, author
 from labtools.catalog import LABS, ROOT
-from labtools.ports import free_port
+from labtools.common.ports import free_port
 from tests.support.releases import unpacked
 
 RELEASES = {"a784c89": "1.0.0", "cab5e79": "1.0.1", "fd99408": "1.1.0", "6aaaec8": "1.2.0"}

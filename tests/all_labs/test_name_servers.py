@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.all_labs.scripts import ONE_SHOT_LABS
 from tests.support.namespaces import with_file
 

@@ -6,7 +6,7 @@ import socket
 
 import pytest
 
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.support import namespaces
 
 

@@ -9,7 +9,7 @@ import time
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.support import chromium
 from tests.support.harness import load
 from tests.support.live_page import cluster_event, ring_event, serving

@@ -10,7 +10,7 @@ import psutil
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.support.harness import load
 
 CLIENT = """

@@ -17,8 +17,8 @@ from pathlib import Path
 import pytest
 
 from labtools.catalog import LABS, ROOT
-from labtools.ports import free_port
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port
+from labtools.common.waiting import wait_until
 from tests.lab06.cluster import settled
 from tests.support.harness import load
 

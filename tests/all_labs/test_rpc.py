@@ -11,8 +11,8 @@ import grpc
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.ports import free_port
-from labtools.waiting import pass_time, wait_until
+from labtools.common.ports import free_port
+from labtools.common.waiting import pass_time, wait_until
 from tests.support.harness import load
 from tests.support.relays import TcpRelay
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.support.namespaces import with_file
 
 SERVER, CLIENT = "lab04_grpc/server.py", "lab04_grpc/client.py"

@@ -10,7 +10,7 @@ import psutil
 import pytest
 
 from labtools.catalog import LABS, ROOT
-from labtools.waiting import pass_time, wait_until
+from labtools.common.waiting import pass_time, wait_until
 from tests.all_labs.scripts import (
     ONE_SHOT_LABS,
     PROMPTS,

@@ -4,7 +4,7 @@ import json
 import re
 
 from labtools.catalog import ROOT
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests import sim_picture
 from tests.lab06.sim_servers import faults
 from tests.support import chromium

@@ -14,8 +14,8 @@ import sys
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.ports import free_port, listens
-from labtools.waiting import pass_time, wait_until
+from labtools.common.ports import free_port, listens
+from labtools.common.waiting import pass_time, wait_until
 from tests.all_labs.scripts import (
     INTERACTIVE_CLIENTS,
     ONE_SHOT_LABS,

@@ -6,8 +6,8 @@ import sys
 import pytest
 import zmq
 
-from labtools.ports import free_port
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port
+from labtools.common.waiting import wait_until
 from tests.lab06.cluster import wait_for_followers
 
 STAMP = r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3} "

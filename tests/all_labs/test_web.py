@@ -8,7 +8,7 @@ import socket
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.support.harness import load
 from tests.support.live_page import serving
 

@@ -12,7 +12,7 @@ import itertools
 import sys
 
 from labtools.catalog import ROOT
-from labtools.processes import leftovers
+from labtools.common.processes import leftovers
 from tests.benchmarks import overview, report, startup
 from tests.benchmarks.measure import Missing, Result, measure
 

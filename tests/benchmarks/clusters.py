@@ -4,9 +4,9 @@ import contextlib
 import re
 from pathlib import Path
 
-from labtools.ports import free_port
-from labtools.processes import Script, running
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port
+from labtools.common.processes import Script, running
+from labtools.common.waiting import wait_until
 from tests.benchmarks.processes import folder, program
 from tests.lab06.cluster import Cluster
 

@@ -18,7 +18,7 @@ from typing import NamedTuple
 import psutil
 
 from labtools.catalog import REPLICATION, REQUIRED, ROOT, label
-from labtools.waiting import Failure
+from labtools.common.waiting import Failure
 from tests.benchmarks.measure import Goal, Row
 from tests.benchmarks.processes import earlier_release, folder
 from tests.grading.zoo import specimens

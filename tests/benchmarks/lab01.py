@@ -9,8 +9,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from labtools.catalog import ROOT
-from labtools.processes import running
-from labtools.relay import UdpRelay
+from labtools.common.processes import running
+from labtools.common.relay import UdpRelay
 from tests.benchmarks.measure import Contestant, Goal, Row, attempt, one_core
 from tests.benchmarks.processes import BARE, MEMORY, duration, folder, serving
 from tests.benchmarks.tftp import SIZE, TFTP, rate

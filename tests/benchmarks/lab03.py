@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterator
 
 import zmq
 
-from labtools.ports import free_port
-from labtools.processes import running
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port
+from labtools.common.processes import running
+from labtools.common.waiting import wait_until
 from tests.benchmarks.measure import Goal, Row, one_core
 from tests.benchmarks.processes import BARE, serving
 

@@ -11,9 +11,9 @@ import time
 from collections.abc import Callable, Iterator
 
 from labtools.catalog import ROOT
-from labtools.ports import free_port
-from labtools.processes import running
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port
+from labtools.common.processes import running
+from labtools.common.waiting import wait_until
 from tests.benchmarks import rings
 from tests.benchmarks.measure import Goal, Row, attempt
 from tests.benchmarks.processes import BARE_GRPC, library

@@ -8,8 +8,8 @@ import time
 from collections.abc import Iterator
 from functools import partial
 
-from labtools.processes import processor_time
-from labtools.waiting import Failure, pass_time, wait_until
+from labtools.common.processes import processor_time
+from labtools.common.waiting import Failure, pass_time, wait_until
 from tests.benchmarks import elections, writes
 from tests.benchmarks.clusters import ETCD, Etcd, Ours, ours
 from tests.benchmarks.measure import Goal, Row, attempt

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from labtools.processes import Script, running
-from labtools.waiting import Failure
+from labtools.common.processes import Script, running
+from labtools.common.waiting import Failure
 from tests.benchmarks.measure import Missing
 from tests.support import releases
 

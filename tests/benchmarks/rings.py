@@ -6,8 +6,8 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
-from labtools.processes import processor_time, spawning
-from labtools.waiting import pass_time, wait_until
+from labtools.common.processes import processor_time, spawning
+from labtools.common.waiting import pass_time, wait_until
 from tests.benchmarks.measure import Goal, Row
 from tests.lab05.page import Page
 from tests.lab05.ring import Ring, Rpc

@@ -6,9 +6,9 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from labtools.catalog import ROOT
-from labtools.ports import free_port
-from labtools.processes import Script, running
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port
+from labtools.common.processes import Script, running
+from labtools.common.waiting import wait_until
 from tests.benchmarks.measure import Goal, Row
 from tests.benchmarks.processes import folder, serving
 

@@ -8,9 +8,9 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from labtools.ports import free_port
-from labtools.processes import Script, running
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port
+from labtools.common.processes import Script, running
+from labtools.common.waiting import wait_until
 from tests.benchmarks.measure import Contestant, Missing
 from tests.benchmarks.processes import PEERS, duration, library, program, serving, succeed
 

@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from labtools.catalog import ROOT
-from labtools.ports import free_port
-from labtools.processes import resident, running
-from labtools.waiting import PATIENCE, wait_until
+from labtools.common.ports import free_port
+from labtools.common.processes import resident, running
+from labtools.common.waiting import PATIENCE, wait_until
 from tests.benchmarks.clusters import ETCD, Etcd, Ours, ours
 from tests.benchmarks.measure import Goal, Row, attempt
 from tests.benchmarks.processes import BARE_GRPC, MEMORY, RELEASE, earlier_release, library

@@ -6,11 +6,11 @@ from pathlib import Path
 import pytest
 
 from labtools.catalog import PLAIN, ROOT
+from labtools.common.ports import free_port
+from labtools.common.processes import spawning
 from labtools.grading.engine.grade import Options
 from labtools.grading.submissions import Unusable, pack
 from labtools.grading.term.basis import edition
-from labtools.ports import free_port
-from labtools.processes import spawning
 from tests.grading.scripted import ScriptedMachine, scores
 
 pytestmark = pytest.mark.slow

@@ -5,10 +5,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from labtools.common.waiting import wait_until
 from labtools.grading.commands import gradescope
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.runner import budget
-from labtools.waiting import wait_until
 from tests.grading.scripted import HANGS, lab1
 
 

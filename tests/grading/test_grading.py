@@ -11,9 +11,9 @@ import psutil
 import pytest
 
 from labtools.catalog import ROOT
+from labtools.common.waiting import wait_until
 from labtools.grading.commands import grade_class as grading
 from labtools.grading.common.jobs import Outcome
-from labtools.waiting import wait_until
 from tests.grading.scripted import HANGS, lab1, python, running, scores
 
 

@@ -7,13 +7,13 @@ import pytest
 from google.protobuf.message_factory import GetMessageClass
 
 from labtools.author import Caller, History
+from labtools.common.ports import free_port
 from labtools.grading.checks.lab05.answers import Result, ids_in, peers_in, replied, verdict
 from labtools.grading.checks.lab06.messages import agrees, build, numbers
 from labtools.grading.common.trace import Trace
 from labtools.grading.harness.grpc_relay import Call, Relay, serve
 from labtools.grading.harness.network import Network
 from labtools.grading.harness.protos import Services, fill, show, unfold
-from labtools.ports import free_port
 
 PROTO = """syntax = "proto3";
 message Ballot { int32 id = 1; int32 term = 2; }

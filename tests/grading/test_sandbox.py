@@ -11,7 +11,7 @@ import pytest
 import typing_extensions
 
 from labtools.catalog import PACKAGE
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.grading.scripted import lab1, python, running, write_rubric
 
 pytestmark = [pytest.mark.linux, pytest.mark.slow]

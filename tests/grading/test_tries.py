@@ -7,6 +7,7 @@ import threading
 import pytest
 
 from labtools.catalog import PLAIN
+from labtools.common.waiting import wait_until
 from labtools.grading import submissions
 from labtools.grading.common import results, trace
 from labtools.grading.common.jobs import Findings, Job, Outcome
@@ -16,7 +17,6 @@ from labtools.grading.reports.words import first_step
 from labtools.grading.runner import budget
 from labtools.grading.runner.budget import Budget, Turn
 from labtools.grading.runner.machine import Machine
-from labtools.waiting import wait_until
 from tests.grading.scripted import HANGS, ScriptedMachine, lab1
 
 CALM = Outcome("failed", "an ack", "none")

@@ -6,7 +6,7 @@ import re
 import socket
 import time
 
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.support.harness import LOSSY
 
 SERVER, CLIENT = "lab01_udp/server.py", "lab01_udp/client.py"

@@ -10,8 +10,8 @@ import types
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.ports import free_port
-from labtools.waiting import pass_time
+from labtools.common.ports import free_port
+from labtools.common.waiting import pass_time
 from tests.lab01.peers import CLIENT, SERVER, RawServer
 from tests.support.harness import LOSSY, load
 

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.waiting import pass_time
+from labtools.common.waiting import pass_time
 from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient
 from tests.support.harness import load
 

@@ -9,7 +9,7 @@ import types
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.waiting import pass_time, wait_until
+from labtools.common.waiting import pass_time, wait_until
 from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient, saved, unfinished
 from tests.support.harness import load
 

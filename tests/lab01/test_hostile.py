@@ -5,8 +5,8 @@ import random
 
 import pytest
 
-from labtools.processes import resident
-from labtools.waiting import wait_until
+from labtools.common.processes import resident
+from labtools.common.waiting import wait_until
 from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient, unfinished
 from tests.support.patches import FEW_DESCRIPTORS
 

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from labtools.waiting import pass_time, wait_until
+from labtools.common.waiting import pass_time, wait_until
 from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient
 from tests.support.namespaces import with_file
 from tests.support.patches import LOCALHOST_IS_BOTH

@@ -8,9 +8,9 @@ import time
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.ports import free_port
-from labtools.relay import UP, UdpRelay
-from labtools.waiting import pass_time, wait_until
+from labtools.common.ports import free_port
+from labtools.common.relay import UP, UdpRelay
+from labtools.common.waiting import pass_time, wait_until
 from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient, saved, unfinished
 from tests.support.harness import LOSSY, load
 

@@ -8,8 +8,8 @@ import types
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.ports import free_port
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port
+from labtools.common.waiting import wait_until
 from tests.lab01.peers import CLIENT, RawServer
 from tests.support.harness import load
 

@@ -9,8 +9,8 @@ import time
 
 import pytest
 
-from labtools.processes import processor_time, resident
-from labtools.waiting import pass_time, wait_until
+from labtools.common.processes import processor_time, resident
+from labtools.common.waiting import pass_time, wait_until
 from tests.lab02.clients import (
     PRIME_24,
     PRIME_150,

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.lab02.clients import ANSWERS, CLIENT, PRIME_1000, SERVER, connect, receive
 from tests.support.harness import load
 from tests.support.patches import LOCALHOST_IS_BOTH

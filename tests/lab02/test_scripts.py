@@ -8,8 +8,8 @@ import socket
 
 import pytest
 
-from labtools.ports import free_port
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port
+from labtools.common.waiting import wait_until
 from tests.lab02.clients import ANSWERS, CLIENT, SERVER, connect, receive
 from tests.support.relays import TcpRelay
 

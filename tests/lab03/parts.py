@@ -2,8 +2,8 @@
 
 import zmq
 
-from labtools.ports import free_port, listens
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port, listens
+from labtools.common.waiting import wait_until
 
 SERVER, PRIME, GCD, CLIENT = (
     f"lab03_zmq/{name}.py" for name in ("server", "prime", "gcd", "client")

@@ -9,7 +9,7 @@ import pytest
 import zmq
 
 from labtools.catalog import ROOT
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.lab03.parts import CLIENT, Peer
 from tests.support.harness import load
 

@@ -11,7 +11,7 @@ import pytest
 import zmq
 
 from labtools.catalog import ROOT
-from labtools.waiting import pass_time, wait_until
+from labtools.common.waiting import pass_time, wait_until
 from tests.lab03.parts import CLIENT, GREETING, RECOVERY, Peer
 from tests.support.harness import load
 

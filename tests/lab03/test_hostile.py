@@ -8,7 +8,7 @@ import pytest
 import zmq
 from zmq.utils.monitor import recv_monitor_message
 
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.lab03.parts import GREETING, Peer
 from tests.support.relays import reset
 

@@ -4,7 +4,7 @@ import pytest
 import zmq
 
 from labtools.catalog import ROOT
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.lab03.parts import Peer
 from tests.support.harness import load
 

@@ -11,8 +11,8 @@ import pytest
 import zmq
 
 from labtools.catalog import ROOT
-from labtools.processes import processor_time
-from labtools.waiting import pass_time, wait_until
+from labtools.common.processes import processor_time
+from labtools.common.waiting import pass_time, wait_until
 from tests.lab03.parts import CLIENT, GCD, SERVER, Peer
 
 pytestmark = pytest.mark.linux

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 import zmq
 
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.lab03.parts import CLIENT, PRIME, RECOVERY, SERVER, Peer
 from tests.support.namespaces import with_file
 

@@ -7,7 +7,7 @@ import time
 import pytest
 import zmq
 
-from labtools.waiting import pass_time, wait_until
+from labtools.common.waiting import pass_time, wait_until
 from tests.lab03.parts import GCD, PRIME, SERVER, Parts, Peer
 
 

@@ -7,8 +7,8 @@ import socket
 import pytest
 import zmq
 
-from labtools.ports import free_port
-from labtools.waiting import PATIENCE, pass_time, wait_until
+from labtools.common.ports import free_port
+from labtools.common.waiting import PATIENCE, pass_time, wait_until
 from tests.lab03.parts import CLIENT, GCD, PRIME, RECOVERY, SERVER, Peer
 
 # --- The assignment ---

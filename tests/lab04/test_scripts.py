@@ -7,8 +7,8 @@ import threading
 
 import pytest
 
-from labtools.ports import free_port, listens
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port, listens
+from labtools.common.waiting import wait_until
 from tests.lab04.scripts import CLIENT, COMMANDS, SERVER
 
 

@@ -7,7 +7,7 @@ import threading
 import grpc
 import pytest
 
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.lab04.scripts import SERVER
 from tests.support.patches import FEW_DESCRIPTORS
 

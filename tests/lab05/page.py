@@ -3,7 +3,7 @@
 import contextlib
 import time
 
-from labtools.waiting import PATIENCE, wait_until
+from labtools.common.waiting import PATIENCE, wait_until
 from tests.support.live_page import Events, do
 
 

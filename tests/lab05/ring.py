@@ -5,8 +5,8 @@ import itertools
 import threading
 
 from labtools.catalog import ROOT
-from labtools.ports import free_port, listens
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port, listens
+from labtools.common.waiting import wait_until
 from tests.support import harness
 
 # A channel option: calls wait for the connection, even if the first attempt is lost.

@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from labtools.ports import free_port
+from labtools.common.ports import free_port
 from tests.lab05.ring import Ring, save_some
 from tests.support.patches import FEW_DESCRIPTORS
 from tests.support.relays import TcpRelay

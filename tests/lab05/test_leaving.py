@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from labtools.waiting import pass_time, wait_until
+from labtools.common.waiting import pass_time, wait_until
 from tests.lab05.ring import Ring, assert_all_found, load, save_some
 
 

@@ -7,8 +7,8 @@ from functools import partial
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.ports import free_port
-from labtools.waiting import pass_time, wait_until
+from labtools.common.ports import free_port
+from labtools.common.waiting import pass_time, wait_until
 from tests.lab05.loop import Loop
 from tests.support.harness import LOSSY, load
 from tests.support.relays import TcpRelay

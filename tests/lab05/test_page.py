@@ -4,7 +4,7 @@ import math
 
 import pytest
 
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.lab05.example import CLOCKWISE, FINGERS
 from tests.lab05.page import Page
 from tests.lab05.ring import Ring

@@ -3,7 +3,7 @@
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.lab05.ring import Ring, assert_all_found, load, save_some
 from tests.support.releases import unpacked
 

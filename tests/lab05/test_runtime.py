@@ -11,7 +11,7 @@ from unittest import mock
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.lab05.loop import runtime, wire
 from tests.lab05.parts import chord, messages
 from tests.lab05.ring import Ring

@@ -6,8 +6,8 @@ import signal
 
 import pytest
 
-from labtools.ports import free_port, listens
-from labtools.waiting import pass_time, wait_until
+from labtools.common.ports import free_port, listens
+from labtools.common.waiting import pass_time, wait_until
 from tests.lab05.example import EXAMPLE, FINGERS
 from tests.lab05.ring import Ring, assert_all_found, save_some
 from tests.support.relays import TcpRelay

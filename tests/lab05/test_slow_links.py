@@ -6,8 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.ports import free_port
-from labtools.waiting import pass_time, wait_until
+from labtools.common.ports import free_port
+from labtools.common.waiting import pass_time, wait_until
 from tests.lab05.loop import runtime
 from tests.lab05.parts import messages, node_in, store, view_of
 from tests.lab05.ring import Ring

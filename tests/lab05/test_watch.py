@@ -7,7 +7,7 @@ import zlib
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.lab05.example import CLOCKWISE, FINGERS
 from tests.lab05.page import Page, shows
 from tests.lab05.ring import Ring

@@ -7,8 +7,8 @@ from unittest import mock
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.ports import listens
-from labtools.waiting import wait_until
+from labtools.common.ports import listens
+from labtools.common.waiting import wait_until
 from tests.lab05.parts import FakeHost, chord, membership, messages
 from tests.lab05.ring import Ring
 from tests.support.harness import load

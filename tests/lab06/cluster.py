@@ -3,8 +3,8 @@
 from collections.abc import Callable, Sequence
 
 from labtools.catalog import ROOT
-from labtools.ports import free_port
-from labtools.waiting import Failure, pass_time, wait_until
+from labtools.common.ports import free_port
+from labtools.common.waiting import Failure, pass_time, wait_until
 from tests.support.harness import LOSSY, load
 
 rpc = load(ROOT / "lab06_raft/rpc.py")

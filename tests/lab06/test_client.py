@@ -12,8 +12,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labtools.catalog import ROOT
-from labtools.ports import listens
-from labtools.waiting import wait_until
+from labtools.common.ports import listens
+from labtools.common.waiting import wait_until
 from tests.lab06.cluster import CLIENT, messages, rpc
 from tests.support.harness import VirtualTime, load
 

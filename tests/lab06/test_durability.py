@@ -7,8 +7,8 @@ import re
 
 import pytest
 
-from labtools.ports import free_port
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port
+from labtools.common.waiting import wait_until
 from tests.lab06.cluster import SERVER, Cluster, messages
 from tests.lab06.disks import MEMBERS, Disk
 

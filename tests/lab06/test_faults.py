@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.waiting import Failure, pass_time, wait_until
+from labtools.common.waiting import Failure, pass_time, wait_until
 from tests.lab06.cluster import TROUBLED, messages, rpc, services
 from tests.support.harness import load
 

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.ports import free_port
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port
+from labtools.common.waiting import wait_until
 from tests.lab06.cluster import SERVER, messages, rpc, services
 from tests.lab06.driven import protocol, until
 from tests.lab06.sim_servers.network import Context, grpc, server

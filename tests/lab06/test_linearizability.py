@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.lab06.cluster import Cluster
 from tests.support.linearizability import Operation, is_linearizable
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.lab06.disks import MEMBERS, Disk, Snapshot, StorageError, protocol, storage, unsaved
 from tests.lab06.released import LATER_VALUES, VALUES, printed, unpack
 

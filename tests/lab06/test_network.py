@@ -7,7 +7,7 @@ import time
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.waiting import pass_time, wait_until
+from labtools.common.waiting import pass_time, wait_until
 from tests.lab06.cluster import CLIENT, Cluster
 from tests.support.harness import load
 from tests.support.relays import TcpRelay

@@ -1,6 +1,6 @@
 """Lab 6's live page in a browser."""
 
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.lab06.page import watch
 from tests.support import chromium
 from tests.support.live_page import HOSTILE

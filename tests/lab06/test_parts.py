@@ -3,7 +3,7 @@
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.lab06.cluster import messages, rpc, services
 from tests.lab06.sim_servers.faults import violation
 from tests.lab06.sim_servers.network import server

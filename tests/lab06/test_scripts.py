@@ -4,8 +4,8 @@ import time
 
 import pytest
 
-from labtools.ports import free_port
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port
+from labtools.common.waiting import wait_until
 from tests.lab06.cluster import CLIENT
 
 

@@ -6,7 +6,7 @@ from functools import partial
 
 import pytest
 
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 from tests.lab06.cluster import CLIENT, SERVER, TROUBLED, Cluster, messages
 from tests.support.patches import FEW_DESCRIPTORS
 

@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.waiting import wait_until
+from labtools.common.waiting import wait_until
 
 PLACES = {
     "an RPC": ("raft.py", "granted = self._may_vote(request)"),

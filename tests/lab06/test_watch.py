@@ -9,8 +9,8 @@ from concurrent import futures
 
 import pytest
 
-from labtools.ports import free_port
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port
+from labtools.common.waiting import wait_until
 from tests.lab06.cluster import Cluster, messages, rpc, services
 from tests.lab06.page import watch
 from tests.support.harness import LOSSY

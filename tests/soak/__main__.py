@@ -13,7 +13,7 @@ import traceback
 from collections.abc import Callable
 from pathlib import Path
 
-from labtools.processes import leftovers
+from labtools.common.processes import leftovers
 
 
 def attacks() -> dict[str, Callable[[float], str]]:

@@ -9,9 +9,9 @@ import time
 from pathlib import Path
 
 from labtools.catalog import ROOT
-from labtools.processes import Script, resident, spawning
-from labtools.relay import UdpRelay
-from labtools.waiting import pass_time, wait_until
+from labtools.common.processes import Script, resident, spawning
+from labtools.common.relay import UdpRelay
+from labtools.common.waiting import pass_time, wait_until
 from tests.lab01.peers import CLIENT, SERVER, RawClient, saved, unfinished
 from tests.lab01.simulation import transfer
 from tests.soak.lab01_garbage import acks, flood, fuzz

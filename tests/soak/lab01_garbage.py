@@ -7,7 +7,7 @@ import re
 import socket
 
 from labtools.catalog import ROOT
-from labtools.processes import resident, spawning
+from labtools.common.processes import resident, spawning
 from tests.lab01.peers import CLIENT, SERVER, RawClient, unfinished
 from tests.soak.lab01_uploads import MEMORY, folders, outcome
 from tests.support.harness import load

@@ -6,7 +6,7 @@ import re
 import tempfile
 from pathlib import Path
 
-from labtools.processes import Script
+from labtools.common.processes import Script
 from tests.lab01.peers import saved
 
 MALFUNCTIONING = r"client\.py: \S+: the server is malfunctioning: it does not acknowledge\b.*\n"

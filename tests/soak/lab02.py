@@ -8,8 +8,8 @@ import threading
 import time
 
 from labtools.catalog import ROOT
-from labtools.processes import resident, spawning
-from labtools.waiting import pass_time, wait_until
+from labtools.common.processes import resident, spawning
+from labtools.common.waiting import pass_time, wait_until
 from tests.lab02.clients import ANSWERS, CLIENT, SERVER, connect, receive
 from tests.support.harness import load
 from tests.support.relays import TcpRelay, reset

@@ -9,9 +9,9 @@ import time
 import zmq
 
 from labtools.catalog import ROOT
-from labtools.ports import free_port, listens
-from labtools.processes import Script, resident
-from labtools.waiting import pass_time, wait_until
+from labtools.common.ports import free_port, listens
+from labtools.common.processes import Script, resident
+from labtools.common.waiting import pass_time, wait_until
 from tests.lab03.parts import GREETING
 from tests.support.relays import reset
 

@@ -7,9 +7,9 @@ import time
 import grpc
 
 from labtools.catalog import ROOT
-from labtools.ports import free_port
-from labtools.processes import resident, running
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port
+from labtools.common.processes import resident, running
+from labtools.common.waiting import wait_until
 from tests.support.harness import load
 from tests.support.relays import TcpRelay
 

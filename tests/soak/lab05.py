@@ -5,9 +5,9 @@ import random
 import time
 from collections import Counter, defaultdict
 
+from labtools.common.processes import spawning
+from labtools.common.waiting import pass_time, wait_until
 from labtools.grading.harness.linearizability import can_be_ordered
-from labtools.processes import spawning
-from labtools.waiting import pass_time, wait_until
 from tests.lab05.ring import Ring, Rpc, assert_all_found, save_some
 from tests.lab05.sim import messages
 from tests.lab05.sim.oracle import WRITES, Operation

@@ -11,8 +11,8 @@ from collections import Counter, defaultdict
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from labtools.processes import spawning
-from labtools.waiting import pass_time, wait_until
+from labtools.common.processes import spawning
+from labtools.common.waiting import pass_time, wait_until
 from tests.lab06.cluster import TROUBLED, Cluster, messages, rpc, services
 from tests.lab06.sim_core.cluster import violation
 from tests.soak.clients import Client

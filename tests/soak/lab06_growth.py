@@ -9,7 +9,7 @@ import time
 from pathlib import Path
 
 from labtools.catalog import ROOT
-from labtools.processes import resident
+from labtools.common.processes import resident
 from tests.support.harness import load
 
 raft = load(ROOT / "lab06_raft/raft.py")

@@ -23,8 +23,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TypeVar
 
-from labtools.libc import libc
-from labtools.waiting import wait_until
+from labtools.common.libc import libc
+from labtools.common.waiting import wait_until
 
 Result = TypeVar("Result")
 CLONE_NEWNET = 0x40000000  # <linux/sched.h>

@@ -5,7 +5,7 @@ import socket
 import struct
 import threading
 
-from labtools.relay import DOWN, HOST, UP
+from labtools.common.relay import DOWN, HOST, UP
 
 PACKET = 1460  # bytes that a slow link passes on at a time
 TIMER_SLACK = 0.02  # s that a timer may be late without slowing the link down

@@ -2,7 +2,7 @@
 
 import contextlib
 
-from labtools.processes import spawning
+from labtools.common.processes import spawning
 
 
 class SharedServers:

@@ -10,9 +10,9 @@ import time
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.processes import MARK, leftovers, spawning
-from labtools.system import STOP_SIGNALS
-from labtools.waiting import wait_until
+from labtools.common.processes import MARK, leftovers, spawning
+from labtools.common.system import STOP_SIGNALS
+from labtools.common.waiting import wait_until
 
 
 @pytest.mark.slow

@@ -5,9 +5,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from labtools.common.ports import free_port
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.runner import fixed_ports
-from labtools.ports import free_port
 from tests.tools.commands import python, score
 from tests.tools.twice import change, only_this_test_knows_its_labs, solved, write_lab
 

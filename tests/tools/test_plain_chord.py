@@ -10,8 +10,8 @@ import grpc
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.ports import free_port
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port
+from labtools.common.waiting import wait_until
 from tests.support.harness import load
 from tests.support.plain import UNBUFFERED, compiled
 

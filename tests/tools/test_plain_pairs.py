@@ -9,10 +9,10 @@ from google.protobuf.descriptor_pb2 import FileDescriptorSet
 from grpc_tools import protoc
 
 from labtools.catalog import LABS, PLAIN, ROOT
+from labtools.common.ports import free_port, listens
+from labtools.common.relay import UdpRelay
+from labtools.common.waiting import wait_until
 from labtools.course import gaps
-from labtools.ports import free_port, listens
-from labtools.relay import UdpRelay
-from labtools.waiting import wait_until
 from tests.support.plain import UNBUFFERED, compiled
 
 # Chord's nodes do not mix in one ring: the full ones move keys as replicas, by other calls.

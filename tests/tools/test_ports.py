@@ -5,7 +5,7 @@ import subprocess
 import sys
 
 from labtools.catalog import ROOT
-from labtools.ports import free_port
+from labtools.common.ports import free_port
 
 
 def test_free_port_gives_each_port_once_and_to_one_process_only():
@@ -13,6 +13,7 @@ def test_free_port_gives_each_port_once_and_to_one_process_only():
     assert len(set(ports)) == 500
     with socket.socket() as sock:
         sock.bind(("127.0.0.1", ports[0]))
-    code = f"from labtools.ports import _ports; print([p for p in {ports} if _ports()._lock(p)])"
+    code = "from labtools.common.ports import _ports; "
+    code += f"print([p for p in {ports} if _ports()._lock(p)])"
     other = subprocess.run([sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True)
     assert other.stdout == "[]\n"

@@ -12,7 +12,7 @@ ROWS = {
     "gone": "waiting",
     "gone.inner": "gone.other",
     "gone.other": "ports gone.inner KIND=catalog:ROOT.name",
-    "streams": "ports",
+    "common.streams": "ports",
 }
 PROGRAMS = {
     "a module of a package that is gone": "from labtools.gone import other; other.free_port",
@@ -20,7 +20,8 @@ PROGRAMS = {
     "a name that has moved twice": "from labtools.gone.inner import free_port, KIND",
     "rows that name each other": "import labtools.gone.inner as m; assert not hasattr(m, 'no')",
     "all names of a module that is gone": "from labtools.gone.inner import *; free_port, KIND",
-    "all names of a module that has lost some": "from labtools.streams import *; free_port, os",
+    "all names of a module that has lost some": "from labtools.common.streams import *;"
+    " free_port, os",
     "all names of a module that lists them": "from labtools.grading.submissions import *;"
     " read_overrides, read_map",
     "an assignment to a module that is gone": "from labtools.gone import other;"
@@ -49,3 +50,8 @@ def test_every_row_leads_to_modules_and_names_that_are_there():
 def test_a_command_runs_at_its_earlier_place(module):
     done = python("-m", f"labtools.{module}", "--help")
     assert done.returncode == 0 and "--rubric" in done.stdout, done.stderr
+
+
+@pytest.mark.parametrize("module", ["demo", "launcher"])
+def test_a_module_that_has_become_a_package_still_runs(module):
+    assert python("-m", f"labtools.{module}").returncode == 0

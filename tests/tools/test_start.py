@@ -11,11 +11,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from labtools import launcher
 from labtools.catalog import ROOT
-from labtools.ports import free_port, listens
-from labtools.processes import leftovers
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port, listens
+from labtools.common.processes import leftovers
+from labtools.common.waiting import wait_until
+from labtools.launcher import cli
 from tests.lab05.example import EXAMPLE
 
 
@@ -134,9 +134,9 @@ def test_ctrl_c_also_ends_a_child_that_was_stopped(start, what, stopped, ready):
 
 def test_only_a_later_ctrl_c_is_a_further_request(monkeypatch):
     events, counts = queue.SimpleQueue(), []
-    requests = launcher._StopRequests(events)
+    requests = cli._StopRequests(events)
     for now, name in (0, "SIGHUP"), (0.1, "SIGINT"), (2, "SIGHUP"), (3, "SIGTERM"), (4, "SIGINT"):
-        monkeypatch.setattr(launcher, "time", SimpleNamespace(monotonic=lambda now=now: now))
+        monkeypatch.setattr(cli, "time", SimpleNamespace(monotonic=lambda now=now: now))
         requests.handle(signal.Signals[name], None)
         counts.append(events.qsize())
     assert counts == [1, 1, 1, 1, 2]

@@ -8,13 +8,13 @@ import sys
 import psutil
 import pytest
 
-from labtools import lab_folder, launcher
 from labtools.__main__ import main
 from labtools.catalog import ROOT
+from labtools.common.ports import free_port, listens
+from labtools.common.waiting import wait_until
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
-from labtools.ports import free_port, listens
-from labtools.waiting import wait_until
+from labtools.launcher import cli, lab_folder
 from tests.support.releases import unpacked
 
 # In place of a registry, a node or a server. It never flushes, and prints no line of the task.
@@ -106,7 +106,7 @@ def test_a_folder_that_cannot_run_is_one_line(tmp_path, monkeypatch, capsys, lin
     write_missing({"server.py": "", "config.conf": "0 127.0.0.1\n"}, tmp_path)
     write_missing({"Registry.py": ""}, tmp_path / "half")
     with socket.create_server(("127.0.0.1", port := free_port(count=3))):
-        assert launcher.main(line.format(port=port).split()) == 2
+        assert cli.main(line.format(port=port).split()) == 2
     (said,) = capsys.readouterr().err.splitlines()
     assert reason in said
 

@@ -2,8 +2,8 @@
 
 import re
 
-from labtools.ports import free_port
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port
+from labtools.common.waiting import wait_until
 from tests.lab01.peers import CONTENT
 from tests.lab02.clients import ANSWERS
 from tests.lab05.example import EXAMPLE

@@ -6,7 +6,7 @@ import psutil
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.processes import spawning
+from labtools.common.processes import spawning
 
 
 @pytest.fixture

@@ -3,7 +3,7 @@
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.ports import free_port
+from labtools.common.ports import free_port
 from tests.windows.assignments import ASSIGNMENTS, insist, raft_client, stop, write_config
 
 SCRIPTS = [

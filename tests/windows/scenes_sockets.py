@@ -6,9 +6,9 @@ import socket
 
 import pytest
 
-from labtools.ports import free_port
-from labtools.relay import DOWN, UP, UdpRelay
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port
+from labtools.common.relay import DOWN, UP, UdpRelay
+from labtools.common.waiting import wait_until
 from tests.lab01.peers import CLIENT, SERVER, RawClient, RawServer, unfinished
 from tests.lab02 import clients as tcp
 from tests.windows.assignments import BINARY, stop

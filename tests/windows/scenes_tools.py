@@ -7,8 +7,8 @@ import urllib.request
 import pytest
 
 from labtools.catalog import PLAIN
-from labtools.ports import free_port, listens
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port, listens
+from labtools.common.waiting import wait_until
 from tests.support.live_page import Events, do
 from tests.windows.assignments import stop
 

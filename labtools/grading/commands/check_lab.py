@@ -12,8 +12,8 @@ import threading
 from pathlib import Path
 from textwrap import indent
 
-from labtools.arguments import Parser
 from labtools.catalog import PACKAGE, PLAIN, label
+from labtools.common.arguments import Parser
 from labtools.grading import reports, submissions
 from labtools.grading.commands import cli, last_failures
 from labtools.grading.common.jobs import Outcome

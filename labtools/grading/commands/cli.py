@@ -15,8 +15,8 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from labtools import system
 from labtools.catalog import LabId, label
+from labtools.common import system
 from labtools.grading.engine.grade import Options
 from labtools.grading.loader import known
 from labtools.grading.reports.console import wrap

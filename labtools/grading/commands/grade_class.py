@@ -17,8 +17,8 @@ from pathlib import Path
 
 from tqdm import tqdm
 
-from labtools.arguments import Parser
 from labtools.catalog import REQUIRED, LabId, label
+from labtools.common.arguments import Parser
 from labtools.grading import reports, submissions
 from labtools.grading.commands import check_lab, cli
 from labtools.grading.commands.cli import parse_path

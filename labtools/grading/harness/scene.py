@@ -22,6 +22,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, TypeVar
 
+from labtools.common.ports import free_port
 from labtools.grading.common.jobs import GATE, Job
 from labtools.grading.common.trace import GRADER, Trace
 from labtools.grading.harness import commands, ports
@@ -33,7 +34,6 @@ from labtools.grading.harness.program import ANSWER_TIME, HOST, Program
 from labtools.grading.harness.protos import Services
 from labtools.grading.harness.verdicts import Failed, Unobservable, require
 from labtools.grading.sandbox.plain import Sandbox, copy_work
-from labtools.ports import free_port
 
 EPHEMERAL = 32768  # from this port on, a UDP socket is taken for a client's
 START_TIME = 10.0  # s for a program to listen, on a busy machine

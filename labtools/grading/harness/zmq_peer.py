@@ -14,11 +14,11 @@ from dataclasses import dataclass
 
 import zmq
 
+from labtools.common.waiting import pass_time
 from labtools.grading.common.trace import GRADER, show_bytes
 from labtools.grading.harness.history import Record
 from labtools.grading.harness.patience import failure, wait
 from labtools.grading.harness.program import ANSWER_TIME, HOST, Program, Stage
-from labtools.waiting import pass_time
 
 # A ROUTER socket stands in for REP, because it can leave a request unanswered and take the next.
 _TYPES = {"REQ": zmq.REQ, "REP": zmq.ROUTER, "PUB": zmq.XPUB, "SUB": zmq.SUB}

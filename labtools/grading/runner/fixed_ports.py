@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import BinaryIO
 
-from labtools import system
+from labtools.common import system
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.harness.ports import listening_ports
 from labtools.grading.harness.program import HOST

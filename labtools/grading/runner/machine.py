@@ -11,7 +11,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import IO, Any
 
-from labtools import catalog, system
+from labtools import catalog
+from labtools.common import system
 from labtools.grading import sandbox
 from labtools.grading.common import jobs
 from labtools.grading.common.jobs import GATE, PROBE, Job, Outcome

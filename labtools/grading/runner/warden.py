@@ -18,11 +18,11 @@ import sys
 import time
 from typing import BinaryIO
 
+from labtools.common.libc import libc
 from labtools.grading.common import jobs
 from labtools.grading.loader import known
 from labtools.grading.runner import judge
 from labtools.grading.sandbox.plain import descendants, kill_all
-from labtools.libc import libc
 
 PR_SET_CHILD_SUBREAPER = 36  # <linux/prctl.h>: orphans become children of this process
 

@@ -14,10 +14,10 @@ import sys
 import sysconfig
 from pathlib import Path
 
+from labtools.common.ports import free_port
 from labtools.grading.common.jobs import Job
 from labtools.grading.sandbox import python
 from labtools.grading.sandbox.limited import Limited, spare_uid, tool
-from labtools.ports import free_port
 
 TOOLS = "setpriv", "prlimit", "env"
 SETTINGS = "/etc/hosts", "/etc/nsswitch.conf", "/etc/ld.so.cache"

@@ -12,11 +12,11 @@ import sys
 import tempfile
 from pathlib import Path
 
+from labtools.common.libc import libc
 from labtools.grading.common.jobs import Job
 from labtools.grading.sandbox import mounts, python
 from labtools.grading.sandbox.limited import Limited, spare_uid, tool
 from labtools.grading.sandbox.mounts import MS_BIND, MS_NODEV, MS_NOSUID, MS_REC, mount
-from labtools.libc import libc
 
 # <linux/sched.h>
 CLONE_NEWNS, CLONE_NEWIPC, CLONE_NEWUSER = 0x20000, 0x8000000, 0x10000000

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import psutil
 
-from labtools import system
+from labtools.common import system
 from labtools.grading.common.files import work_paths
 from labtools.grading.common.jobs import Job
 from labtools.grading.sandbox import python

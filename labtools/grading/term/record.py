@@ -13,8 +13,8 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
-from labtools import system
 from labtools.catalog import LabId
+from labtools.common import system
 from labtools.grading import reports
 from labtools.grading.common.results import LabResult, from_json
 from labtools.grading.reports.marks import Entry, Mark, labs_in_order

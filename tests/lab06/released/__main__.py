@@ -6,8 +6,8 @@ import tempfile
 import zipfile
 from pathlib import Path
 
-from labtools.processes import spawning
-from labtools.waiting import wait_until
+from labtools.common.processes import spawning
+from labtools.common.waiting import wait_until
 from tests.lab06.cluster import SERVER, Cluster
 from tests.lab06.released import ARCHIVE, LATER_VALUES, VALUES
 from tests.support.releases import unpacked

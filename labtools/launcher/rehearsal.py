@@ -8,9 +8,9 @@ import signal
 from collections.abc import Iterable
 from pathlib import Path
 
-from labtools import lab_folder, system
 from labtools.author import HOST, Failed, Program, Scene, await_server, require
-from labtools.children import Command, Work, show
+from labtools.common import system
+from labtools.common.ports import listens
 from labtools.grading.checks.habits import CommandLines, Role, changed_copy
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY
 from labtools.grading.checks.lab06.habits import SERVER
@@ -18,7 +18,8 @@ from labtools.grading.checks.lab06.server import configure
 from labtools.grading.common.files import sources
 from labtools.grading.runner import stray_imports
 from labtools.grading.submissions import Found
-from labtools.ports import listens
+from labtools.launcher import lab_folder
+from labtools.launcher.children import Command, Work, show
 
 _TRIAL_M = 5  # bits of an id, so that the ring has room for the nodes of failed trials
 _TRIAL_SERVERS = 3

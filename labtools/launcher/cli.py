@@ -18,10 +18,10 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from labtools import system
-from labtools.arguments import Parser
 from labtools.catalog import ROOT
-from labtools.children import Child, Command, StudentChild, Work, show
+from labtools.common import system
+from labtools.common.arguments import Parser
+from labtools.launcher.children import Child, Command, StudentChild, Work, show
 
 SIGNAL_INTERVAL = 0.1  # s between two chances for a signal handler to run
 LARGEST_M = 32  # bits of an id in the ring
@@ -147,7 +147,7 @@ def commands(args: argparse.Namespace, folder: Path) -> list[Command]:
 
 def _run_folder(args: argparse.Namespace, spare: Path) -> int:
     """Run a student's scripts; `spare` takes the copies of their folder."""
-    from labtools import lab_folder, rehearsal  # The full solutions need none of the grader.
+    from labtools.launcher import lab_folder, rehearsal  # Only a folder needs the grader.
 
     port = args.port or DEFAULT_PORTS[args.what]
     try:

@@ -16,12 +16,12 @@ import tempfile
 import time
 from pathlib import Path
 
-from labtools import arguments, system
-from labtools.ports import free_port
-from labtools.processes import Script, spawning
-from labtools.relay import UdpRelay
-from labtools.stage import Stage, check
-from labtools.waiting import Failure, wait_until
+from labtools.common import arguments, system
+from labtools.common.ports import free_port
+from labtools.common.processes import Script, spawning
+from labtools.common.relay import UdpRelay
+from labtools.common.waiting import Failure, wait_until
+from labtools.demo.stage import Stage, check
 
 
 def lab1(stage: Stage) -> str:

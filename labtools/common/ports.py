@@ -7,7 +7,7 @@ import socket
 import tempfile
 from pathlib import Path
 
-from labtools import system
+from labtools.common import system
 
 
 class Ports:

@@ -1,11 +1,11 @@
-"""How demo.py shows scripts at work: their command lines, what is typed, and what they print."""
+"""How the demo shows scripts at work: their command lines, what is typed, and what they print."""
 
 import re
 from collections.abc import Callable
 from pathlib import Path
 
-from labtools.processes import Script
-from labtools.waiting import Failure
+from labtools.common.processes import Script
+from labtools.common.waiting import Failure
 
 
 class Stage:

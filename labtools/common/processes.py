@@ -21,10 +21,10 @@ import uuid
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from labtools import system
 from labtools.catalog import ROOT
-from labtools.streams import Stream
-from labtools.waiting import PATIENCE, Failure, wait_until
+from labtools.common import system
+from labtools.common.streams import Stream
+from labtools.common.waiting import PATIENCE, Failure, wait_until
 
 PYTHON = (sys.executable,)
 MARK = f"LABS_TEST_RUN={os.environ.get('LABS_TEST_RUN') or uuid.uuid4().hex}"  # demo.py inherits it

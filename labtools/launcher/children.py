@@ -11,9 +11,9 @@ import time
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from labtools import system
 from labtools.catalog import ROOT
-from labtools.ports import listens
+from labtools.common import system
+from labtools.common.ports import listens
 
 _PROBE_INTERVAL = 0.1  # s between two attempts to connect to a student's script
 READY = re.compile(rb"Registry listens|assigned node_id|The server starts|Open http")

@@ -5,8 +5,8 @@ import runpy
 import sys
 from pathlib import Path
 
-from labtools.arguments import Parser
 from labtools.catalog import LABS, REPLICATION, ROOT, label, parse_lab
+from labtools.common.arguments import Parser
 
 
 def scripts(lab: int) -> dict[str, Path]:

@@ -1,0 +1,1 @@
+"""`labs demo`, which runs every lab and shows what it does."""
