@@ -76,6 +76,7 @@ _MOVED = {
     "grading.checks.lab06.candidate": "grading.checks.lab06.follower",
     "grading.checks.lab06.invariants": "compat.raft.elections",
     "grading.checks.lab06.peers": "compat.raft.peers",
+    "grading.checks.lab06.runs": "invariant=compat.raft.elections:invariant",
     "grading.checks.lab06.server": "grading.checks.lab06.settings",
     "grading.checks.lab06.timer": "compat.raft.timer",
     "grading.checks.lab06.trials": "compat.raft.trials grading.checks.lab06.elections",

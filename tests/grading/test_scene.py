@@ -69,6 +69,7 @@ def test_a_wait_ends_when_the_server_has_died_and_the_report_says_why(scene):
 @pytest.mark.parametrize("limits", [{"timeout": NEVER}, {"idle": NEVER, "busy": NEVER}])
 def test_a_wait_ends_when_an_exception_has_ended_a_thread(scene, limits):
     source = "import threading; input(); threading.Timer(0.1, lambda: 1 / 0).start(); input()"
+    scene.exceptions_are_final = True
     server = start(scene, "server", source)
     server.type("")
     with pytest.raises(Failed) as failure:
@@ -76,7 +77,15 @@ def test_a_wait_ends_when_an_exception_has_ended_a_thread(scene, limits):
     assert server.running and "ZeroDivisionError" in failure.value.seen
 
 
+def test_by_default_a_wait_goes_on_after_an_exception_has_ended_a_thread(scene):
+    source = "import threading, time; threading.Thread(target=lambda: 1 / 0).start()\n"
+    server = start(scene, "server", source + "time.sleep(1.5); print('done'); input()")
+    server.expect("done", timeout=NEVER)
+    assert server.has_own_error and not server.has_broken(since=0)
+
+
 def test_a_wait_goes_on_after_an_exception_that_the_program_has_caught(scene):
+    scene.exceptions_are_final = True
     source = "import time, traceback\ntry: 1 / 0\nexcept Exception: traceback.print_exc()\n"
     server = start(scene, "server", source + "time.sleep(1.5); print('done'); input()")
     assert patience.wait(lambda: "done" in server.out, server, timeout=NEVER)

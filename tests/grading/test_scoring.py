@@ -69,9 +69,12 @@ def test_a_failure_is_excused_only_by_a_check_that_has_paid(outcomes, status):
     assert (words.status(last), last.score) == (status, 0 if "failed" in status else 25)
 
 
-@pytest.mark.parametrize("cap, status", [(70, "excused"), (None, "unsafe")])
-def test_a_violation_is_excused_only_by_one_that_has_capped_the_lab(cap, status):
-    lab = tallied(dict.fromkeys(["save", "find"], Outcome("unsafe")), save=row("save", cap=cap))
+@pytest.mark.parametrize(
+    "harm, cap, status", [("a loss", 70, "excused"), ("a loss", None, "unsafe"), ("", 70, "unsafe")]
+)
+def test_a_violation_is_excused_only_with_a_harm_and_by_one_that_has_capped(harm, cap, status):
+    unsafe = Outcome("unsafe", harm=harm)
+    lab = tallied(dict.fromkeys(["save", "find"], unsafe), save=row("save", cap=cap))
     assert lab.results[1].status == status
 
 

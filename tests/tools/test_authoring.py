@@ -102,14 +102,20 @@ def test_a_class_is_graded_and_an_invariant_caps_the_mark(counter, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("body", ["history.of(Datagram)", "return NothingToJudge()"])
-def test_an_invariant_that_has_nothing_to_judge_leaves_its_check_not_judged(
-    counter, tmp_path, body
-):
+@pytest.mark.parametrize(
+    "body, points, reason",
+    [
+        ("history.of(Datagram)", 20, "passed, but no run had a record for this invariant: blind"),
+        ("return NothingToJudge()", 0, "no run had anything to judge by this rule: blind"),
+    ],
+)
+def test_an_invariant_that_has_seen_nothing_needs_review(counter, tmp_path, body, points, reason):
     change(counter / "checks.py", "Lab, check, expect\n", f"*\ndef blind(history):\n    {body}\n")
     change(counter / "checks.py", "points=20, ", "points=20, invariants=[blind], ")
-    done = labs("check", counter, solved(counter, tmp_path / "mine"), "--only", "R2", "-v")
-    assert done.returncode == 2 and re.search(r"(?m)^ +0  R2 blind$", done.stdout), done.stdout
+    solved(counter, tmp_path / "subs/ann")
+    labs("grade", tmp_path / "subs", tmp_path / "out", "--labs", counter)
+    assert json.loads((tmp_path / "out/ann/results.json").read_text())["score"] == 80 + points
+    assert reason in (tmp_path / "out/index.html").read_text("utf-8")
 
 
 @pytest.mark.slow

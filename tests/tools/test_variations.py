@@ -55,6 +55,8 @@ def test_without_a_choice_it_has_all_our_checks(vary):
         ("Variation(6, election_timeout=(150, 300))", "in seconds"),
         ("Variation(6, heartbeat=1)", r"2 \* heartbeat <= least"),
         ("Variation(6, rpcs={'Sleep': 'Pause'})", "our RPCs are RequestVote"),
+        ("Variation(6, config_line='id host:port')", "config_line has {port}"),
+        ("Variation(6, config_line='{ip}:{port}')", "config_line has {port}"),
         ("Variation(1, heartbeat=1)", "lab 1 has no setting heartbeat"),
         ("Variation(5)", "no role of lab 5: registry, node, client"),
     ],

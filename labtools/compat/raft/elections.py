@@ -1,11 +1,22 @@
 """The invariants of elections that version 1.2.0 had; the model of lab 6 judges these rules now."""
 
-from collections.abc import Iterator
+import functools
+from collections.abc import Callable, Iterator
 
-from labtools.author import Unsafe
+from labtools.author import History, Unsafe
 from labtools.grading.checks.lab06.invariants import one_leader
 from labtools.grading.checks.lab06.messages import stated_term
-from labtools.grading.checks.lab06.runs import Run, Sent, invariant, is_student
+from labtools.grading.checks.lab06.runs import Run, Sent, is_student, runs
+
+
+def invariant(rule: Callable[[Run], Iterator[Unsafe]]) -> Callable[[History], Unsafe | None]:
+    """Turn a function that yields the violations of a run into an invariant of a history."""
+
+    @functools.wraps(rule)
+    def first_violation(history: History) -> Unsafe | None:
+        return next((violation for run in runs(history) for violation in rule(run)), None)
+
+    return first_violation
 
 
 def _votes_for(run: Run, beat: Sent) -> list[Sent]:

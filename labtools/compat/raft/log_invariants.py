@@ -10,16 +10,15 @@ import math
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
-from labtools.author import Call, History, NothingToJudge, Unsafe
+from labtools.author import Call, History, Unsafe
+from labtools.compat.raft.elections import invariant
 from labtools.compat.raft.logs import Append, Entry, Logs, Read, Write
 from labtools.compat.raft.pictures import picture
 from labtools.grading.checks.lab06.messages import stated_term
-from labtools.grading.checks.lab06.runs import Run, invariant
+from labtools.grading.checks.lab06.runs import Run
 
 
-def _of_logs(
-    rule: Callable[[Logs], Iterator[Unsafe]],
-) -> Callable[[History], Unsafe | NothingToJudge | None]:
+def _of_logs(rule: Callable[[Logs], Iterator[Unsafe]]) -> Callable[[History], Unsafe | None]:
     @functools.wraps(rule)
     def in_a_run(run: Run) -> Iterator[Unsafe]:
         logs = Logs(run)

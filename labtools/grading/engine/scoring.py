@@ -22,11 +22,13 @@ class Tally:
         self._outcomes: dict[str, Outcome] = {}
         self._violations: dict[str, Outcome] = {}
         self._counts: dict[str, Counter[str]] = defaultdict(Counter)
+        self._decided: set[str] = set()  # invariants that pass even if they have seen no record
         self.results: dict[str, Result] = {}  # that are final
 
     def add(self, test: Test, outcome: Outcome) -> list[Result]:
         """Take the outcome of a check; return the results that have become final."""
         self._outcomes[test.test] = outcome
+        self._decided.update(outcome.decided)
         for owner, counts in outcome.counts.items():
             self._counts[owner].update(counts)
         for owner, violation in outcome.violations.items():
@@ -59,7 +61,8 @@ class Tally:
     def _causes(self, test: Test, outcome: Outcome) -> list[str]:
         """Return the chosen checks that could excuse this outcome. An open gap has none."""
         check = self._checks.get(test.test)
-        is_open = outcome.status in LOST and outcome.excusable and not GAP.search(outcome.seen)
+        is_effect = outcome.status == "failed" or (outcome.status == "unsafe" and outcome.harm)
+        is_open = is_effect and outcome.excusable and not GAP.search(outcome.seen)
         names = [name for name in check.excused_by if name in self._tests] if check else []
         return [name for name in names if is_open and name in (outcome.causes or names)]
 
@@ -84,7 +87,8 @@ class Tally:
         is_open = check and check.invariants and len(self._outcomes) < len(self._tests)
         if is_open and result.status != "unsafe":
             return None
-        untried = [rule for rule, count in self._counts[test.test].items() if not count]
+        counts = self._counts[test.test]
+        untried = [rule for rule in counts if not counts[rule] and rule not in self._decided]
         if untried and result.status in ("passed", "unsteady"):
             seen = f"{UNOBSERVED}: no run had anything to judge by this rule: {untried[0]}"
             return replace(result, status="unjudged", score=0, seen=seen)

@@ -5,6 +5,7 @@ told the port of the relay from 1 to 0. A program's own port stays what it is, s
 there, and may look for itself in a list.
 """
 
+import contextlib
 import socket
 import threading
 from collections.abc import Callable, Iterator, Sequence
@@ -32,7 +33,8 @@ class Cluster:
     programs by id.
 
     Args:
-        config: the name of a file that each gets in its own folder, with lines `id host port`.
+        config: the name of a file that each gets in its own folder, with a line for each program.
+        config_line: the format of such a line.
         start: starts the program with an id in another way.
         ports: on which they listen (default: new ones).
         swaps_ports: for programs that tell each other addresses in gRPC messages. The relays put
@@ -47,12 +49,15 @@ class Cluster:
         protocol: str = "grpc",
         *,
         config: str = "",
+        config_line: str = "{id} {host} {port}",
         start: Callable[["Cluster", int], Program] | None = None,
         ports: Sequence[int] = (),
         swaps_ports: bool = False,
     ) -> None:
         if protocol not in _PROTOCOLS:
             raise ValueError(f"the protocol is one of {', '.join(_PROTOCOLS)}, not {protocol!r}")
+        self.config_text(config_line, [0])  # It names a mistake before any program starts.
+        self._config_line = config_line
         self.lanes: list[str] = []  # by id
         self.ports: list[int] = []  # on which they listen, by id
         self._scene, self._role, self._config = scene, role, config
@@ -67,6 +72,15 @@ class Cluster:
         for number in range(count):
             self._add("", ports[number] if ports else 0)
         self.start(*range(count))
+
+    @staticmethod
+    def config_text(line: str, ports: Sequence[int]) -> str:
+        """Return a configuration file with a line in this format for each port."""
+        with contextlib.suppress(AttributeError, LookupError, TypeError, ValueError):
+            if "{port" in line:
+                rows = (line.format(id=i, host=HOST, port=port) for i, port in enumerate(ports))
+                return "".join(f"{row}\n" for row in rows)
+        raise ValueError(f"config_line has {{port}}, and perhaps {{id}} and {{host}}; not {line!r}")
 
     def __getitem__(self, number: int) -> Program:
         return self._programs[number]
@@ -136,7 +150,7 @@ class Cluster:
             self._folders[number] = scene.copy_folder()
         folder = self._folders[number]
         if self._config:
-            text = "".join(f"{i} {HOST} {port}\n" for i, port in enumerate(ports))
+            text = self.config_text(self._config_line, ports)
             (folder / scene.scripts.get(self._role, "-")).with_name(self._config).write_text(text)
             scene.note_step(f"write {self._config} with the ports {self.ports}")
         values = {"ID": number, "PORT": ports[number]}

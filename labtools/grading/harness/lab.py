@@ -73,6 +73,8 @@ class Lab:
         varies: the one of our labs whose gate and checks it has, beside its own.
         settings: of one of our labs, a dataclass with what a variation may change. Its checks
             read it through `scene.known`.
+        exceptions_are_final: take a program's exception for its answer, though it goes on. A wait
+            then ends soon after a thread has died, and the failure is not tried again.
     """
 
     name: str
@@ -83,6 +85,7 @@ class Lab:
     ports: Sequence[int] = ()
     varies: Variation | None = None
     settings: Any = None
+    exceptions_are_final: bool = False
 
     def __post_init__(self) -> None:
         lines = self.programs.values() if isinstance(self.programs, Mapping) else ()

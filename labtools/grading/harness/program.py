@@ -44,6 +44,7 @@ class Stage(Protocol):
     network: Network
     programs: list["Program"]
     broken: list[str]
+    exceptions_are_final: bool
 
     def note_step(self, step: str, each_time: bool = False) -> None: ...
     def note_ports(self, program: "Program") -> None: ...
@@ -127,9 +128,10 @@ class Program:
     def has_broken(self, since: float) -> bool:
         """Tell whether such an exception has ended a thread, since about this `time.monotonic`.
 
-        One that the program has caught and printed does not count, since it may well go on.
+        It counts only where the lab says so, and not if the program has caught and printed it.
         """
-        return self.out_stream.broke_at > since - GRACE_TIME and self.has_own_error
+        is_recent = self.out_stream.broke_at > since - GRACE_TIME
+        return is_recent and self.scene.exceptions_are_final and self.has_own_error
 
     def processes(self) -> list[psutil.Process]:
         """Return its process and all descendants."""
@@ -260,6 +262,7 @@ class Program:
 
     def kill(self) -> None:
         """End it with its children, as a crash that the diagram shows."""
+        self.scene.note_step(f"kill {self.lane}", each_time=True)
         self.scene.trace.fault(self.lane, "killed")
         self.stop()
 

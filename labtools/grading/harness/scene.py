@@ -76,6 +76,7 @@ class Scene(contextlib.ExitStack):
         self.notes: list[str] = []
         self.counts: Counter[str] = Counter()  # how often the check has tried each of its rules
         self.is_in_doubt = False  # The check has seen so little that a pass is worth another try.
+        self.exceptions_are_final = False  # as the lab says
         self.trace = Trace()
         self.history = History()
         self.network = Network(f"{job.seed} {job.test}", self._tell_fault)

@@ -47,9 +47,9 @@ class Failed(Exception):
 
 
 class Unsafe(Failed):
-    """A violation of safety, which the record proves: no retry takes it back.
+    """A violation of safety, which the record proves: no retry and no excuse takes it back.
 
-    If a check raises it, only a cause that has capped the lab itself can excuse it.
+    Only if a check raises it with a `harm` can a cause excuse it: one that has capped the lab.
     """
 
 

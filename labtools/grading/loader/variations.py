@@ -24,7 +24,7 @@ def varied_lab(own: Lab, variation: Variation, base: Lab) -> Lab:
         for each in filter(None, (base.gate, own.gate)):
             each(scene)
 
-    return dataclasses.replace(own, gate=gate)
+    return dataclasses.replace(own, gate=gate, exceptions_are_final=base.exceptions_are_final)
 
 
 def varied_checks(variation: Variation, base: Mapping[str, Check]) -> dict[str, Check]:

@@ -101,6 +101,8 @@ def _reasons(mark: Mark) -> list[str]:
     has_nothing = mark.state == "graded" and lab.score == 0 and lab.most > 0
     first_loss = next((words.seen(r) for r in lab.results if r.status in LOST), "")
     shared = _shared_cause(lab)
+    passed = [result for result in lab.results if result.status in ("passed", "unsteady")]
+    blind = "; ".join(rule for r in passed for rule, count in r.counts.items() if not count)
     reasons = {
         "not found; if it is there, name its folder with --map": mark.state == "absent",
         f"the programs do not start or answer: {words.cause(lab.fault)}": mark.state == "blocked",
@@ -109,6 +111,7 @@ def _reasons(mark: Mark) -> list[str]:
         f"a program cannot import {modules}": bool(modules),
         lab.found: NO_PROGRAM in lab.found,
         f"flaky, passed only on a retry: {unsteady}": bool(unsteady),
+        f"passed, but no run had a record for this invariant: {blind}": bool(blind),
         f"failed on a busy machine; delete its folder in OUT to grade again: {busy}": bool(busy),
     }
     return [reason for reason, holds in reasons.items() if holds] + excess + lab.notes

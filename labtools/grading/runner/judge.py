@@ -23,7 +23,7 @@ from labtools.grading.harness.history import History, Record
 from labtools.grading.harness.lab import sentence_of
 from labtools.grading.harness.program import Program
 from labtools.grading.harness.scene import Scene
-from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe
+from labtools.grading.harness.verdicts import Failed, NothingToJudge, Unobservable, Unsafe
 from labtools.grading.loader import known
 from labtools.grading.runner import building, crashes, stray_imports
 from labtools.grading.sandbox.plain import Sandbox
@@ -72,6 +72,7 @@ def probe(box: Sandbox) -> Outcome:
 def observe(scene: Scene, job: Job) -> Outcome:
     """Run a check, or the checks of a batch; return the verdict with all that a report needs."""
     lab = lab_of(job)
+    scene.exceptions_are_final = lab.lab.exceptions_are_final
     _lay_out(scene, job, lab)
     scene.sandbox.seal()
     delays = Delays()
@@ -111,7 +112,7 @@ def _observed(
     if outcome.status in LOST:
         is_late = delays.matter([p.pid for p in scene.programs if p.running])
         has_raised = any(program.has_own_error for program in scene.programs)
-        outcome.certain |= has_raised and not is_late
+        outcome.certain |= has_raised and scene.exceptions_are_final and not is_late
         outcome.delayed &= is_late and not has_raised
         if lab_of(job).recipe:
             crashes.explain(outcome, scene.programs)
@@ -161,8 +162,11 @@ def _judge_history(scene: Scene, lab: known.KnownLab, test: str, own: Outcome) -
         for invariant in check.invariants:
             history = _Watched(scene.history)
             found = invariant(history)
-            has_judged = bool(found) or (found is None and history.has_shown)
-            own.counts.setdefault(name, {})[sentence_of(invariant)] = 1 if has_judged else 0
+            rule, is_verdict = sentence_of(invariant), not isinstance(found, NothingToJudge)
+            has_judged = bool(found) or (is_verdict and history.has_shown)
+            own.counts.setdefault(name, {})[rule] = int(has_judged)
+            if is_verdict:
+                own.decided.append(rule)
             if isinstance(found, Failed) and name not in own.violations:
                 outcome = replace(_outcome_of(scene, found), status="unsafe", certain=True)
                 outcome.tried, outcome.seconds, outcome.witness = own.tried, own.seconds, test

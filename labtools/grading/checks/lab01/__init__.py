@@ -8,6 +8,7 @@ lab = Lab(
     "1",
     programs={"server": "server.py PORT", "client": "client.py HOST:PORT FILE NAME"},
     gate=gate,
+    exceptions_are_final=True,
     signs=Signs(
         {"server": SERVER_NAMES, "client": CLIENT_NAMES},
         r"udp|reliable|file.?transfer|datagram",

@@ -13,6 +13,7 @@ lab = Lab(
         "client": "client.py CLIENT_IN CLIENT_OUT",
     },
     gate=gate,
+    exceptions_are_final=True,
     signs=Signs(
         {
             "server": SERVER_NAMES,

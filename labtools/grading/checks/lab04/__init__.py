@@ -8,6 +8,7 @@ lab = Lab(
     "4",
     programs={"server": "server.py PORT", "client": "client.py HOST:PORT"},
     gate=gate,
+    exceptions_are_final=True,
     signs=Signs(
         {"server": SERVER_NAMES, "client": CLIENT_NAMES},
         r"grpc|rpc",

@@ -12,6 +12,7 @@ lab = Lab(
         "client": "Client.py",
     },
     gate=gate,
+    exceptions_are_final=True,
     signs=Signs(
         {
             "registry": ("registry", "register", "reg"),

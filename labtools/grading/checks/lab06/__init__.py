@@ -9,6 +9,7 @@ lab = Lab(
     "6",
     programs={"server": "server.py ID", "client": "client.py"},
     gate=gate,
+    exceptions_are_final=True,
     settings=Settings(),
     signs=Signs(
         {"server": SERVER_NAMES, "client": CLIENT_NAMES},

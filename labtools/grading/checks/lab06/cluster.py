@@ -84,7 +84,6 @@ class Cluster:
 
     def kill(self, *ids: int) -> None:
         for i in ids:
-            self.scene.note_step(f"kill server {i}")
             program = self.servers.pop(i).program
             program.kill()
             if program.ends(1):

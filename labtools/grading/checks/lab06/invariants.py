@@ -2,21 +2,26 @@
 
 from collections.abc import Iterator
 
-from labtools.author import Unsafe
-from labtools.grading.checks.lab06.runs import Announced, Run, invariant
+from labtools.author import History, NothingToJudge, Unsafe
+from labtools.grading.checks.lab06.runs import Announced, Run, runs
 
 TWO_LEADERS = "an election that can give a term two leaders"
 OLD_TERM = "a server that obeys a request of a stale term"
 _EXPECTED = "one leader in a term at the most"
 
 
-@invariant
-def one_leader(run: Run) -> Iterator[Unsafe | None]:
+def one_leader(history: History) -> Unsafe | NothingToJudge | None:
     """No two servers lead in one term."""
+    led = [run for run in runs(history) if run.reigns or run.announced]
+    if not led:
+        return NothingToJudge()
+    return next((violation for run in led for violation in _second_leaders(run)), None)
+
+
+def _second_leaders(run: Run) -> Iterator[Unsafe]:
     for (term, leader), beat in run.reigns.items():
         first = next(it for (other, _), it in run.reigns.items() if other == term)
         if first is beat:
-            yield None
             continue
         seen = f"two leaders in term {term}: the servers {first.sender} and {leader}"
         evidence = [first, beat]
@@ -30,5 +35,6 @@ def one_leader(run: Run) -> Iterator[Unsafe | None]:
     announced: dict[int, Announced] = {}
     for it in run.announced:
         other = announced.setdefault(it.term, it)
-        seen = f"two leaders in term {it.term}: {other.sender} and {it.sender}"
-        yield None if other.sender == it.sender else Unsafe(_EXPECTED, seen, evidence=[other, it])
+        if other.sender != it.sender:
+            seen = f"two leaders in term {it.term}: {other.sender} and {it.sender}"
+            yield Unsafe(_EXPECTED, seen, evidence=[other, it])

@@ -8,13 +8,12 @@ import functools
 import re
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from google.protobuf.descriptor import MethodDescriptor
 
-from labtools.author import Call, History, NothingToJudge, Record, Unsafe
+from labtools.author import Call, History, Record
 from labtools.grading.checks.lab06.messages import numbers, stated_result, stated_term
 from labtools.grading.checks.lab06.server import APPEND, VOTE
 
@@ -147,23 +146,3 @@ def runs(history: History) -> list[Run]:
     ends = [min((it for it in starts if it > each.time), default=now) for each in clusters]
     found = [Run(formed, history, end) for formed, end in zip(clusters, ends, strict=True)]
     return [run for run in found if run.is_readable]
-
-
-def invariant(
-    rule: Callable[[Run], Iterator[Unsafe | None]],
-) -> Callable[[History], Unsafe | NothingToJudge | None]:
-    """Turn a function of a run into an invariant of a history.
-
-    The function yields each violation, and None for what it has found right.
-    """
-
-    @functools.wraps(rule)
-    def first_violation(history: History) -> Unsafe | NothingToJudge | None:
-        verdict: NothingToJudge | None = NothingToJudge()
-        for violation in (found for run in runs(history) for found in rule(run)):
-            if violation:
-                return violation
-            verdict = None
-        return verdict
-
-    return first_violation

@@ -15,6 +15,7 @@ from labtools.author import (
     GRADER,
     HOST,
     Caller,
+    Cluster,
     Failed,
     Scene,
     await_server,
@@ -69,9 +70,9 @@ def patience(scene: Scene) -> float:
 
 def configure(scene: Scene, folder: Path, ports: Sequence[int]) -> None:
     """Write config.conf; its last line has a line end only if the submission's file has one."""
-    config = scene.known(Settings).config
+    config, line = scene.known(Settings).config, scene.known(Settings).config_line
     own = [path for path in folder.rglob("*") if path.name.lower() == config.lower()]
-    text = "\n".join(f"{i} {HOST} {port}" for i, port in enumerate(ports))
+    text = Cluster.config_text(line, ports).removesuffix("\n")
     newline = "\n" if own and own[0].read_bytes().endswith(b"\n") else ""
     beside = [(folder / script).parent for script in scene.scripts.values()]
     for path in {*own, *(at / name for at in beside for name in (config, config.capitalize()))}:

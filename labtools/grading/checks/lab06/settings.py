@@ -5,6 +5,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from labtools.author import Cluster
+
 RPCS = {  # by the task's name: what a submission's name for it contains
     "RequestVote": "(?<!pre)vote",
     "AppendEntries": "append|heartbeat",
@@ -50,7 +52,7 @@ class Settings:
     """The numbers and names of the task.
 
     Args:
-        config: the file with a line `id host port` for each server.
+        config, config_line: the file with a line for each server, and the format of a line.
         rpcs: other names for the RPCs, by those of our task.
         leader_address: False if the reply of GetLeader has only an id, which is negative or unset
             while there is none.
@@ -61,6 +63,7 @@ class Settings:
     config: str = "config.conf"
     rpcs: Mapping[str, str] = field(default_factory=dict)
     leader_address: bool = True
+    config_line: str = "{id} {host} {port}"
 
     def __post_init__(self) -> None:
         match self.election_timeout, self.heartbeat:
@@ -75,6 +78,7 @@ class Settings:
             )
         if unknown := set(self.rpcs) - set(RPCS):
             raise ValueError(f"rpcs has {min(unknown)!r}, but our RPCs are {', '.join(RPCS)}")
+        Cluster.config_text(self.config_line, [0])  # It names a mistake in the format.
 
     @property
     def times(self) -> Times:
