@@ -15,8 +15,8 @@ import shell
 from codec import protobuf, services
 from large_replies import call_while_answering
 from rpc import grpc
-from transfer import slow_link_time, transfer_time
-from wire import ANY_LENGTH
+from transfer import slow_link_time
+from wire import ANY_LENGTH, BULK_OPTIONS, BULK_SIZE
 
 CONNECT_TIMEOUT = 2.0  # s
 CALL_TIMEOUT = 10.0  # s; a node begins nothing new after 8
@@ -132,9 +132,12 @@ class Client(shell.Shell):
             return self.fail('save needs a key and a text: save "some key" some text')
         if node := self.need_node():
             request = protobuf.SaveRequest(key=key, text=rest)
-            # The text goes to the node, then to the owner, and then to its two replicas.
-            timeout = CALL_TIMEOUT + 4 * transfer_time(rest) + slow_link_time(request.ByteSize())
-            self.tell(node.save(request, timeout=timeout), key)
+            if len(key) + len(rest) <= BULK_SIZE:
+                timeout = CALL_TIMEOUT + slow_link_time(request.ByteSize())
+                return self.tell(node.save(request, timeout=timeout), key)
+            with rpc.open_channel(self.address, *BULK_OPTIONS) as bulk:
+                save = services.NodeServiceStub(bulk).save
+                self.tell(call_while_answering(save, request, CALL_TIMEOUT, self.probe), key)
 
     def do_remove(self, text: str) -> None:
         self.ask("remove", text, "is removed from")

@@ -1,6 +1,7 @@
-"""A client's call whose reply may be large: its timeout is for silence, not for the whole reply."""
+"""A client's call that may carry a large value: its timeout is for silence, not for the whole."""
 
 import contextlib
+import time
 from typing import Any
 
 from codec import protobuf, services
@@ -14,17 +15,23 @@ def call_while_answering(method: Any, request: Any, timeout: float, probe: grpc.
     """Call a method of a node, and tell a slow link from a node that hangs by small calls.
 
     Args:
-        timeout: s for each small call.
-        probe: a second channel to the node. On the first, they would wait behind the large reply.
+        timeout: s in which a small call must succeed. One may fail because the link is full.
+        probe: a second channel to the node. On the first, they would wait behind the large value.
 
     Raises:
-        grpc.RpcError: the call has failed, or one of the small ones.
+        grpc.RpcError: the call has failed, or the small ones have.
     """
     node = services.NodeServiceStub(probe)
     call = method.future(request, timeout=LARGE_REPLY_TIMEOUT)
+    deadline = time.monotonic() + timeout
     try:
         while True:
-            node.get_finger_table(protobuf.Empty(), timeout=timeout)
+            try:
+                node.get_finger_table(protobuf.Empty(), timeout=deadline - time.monotonic())
+                deadline = time.monotonic() + _PROBE_INTERVAL + timeout
+            except grpc.RpcError:
+                if time.monotonic() + _PROBE_INTERVAL >= deadline and not call.done():
+                    raise
             with contextlib.suppress(grpc.FutureTimeoutError):
                 return call.result(_PROBE_INTERVAL)
     finally:

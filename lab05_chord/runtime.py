@@ -13,17 +13,18 @@ from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar, cast
 
 import cli
-from chord import View
+from chord import REPLICAS, View
 from codec import from_message, protobuf, to_message
 from lookup import OPERATION_TIMEOUT
-from messages import LEASE_TIMEOUT, Kind, Operation, Refused, Unreachable, WrongRing
+from messages import Kind, Operation, Refused, Unreachable, WrongRing
 from rpc import SERVER_OPTIONS, bind, grpc, is_refused
-from transfer import LARGE_REPLY_TIMEOUT, slow_link_time
+from transfer import LARGE_REPLY_TIMEOUT, RETRY_INTERVAL, slow_link_time
 from wire import ANY_LENGTH, BULK_OPTIONS, Channel, Channels, is_bulk, is_one_large_value
 
 # An RPC takes several turns of the event loop, and asyncio.sleep(0) would give it only one.
 SHORTEST_SLEEP = 0.001  # s
 CLOSE_INTERVAL = 0.1  # s between two checks whether an old channel still has calls
+PROBE_TIMEOUT = 5.0  # s; it leaves time for a retry within OPERATION_TIMEOUT
 # Windows reports a closed port only after 2 s, when gRPC has given up. On loopback a process that
 # listens is connected at once, even if it hangs, so a connection that takes long means no process.
 REFUSES_LATE = sys.platform == "win32"
@@ -123,19 +124,32 @@ class AsyncioHost:
     ) -> T:
         """Await a large call, and tell a slow link from a peer that hangs by small ones."""
         reply, (address, _) = asyncio.ensure_future(call), channel.key
+        silence = asyncio.ensure_future(self._until_silent(address, ring, interval))
         try:
-            await asyncio.wait([reply], timeout=interval)
-            while not reply.done():
-                # This call changes nothing. It may have to wait in a router, behind the large one.
-                await self.call(address, "install", View(ring=ring), LEASE_TIMEOUT)
-                await asyncio.wait([reply], timeout=interval)
-        except Unreachable:
-            if not reply.done():
-                self.channels.replace_silent(channel)
-                raise
+            await asyncio.wait([reply, silence], return_when=asyncio.FIRST_COMPLETED)
+            if reply.done():
+                return reply.result()
+            silence.result()  # It raises a programming error, if there was one.
+            self.channels.replace_silent(channel)
+            raise Unreachable(address)
         finally:
             reply.cancel()
-        return reply.result()
+            silence.cancel()
+
+    async def _until_silent(self, address: str, ring: int, interval: float) -> None:
+        """Probe a peer at intervals; return when it has answered no probe for PROBE_TIMEOUT.
+
+        One failure says little: the large call fills the link's queue, which delays and drops the
+        packets of the probe, and may even cost it its connection.
+        """
+        pause, deadline = interval, self.now() + interval + PROBE_TIMEOUT
+        while self.now() + pause < deadline:
+            await asyncio.sleep(pause)
+            try:  # This call changes nothing.
+                await self.call(address, "install", View(ring=ring), deadline - self.now())
+                pause, deadline = interval, self.now() + interval + PROBE_TIMEOUT
+            except Unreachable:
+                pause = RETRY_INTERVAL
 
     async def find_registry(self, address: str, timeout: float) -> None:
         """Wait until there is a registry at an address; raise Unreachable if there is none."""
@@ -154,7 +168,11 @@ def _extra_time(request: object, message: Any, timeout: float) -> float:
     """
     if isinstance(request, Operation) and request.kind == Kind.GET and timeout >= OPERATION_TIMEOUT:
         return LARGE_REPLY_TIMEOUT
-    return slow_link_time(message.ByteSize()) if is_one_large_value(request) else 0.0
+    if not is_one_large_value(request):
+        return 0.0
+    # The copies share the owner's link. A save goes to the owner first, and then waits for them.
+    transfers = REPLICAS + 1 if isinstance(request, Operation) else REPLICAS
+    return transfers * slow_link_time(message.ByteSize())
 
 
 async def will_be_refused(address: str) -> bool:

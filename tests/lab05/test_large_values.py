@@ -1,14 +1,21 @@
 """Lab 5, one large value on a slow link: it gets its time, and is not sent for ever."""
 
 import asyncio
+import contextlib
 
 import pytest
 
+from labtools.catalog import ROOT
+from labtools.ports import free_port
+from labtools.waiting import wait_until
 from tests.lab05.loop import runtime, wire
 from tests.lab05.parts import KEY, chord, messages, node_in, view_of
+from tests.lab05.ring import Ring
 from tests.lab05.test_slow_links import Link
+from tests.support.harness import load
 from tests.support.relays import TcpRelay
 
+large_replies = load(ROOT / "lab05_chord/large_replies.py")
 MBIT = 125_000  # bytes/s
 LARGE = "x" * 250_000
 
@@ -75,7 +82,7 @@ def test_a_large_call_outlasts_its_timeout_while_the_peer_answers(loop):
 
 
 def test_a_large_call_ends_and_gives_up_its_connection_if_the_peer_is_silent(loop, monkeypatch):
-    monkeypatch.setattr(runtime, "LEASE_TIMEOUT", 0.1)
+    monkeypatch.setattr(runtime, "PROBE_TIMEOUT", 0.1)
     monkeypatch.setattr(runtime, "slow_link_time", lambda size: 3600)
     monkeypatch.setattr(wire, "ANSWER_TIMEOUT", 0)
     with TcpRelay(loop.serve(Replica())) as relay:
@@ -85,6 +92,44 @@ def test_a_large_call_ends_and_gives_up_its_connection_if_the_peer_is_silent(loo
             loop.call(relay.port, "replicate", COPIES, 0.1)
         relay.release(old_connections=False)
         assert loop.call(relay.port, "replicate", COPIES).accepted
+
+
+class Flaky(Replica):
+    """A node whose small calls fail twice, as behind a full queue, before it ends a large one."""
+
+    def __init__(self):
+        self.probes, self.probed = 0, asyncio.Event()
+
+    async def probe(self, context):
+        self.probes += 1
+        if self.probes <= 2:
+            await context.abort(wire.grpc.StatusCode.UNAVAILABLE, "the connection is lost")
+        self.probed.set()
+
+    async def install(self, request, context):
+        await self.probe(context)
+        return wire.protobuf.Ack(accepted=True)
+
+    async def get_finger_table(self, request, context):
+        await self.probe(context)
+        return wire.protobuf.FingerTable()
+
+    async def replicate(self, request, context):
+        await self.probed.wait()
+        return wire.protobuf.Ack(accepted=True)
+
+
+def test_a_large_call_of_a_node_outlasts_probes_that_fail(loop):
+    assert loop.call(loop.serve(Flaky()), "replicate", COPIES, 0.1).accepted
+
+
+def test_a_large_call_of_a_client_outlasts_probes_that_fail(loop, monkeypatch):
+    monkeypatch.setattr(large_replies, "_PROBE_INTERVAL", 0.01)
+    with wire.grpc.insecure_channel(f"127.0.0.1:{loop.serve(Flaky())}") as channel:
+        method = wire.services.NodeServiceStub(channel).replicate
+        assert large_replies.call_while_answering(
+            method, wire.protobuf.Copies(), 10, channel
+        ).accepted
 
 
 class Owner(Replica):
@@ -134,3 +179,21 @@ def test_the_client_gives_up_a_get_on_connections_that_a_tunnel_has_forgotten(sp
         client.expect("does not answer")
         client.send("get Kazan")
         client.expect("True, Kazan")
+
+
+@pytest.mark.slow
+def test_a_large_save_through_another_node_succeeds_with_all_behind_slow_links(spawn, rpc):
+    ring = Ring(spawn, 0)
+    with contextlib.ExitStack() as relays:
+        for port in (free_port() for _ in range(3)):  # 24, 26, 2
+            relay = relays.enter_context(TcpRelay(port, rate=0.15 * MBIT))
+            addresses = f"127.0.0.1:{port}", "--announce", f"127.0.0.1:{relay.port}"
+            ring.nodes.append(spawn("lab05_chord/Node.py", ring.address, *addresses))
+            ring.nodes[-1].expect("assigned")
+            ring.nodes[-1].port = relay.port
+        wait_until(lambda: rpc.is_whole(ring), "all to be in sync")
+        client = spawn("lab05_chord/Client.py")
+        client.send(f"connect 127.0.0.1:{relay.port}")
+        client.send(f"save Kazan {LARGE}")
+        client.expect("Connected to Node")
+        assert client.expect(".+", 90)[0] == "True, Kazan is saved in node 24"
