@@ -9,6 +9,7 @@ from pathlib import Path
 
 from labtools.catalog import LABS, ROOT
 
+FOLDERS = dict(enumerate(LABS, 1)) | {"live": "labtools/launcher/live"}  # A kit has no labs.
 SHARED = {
     "cli/*.py": (5, 1, 2, 3, 4, 6),
     "shell.py": (5, 3, 4, 6),
@@ -16,6 +17,7 @@ SHARED = {
     "process.py": (5, 3, 4, 6),
     "rpc.py": (5, 4, 6),
     "web.py": (5, 6),
+    "web_server.py": (5, 6, "live"),
     "page/connection.js": (5, 6),
     "page/elements.js": (5, 6),
     "primes.py": (4, 2, 3),
@@ -29,7 +31,7 @@ def pairs(root: Path = ROOT) -> list[tuple[Path, Path]]:
     """Return (source, copy) for each shared file; one of the two may be missing."""
     found = []
     for pattern, labs in SHARED.items():
-        source, *others = folders = [root / LABS[lab - 1] for lab in labs]
+        source, *others = folders = [root / FOLDERS[lab] for lab in labs]
         names = {file.relative_to(folder) for folder in folders for file in folder.glob(pattern)}
         found += [(source / name, other / name) for name in sorted(names) for other in others]
     return found
@@ -58,7 +60,7 @@ def attributes(root: Path = ROOT) -> str:
     lines = (content(root / ".gitattributes") or b"").decode().splitlines()
     kept = [line for line in lines if not line.endswith(GENERATED)]
     marked = [
-        f"/{LABS[lab - 1]}/{pattern}{GENERATED}"
+        f"/{FOLDERS[lab]}/{pattern}{GENERATED}"
         for pattern, (_, *others) in SHARED.items()
         for lab in others
     ]

@@ -1,4 +1,4 @@
-"""web.py, which serves the live pages: what it answers, what it bounds, how it sends events."""
+"""The server of the live pages: what it answers, what it bounds, how it sends events."""
 
 import contextlib
 import http.client
@@ -12,7 +12,7 @@ from labtools.common.waiting import wait_until
 from tests.support.harness import load
 from tests.support.live_page import serving
 
-web = load(ROOT / "lab06_raft/web.py")
+web = load(ROOT / "lab06_raft/web_server.py")
 FILES = {"watch.html": "<p>a page</p>", "watch.css": "p {}", "watch.js": "go();"}
 
 

@@ -32,7 +32,7 @@ def cluster_event(now: float, role: str = "leader") -> dict:
 
 @contextlib.contextmanager
 def serving(server) -> Iterator:
-    """Yield a Server of web.py that answers, in a thread of the test's process."""
+    """Yield a Server of web_server.py that answers, in a thread of the test's process."""
     thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01})
     thread.start()
     try:
