@@ -7,7 +7,7 @@ from typing import Any
 from google.protobuf.message import Message
 
 _Swap = Callable[[int], int]
-_PORT = r"(?<!\d)\d{5}(?!\d)"
+_PORT = r"(?<!\d)[1-9]\d{4}(?!\d)"
 
 
 def with_ports(message: Message, swap: _Swap) -> Message:
@@ -16,6 +16,11 @@ def with_ports(message: Message, swap: _Swap) -> Message:
     copy.CopyFrom(message)
     _swap_in(copy, swap)
     return message if copy == message else copy
+
+
+def text_with_ports(text: str, swap: _Swap) -> str:
+    """Return a text with other ports."""
+    return re.sub(_PORT, lambda port: str(swap(int(port[0]))), text)
 
 
 def _swap_in(message: Message, swap: _Swap) -> None:
@@ -51,7 +56,7 @@ def _move(mapping: Any, old: object, new: object) -> None:
 
 def _swapped(value: object, swap: _Swap) -> object:
     if isinstance(value, str):
-        return re.sub(_PORT, lambda port: f"{swap(int(port[0])):05}", value)
-    if isinstance(value, bytes):
+        return text_with_ports(value, swap)
+    if isinstance(value, bytes):  # They may be a pickle, whose length must not change.
         return re.sub(_PORT.encode(), lambda port: b"%05d" % swap(int(port[0])), value)
     return swap(value) if type(value) is int else value

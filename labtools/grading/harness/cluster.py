@@ -117,6 +117,10 @@ class Cluster:
         """Return the ports by which a program knows all, itself included."""
         return [self._port_for(self.lanes[number], port) for port in self.ports]
 
+    def id_at(self, port: int) -> int | None:
+        """Return the program that a port leads to, be it its own or that of a relay to it."""
+        return self._ids.get(port)
+
     def relay(self, lane: str, number: int) -> Any:
         """Return the relay from a lane to a program. A client's lane gets a new one each time."""
         with self._lock:

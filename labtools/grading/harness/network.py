@@ -141,6 +141,14 @@ class Network:
         what = f"{loss:.0%} loss, {duplicate:.0%} duplicates, delays up to {delay * 1000:g} ms"
         return self._add(what, when, _BOTH, math.inf, by_chance)
 
+    def delay(self, seconds: float, when: _Match = lambda message: True) -> Fault:
+        """Make such requests, and their replies, each so much later."""
+
+        def later(fault: Fault, fate: Fate, chance: random.Random) -> None:
+            fate.delay += seconds
+
+        return self._add(f"messages take {seconds * 1000:g} ms", when, _BOTH, math.inf, later)
+
     def heal(self) -> None:
         """Lift all faults."""
         with self._lock:

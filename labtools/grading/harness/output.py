@@ -47,6 +47,8 @@ class Output:
         self._last: deque[str] = deque(maxlen=LAST_LINES)
         self._unfinished = {stdout: "", stderr: ""}  # the last line of each open stream
         self._in_traceback = False
+        self._room = dict.fromkeys((stdout, stderr), MAX_TEXT)  # bytes that each may still add
+        self._has_dropped = False
         self._reading: set[IO[bytes]] = set()  # streams with data on its way into the text
         for pipe in (stdout, stderr):
             threading.Thread(target=self._read, args=(pipe, pipe is stderr), daemon=True).start()
@@ -64,6 +66,14 @@ class Output:
         if sys.platform != "win32":
             with self.changed:
                 self.changed.wait_for(lambda: not is_behind(), CATCH_UP_TIME)
+
+    def renew(self, room: int) -> bool:
+        """Forget the text, and take about so many more bytes; tell whether any were dropped."""
+        with self.changed:
+            self.text = self.errors = ""
+            self._room = dict.fromkeys(self._room, room)
+            has_dropped, self._has_dropped = self._has_dropped, False
+        return has_dropped
 
     def last_lines(self) -> list[str]:
         """Return the last lines of both streams that are not blank."""
@@ -92,14 +102,14 @@ class Output:
 
     def _read(self, pipe: IO[bytes], is_stderr: bool) -> None:
         decoder = codecs.getincrementaldecoder("utf-8")("replace")
-        size = 0
         while data := self._next_data(pipe):
-            size += len(data)
-            if size > MAX_TEXT:
+            if self._room[pipe] <= 0:
+                self._has_dropped = True
                 time.sleep(0.01)  # a full pipe slows down a program that prints without end
                 continue
             piece = TERMINAL_CODE.sub("", decoder.decode(data)).replace("\r\n", "\n")
             with self.changed:
+                self._room[pipe] -= len(data)
                 self._add(pipe, piece, is_stderr)
                 self._reading.remove(pipe)
         with self.changed, pipe:

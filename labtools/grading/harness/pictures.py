@@ -11,7 +11,7 @@ class RingPicture:
     caption: str
     size: int
     nodes: list[int]
-    key: int
+    key: int | None
     hops: list[int] = field(default_factory=list)
 
 

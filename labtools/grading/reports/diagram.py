@@ -7,9 +7,10 @@ middle of the run is folded but for its landmarks and marks. A fold can be opene
 was recorded is lost.
 """
 
+import math
 import re
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from itertools import groupby
 
@@ -35,6 +36,7 @@ class Row:
     lost: bool = False
     blamed: bool = False  # the check has marked it as evidence
     folded: list["Row"] = field(default_factory=list)
+    more: str = ""  # of a message, its fields, which a click shows; of a failure, what was seen
 
 
 class Diagram:
@@ -75,7 +77,7 @@ class Diagram:
         """Tell for each row whether it stays outside of the folds."""
         new, context, known = set[int](), set[int](), set[object]()
         for index, row in enumerate(rows):
-            shape = _shape(row)
+            shape = shape_of(row)
             is_first_loss = row.lost and not (index and rows[index - 1].lost) and shape not in known
             if row.kind in LANDMARKS or is_first_loss:
                 context.update(range(max(0, index - CONTEXT), index + CONTEXT + 1))
@@ -103,7 +105,7 @@ def _lanes(trace: list[Event]) -> list[str]:
     return sorted(lanes, key=lambda lane: (place[lane], len(lane), lane))
 
 
-def _shape(row: Row) -> object:
+def shape_of(row: Row) -> object:
     """Return what a row shares with its repetitions."""
     return row.kind, row.start, row.end, row.lost, re.sub(r"\d+", "#", row.text)
 
@@ -122,14 +124,31 @@ def _joined(rows: list[Row]) -> list[Row]:
     return joined
 
 
+class Tally:
+    """Counts the rows of a fold, and says what most of them are."""
+
+    def __init__(self, rows: Iterable[Row]) -> None:
+        self._counts: Counter[str] = Counter()
+        self._lost, self._first, self._last = 0, math.inf, 0.0
+        for row in rows:
+            self.add(row)
+
+    def add(self, row: Row) -> None:
+        if row.kind != "silence":
+            self._counts[_subject(row)] += 1
+        self._lost += row.lost
+        self._first, self._last = min(self._first, row.time), row.time
+
+    def __str__(self) -> str:
+        most = [f"{n} \N{MULTIPLICATION SIGN} {name}" for name, n in self._counts.most_common(3)]
+        if self._lost:
+            most.append(f"{self._lost} lost")
+        text = f"{self._counts.total()} more events in {self._last - self._first:.2f} s"
+        return f"{text}: {', '.join(most)}"
+
+
 def _fold(rows: list[Row]) -> Row:
-    """Return a row that stands for others, and says what most of them are."""
-    counts = Counter(_subject(row) for row in rows if row.kind != "silence")
-    most = [f"{count} \N{MULTIPLICATION SIGN} {name}" for name, count in counts.most_common(3)]
-    if lost := sum(row.lost for row in rows):
-        most.append(f"{lost} lost")
-    text = f"{counts.total()} more events in {rows[-1].time - rows[0].time:.2f} s"
-    return Row("fold", rows[0].time, f"{text}: {', '.join(most)}", folded=_joined(rows))
+    return Row("fold", rows[0].time, str(Tally(rows)), folded=_joined(rows))
 
 
 def _subject(row: Row) -> str:

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 def render(template: str, **values: object) -> str:
-    return words.plain(_environment().get_template(template).render(values))
+    return words.plain(environment().get_template(template).render(values))
 
 
 def markdown_text(text: str) -> str:
@@ -30,10 +30,10 @@ def _date(seconds: float) -> str:
 
 
 @functools.cache
-def _environment() -> "jinja2.Environment":
+def environment() -> "jinja2.Environment":
     import jinja2  # here, since a check on the terminal needs no template
 
-    environment = jinja2.Environment(
+    made = jinja2.Environment(
         loader=jinja2.PackageLoader("labtools.grading.reports"),
         autoescape=jinja2.select_autoescape(["html"]),
         undefined=jinja2.StrictUndefined,
@@ -41,8 +41,8 @@ def _environment() -> "jinja2.Environment":
         lstrip_blocks=True,
         keep_trailing_newline=True,
     )
-    environment.filters.update(
+    made.filters.update(
         number=words.number, label=label, plain=words.plain, text=markdown_text, date=_date
     )
-    environment.globals.update(words=words, Diagram=Diagram, layout=layout, LOST=LOST)
-    return environment
+    made.globals.update(words=words, Diagram=Diagram, layout=layout, LOST=LOST)
+    return made

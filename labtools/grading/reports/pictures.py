@@ -36,7 +36,8 @@ class _Ring:
         self.caption, self.size, self.key = picture.caption, picture.size, picture.key
         self.nodes, self.hops = sorted({*picture.nodes, *picture.hops}), picture.hops
         self.radius, self.node_radius = _RADIUS, _NODE
-        self._turns, is_to_scale = _spread(sorted({*self.nodes, self.key}), self.size)
+        ids = self.nodes if self.key is None else sorted({*self.nodes, self.key})
+        self._turns, is_to_scale = _spread(ids, self.size)
         self.ticks = range(self.size if is_to_scale and self.size <= _MAX_TICKS else 0)
 
     def at(self, id: int, outward: float = 0) -> complex:
@@ -61,6 +62,8 @@ class _Ring:
     def lines(self) -> list[str]:
         nodes = ", ".join(map(str, self.nodes))
         lines = [f"ring of {self.size} ids, with the nodes {nodes}"]
+        if self.key is None:
+            return lines
         route = " -> ".join(map(str, self.hops[: _MAX_HOPS + 1]))
         if len(self.hops) > _MAX_HOPS + 1:
             route += f" -> ... ({len(self.hops) - 1} hops)"
