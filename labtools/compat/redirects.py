@@ -112,6 +112,7 @@ _MOVED = {
     "grading.files": "grading.common.files NOT_COPIED=compat.single_names:NOT_COPIED",
     "grading.grade": "grading.engine.grade grading.engine.scoring",
     "grading.gradescope": "grading.commands.gradescope",
+    "grading.harness.grpc_relay": "LONGEST_CALL=compat.single_names:LONGEST_CALL",
     "grading.harness.trace": "grading.common.trace",
     "grading.jobs": "grading.common.jobs",
     "grading.judge": "grading.runner.judge compat.single_names",

@@ -41,6 +41,7 @@ ELECTION = re.compile(r"vote|am (a|the) leader", re.I)
 NOT_COPIED = shutil.ignore_patterns(*IGNORED)
 UNTOUCHED = OPEN_GAP[".py"].format(1)
 FIRST_WITH_PROTO = 4  # lab
+LONGEST_CALL = 120.0  # s
 CLIENT, SERVER = {"client": CLIENT_NAMES}, {"server": SERVER_NAMES}
 NEEDED = {5: ("registry", "node")}  # the programs that a lab's folder needs, if not a server
 RAFT = {6, REPLICATION}

@@ -8,7 +8,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent import futures
-from typing import Any, NoReturn, cast
+from typing import Any, cast
 
 import grpc
 from google.protobuf import empty_pb2, message_factory
@@ -19,12 +19,13 @@ from labtools.grading.common.trace import GRADER
 from labtools.grading.harness.calls import Call
 from labtools.grading.harness.patience import wait
 from labtools.grading.harness.program import Program
-from labtools.grading.harness.protos import CHANNEL_OPTIONS, SILENCE, path_of
+from labtools.grading.harness.protos import CHANNEL_OPTIONS, NO_SIZE_LIMITS, SILENCE, path_of
 from labtools.grading.harness.scene import START_TIME, Scene
 from labtools.grading.harness.verdicts import Failed
 
-WORKERS = 64  # calls in flight; a sleeping server holds many
-LONGEST_CALL = 120.0  # s, for calls without a deadline
+WORKERS = 1000  # calls in flight; a sleeping server holds many. Threads start only when needed.
+_NO_DEADLINE = 1e9  # s; gRPC reports more than this for a call that has none
+_DEADLINE_SKEW = 0.1  # s by which the sender's deadline may pass before the relay's
 _LATE_CALL = 1.0  # s for a request that arrives after its sender has given up
 
 
@@ -46,7 +47,8 @@ def serve(
         for method, it in handlers.items()
     ]
     pool = futures.ThreadPoolExecutor(WORKERS)
-    server = grpc.server(pool, generic, options=[("grpc.so_reuseport", 0)])
+    options = [("grpc.so_reuseport", 0), ("grpc.http2.max_ping_strikes", 0), *NO_SIZE_LIMITS]
+    server = grpc.server(pool, generic, options=options)
     server.add_insecure_port(f"127.0.0.1:{port}")
     server.start()
     scene.callback(server.stop, 0)
@@ -69,38 +71,23 @@ def await_server(program: Program, port: int, expected: str) -> set[int]:
     return scene.wait_for_port(program, port, expected)
 
 
-class _Loss:
-    """Turns `relay.loses_request = when`, as version 1.1.0 has it, into a fault of the network."""
-
-    def __init__(self, replies: bool) -> None:
-        self._replies = replies
-
-    def __get__(self, relay: "Relay | None", owner: type) -> Callable[[Call], bool]:
-        return vars(relay or owner).get(f"_loses {self._replies}", lambda call: False)
-
-    def __set__(self, relay: "Relay", when: Callable[[Call], bool]) -> None:
-        def is_lost(call: Call) -> bool:
-            return self.__get__(relay, Relay) is when and call in relay.calls and when(call)
-
-        vars(relay)[f"_loses {self._replies}"] = when
-        relay.scene.network.lose(is_lost, replies=self._replies)
-
-
 class Relay:
     """Listens on `port`, and passes every call of the submission's .proto on to `target`.
 
     Args:
         sender, receiver: the lanes of the two programs in the diagram.
 
-    Unary calls meet the faults of `scene.network`; one that is lost fails as UNAVAILABLE.
+    Metadata, deadlines and errors pass unchanged. Unary calls meet the faults of `scene.network`;
+    one that is lost fails as UNAVAILABLE. So does one for which `loses_request` or `loses_reply`
+    holds.
     """
-
-    loses_request, loses_reply = _Loss(replies=False), _Loss(replies=True)
 
     def __init__(self, scene: Scene, port: int, target: int, sender: str, receiver: str) -> None:
         self.scene, self.port, self.target = scene, port, target
         self.sender, self.receiver = sender, receiver
         self.calls: list[Call] = []
+        self.loses_request: Callable[[Call], bool] = lambda call: False
+        self.loses_reply: Callable[[Call], bool] = lambda call: False
         self._channel = grpc.insecure_channel(f"127.0.0.1:{target}", options=CHANNEL_OPTIONS)
         scene.callback(self._channel.close)
         serve(scene, port, {method: self._handler(method) for method in scene.services.methods})
@@ -134,42 +121,55 @@ class Relay:
         call = Call(method)
         data = self._pass(method.input_type, data, call.requests, self.receiver)
         self._begin(call)
+        metadata, timeout = context.invocation_metadata(), _time_left(context)
         try:
             fate = self.scene.network.fate(call)
-            if fate.lost:
+            if self.loses_request(call) or fate.lost:
                 call.draw_request(self.scene.trace, lost=True)
                 _cut(context)
             fate.wait()
             for delay in fate.copies:
-                threading.Timer(delay, self._repeat, [call, data]).start()
-            timeout = min(context.time_remaining(), LONGEST_CALL)
-            data = self._deliver(call, data, max(timeout, _LATE_CALL) if fate.is_late else timeout)
+                threading.Timer(delay, self._repeat, [call, data, metadata]).start()
+            if fate.is_late and timeout is not None:
+                timeout = max(context.time_remaining(), _LATE_CALL)
+            onward = self._deliver(call, data, metadata, timeout)
+            if not fate.is_late:  # A late request arrives even if its sender has given up.
+                _cancel_with(context, onward)
+            if headers := onward.initial_metadata():
+                _send_headers(context, headers)
+            try:
+                data = self._take_reply(call, onward)
+            except grpc.RpcError:
+                self._fail(call, onward, context)
             fate = self.scene.network.fate(call, is_reply=True)
-            if fate.lost:
+            if self.loses_reply(call) or fate.lost:
                 call.draw_reply(self.scene.trace, lost=True)
                 _cut(context)
             fate.wait()
             call.returned = time.perf_counter()
             call.draw_reply(self.scene.trace, lost=not context.is_active())
+            _set_trailers(context, onward)
             return data
-        except grpc.RpcError as error:
-            self._fail(call, error, context)
         finally:
             call.done = True
 
-    def _deliver(self, call: Call, data: bytes, timeout: float) -> bytes:
+    def _deliver(self, call: Call, data: bytes, metadata: Any, timeout: float | None) -> Any:
+        """Pass a request on. Only as a stream does the call show its headers before its reply."""
         call.draw_request(self.scene.trace)
         call.delivered = time.perf_counter()
-        stub: Any = self._channel.unary_unary(path_of(call.method))
-        reply: bytes = stub(data, timeout=timeout)
-        reply = self._pass(call.method.output_type, reply, call.replies, self.sender)
+        stub: Any = self._channel.unary_stream(path_of(call.method))
+        return stub(data, timeout=timeout, metadata=metadata)
+
+    def _take_reply(self, call: Call, onward: Any) -> bytes:
+        (data,) = onward
+        reply = self._pass(call.method.output_type, data, call.replies, self.sender)
         call.answered = time.perf_counter()
         return reply
 
-    def _repeat(self, first: Call, data: bytes) -> None:
+    def _repeat(self, first: Call, data: bytes, metadata: Any) -> None:
         copy = self._begin(Call(first.method, requests=first.requests, is_copy=True))
         with contextlib.suppress(grpc.RpcError, ValueError):  # ValueError: the check has ended
-            self._deliver(copy, data, _LATE_CALL)
+            self._take_reply(copy, self._deliver(copy, data, metadata, _LATE_CALL))
             copy.draw_reply(self.scene.trace, lost=True)
         copy.done = True
 
@@ -186,24 +186,56 @@ class Relay:
                 yield passed
 
         stub: Any = self._channel.stream_stream(path_of(method))
-        replies = stub(recorded())
-        context.add_callback(replies.cancel)
+        onward = stub(recorded(), _time_left(context), context.invocation_metadata())
+        _cancel_with(context, onward)
         try:
-            for data in replies:
+            # The sender may wait for the headers, also for empty ones, before its first request.
+            if (headers := onward.initial_metadata()) or not onward.done():
+                _send_headers(context, headers)
+            for data in onward:
                 passed = self._pass(method.output_type, data, call.replies, self.sender)
                 call.answered = call.returned = time.perf_counter()
                 call.draw_reply(self.scene.trace)
                 yield passed
-        except grpc.RpcError as error:
-            self._fail(call, error, context)
+            _set_trailers(context, onward)
+        except grpc.RpcError:
+            self._fail(call, onward, context)
         finally:
             call.done = True
 
-    def _fail(self, call: Call, error: grpc.RpcError, context: grpc.ServicerContext) -> NoReturn:
-        call.error = error.code().name
-        call.draw_reply(self.scene.trace, lost=error.code() in SILENCE)
-        context.abort(error.code(), error.details() or "")
-        raise error  # not reached: abort raises
+    def _fail(self, call: Call, onward: grpc.Call, context: grpc.ServicerContext) -> None:
+        """End a call with the receiver's error. This raises."""
+        call.error = onward.code().name
+        call.draw_reply(self.scene.trace, lost=onward.code() in SILENCE or not context.is_active())
+        _set_trailers(context, onward)
+        context.abort(onward.code(), onward.details() or "")
+
+
+def _time_left(context: grpc.ServicerContext) -> float | None:
+    """Return the seconds until a call's deadline, or None if it has none."""
+    left = context.time_remaining()
+    return left if left < _NO_DEADLINE else None
+
+
+def _cancel_with(context: grpc.ServicerContext, onward: grpc.Call) -> None:
+    """Cancel the relay's own call if the sender cancels. At a deadline, it ends by itself."""
+
+    def cancel() -> None:
+        if context.time_remaining() > _DEADLINE_SKEW:
+            onward.cancel()
+
+    if not context.add_callback(cancel):
+        cancel()
+
+
+def _send_headers(context: grpc.ServicerContext, headers: Any) -> None:
+    with contextlib.suppress(grpc.RpcError):  # The sender has given up.
+        context.send_initial_metadata(headers or ())
+
+
+def _set_trailers(context: grpc.ServicerContext, onward: grpc.Call) -> None:
+    context.set_trailing_metadata(onward.trailing_metadata() or ())
+    context.set_details(onward.details() or "")
 
 
 def _cut(context: grpc.ServicerContext) -> None:

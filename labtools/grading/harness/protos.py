@@ -29,7 +29,10 @@ NUMBERS = UNSIGNED | {
 }
 IMPORTED_STUB = re.compile(rb"(?m)(?:^\s*from|\bimport|,) +(?:\w+\.)*(\w+)_pb2_grpc\b(?!\.)")
 SILENCE = grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED  # no reply has come
+# How large a message or its metadata may be is for the programs to decide.
+NO_SIZE_LIMITS = [("grpc.max_receive_message_length", -1), ("grpc.max_metadata_size", 2**24)]
 CHANNEL_OPTIONS = [
+    *NO_SIZE_LIMITS,
     ("grpc.enable_http_proxy", 0),
     ("grpc.max_reconnect_backoff_ms", 100),
     ("grpc.initial_reconnect_backoff_ms", 100),
