@@ -53,6 +53,7 @@ class ZmqPeer:
         bind: whether it binds, in place of that rule.
         topics: what a SUB peer subscribes to.
         show: gives the text of a message in reports.
+        strict: a REP peer must answer each request before it takes the next, as a REP socket does.
     """
 
     def __init__(
@@ -66,11 +67,13 @@ class ZmqPeer:
         bind: bool | None = None,
         topics: Iterable[bytes] = (b"",),
         show: Callable[[bytes], str] = show_bytes,
+        strict: bool = False,
     ) -> None:
         if kind not in _TYPES:
             raise ValueError(f"a peer's kind is one of {', '.join(_TYPES)}, not {kind!r}")
         self.program, self.lane, self.port = program, lane, port
         self._scene, self._kind, self._show = scene, kind, show
+        self._type = zmq.REP if strict and kind == "REP" else _TYPES[kind]
         self._binds = program is None if bind is None else bind
         if not self._binds:
             self.port = port or self._other.port
@@ -106,17 +109,17 @@ class ZmqPeer:
         message.lost = self._kind == "PUB" and not self._is_wanted(message)
         self._record(message)
         if not message.lost:
-            self._socket.send_multipart(self._envelope + message.frames, zmq.NOBLOCK)
+            self.sock.send_multipart(self._envelope + message.frames, zmq.NOBLOCK)
         self._envelope, self._awaits_reply = [], self._kind == "REQ"
 
     def poll(self, seconds: float = _LOOK) -> bytes | None:
         """Return the next message, or None if there is none within this time."""
         if self._kind == "PUB":
             raise ValueError("a PUB peer cannot receive")
-        if not self._socket.poll(round(max(seconds, 0) * 1000)):
+        if not self.sock.poll(round(max(seconds, 0) * 1000)):
             return None
-        frames, self._awaits_reply = self._socket.recv_multipart(), False
-        if self._kind == "REP":
+        frames, self._awaits_reply = self.sock.recv_multipart(), False
+        if self._type == zmq.ROUTER:
             if b"" not in frames[:-1]:  # A REP socket also drops a request without an envelope.
                 return None
             body = frames.index(b"") + 1
@@ -167,13 +170,13 @@ class ZmqPeer:
         while self._monitor.poll(0):
             self._monitor.recv_multipart()
             self._has_connected = True
-        self._socket.poll(0)  # A bound SUB socket subscribes at a new peer only when it is used.
+        self.sock.poll(0)  # A bound SUB socket subscribes at a new peer only when it is used.
         return self._has_connected
 
     def subscriptions(self) -> list[bytes]:
         """Return the topics that are subscribed at a PUB peer now, once for each subscriber."""
-        while self._kind == "PUB" and self._socket.poll(0):
-            frame = self._socket.recv()
+        while self._kind == "PUB" and self.sock.poll(0):
+            frame = self.sock.recv()
             if frame[:1] == b"\x01":
                 self._subscriptions.append(frame[1:])
                 self._subscribed_at = time.monotonic()
@@ -188,10 +191,11 @@ class ZmqPeer:
         return self.program
 
     def _open(self) -> None:
-        sock: zmq.Socket[bytes] = zmq.Context.instance().socket(_TYPES[self._kind])
-        self._socket, self._monitor = sock, sock.get_monitor_socket(zmq.EVENT_HANDSHAKE_SUCCEEDED)
+        sock: zmq.Socket[bytes] = zmq.Context.instance().socket(self._type)
+        self.sock, self._monitor = sock, sock.get_monitor_socket(zmq.EVENT_HANDSHAKE_SUCCEEDED)
         self._has_connected = self._awaits_reply = False
         self._scene.callback(self._close)
+        sock.setsockopt(zmq.SNDHWM, 0)  # With a limit, it would drop messages to a slow program.
         if self._kind == "PUB":
             sock.setsockopt(zmq.XPUB_VERBOSER, 1)  # It then shows a topic for each subscriber.
         for topic in self._topics:
@@ -200,25 +204,25 @@ class ZmqPeer:
         self.port = self.port or int(sock.getsockopt_string(zmq.LAST_ENDPOINT).rpartition(":")[2])
 
     def _close(self, linger: int = 0) -> None:
-        if not self._socket.closed:
-            self._socket.disable_monitor()
+        if not self.sock.closed:
+            self.sock.disable_monitor()
             self._monitor.close(0)
-            self._socket.close(linger)
+            self.sock.close(linger)
 
     def _prepare_request(self) -> None:
         """Give up on a request without a reply, so that a late one cannot pass for the next."""
         if self._awaits_reply and self.poll(0) is None:
             if self._binds:
                 # A program that connects would send its late reply to a new socket too.
-                self._socket.setsockopt(zmq.REQ_RELAXED, 1)
-                self._socket.setsockopt(zmq.REQ_CORRELATE, 1)
+                self.sock.setsockopt(zmq.REQ_RELAXED, 1)
+                self.sock.setsockopt(zmq.REQ_CORRELATE, 1)
             else:
                 # A new socket needs no frame with a request id, which a ROUTER may not expect.
                 self._close(_LINGER)
                 self._open()
         expected = f"{self._other.title} has a REP socket at port {self.port}"
         wait(
-            lambda: self._socket.poll(0, zmq.POLLOUT),
+            lambda: self.sock.poll(0, zmq.POLLOUT),
             self._other,
             timeout=ANSWER_TIME,
             expected=expected,
@@ -227,7 +231,7 @@ class ZmqPeer:
     def _outgoing(self, data: bytes | list[bytes]) -> ZmqMessage:
         if self._kind == "SUB":
             raise ValueError("a SUB peer cannot send")
-        if self._kind == "REP" and not self._envelope:
+        if self._type == zmq.ROUTER and not self._envelope:
             raise ValueError("a REP peer sends only one reply to a request that it has received")
         frames = list(data) if isinstance(data, list) else [data]
         if not frames or not all(isinstance(frame, bytes) for frame in frames):

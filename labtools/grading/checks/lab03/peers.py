@@ -8,7 +8,9 @@ import re
 import time
 from dataclasses import dataclass, field
 
-from labtools.author import Program, Scene, ZmqPeer, listening_ports, wait
+import zmq
+
+from labtools.author import HOST, Program, Scene, ZmqPeer, listening_ports, wait
 from labtools.grading.checks.habits import Role
 
 FORMS = "{0} {1}", "{1} {0}", "{host}:{0} {host}:{1}", "{host} {0} {1}", ""
@@ -47,16 +49,32 @@ class _Link:
 
     def __init__(self, scene: Scene, role: Role, kind: str, name: str, port: int = 0) -> None:
         self.scene, self.name, self._awaits_subscription = scene, name, kind == "PUB"
-        self.is_reversed = name == scene.known(Habits).reverses.get(role.name)
         self.peer = ZmqPeer(
             scene,
             kind,
             port=port or scene.new_port(),
-            bind=(role is SERVER) == self.is_reversed,
+            bind=self._binds_for(role),
             topics=[b"isprime", b"gcd"] if name == "worker_inputs" else [b""],
             show=lambda data: f"{name}: {data.decode('latin-1')}",
+            strict=True,
         )
         self.is_connected = self.peer.is_connected
+
+    def _binds_for(self, role: Role) -> bool:
+        """Tell whether the grader binds, because a program of this role connects."""
+        self.is_reversed = self.name == self.scene.known(Habits).reverses.get(role.name)
+        return (role is SERVER) == self.is_reversed
+
+    @property
+    def sock(self) -> zmq.Socket[bytes]:
+        """Its socket, for checks that were written for version 1.2.0."""
+        return self.peer.sock
+
+    def attach(self, role: Role, port: int = 0) -> int:
+        """Bind or connect to one more port, and return it; also for such checks."""
+        port = port or self.scene.new_port()
+        (self.sock.bind if self._binds_for(role) else self.sock.connect)(f"tcp://{HOST}:{port}")
+        return port
 
     def talk_to(self, program: Program) -> None:
         """Name the program at the other end."""
