@@ -62,6 +62,15 @@ def test_a_program_that_is_started_again_has_its_files_and_its_links(scene):
     nodes.start(1)
     assert [each.expect(r"starts 1 (\d)")[1] for each in nodes] == ["1", "2"]
     assert nodes[0].ask("1", r"welcome from (\d)", "an answer")[1] == "1"
+    assert scene.tried[4:6] == ["kill udp 1", "restart udp 1"]
+
+
+def test_a_lab_says_how_a_line_of_the_configuration_looks(scene):
+    line = "node{id}={host}:{port}"
+    with pytest.raises(Failed):  # These programs read another format.
+        Cluster(scene, "udp", 1, "udp", config="peers.txt", config_line=line, ports=[15000])
+    (written,) = scene.sandbox.home.glob("*/peers.txt")
+    assert written.read_text() == "node0=127.0.0.1:15000\n"
 
 
 def test_tcp_peers_get_their_addresses_as_an_argument(scene):

@@ -173,6 +173,19 @@ def test_ports_that_listen_are_counted_without_their_connections(
     assert ports.count(address[1], SOCK_STREAM, ports.TCP_LISTEN) == 0
 
 
+def test_work_is_one_folder_and_a_new_folder_is_empty(scene):
+    for make in (scene.work, scene.new_folder):
+        (make() / "file").touch()
+    assert (scene.work() / "file").exists() and not list(scene.new_folder().iterdir())
+
+
+def test_the_steps_have_each_fault_of_a_program(scene):
+    server = start(scene, "server", "input()")
+    for fault in (server.pause, server.resume, server.kill):
+        fault()
+    assert scene.tried[1:] == ["freeze server", "resume server", "kill server"]
+
+
 def test_the_steps_of_a_check_that_polls_do_not_bury_the_others(scene):
     for step in [*"ab" * 500, "cut", *"ab" * 500]:
         scene.note_step(step, each_time=True)

@@ -93,6 +93,18 @@ def test_the_varied_raft_gives_its_solution_all_points(raft):
 
 
 @pytest.mark.slow
+def test_the_varied_raft_may_have_another_line_in_its_configuration(raft):
+    for name, old, new in [
+        ("checks.py", "{id} {host} {port}", "{id}={host}={port}"),
+        ("solution/node.py", "line.split()", 'line.split("=")'),
+    ]:
+        assert old in (source := (raft / name).read_text())
+        (raft / name).write_text(source.replace(old, new))
+    done = labs("check", raft, raft / "solution", "--only", "one_leader_is_elected")
+    assert score(done) == (10, 10), done.stdout
+
+
+@pytest.mark.slow
 def test_the_varied_raft_finds_a_double_vote(raft):
     node = raft / "solution/node.py"
     node.write_text(node.read_text().replace("self.term and is_free", "self.term"))

@@ -144,6 +144,8 @@ class Cluster:
             return new
 
     def _launch(self, number: int) -> Program:
+        if number in self._programs:
+            self._scene.tried.append(f"restart {self.lanes[number]}")
         program = self._programs[number] = self._start(self, number)
         program.port = self.ports[number]
         return program

@@ -44,6 +44,7 @@ class Stage(Protocol):
     network: Network
     programs: list["Program"]
     broken: list[str]
+    tried: list[str]
     exceptions_are_final: bool
 
     def note_step(self, step: str, each_time: bool = False) -> None: ...
@@ -248,23 +249,26 @@ class Program:
 
     def pause(self) -> None:
         """Freeze it, as if its machine hung."""
-        self.scene.trace.fault(self.lane, "frozen")
+        self._tell_fault("freeze", "frozen")
         for process in self.processes():
             with contextlib.suppress(psutil.Error):
                 process.suspend()
 
     def resume(self) -> None:
         """Let it go on after `pause`."""
-        self.scene.trace.fault(self.lane, "goes on")
+        self._tell_fault("resume", "goes on")
         for process in self.processes():
             with contextlib.suppress(psutil.Error):
                 process.resume()
 
     def kill(self) -> None:
         """End it with its children, as a crash that the diagram shows."""
-        self.scene.note_step(f"kill {self.lane}", each_time=True)
-        self.scene.trace.fault(self.lane, "killed")
+        self._tell_fault("kill", "killed")
         self.stop()
+
+    def _tell_fault(self, step: str, event: str) -> None:
+        self.scene.tried.append(f"{step} {self.lane}")
+        self.scene.trace.fault(self.lane, event)
 
     def stop(self) -> None:
         """End it with its children, because the check no longer needs it."""

@@ -211,11 +211,12 @@ class Scene(contextlib.ExitStack):
         return copy
 
     def work(self) -> Path:
-        """Return a folder for files of the check, which programs can read and write."""
-        path = self.sandbox.home / "work"
-        path.mkdir(exist_ok=True)
-        path.chmod(0o777)
-        return path
+        """Return the check's one folder for files, which programs can read and write."""
+        return _open_folder(self.sandbox.home / "work")
+
+    def new_folder(self) -> Path:
+        """Return another such folder, which is empty."""
+        return _open_folder(self.sandbox.home / f"work_{next(self._copies)}")
 
     # Programs
 
@@ -349,3 +350,9 @@ class Scene(contextlib.ExitStack):
         """Call each function in a thread of its own; return their results, or raise a failure."""
         with ThreadPoolExecutor(len(clients) or 1) as executor:
             return list(executor.map(lambda client: client(), clients))
+
+
+def _open_folder(path: Path) -> Path:
+    path.mkdir(exist_ok=True)
+    path.chmod(0o777)
+    return path

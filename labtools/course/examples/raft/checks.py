@@ -3,7 +3,7 @@
 from labtools.author import Cluster, Lab, Scene, Variation, check, require, wait
 
 ELECTION_TIMEOUT, HEARTBEAT = (2, 4), 0.5  # s, as in solution/node.py and TASK.md
-CONFIG = "nodes.conf"
+CONFIG, LINE = "nodes.conf", "{id} {host} {port}"
 
 lab = Lab(
     "raft",
@@ -26,6 +26,7 @@ lab = Lab(
         election_timeout=ELECTION_TIMEOUT,
         heartbeat=HEARTBEAT,
         config=CONFIG,
+        config_line=LINE,
         leader_address=False,
     ),
 )
@@ -48,7 +49,7 @@ def await_leader(nodes: Cluster, ids: list[int], expected: str) -> int:
 @check(points=10, requirement="R8", milestone=4, excused_by="all_know_the_leader")
 def all_agree_after_a_partition(scene: Scene) -> None:
     """A leader that is cut off is replaced, and all agree once the network heals."""
-    nodes, everyone = Cluster(scene, "server", 3, config=CONFIG), [0, 1, 2]
+    nodes, everyone = Cluster(scene, "server", 3, config=CONFIG, config_line=LINE), [0, 1, 2]
     with scene.essential():  # Empty replies all name node 0, so only a change shows an election.
         old = await_leader(nodes, everyone, "all three name one leader")
         scene.network.isolate(f"server {old}")
