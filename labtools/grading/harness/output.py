@@ -17,6 +17,8 @@ LAST_LINES = 15  # that a report shows
 TRACEBACK = "Traceback (most recent call last)"
 RPC_ERROR = "RPC that terminated with:"  # this exception goes on for some lines
 _BREAKS = "Exception in thread", "NotImplementedError"
+# The line above a stack trace, which Node, Java, Go and Rust print first. A frame has "(" or ".".
+_ERROR = re.compile(r"(?i)(?!\s).*(error|exception|panic|panicked)\b(?![(.])")
 TERMINAL_CODE = re.compile(r"\x1b\[[\d;?]*[A-Za-z]")  # such as a colour; its digits are no answer
 LIBRARY_LOG = re.compile(r"[IWE]\d{4} [\d:.]+ +\d+ \S+:\d+\]|WARNING: All log messages before absl")
 
@@ -45,6 +47,7 @@ class Output:
         self.changed = threading.Condition()
         self._on_line, self._on_end = on_line, on_end
         self._last: deque[str] = deque(maxlen=LAST_LINES)
+        self._error = ""  # the last line of stderr that names one
         self._unfinished = {stdout: "", stderr: ""}  # the last line of each open stream
         self._in_traceback = False
         self._room = dict.fromkeys((stdout, stderr), MAX_TEXT)  # bytes that each may still add
@@ -76,9 +79,10 @@ class Output:
         return has_dropped
 
     def last_lines(self) -> list[str]:
-        """Return the last lines of both streams that are not blank."""
+        """Return the last lines of both streams that are not blank, and the last error."""
         with self.changed:
-            return [*self._last, *filter(str.strip, self._unfinished.values())]
+            cut_off = [self._error, "..."] if self._error and self._error not in self._last else []
+            return [*cut_off, *self._last, *filter(str.strip, self._unfinished.values())]
 
     def expect(self, pattern: str, timeout: float) -> re.Match[str] | None:
         """Return the next match in the text, or None if it does not come."""
@@ -144,6 +148,8 @@ class Output:
             self.text += "".join(f"{line}\n" for line in lines if self._is_answer(line))
         for line in filter(str.strip, lines):
             self._last.append(line)
+            if is_stderr and _ERROR.match(line) and not LIBRARY_LOG.match(line):
+                self._error = line
             self._on_line(line)
         self.changed.notify_all()
 

@@ -24,6 +24,7 @@ NOT_RUNNABLE = 126, 127  # the statuses with which a shell says so
 _TOOL_TIME = 30.0  # s for a tool to tell its version
 _SHOWN = 30  # lines of a compiler's output
 _SHELL = ["cmd", "/c"] if sys.platform == "win32" else ["/bin/sh", "-c"]
+_ERROR = re.compile(r"\berror\b|^\w*Error\b")
 _NO_TOOL = re.compile(r"(?m): ([\w+.-]+): ((command )?not found|No such file or directory)$")
 
 
@@ -118,7 +119,7 @@ def _judge(program: Program) -> None:
 def _excerpt(output: str) -> str:
     """Return a compiler's output from its first error on, since that often causes the others."""
     lines = [line[:200] for line in output.splitlines() if line.strip()]
-    first = next((n for n, line in enumerate(lines) if re.search(r"\berror\b", line)), len(lines))
+    first = next((n for n, line in enumerate(lines) if _ERROR.search(line)), len(lines))
     begin = max(0, min(first - 1, len(lines) - _SHOWN))
     shown = lines[begin : begin + _SHOWN]
     if left := len(lines) - len(shown):
