@@ -7,6 +7,7 @@ import pytest
 from labtools.catalog import PLAIN, REPLICATION, REQUIRED, ROOT, TASKS, label
 from labtools.course import gaps
 from labtools.grading.submissions import LABS, Unusable, describe, find, find_lab
+from labtools.grading.submissions.finding import lab_in_name
 from tests.grading.samples import lab_files, put
 
 LAYOUTS = {
@@ -154,3 +155,24 @@ def test_a_second_version_is_noted_and_a_mere_copy_is_not(tmp_path):
 def test_a_source_in_utf_16_is_found_and_named(tmp_path):
     put(tmp_path, {name: text.encode("utf-16") for name, text in lab_files(1).items()})
     assert "server.py is saved as UTF-16 and cannot be run" in find(tmp_path)[1].notes[1]
+
+
+@pytest.mark.parametrize("name", ["week10", "week1", "week 3", "week7", "lab12"])
+@pytest.mark.parametrize("task", [b"", (TASKS / "lab1.md").read_bytes()], ids=["", "copied task"])
+def test_the_source_goes_before_the_name_of_a_folder_with_a_gap_left(tmp_path, name, task):
+    second = lab_files(2, f"{name}/") | {f"{name}/TASK.md": task}
+    second[f"{name}/server.py"] += "# TODO milestone 3: tidy up\n"
+    assert folders(put(tmp_path, lab_files(1, "mine/") | second)) == {1: "mine", 2: name}
+
+
+def test_a_starter_that_only_its_name_tells_is_the_last_choice(tmp_path):
+    put(tmp_path, dict.fromkeys(["lab1/server.py", "lab1/client.py"], "# TODO milestone 2"))
+    assert folders(tmp_path) == {1: "lab1"}
+    assert folders(put(tmp_path, lab_files(1, "mine/"))) == {1: "mine"}
+
+
+@pytest.mark.parametrize(
+    "name, lab", [("week10", 10), ("Week 01", 1), ("lab1_2024", 1), ("lab06b", REPLICATION)]
+)
+def test_the_number_in_a_name_is_read_whole(name, lab):
+    assert lab_in_name(name) == lab

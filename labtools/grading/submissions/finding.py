@@ -108,12 +108,12 @@ def describe(found: Found, top: Path) -> str:
 
 def lab_in_name(name: str) -> LabId | None:
     """Return the last number of a lab in a name or path, as in "lab3", "week 3" or "lab6b"."""
-    form = r"(?:lab|week|assignment|hw|task|ex)[^\d/]{0,3}0*(\d[-_ ]?b(?![a-z])|\d)"
+    form = r"(?:lab|week|assignment|hw|task|ex)[^\d/]{0,3}0*(\d+[-_ ]?b(?![a-z])|\d+)"
     numbers = re.findall(form, name.lower())
     if not numbers:
         return None
     text = re.sub(r"[-_ ]", "", numbers[-1])
-    return next((lab for lab in LABS if label(lab) == text), int(text[0]))
+    return next((lab for lab in LABS if label(lab) == text), int(text.rstrip("b")))
 
 
 def _exact_names(lab: LabId) -> dict[str, str]:
@@ -216,7 +216,7 @@ class _Folder:
         self.folder = folder
         self.name = folder.relative_to(top).as_posix()
         self.named = lab_in_name(self.name)
-        self.is_starter = False  # then its name is right, whatever its source still lacks
+        self.is_starter = False  # then its name tells the lab, unless its source shows another
         self.sources: dict[str, str] = {}
         self.files: set[str] = set()  # of any kind
         self.children: list[_Folder] = []
@@ -265,7 +265,7 @@ class _Folder:
         """Return how well a file's name fits a role, or None if it does not; less is better."""
         # The Cyrillic letter es looks like C, and shares its key.
         stem = name[:-3].replace("\u0421", "C").replace("\u0441", "c")
-        numbered = re.match(r"(?:lab|week)\D*(\d)", stem, re.I)
+        numbered = re.match(r"(?:lab|week)\D*0*(\d+)", stem, re.I)
         foreign = bool(numbered and numbered[1] != label(number)[0])  # another lab's number
         if stem in (role, role.capitalize()):
             return (0, foreign)
@@ -337,23 +337,26 @@ class _Folder:
         named = self.named == number
         related = named or _share_a_folder(self.named, number) or not lab.signs
         only_wraps = not self.scripts(number) and len(self.parts(scripts)) < 2
-        if only_wraps or (self.is_starter and not related):
+        if only_wraps:
             return None
         text = self.text(scripts)
         labs = _labs_with_signs(text)
+        is_starter = self.is_starter and (self.named in labs or not labs)
+        if is_starter and not related:
+            return None
         exact = all(
             Path(scripts.get(role, "")).stem.lower() in aliases[:2]
             for role, aliases in lab.roles.items()
         )
         # A lab without signs is told by the names of its programs alone.
         by_names = related and exact and not (labs and lab.signs)
-        if not (number in labs or (self.is_starter and lab.signs) or by_names):
+        if not (number in labs or (is_starter and lab.signs) or by_names):
             return None
         telling = re.search(lab.telling, text, re.I) if lab.telling else None
         own = known.get(number)
         given = [name for name in own.given if name.endswith((*own.suffixes, ".proto"))]
         reasons = [
-            (5, number in labs or (self.is_starter and lab.signs), "what the source says"),
+            (5, number in labs, "what the source says"),
             (3, named, "the number in the folder's name" if lab_in_name(self.name) else "TASK.md"),
             # Without signs in the source, the folder's name and the given files tell more.
             (3, given and all(map(self.has, given)), "the files that were given"),
