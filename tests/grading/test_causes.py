@@ -16,7 +16,6 @@ from labtools.grading.reports import console, words
 from labtools.grading.reports.pictures import layout
 from tests.grading.failures import logs, ring, routing_loop, worth
 from tests.grading.samples import lab, result, write_reports
-from tests.grading.test_reports import student_texts
 
 
 def every_form(graded):
@@ -167,7 +166,7 @@ def test_an_excused_test_says_so_in_every_format(tmp_path):
 def test_a_hidden_test_that_caps_and_excuses_is_not_named(tmp_path):
     hidden = worth(result("root", "unsafe", "hidden"), 90, cap=70, outcome="a corrupt file")
     files = write_reports(tmp_path, {"ann": [lab(hidden, EXCUSED)]})
-    for text in student_texts(files, "ann"):
+    for text in files["ann/report.md"], files["ann/report.html"]:
         assert "At most 70 points" in text and "excused by a hidden check" in text
         assert not re.search(r"(?<!:)root", text)
 

@@ -8,7 +8,7 @@ from typing import Any
 from xml.etree import ElementTree as xml
 
 from labtools.catalog import label, slug
-from labtools.grading.common.results import PASSED, as_json
+from labtools.grading.common.results import PASSED, LabResult, Result, as_json
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Mark, Sheet, labs_of, rounded
 from labtools.grading.reports.words import number, plain
@@ -16,6 +16,7 @@ from labtools.grading.reports.words import number, plain
 Table = Iterator[list[str]]
 FORMULA = re.compile(r"\s*[-+=@]")  # a cell that a spreadsheet would compute
 JUNIT_TAGS = {"unjudged": "error", "teacher": "skipped", "excused": "skipped"}
+_BY_TIME = "visible", "after_due_date", "after_published", "hidden"  # at which Gradescope shows it
 
 
 def gradescope(sheet: Sheet, fingerprint: str) -> dict[str, Any]:
@@ -33,11 +34,12 @@ def gradescope(sheet: Sheet, fingerprint: str) -> dict[str, Any]:
 
 
 def _overview(mark: Mark) -> str:
-    lab = mark.for_student()
+    shown = mark.while_withheld()
+    lab, is_whole = shown.lab, not _withheld(mark)
     lines = [f"Lab {label(lab.lab)}: {lab.found}", *lab.notes]
-    if cap := words.capped(mark.lab):
-        lines += [cap, words.headline(mark.lab, mark.score, mark.judged)]
-    if not mark.judged:
+    if cap := words.capped(lab, is_whole):
+        lines += [cap, words.headline(lab, mark.score, mark.judged)] if is_whole else [cap]
+    if not shown.judged:
         lines.append("Not all checks could be judged, and those count as 0: tell your teacher.")
     if lab.seed is not None:
         lines.append(f"Seed: {lab.seed}")
@@ -48,31 +50,59 @@ def _overview(mark: Mark) -> str:
     return plain("\n".join(lines))
 
 
+def _withheld(mark: Mark) -> list[Result]:
+    return [result for result in mark.lab.results if result.test.visibility != "visible"]
+
+
 def _entries(mark: Mark) -> Iterator[dict[str, Any]]:
+    """Yield a lab's tests, whose scores add up to its mark.
+
+    Whatever depends on a withheld row is shown only when all of them are.
+    """
     lab, title = mark.lab, f"Lab {label(mark.lab.lab)}"
+    shown, withheld = mark.while_withheld().lab, _withheld(mark)
+    last = max((r.test.visibility for r in withheld), key=_BY_TIME.index, default="visible")
     if lab.fault:
-        yield _entry(title, mark.score, lab.most, False, plain(f"{lab.found}\n{lab.fault}"))
+        score = shown.uncapped if withheld else mark.score
+        yield _entry(title, score, shown.most, False, plain(f"{lab.found}\n{lab.fault}"))
+        if withheld:
+            rest = rounded(mark.score - score), rounded(lab.most - shown.most)
+            yield _entry(f"{title}: withheld checks", *rest, False, "", last)
         return
-    shown = {result.test.test: result for result in mark.for_student().results}
-    for result in lab.results:
-        test, passed = result.test, result.status in PASSED
-        output = words.explain(shown.get(test.test, result))
-        entry = _entry(f"{title}: {test.name}", result.score, test.points, passed, output)
-        yield entry | {"visibility": test.visibility}
-    if lab.capped_by and (lost := rounded(lab.score - sum(r.score for r in lab.results))):
-        yield _entry(f"{title}: capped", lost, 0, False, "")
+    by_name = {result.test.test: result for result in shown.results}
+    results = [by_name.get(result.test.test, result) for result in lab.results]
+    for result in results:
+        test, passed, output = result.test, result.status in PASSED, words.explain(result)
+        name = f"{title}: {test.name}"
+        yield _entry(name, result.score, test.points, passed, output, test.visibility)
+    effect = rounded(lab.score - sum(result.score for result in results))
+    if withheld:
+        yield _entry(f"{title}: in all", effect, 0, effect >= 0, _in_all(mark, shown), last)
+    elif lab.capped_by and effect:
+        yield _entry(f"{title}: capped", effect, 0, False, "")
     if change := rounded(mark.score - lab.score):
-        yield _entry(f"{title}: changed by the teacher", change, 0, change > 0, "")
+        yield _entry(f"{title}: changed by the teacher", change, 0, change > 0, "", last)
 
 
-def _entry(title: str, score: float, most: float, passed: bool, output: str) -> dict[str, Any]:
+def _in_all(mark: Mark, shown: LabResult) -> str:
+    """Return a lab's total, and what the withheld checks have changed in it."""
+    lab, before = mark.lab, {result.test.test: result.score for result in shown.results}
+    changed = (r for r in lab.results if before.get(r.test.test, r.score) != r.score)
+    lines = [words.headline(lab, mark.score, mark.judged), words.capped(lab), *lab.notes]
+    lines += [f"{result.test.name}: {words.status(result)}" for result in changed]
+    return plain("\n".join(filter(None, lines)))
+
+
+def _entry(
+    title: str, score: float, most: float, passed: bool, output: str, visibility: str = "visible"
+) -> dict[str, Any]:
     return {
         "name": title,
         "score": score,
         "max_score": most,
         "status": "passed" if passed else "failed",
         "output": output,
-        "visibility": "visible",
+        "visibility": visibility,
     }
 
 

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 
 from labtools.catalog import LabId, label, order
 from labtools.grading.common.results import LabResult, Result
+from labtools.grading.engine.scoring import without_unsafe_parts
 from labtools.grading.reports.packages import lacking
 from labtools.grading.reports.words import number
 from labtools.grading.submissions import Overrides, Submission
@@ -65,7 +66,7 @@ class Mark:
         def discreet(result: Result) -> Result:
             quotes = (r.test.name in result.seen or r.test.test == result.witness for r in hidden)
             if result.status == "unsafe" and any(quotes):
-                expected, seen = "no violation of safety in any check", "one in a hidden check"
+                expected, seen = "no violation of safety in any check", "a violation"
                 return Result(result.test, result.score, result.status, expected, seen)
             if any(r.test.test == result.excused_by for r in hidden):
                 return replace(result, excused_by="a hidden check")
@@ -73,6 +74,26 @@ class Mark:
 
         shown = [discreet(r) for r in self.lab.results if r.test.visibility == "visible"]
         return replace(self.lab, results=shown)
+
+    def while_withheld(self) -> "Mark":
+        """Return the mark of the visible checks, as if no hidden one had excused or failed them."""
+        hidden = [r.test for r in self.graded.results if r.test.visibility != "visible"]
+        if not hidden:
+            return self
+        quotes = tuple(f"(in the check: {test.name})" for test in hidden)
+
+        def alone(result: Result) -> Result:
+            if result.seen.endswith(quotes) and not result.witness:  # It has failed with its part.
+                return replace(result, score=result.test.points, status="passed")
+            if any(test.test == result.excused_by for test in hidden):
+                return replace(result, score=0, status="failed", excused_by="")
+            return result
+
+        results = [alone(r) if r.test not in hidden else r for r in self.graded.results]
+        lab = Mark(replace(self.graded, results=results), Override()).for_student()
+        notes = lab.notes if lab.fault else []  # A note does not tell which check has made it.
+        results = without_unsafe_parts(lab.results)
+        return Mark(replace(lab, results=results, notes=notes), self.override)
 
     def decisions(self, shown: LabResult) -> list[str]:
         """Return what the teacher has decided on the lab and on the checks that are shown."""

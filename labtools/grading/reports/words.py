@@ -47,15 +47,16 @@ def excuse(result: Result) -> str:
     return f"It failed, but one fault costs points only once. Make {result.excused_by} pass first."
 
 
-def capped(lab: LabResult) -> str:
-    """Return why a lab cannot have more points, if it has a cap."""
+def capped(lab: LabResult, is_whole: bool = True) -> str:
+    """Return why a lab cannot have more points, if it has a cap. A part of it tells no points."""
     if not (cause := lab.capped_by):
         return ""
     harm = cause.harm or cause.test.outcome or "a violation of safety"
     most = number(lab.most * (cause.test.cap or 0) / 100)
     where = cause.test.test if cause.test.visibility == "visible" else "in a hidden check"
     share = f" ({number(cause.test.cap or 0)}%)" if lab.most != 100 else ""
-    return f"At most {most} points{share}, because the checks have seen {harm} ({where})."
+    limit = f"{most} points{share}" if is_whole else f"{number(cause.test.cap or 0)}% of the points"
+    return f"At most {limit}, because the checks have seen {harm} ({where})."
 
 
 def number(value: float) -> str:
@@ -106,7 +107,7 @@ def seen_apart(result: Result) -> tuple[str, str]:
 def cause(text: str) -> str:
     """Return one line for a long observation: its last exception, or else its two ends."""
     if errors := re.findall(
-        r"(?m)^\s*((?:\w+\.)*\w*(?:Error|Exception|\.error|\.Again)(?::.*)?)$", text
+        r"(?m)^\s*((?:\w+\.)*\w*(?:Error|Exception|\.error|\.Again)(?: \[\w+\])?(?::.*)?)$", text
     ):
         # A client's RpcError only echoes what went wrong in the server.
         return shorten(next((e for e in reversed(errors) if "RpcError" not in e), errors[-1]))
