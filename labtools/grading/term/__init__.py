@@ -4,6 +4,7 @@ record       students, their submissions by lab, and every mark with its date an
 basis        what a mark depends on, and so when a submission is graded again
 migration    takes the results of earlier releases into the record
 class_lists  reads the LMS's list of the class; students finds a submission's students
+groups       keeps a group's submission with those who have handed it in
 downloads    looks into the submissions; intake enters them
 decisions    ties the overrides to submissions
 publishing   writes the pages, with gradebook, feedback and similarity

@@ -47,12 +47,16 @@ class HandIn:
     others: list[LabId] = field(default_factory=list)  # that it has, but this run leaves out
     labs: list[LabId] = field(default_factory=list)  # that its download is for
     members: Members = field(default_factory=list)
+    members_by_lab: dict[LabId, Members] = field(default_factory=dict)  # where they were others
     mapped: dict[LabId, str] = field(default_factory=dict)
     works: list[tuple[Account, Work]] = field(default_factory=list)  # those of it that count
     doubts: list[tuple[str, str]] = field(default_factory=list)  # as a run has them
 
     def of(self, lab: LabId) -> Files:
         return self.files.get(lab, Files())
+
+    def members_in(self, lab: LabId) -> Members:
+        return self.members_by_lab.get(lab, self.members)
 
     def doubt(self, account: Account, lab: LabId, text: str) -> None:
         self.doubts.append((account.name, f"Lab {label(lab)}: {text}"))
@@ -114,10 +118,11 @@ def follow_map(term: Term, hand_ins: list[HandIn], path: Path, labs: list[LabId]
     """Look again into the submissions that the map names."""
     roster = term.roster()
     for hand_in in hand_ins:
-        for account, receipt in hand_in.members:
-            roster.submissions[account.name].receipts |= dict.fromkeys(hand_in.labs, receipt)
+        for lab in hand_in.labs:
+            for account, receipt in hand_in.members_in(lab):
+                roster.submissions[account.name].receipts[lab] = receipt
     for (name, lab), folder in submissions.read_map(path, roster).items():
-        own = [one for one in hand_ins if any(name == account.name for account, _ in one.members)]
+        own = [one for one in hand_ins if term.accounts[name] in dict(one.members_in(lab))]
         for hand_in in own if lab in labs else ():
             is_due = lab in hand_in.labs
             tried = replace(hand_in, mapped=hand_in.mapped | {lab: folder})

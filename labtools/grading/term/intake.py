@@ -9,7 +9,7 @@ from labtools.grading import submissions
 from labtools.grading.engine.grade import Options, unjudged
 from labtools.grading.reports.marks import labs_in_order
 from labtools.grading.submissions import Unusable
-from labtools.grading.term import assignments, decisions, downloads
+from labtools.grading.term import assignments, decisions, downloads, groups
 from labtools.grading.term.downloads import Files, HandIn
 from labtools.grading.term.record import NOTHING, PROGRAMS, Account, Run, Term, Work
 from labtools.grading.term.students import Directory
@@ -29,6 +29,8 @@ def take_in(
     hand_ins = downloads.receive(roster, directory, run.labs)
     for line in lines:
         directory.of_line(line)
+    for hand_in in hand_ins:
+        groups.keep_members(term, run, hand_in)
     if map_file:
         downloads.follow_map(term, hand_ins, map_file, run.labs)
     _enter(run, hand_ins, options, assignments.labs_of_others(term, run.class_list))
@@ -75,8 +77,8 @@ def _enter(run: Run, hand_ins: list[HandIn], options: Options, elsewhere: set[La
     offers: dict[tuple[Account, LabId], list[_Offer]] = defaultdict(list)
     for hand_in in hand_ins:
         why = hand_in.fault or "it is not graded yet"
-        for account, receipt in hand_in.members:
-            for lab in hand_in.labs:
+        for lab in hand_in.labs:
+            for account, receipt in hand_in.members_in(lab):
                 [pending], files = unjudged(replace(options, labs=[lab]), why), hand_in.of(lab)
                 content = files.content, files.digest, hand_in.upload, files.sources
                 work = Work(receipt, pending, *content)

@@ -1,7 +1,7 @@
 """Write what is derived from the record: the teacher's page, the exports, and the feedback."""
 
 import copy
-from collections import Counter, defaultdict
+from collections import Counter
 from pathlib import Path
 from urllib.parse import quote
 
@@ -12,8 +12,7 @@ from labtools.grading.reports.marks import Sheet, labs_in_order
 from labtools.grading.reports.review import Overview, Reason, some
 from labtools.grading.reports.words import counted
 from labtools.grading.submissions import Overrides
-from labtools.grading.submissions.exports import MOODLE
-from labtools.grading.term import columns, decisions, gradebook, similarity
+from labtools.grading.term import columns, decisions, gradebook, similarity, students
 from labtools.grading.term.basis import GRADER, NEW_WORK, OVERRIDE, RUBRIC, hashed
 from labtools.grading.term.feedback import feedback_zip, left_out
 from labtools.grading.term.record import NOTHING, Account, Run, Term
@@ -35,7 +34,7 @@ def publish(term: Term, run: Run) -> Overview:
     roster.strays = run.strays
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
     facts = [*run.facts, *decisions.split_groups(term, run.due)]
-    overview = Overview(facts, notices=[*run.notices, *_notices(term)])
+    overview = Overview(facts, notices=[*run.notices, *_notices(term, run)])
     overview.is_complete = not run.doubts
     _export(term, run, overview)
     _write_or_remove(term.out / "feedback.zip", feedback_zip(sheets, run.due), overview)
@@ -78,7 +77,7 @@ def _write_or_remove(path: Path, content: str | bytes | None, overview: Overview
         overview.files.append(path.name if path.suffix == ".zip" else f"gradebooks/{path.name}")
 
 
-def _notices(term: Term) -> list[str]:
+def _notices(term: Term, run: Run) -> list[str]:
     """Return what concerns many students."""
     works = [work for account in term for work in account.current.values()]
     sandboxes = Counter(work.sandbox for work in works if work.sandbox)
@@ -95,14 +94,18 @@ def _notices(term: Term) -> list[str]:
             f"Lab {', '.join(map(label, older))} has marks of an older version of the grader: "
             "they count until you give their download again"
         )
-    namesakes = defaultdict(list)
-    for account in term:
-        if account.lms == MOODLE and not account.student.email:
-            namesakes[account.student.name].append(account.current.keys())
-    for name, labs in namesakes.items():
-        if len(labs) > 1 and not set.intersection(*map(set, labs)):
-            notices.append(f"{len(labs)} rows are called {name}, and Moodle's ids cannot join them")
+    for alike in students.doubles(term, run.class_list):
+        notices.append(
+            f"{some(list(map(_described, alike)))} may be one student. If so, delete the older "
+            "row's folder and its file in record/, and give its downloads again with today's "
+            "--roster. If not, give a --roster that has both"
+        )
     return notices
+
+
+def _described(account: Account) -> str:
+    about = [word for word in (account.student.name, account.student.email) if word]
+    return account.name if about == [account.name] else f"{account.name} ({', '.join(about)})"
 
 
 def _reasons(account: Account) -> list[str]:

@@ -10,6 +10,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Collection
 from dataclasses import replace
+from itertools import product
 
 from labtools.catalog import LabId
 from labtools.grading.common.files import portable
@@ -130,12 +131,14 @@ class Directory:
 
     def _known_group(self, name: str, labs: Collection[LabId]) -> list[tuple[Account, str]]:
         """Return the members that a group had last. Their ids in this assignment are not known."""
-        members = []
+        members, former = [], []
         for account in self._term:
-            works = [work for work in account.works if work.lab in labs] or account.works
-            if works and name in works[-1].receipt.group:
+            works = [work for work in account.works if work.lab in labs]
+            if any(name in work.receipt.group for work in (works or account.works)[-1:]):
                 members.append((account, ""))
-        return members
+            elif any(name in work.receipt.group for work in works):
+                former.append((account, ""))
+        return members or former
 
     def _line_of(self, student: Student, lms: str) -> Line | None:
         """Return a student's row in the class list, if exactly one fits."""
@@ -178,6 +181,41 @@ class Directory:
             return None  # the id would have found it
         done = {work.lab for work in known.works if work.content == PROGRAMS and work.receipt.id}
         return None if labs and done.issuperset(labs) else known
+
+
+def is_of_group(receipt: Receipt, title: str) -> bool:
+    """Tell whether a submission came from the group that a download or a folder calls so."""
+    return _letters(title) in map(_letters, receipt.group[:2])  # The third word is an id.
+
+
+def doubles(term: Term, class_list: ClassList | None) -> list[tuple[Account, ...]]:
+    """Return the sets of accounts that share a name, login or id, and may be one student's."""
+    listed = {line.account for line in class_list.lines} if class_list else set()
+    called = defaultdict(list)
+    for account in term:
+        ids = [account.student.id] if account.lms != MOODLE else []
+        for word in sorted(_words(Line(account.student, [], keys=ids))):
+            called[word].append(account)
+
+    def may_be_one(one: Account, other: Account) -> bool:
+        return one is not other and not ({one.name, other.name} <= listed or _are_two(one, other))
+
+    found = (
+        tuple(one for one in alike if any(may_be_one(one, other) for other in alike))
+        for alike in called.values()
+    )
+    return list(dict.fromkeys(filter(None, found)))
+
+
+def _are_two(one: Account, other: Account) -> bool:
+    """Tell whether two accounts have different lasting ids, or were both in one download."""
+    if one.lms == other.lms != MOODLE and len({one.student.id, other.student.id} - {""}) == 2:
+        return True
+    return any(
+        a.receipt.date == b.receipt.date or len({a.receipt.id, b.receipt.id} - {""}) == 2
+        for a, b in product(one.works, other.works)
+        if a.lab == b.lab and a.receipt.place == b.receipt.place != ""
+    )
 
 
 def _update(account: Account, student: Student, lms: str) -> None:
