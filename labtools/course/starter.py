@@ -1,14 +1,16 @@
 """Write the task of a lab and the files to start from: labs new 1 lab1"""
 
+import functools
 import itertools
 import re
+import sys
 from pathlib import Path
 
 from labtools.catalog import PLAIN, TASKS, LabId, label
 from labtools.common.arguments import Parser
 from labtools.course import gaps
 from labtools.course.files import Files, write_missing
-from labtools.grading.common.files import Unusable, verbatim, work_files
+from labtools.grading.common.files import LIBRARIES, Unusable, is_library, verbatim, work_files
 from labtools.grading.common.results import Test
 from labtools.grading.loader import known
 from labtools.grading.submissions.tables import located, read_text
@@ -37,12 +39,20 @@ def starter(lab: LabId, milestone: int = 0) -> Files:
             secrets[file] = _code_lines(whole) - _code_lines(bare)
     if own.recipe:
         _refuse_copies({n: files[n] for n in own.recipe.files if n not in secrets}, secrets)
-    files |= {name: verbatim(path) for name, path in own.given.items()}
+    files |= {name: verbatim(path) for name, path in own.given_with_libraries.items()}
+    if (solution / LIBRARIES).is_dir() and not any(map(is_library, files)):
+        _warn_of_libraries(solution)
     if absent := [script for script in own.scripts.values() if script not in files]:
         raise Unusable(f"the lab's program {absent[0]} is neither in {solution} nor in given/")
     if not secrets:
         raise Unusable(f"{solution} has no `# Milestone 1: ...` gap: students would get all of it")
     return files
+
+
+@functools.cache  # `labs author check` makes a starter for each milestone.
+def _warn_of_libraries(solution: Path) -> None:
+    advice = "if the programs need it, move it to given/"
+    print(f"students and checks do not get {solution / LIBRARIES}: {advice}", file=sys.stderr)
 
 
 def _code_lines(text: str) -> set[str]:

@@ -7,11 +7,12 @@ import re
 import unicodedata
 import zlib
 from collections.abc import Iterator
-from pathlib import Path
+from pathlib import Path, PurePath
 
+LIBRARIES = "node_modules"  # programs may need these files, but no student has written them
 IGNORED = {  # folders that have no files of a student
     *(".git", ".idea", ".venv", "venv", "site-packages"),
-    *("node_modules", "__pycache__", "__MACOSX"),
+    *(LIBRARIES, "__pycache__", "__MACOSX"),
 }
 LITTER = {"Thumbs.db", "desktop.ini", "__MACOSX"}  # what file managers leave
 MAX_NAME = 240  # bytes; file systems allow 255, and the grader adds endings such as "-unpacked"
@@ -31,11 +32,24 @@ def entries(folder: Path) -> list[Path]:
     return [path for path in sorted(folder.iterdir()) if not is_litter(path.name)]
 
 
-def work_paths(top: Path) -> Iterator[Path]:
-    """Yield each folder of a submission and then its files, without links that lead out of it."""
+def is_library(name: PurePath | str) -> bool:
+    """Tell whether a path, relative to a submission or a lab, is in an installed package."""
+    return LIBRARIES in PurePath(name).parts
+
+
+def work_paths(top: Path, libraries: bool = False) -> Iterator[Path]:
+    """Yield each folder of a submission and then its files, without links that lead out of it.
+
+    Args:
+        libraries: also yield the installed packages, as a copy that is to run needs them.
+    """
     real_top = top.resolve()
     for parent, folders, names in os.walk(top):
-        folders[:] = sorted(name for name in folders if _has_work(Path(parent, name)))
+        folders[:] = sorted(
+            name
+            for name in folders
+            if _has_work(Path(parent, name)) or (libraries and name == LIBRARIES)
+        )
         yield Path(parent)
         for name in sorted(names):
             path = Path(parent, name)
@@ -43,9 +57,17 @@ def work_paths(top: Path) -> Iterator[Path]:
                 yield path
 
 
-def work_files(top: Path) -> list[Path]:
+def work_files(top: Path, libraries: bool = False) -> list[Path]:
     """Return the files of a submission in a fixed order."""
-    return [path for path in work_paths(top) if path.is_file()]
+    return [path for path in work_paths(top, libraries) if path.is_file()]
+
+
+def lost_links(top: Path) -> list[str]:
+    """Return the links among the installed packages that no copy has: it gets only files."""
+    paths = set(work_paths(top, libraries=True))
+    folders = (path for path in paths if is_library(path.relative_to(top)) and path.is_dir())
+    links = (path for folder in folders for path in folder.iterdir() if path.is_symlink())
+    return sorted(link.relative_to(top).as_posix() for link in links if link not in paths)
 
 
 def _has_work(folder: Path) -> bool:
@@ -108,7 +130,8 @@ def portable(name: str) -> str:
 def sources(folder: Path) -> Iterator[Path]:
     """Yield the Python files that a student has written; a link could lead anywhere."""
     for path in sorted(folder.rglob("*.py")):
-        if path.is_file() and not path.is_symlink() and "_pb2" not in path.name:
+        is_own = "_pb2" not in path.name and not is_library(path.relative_to(folder))
+        if is_own and path.is_file() and not path.is_symlink():
             yield path
 
 

@@ -166,14 +166,16 @@ class Grader:
 
     def _open(self, job: Job) -> tuple[Outcome, str]:
         """Run a lab's build and its gate; return the last outcome, and why it has not passed."""
+        remarks = []
         if recipe := known.get(job.lab).recipe:
             built = self.attempt(replace(job, test=BUILD, ports=[]), "The programs are built", -1)
             if built.status == "unjudged":
                 return built, built.seen
             if built.status not in PASSED:
                 return built, f"{NO_BUILD} {recipe.build}\n{built.seen}"
-            job = replace(job, findings=built.findings)
+            job, remarks = replace(job, findings=built.findings), built.remarks
         gate = self.attempt(job, "The programs start and answer", -1)
+        gate.remarks = list(dict.fromkeys([*remarks, *gate.remarks]))
         return gate, "" if gate.status in PASSED else reason(gate)
 
     def _run_tests(self, lab: LabResult, job: Job, tests: list[Test]) -> None:

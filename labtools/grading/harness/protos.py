@@ -17,7 +17,7 @@ import grpc
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 from google.protobuf.descriptor import FieldDescriptor, MethodDescriptor
 
-from labtools.grading.common.files import sources
+from labtools.grading.common.files import is_library, sources
 from labtools.grading.harness.verdicts import require
 
 UNSIGNED = {FieldDescriptor.CPPTYPE_UINT32, FieldDescriptor.CPPTYPE_UINT64}
@@ -42,13 +42,17 @@ CHANNEL_OPTIONS = [
 def compile_all(folder: Path) -> dict:
     """Generate the Python files of each .proto; return the descriptors and errors as JSON data."""
     described, complaint = [], ""
-    for proto in sorted(folder.rglob("*.proto")):
+    for proto in _own_protos(folder):
         try:
             proto = _as_imported(proto, folder)
             described.append(base64.b64encode(_generate(proto, folder)).decode())
         except subprocess.CalledProcessError as error:
             complaint += error.stderr.decode(errors="replace")
     return {"described": described, "complaint": complaint}
+
+
+def _own_protos(folder: Path) -> list[Path]:
+    return sorted(p for p in folder.rglob("*.proto") if not is_library(p.relative_to(folder)))
 
 
 def _as_imported(proto: Path, folder: Path) -> Path:
@@ -58,7 +62,7 @@ def _as_imported(proto: Path, folder: Path) -> Path:
     """
     code = b"\n".join(path.read_bytes() for path in sources(folder))
     stems = {stem.decode() for stem in IMPORTED_STUB.findall(code)}
-    if len(stems) != 1 or proto.stem in stems or len(list(folder.rglob("*.proto"))) > 1:
+    if len(stems) != 1 or proto.stem in stems or len(_own_protos(folder)) > 1:
         return proto
     return proto.rename(proto.with_stem(stems.pop()))
 

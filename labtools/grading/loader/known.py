@@ -22,7 +22,7 @@ from types import ModuleType
 from labtools import catalog
 from labtools.catalog import LabId
 from labtools.grading import checks
-from labtools.grading.common.files import Unusable, verbatim, work_files
+from labtools.grading.common.files import Unusable, is_library, verbatim, work_files
 from labtools.grading.common.results import Test
 from labtools.grading.harness import commands
 from labtools.grading.harness.lab import CAP, Check, Lab, Signs
@@ -45,10 +45,19 @@ class KnownLab:
     modules: tuple[Path, ...] = ()  # that its checks have imported
 
     @functools.cached_property
-    def given(self) -> dict[str, Path]:
+    def given_with_libraries(self) -> dict[str, Path]:
         """The files that students get, and that replace their copies, by relative name."""
         top = self.folder / "given" if self.folder else None
-        return {p.relative_to(top).as_posix(): p for p in work_files(top)} if top else {}
+        return (
+            {p.relative_to(top).as_posix(): p for p in work_files(top, libraries=True)}
+            if top
+            else {}
+        )
+
+    @functools.cached_property
+    def given(self) -> dict[str, Path]:
+        """Those of them that the teacher has written."""
+        return {name: p for name, p in self.given_with_libraries.items() if not is_library(name)}
 
     @functools.cached_property
     def recipe(self) -> recipes.Recipe | None:
@@ -90,7 +99,8 @@ class KnownLab:
             return {}
         if leaked := [path for path in self.modules if path.is_relative_to(top / "solution")]:
             raise Unusable(f"the checks import {leaked[0]}, but no kit may have the solution")
-        paths = [*self.modules, *self.given.values(), *work_files(top / "data")]
+        paths = [*self.modules, *self.given_with_libraries.values()]
+        paths += work_files(top / "data", libraries=True)
         paths += filter(Path.is_file, [top / "requirements.txt"])
         files = {path.relative_to(top).as_posix(): verbatim(path) for path in paths}
         return files | ({recipes.LISTING: "\n".join(self.recipe.files)} if self.recipe else {})
@@ -136,6 +146,11 @@ def every() -> list[KnownLab]:
 def is_source(path: Path) -> bool:
     """Tell whether a file is in the language of some lab."""
     return any(path.suffix in lab.suffixes for lab in every())
+
+
+def may_need_libraries() -> bool:
+    """Tell whether some lab is more than Python, so that Node's packages are worth unpacking."""
+    return any(lab.recipe for lab in every())
 
 
 def load(folder: Path) -> KnownLab:

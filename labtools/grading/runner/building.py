@@ -9,6 +9,7 @@ import zlib
 from collections.abc import Collection
 from pathlib import Path
 
+from labtools.grading.common.files import is_library, lost_links
 from labtools.grading.common.jobs import Job
 from labtools.grading.harness.program import Program
 from labtools.grading.harness.scene import Scene
@@ -17,7 +18,7 @@ from labtools.grading.loader import languages
 from labtools.grading.loader.recipes import Recipe
 from labtools.grading.sandbox.plain import MAX_COPY, descendants, kill_all
 
-__all__ = ["BUILD_TIME", "NOT_RUNNABLE", "build", "clean", "install"]
+__all__ = ["BUILD_TIME", "NOT_RUNNABLE", "build", "clean", "install", "lacks"]
 
 BUILD_TIME = 120.0  # s
 NOT_RUNNABLE = 126, 127  # the statuses with which a shell says so
@@ -34,7 +35,7 @@ def clean(folder: Path, recipe: Recipe) -> None:
         return
     started = {folder / words[-1] for words in recipe.launchers.values()}
     products = started - {folder / name for name in recipe.files}
-    for path in list(folder.rglob("*")):
+    for path in [path for path in folder.rglob("*") if not is_library(path.relative_to(folder))]:
         if path.is_file() and (path in products or languages.is_compiled(path)):
             path.unlink()
 
@@ -73,6 +74,17 @@ def build(scene: Scene, recipe: Recipe, job: Job) -> None:
         if word.startswith("./") and role not in job.arguments and not is_there:
             raise Failed(f"a build that makes {word}", f"it has not made {word}", certain=True)
     job.findings.built = _packed(top, made)
+    if links := lost_links(top):
+        scene.remark(lacks(links))
+
+
+def lacks(names: list[str]) -> str:
+    """Return a remark on the files that programs do not get."""
+    more = f" and {len(names) - 3} more" if len(names) > 3 else ""
+    return (
+        f"The copy that was run lacks {', '.join(names[:3])}{more}:"
+        f" it gets no links, and at most {MAX_COPY >> 20} MB."
+    )
 
 
 def _shell(scene: Scene, line: str, seconds: float) -> Program:

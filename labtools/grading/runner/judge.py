@@ -133,10 +133,12 @@ def _lay_out(scene: Scene, job: Job, lab: known.KnownLab) -> None:
     if lab.recipe:
         beside = Path()
         building.clean(scene.folder, lab.recipe)
-    for name, path in lab.given.items():
+    for name, path in lab.given_with_libraries.items():
         (scene.folder / beside / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copyfile(path, scene.folder / beside / name)
         scene.scripts |= {r: str(beside / name) for r, own in lab.scripts.items() if own == name}
+    if scene.sandbox.left_out:
+        scene.remark(building.lacks(scene.sandbox.left_out))
     for remark in stray_imports.remove(sources(scene.folder)):
         scene.remark(remark)
     compile_protos(scene, job.findings)

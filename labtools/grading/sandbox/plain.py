@@ -11,7 +11,7 @@ from pathlib import Path
 import psutil
 
 from labtools.common import system
-from labtools.grading.common.files import work_paths
+from labtools.grading.common.files import is_library, lost_links, work_paths
 from labtools.grading.common.jobs import Job
 from labtools.grading.sandbox import python
 
@@ -27,8 +27,10 @@ class Sandbox:
     def __init__(self, job: Job) -> None:
         self.home = Path(job.home)  # programs may write here
         self.folder = self.home / "submission"
+        self.left_out: list[str] = []  # what the copy lacks
         if job.folder:
-            copy_work(Path(job.folder), self.folder)
+            # Only a lab with tools beside Python can use Node's packages.
+            self.left_out = copy_work(Path(job.folder), self.folder, libraries=bool(job.tools))
         self.environment = python.environment(self.home, job.site)
 
     def seal(self) -> None:
@@ -113,17 +115,25 @@ def kill_all(processes: list[psutil.Process]) -> None:
             process.kill()
 
 
-def copy_work(source: Path, target: Path, with_modes: bool = False) -> None:
-    """Copy a lab's folder, the smallest files first, up to MAX_COPY bytes. It gets no links."""
-    sizes = {}
-    for path in work_paths(source):
+def copy_work(
+    source: Path, target: Path, with_modes: bool = False, libraries: bool = True
+) -> list[str]:
+    """Copy a lab's folder without links, up to MAX_COPY bytes; return what is left out.
+
+    The student's own files come first, and of those the smallest.
+    """
+    sizes, left_out = {}, lost_links(source) if libraries else []
+    for path in work_paths(source, libraries):
         if path.is_dir():
             (target / path.relative_to(source)).mkdir(exist_ok=True)
         else:
             sizes[path] = path.stat().st_size
     left, copy = MAX_COPY, shutil.copy if with_modes else shutil.copyfile
-    for path in sorted(sizes, key=sizes.__getitem__):
+    for path in sorted(sizes, key=lambda path: (is_library(path.relative_to(source)), sizes[path])):
         left -= sizes[path]
         if left >= 0:
             with contextlib.suppress(PermissionError):
                 copy(path, target / path.relative_to(source))
+        else:
+            left_out.append(path.relative_to(source).as_posix())
+    return left_out

@@ -20,6 +20,7 @@ from typing import IO, cast
 
 from labtools.grading.common.files import (
     IGNORED,
+    LIBRARIES,
     Unusable,
     decode_name,
     portable,
@@ -87,13 +88,14 @@ def unpack(path: Path, target: Path) -> Unpacked:
         Unusable: if an archive cannot be unpacked and there is no program beside it.
     """
     folder, budget = target / path.name, Budget(MAX_UNPACKED, MAX_FILES)
+    notes = []
     if not path.is_dir():
-        extract(path, folder, budget)
+        notes = extract(path, folder, budget)
     elif any(is_archive(file.name) for file in work_files(path)):
         copy_work(path, folder)
     else:
         return Unpacked(path)
-    notes = list(_unpack_inner(folder, budget, depth=1 if path.is_dir() else 2))
+    notes += _unpack_inner(folder, budget, depth=1 if path.is_dir() else 2)
     if notes and not any(map(known.is_source, work_files(folder))):
         raise Unusable("; ".join(notes))
     return Unpacked(folder, [f"{note}. The rest was graded." for note in notes])
@@ -107,7 +109,7 @@ def _unpack_inner(folder: Path, budget: Budget, depth: int) -> Iterator[str]:
             continue
         inner = archive.with_name(f"{archive.name}-unpacked")
         try:
-            extract(archive, inner, budget)
+            yield from extract(archive, inner, budget)
         except Unusable as error:
             shutil.rmtree(inner, ignore_errors=True)
             yield str(error)
@@ -117,7 +119,7 @@ def _unpack_inner(folder: Path, budget: Budget, depth: int) -> Iterator[str]:
 
 def copy_work(source: Path, target: Path) -> None:
     """Copy the student's files from one folder to another."""
-    for path in work_paths(source):
+    for path in work_paths(source, known.may_need_libraries()):
         copy = target / path.relative_to(source)
         if path.is_dir():
             copy.mkdir(parents=True, exist_ok=True)
@@ -131,21 +133,31 @@ def pack(path: Path) -> tuple[str, bytes]:
         return path.name, path.read_bytes()
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w:gz", dereference=True) as archive:
-        for part in work_paths(path):
+        for part in work_paths(path, known.may_need_libraries()):
             archive.add(part, part.relative_to(path).as_posix(), recursive=False)
     return f"{path.name}.tar.gz", buffer.getvalue()
 
 
 def extract(
     path: Path, folder: Path, budget: Budget, faults: dict[Path, str] | None = None
-) -> None:
+) -> list[str]:
     """Unpack one archive into a folder; raise Unusable if it is damaged or over the budget.
+
+    Return a note if a submission keeps within the budget only without its installed packages.
 
     Args:
         faults: if given, a member that cannot be unpacked is entered there, and the rest goes on.
     """
+    notes = []
     with opened(path, budget) as members:
-        budget.spend(sum(member.size for member in members), len(members))
+        try:
+            budget.spend(sum(member.size for member in members), len(members))
+        except Unusable as error:
+            if faults is not None:
+                raise
+            members = [member for member in members if LIBRARIES not in member.parts]
+            budget.spend(sum(member.size for member in members), len(members))
+            notes.append(f"{LIBRARIES} in {path.name} is left out: {error}")
         folder.mkdir(parents=True, exist_ok=True)
         for member in members:
             target = folder.joinpath(*member.parts)
@@ -160,6 +172,7 @@ def extract(
                 with contextlib.suppress(OSError):  # so that its owner is still in the list
                     folder.joinpath(*member.parts[:-1][:3]).mkdir(parents=True, exist_ok=True)
                     target.touch()
+    return notes
 
 
 def _write(member: Member, target: Path) -> None:
@@ -185,9 +198,8 @@ def opened(path: Path, budget: Budget) -> Iterator[list[Member]]:
                 raise Unusable("the grader reads only zip and tar files")
             else:
                 raise Unusable("it is damaged, or neither a zip nor a tar file")
-            yield [
-                member for member in members if member.parts and IGNORED.isdisjoint(member.parts)
-            ]
+            ignored = IGNORED - {LIBRARIES} if known.may_need_libraries() else IGNORED
+            yield [each for each in members if each.parts and ignored.isdisjoint(each.parts)]
     except Exception as error:  # a damaged archive can raise almost anything
         why = str(error) or "it is damaged"
         raise Unusable(f"{path.name} cannot be unpacked: {why}") from error

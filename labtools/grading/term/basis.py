@@ -42,7 +42,7 @@ def _own_checks(lab: LabId) -> list[tuple[str, str]]:
         return []
     return [
         (name, digest(path))
-        for path in work_files(folder)
+        for path in work_files(folder, libraries=True)
         if not (name := path.relative_to(folder).as_posix()).startswith("solution/")
         if path.suffix != ".md" and "_pb2" not in path.name
     ]

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from labtools.catalog import REQUIRED, LabId, label
 from labtools.grading import submissions
-from labtools.grading.common.files import LITTER, encoding_of, work_files
+from labtools.grading.common.files import LITTER, encoding_of, is_library, work_files
 from labtools.grading.common.results import LabResult
 from labtools.grading.engine.grade import Options, seed_of
 from labtools.grading.loader import known, languages
@@ -29,7 +29,7 @@ class Files:
     """What a submission has of one lab."""
 
     content: int = NOTHING
-    digest: str = ""
+    digest: str = ""  # in a lab that is more than Python, "+" and that of its packages follow
     sources: dict[str, str] = field(default_factory=dict)
     seed: int | None = None
     has_rival: bool = False  # another folder would fit as well
@@ -177,7 +177,20 @@ def _read(found: Found, lab_folders: list[Path]) -> Files:
     )
     content = STARTER if is_starter else PROGRAMS
     seed, has_rival = seed_of(found), bool(found.others)
-    return Files(content, digest.hexdigest(), sources, seed, has_rival, littered.hexdigest())
+    whole = digest.hexdigest() + _of_libraries(found)
+    return Files(content, whole, sources, seed, has_rival, littered.hexdigest())
+
+
+def _of_libraries(found: Found) -> str:
+    """Return the end of a lab's digest, which stands for the installed packages if it gets any."""
+    if not known.get(found.lab).recipe:
+        return ""
+    paths = {
+        p.relative_to(found.folder).as_posix(): p for p in work_files(found.folder, libraries=True)
+    }
+    return "+" + basis.hashed(
+        [(n, submissions.digest(p)) for n, p in paths.items() if is_library(n)]
+    )
 
 
 def _sources(found: Found, lab_folders: list[Path]) -> dict[str, str]:

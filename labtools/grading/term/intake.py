@@ -133,7 +133,11 @@ def _offer(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
 def _is_repeat(old: Work, new: Work, files: Files) -> bool:
     """Tell whether the record shows that two submissions have the same files."""
     if old.upload:
-        return old.upload == new.upload or old.digest in {new.digest, files.littered} - {""}
+        # Releases up to 1.3.0 stored no digest of the installed packages.
+        (own, _, libraries), (new_own, _, others) = (w.digest.partition("+") for w in (old, new))
+        if libraries and others and libraries != others:
+            return False
+        return old.upload == new.upload or own in {new_own, files.littered} - {""}
     # An older grader stored no digest. Its seed is a hash of the programs, unless it was given one.
     if old.receipt.serial and new.receipt.serial:
         return old.receipt.serial == new.receipt.serial
