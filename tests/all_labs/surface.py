@@ -13,16 +13,27 @@ import importlib
 import inspect
 import json
 import pkgutil
+import re
 import sys
 import tempfile
 from pathlib import Path
 from unittest import mock
 
+# Of a scene's base class and of its parts, a release offers what its page for authors shows.
+OF_A_SCENE = (
+    "labtools.author:Scene",
+    "labtools.grading.harness.network:Network",
+    "labtools.grading.harness.protos:Services",
+    "labtools.grading.common.trace:Trace",
+)
+
 
 def parameters(thing):
     """Return [name, kind, is required] for each parameter; None if that cannot be known."""
+    # A wrapper with parameters of its own does not take those of the function that it wraps.
+    passes_on = not inspect.isfunction(thing) or thing.__code__.co_flags & inspect.CO_VARARGS
     try:
-        found = inspect.signature(thing).parameters.values()
+        found = inspect.signature(thing, follow_wrapped=passes_on).parameters.values()
     except (TypeError, ValueError):
         return None
     return [
@@ -40,6 +51,14 @@ def modules_in(folder):
     return ["labtools", *(each.name for each in pkgutil.walk_packages([str(folder)], "labtools."))]
 
 
+def shown_members(root):
+    """Return the members that the text of the page for authors names, as in `.heal()`."""
+    text = re.sub(r"(?s)```.*?```", "", (root / "docs/authoring.md").read_text("utf-8"))
+    code = " ".join(re.findall("`(.*?)`", text))
+    found = re.findall(r"(?: |scene|scene\.\w+)\.([a-z_]+)(?=[( ])", f" {code} ")
+    return sorted(set(found) - {"conf", "proto", "py"})  # These are the endings of files.
+
+
 def assigned(node):
     """Yield the names that a module assigns, also under `if` and `try`."""
     if isinstance(node, ast.Assign | ast.AnnAssign):
@@ -51,9 +70,24 @@ def assigned(node):
             yield from assigned(child)
 
 
+@functools.cache
+def attributes(kind):
+    """Return the names that a class of labtools declares, or assigns to `self`."""
+    if not kind.__module__.startswith("labtools."):
+        return set()
+    tree = ast.parse(Path(inspect.getfile(kind)).read_bytes())
+    own = (it for it in ast.walk(tree) if isinstance(it, ast.ClassDef) and it.name == kind.__name__)
+    nodes = (it for each in own for it in ast.walk(each) if isinstance(it, ast.Attribute))
+    stored = (it for it in nodes if isinstance(it.ctx, ast.Store))
+    declared = inspect.get_annotations(kind)
+    return {*declared, *(it.attr for it in stored if ast.unparse(it.value) == "self")}
+
+
 def fields(thing):
-    """Return the fields of a dataclass; one without a default is no attribute of the class."""
-    return getattr(thing, "__dataclass_fields__", {})
+    """Return what the instances of a class have, though the class itself may not."""
+    kinds = thing.__mro__ if inspect.isclass(thing) else ()
+    names = [name for kind in kinds for name in sorted(attributes(kind))]
+    return dict.fromkeys([*names, *getattr(thing, "__dataclass_fields__", ())])
 
 
 def own_names(module):
@@ -152,7 +186,9 @@ def surface(folder, release=None):
     sys.path[0] = str(folder.parent if is_package else folder)
     modules = look_up(release["modules"] if release else modules_in(folder))
     own = (name for module in modules.values() for name in own_names(module))
-    names = look_up(release["names"] if release else own)
+    shown = shown_members(folder.parent) if list(modules) == ["labtools.author"] else []
+    offered = [f"{kind}.{name}" for kind in OF_A_SCENE for name in shown]
+    names = look_up(release["names"] if release else [*own, *offered])
     of_scripts = (flag for module in modules.values() for flag in script_flags(module))
     return {
         "modules": list(modules),

@@ -10,12 +10,19 @@ from pathlib import Path
 
 import pytest
 
-from labtools import __version__, author
+from labtools import __version__
 from labtools.catalog import LABS, ROOT
 from labtools.common.ports import free_port
+from tests.all_labs.surface import shown_members
 from tests.support.releases import unpacked
 
-RELEASES = {"a784c89": "1.0.0", "cab5e79": "1.0.1", "fd99408": "1.1.0", "6aaaec8": "1.2.0"}
+RELEASES = {
+    "a784c89": "1.0.0",
+    "cab5e79": "1.0.1",
+    "fd99408": "1.1.0",
+    "6aaaec8": "1.2.0",
+    "4223893": "1.3.0",
+}
 SURFACE = Path(__file__).with_name("surface.py")
 PAGE = (ROOT / "docs/compatibility.md").read_text("utf-8")
 
@@ -88,15 +95,22 @@ def test_labtools_keeps_its_commands_flags_modules_and_names(release):
     assert not lost, "\n".join(lost)
 
 
-def test_this_release_promises_only_the_names_for_authors():
-    names = json.loads(python(SURFACE, ROOT / "labtools"))["names"]
-    promised = {re.match(r"[\w.]+:\w+", name)[0] for name in names}
-    assert promised == {f"labtools.author:{name}" for name in author.__all__}
+def test_1_3_promises_just_what_authors_import_and_what_their_page_offers():
+    root = unpacked("4223893")
+    names = json.loads(python(SURFACE, root / "labtools"))["names"]
+    exported = python("-c", "from labtools import author; print(*author.__all__)", cwd=root).split()
+    own = {name for name in names if name.startswith("labtools.author:")}
+    assert {re.match(r"[\w.]+:(\w+)", name)[1] for name in own} == set(exported)
+    faults = [f"Network.{name}" for name in ("cut", "disturb", "heal", "hold", "isolate", "lose")]
+    others = {name.partition(":")[2] for name in names.keys() - own}
+    assert others == {*faults, "Services.find", "Trace.message"}
+    assert set(shown_members(root)) <= {name.rpartition(".")[2] for name in names}
 
 
-def test_constants_and_fields_without_a_default_are_compared_too():
+def test_constants_and_the_attributes_of_instances_are_compared_too():
     names = json.loads(python(SURFACE, unpacked("6aaaec8") / "labtools"))["names"]
-    assert {"labtools.launcher:PAGES", "labtools.author:Lab.name"} <= names.keys()
+    wanted = "launcher:PAGES", "author:Lab.name", "author:Scene.network"
+    assert {f"labtools.{name}" for name in wanted} <= names.keys()
 
 
 @pytest.mark.parametrize("release", RELEASES)

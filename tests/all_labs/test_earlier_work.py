@@ -13,7 +13,7 @@ from tests.support.releases import unpacked
 from tests.tools.commands import labs, python, score
 
 pytestmark = pytest.mark.slow
-RELEASES = V1_1, V1_2 = "fd99408", "6aaaec8"
+RELEASES = V1_1, V1_2, V1_3 = "fd99408", "6aaaec8", "4223893"
 # `labs grade` on the machine of that tree's own tests, on which every check passes.
 SCRIPTED = """
 import contextlib, sys
@@ -40,7 +40,7 @@ def scores(out):
 @pytest.mark.parametrize("release", RELEASES)
 @pytest.mark.parametrize("lab", ["1", "2", "3", "4", "5", "6", "6b"])
 def test_a_plain_solution_has_all_points_of_its_first_milestone(lab, release, tmp_path):
-    folder = unpacked(release) / "labtools/grading/rubric"  # 1.2.0 has no such folder
+    folder = unpacked(release) / "labtools/grading/rubric"  # Later ones have no such folder.
     rubric = folder if release == V1_1 else rubric_of(release, tmp_path)
     done = labs("check", lab, plain(release, lab), "--rubric", rubric, "--milestone", 1)
     points, most = score(done)
@@ -68,13 +68,25 @@ def test_work_in_a_kit_gets_the_same_mark_from_the_kit_and_from_today_s_grader(r
     assert scores(tmp_path / "out") == {"ann": 6}
 
 
-def test_a_teacher_s_lab_is_still_sound(tmp_path):
-    assert labs("author", "new", tmp_path / "mylab", cwd=unpacked(V1_2)).returncode == 0
+@pytest.mark.parametrize("release", RELEASES[1:])
+def test_a_teacher_s_lab_is_still_sound(release, tmp_path):
+    assert labs("author", "new", tmp_path / "mylab", cwd=unpacked(release)).returncode == 0
     done = labs("author", "check", tmp_path / "mylab")
     assert done.returncode == 0 and "passes every check: 100" in done.stdout, done.stdout
 
 
-def test_a_term_goes_on_with_the_marks_and_overrides_of_its_record(tmp_path):
+def test_a_teacher_s_variation_gives_its_solution_the_same_mark(tmp_path):
+    lab = tmp_path / "mylab"
+    assert labs("author", "new", lab, "--example", "raft", cwd=unpacked(V1_3)).returncode == 0
+    for path in lab / "checks.py", lab / "solution/node.py":  # Its own timeouts take minutes.
+        assert "(2, 4), 0.5" in (source := path.read_text())
+        path.write_text(source.replace("(2, 4), 0.5", "(0.4, 0.8), 0.1"))
+    done = labs("check", lab, lab / "solution")
+    assert score(done) == (100, 100), done.stdout
+
+
+@pytest.mark.parametrize("release", RELEASES[1:])
+def test_a_term_goes_on_with_the_marks_and_overrides_of_its_record(release, tmp_path):
     def grade(week, **where):
         words = tmp_path / week, tmp_path / "out", "--rubric", tmp_path / "rubric.csv"
         done = python("-c", SCRIPTED, *words, **where)
@@ -85,5 +97,5 @@ def test_a_term_goes_on_with_the_marks_and_overrides_of_its_record(tmp_path):
     put(tmp_path / "week2", canvas("ann_1", 20, 2))
     overrides = "submission,lab,adjust,comment\nbob,1,-10,Late\n"
     put(tmp_path, {"rubric.csv": RUBRIC, "out/overrides.csv": overrides})
-    assert grade("week1", cwd=unpacked(V1_2)) == {"ann_1": 100, "bob_2": 90}
+    assert grade("week1", cwd=unpacked(release)) == {"ann_1": 100, "bob_2": 90}
     assert grade("week2") == grade("week1") == {"ann_1": 200, "bob_2": 90}

@@ -21,6 +21,10 @@ class Members(Cluster):
         lanes = {node.lane: node.id for node in self.nodes}
         return Layout(self.m, lanes, {node.port: node.id for node in self.nodes})
 
+    @property
+    def listening(self) -> set[int]:
+        return self.registry.ports()
+
     def spare_port(self) -> int:
         return self.scene.new_port()
 

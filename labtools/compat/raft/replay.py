@@ -7,7 +7,7 @@ from google.protobuf.message import Message
 from labtools.author import Scene, require
 from labtools.compat.raft.store import Store
 from labtools.grading.checks.lab06.messages import agrees, numbers, renumber
-from labtools.grading.checks.lab06.server import APPEND
+from labtools.grading.checks.lab06.server import APPEND, described
 from labtools.grading.harness.protos import show
 
 TERM, PREVIOUS_TERM, COMMIT = 0, 3, 4  # places among the numbers of an AppendEntries
@@ -22,6 +22,7 @@ class Replay:
         store.await_heartbeat(self.keys[-1])
         cluster, follower = store.cluster, store.followers[0]
         calls = cluster.link(store.leader, follower).calls
+        self.method = described(scene, APPEND)
         beats = [it for it in cluster.sent(APPEND) if it.receiver == follower]
         accepted = sorted((it.call for it in beats if agrees(it.call.reply)), key=lambda c: c.began)
         self.requests = [call.requests[0] for call in accepted]

@@ -38,6 +38,15 @@ class Peer:
         self.udp = UdpPeer(scene, program, lane, host=host, port=port, show=show)
         if program:
             self.program = program
+        self.sock = self.udp._socket
+
+    @property
+    def address(self) -> tuple[str, int]:
+        return self.udp._address
+
+    @address.setter
+    def address(self, address: tuple[str, int]) -> None:
+        self.udp._address = address
 
     def send(self, message: bytes, lost: bool = False) -> None:
         """Send a datagram, or lose it as a network would."""

@@ -47,10 +47,10 @@ class HandIn:
     others: list[LabId] = field(default_factory=list)  # that it has, but this run leaves out
     labs: list[LabId] = field(default_factory=list)  # that its download is for
     members: Members = field(default_factory=list)
-    members_by_lab: dict[LabId, Members] = field(default_factory=dict)  # where they were others
     mapped: dict[LabId, str] = field(default_factory=dict)
     works: list[tuple[Account, Work]] = field(default_factory=list)  # those of it that count
     doubts: list[tuple[str, str]] = field(default_factory=list)  # as a run has them
+    members_by_lab: dict[LabId, Members] = field(default_factory=dict)  # where they were others
 
     def of(self, lab: LabId) -> Files:
         return self.files.get(lab, Files())

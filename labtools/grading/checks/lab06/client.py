@@ -32,7 +32,7 @@ class Played:
     """A server that gives fixed replies: `replies` has their values by the RPC's name."""
 
     def __init__(self, scene: Scene, replies: dict[str, list[object]]) -> None:
-        self.replies, self.port = replies, scene.new_port()
+        self.scene, self.replies, self.port = scene, replies, scene.new_port()
         self._names = {described(scene, name): name for name in replies}
         self.calls = GrpcPeer(scene, self.port, self._answer, lane=f"grader on {self.port}").calls
 
