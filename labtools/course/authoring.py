@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 from labtools.catalog import LAB_NAME, PACKAGE
 from labtools.common.arguments import Parser
-from labtools.course.files import write_missing
+from labtools.course.files import abridged, write_missing
 from labtools.course.starter import starter
 from labtools.grading import reports, submissions
 from labtools.grading.commands import cli
@@ -86,7 +86,7 @@ def _check(args: argparse.Namespace) -> int:
         excuse = f"can excuse {reports.number(points)} points"
         print(f"note {cause} {excuse}: see that a program that does nothing gets none")
     if lab.recipe:
-        print(f"note students get: {', '.join(files)}")
+        print(f"note students get: {', '.join(abridged(files))}")
     return 0 if is_sound else 1
 
 

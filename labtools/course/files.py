@@ -1,7 +1,10 @@
 """Write files for a user, without ever replacing one of theirs."""
 
 import zipfile
+from collections.abc import Iterable
 from pathlib import Path
+
+from labtools.grading.common.files import LIBRARIES
 
 Files = dict[str, str]  # texts by relative path, with / between folders
 
@@ -21,6 +24,11 @@ def write_missing(files: Files, folder: Path) -> list[str]:
             path.chmod(path.stat().st_mode | 0o100)
         written.append(name)
     return written
+
+
+def abridged(names: Iterable[str]) -> list[str]:
+    """Return names of files to show, with one name for all that is in a folder of packages."""
+    return list(dict.fromkeys("".join(name.partition(f"{LIBRARIES}/")[:2]) for name in names))
 
 
 def write_zip(files: Files, path: Path) -> None:

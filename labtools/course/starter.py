@@ -9,7 +9,7 @@ from pathlib import Path
 from labtools.catalog import PLAIN, TASKS, LabId, label
 from labtools.common.arguments import Parser
 from labtools.course import gaps
-from labtools.course.files import Files, write_missing
+from labtools.course.files import Files, abridged, write_missing
 from labtools.grading.common.files import LIBRARIES, Unusable, is_library, verbatim, work_files
 from labtools.grading.common.results import Test
 from labtools.grading.loader import known
@@ -96,8 +96,8 @@ def main(argv: list[str] | None = None) -> int:
     except Unusable as error:
         parser.error(str(error))
     with parser.writing(args.folder):
-        written = write_missing(files, args.folder)
-    for name in files:
+        written = abridged(write_missing(files, args.folder))
+    for name in abridged(files):
         path = args.folder / name
         print(f"wrote {path}" if name in written else f"kept  {path}, which was already there")
     words = str(known.get(args.lab).folder or label(args.lab)), str(args.folder)

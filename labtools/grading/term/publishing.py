@@ -104,8 +104,10 @@ def _notices(term: Term, run: Run) -> list[str]:
 
 
 def _described(account: Account) -> str:
-    about = [word for word in (account.student.name, account.student.email) if word]
-    return account.name if about == [account.name] else f"{account.name} ({', '.join(about)})"
+    """Return a row's name in OUT, with what it does not tell of the student."""
+    words = account.student.name, account.student.email
+    about = ", ".join(word for word in words if word not in account.name)
+    return f"{account.name} ({about})" if about else account.name
 
 
 def _reasons(account: Account) -> list[str]:
