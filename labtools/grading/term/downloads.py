@@ -50,7 +50,7 @@ class HandIn:
     mapped: dict[LabId, str] = field(default_factory=dict)
     works: list[tuple[Account, Work]] = field(default_factory=list)  # those of it that count
     doubts: list[tuple[str, str]] = field(default_factory=list)  # as a run has them
-    members_by_lab: dict[LabId, Members] = field(default_factory=dict)  # where they were others
+    members_by_lab: dict[LabId, Members] = field(default_factory=dict)  # if a group has changed
 
     def of(self, lab: LabId) -> Files:
         return self.files.get(lab, Files())

@@ -51,9 +51,10 @@ def _members(term: Term, hand_in: HandIn, lab: LabId, today: list[Account]) -> l
     ]
     in_groups = [a for a, work in last.items() if work.receipt.group and work.content == PROGRAMS]
     without_mark = [account for account in today if account not in in_groups]
-    if not any(entry.listed for one in recorded for entry in one.history if entry.lab == lab):
+    marks = (entry for one in recorded for entry in one.history if entry.lab == lab)
+    if recorded and not any(entry.listed for entry in marks):
         # No run has given the mark yet. One that was killed may have saved only some members.
-        recorded += [one for one in without_mark if recorded and one not in recorded]
+        recorded += [one for one in without_mark if one not in recorded]
     renamed = [account for account in in_groups if last[account].digest == hand_in.of(lab).digest]
     # A new group of students who all have a mark from other groups was formed for a retake.
     return recorded or without_mark or renamed or today
