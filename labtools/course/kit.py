@@ -30,6 +30,7 @@ GRADER = (
     "grading/**/*.py",
     "grading/reports/templates/[a-z]*",
     "launcher/**/*.py",
+    "launcher/live/page/[a-z]*",
 )
 NEED_THE_LABS = {"launcher/one_script.py"}
 TEMPLATES = jinja2.Environment(

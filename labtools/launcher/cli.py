@@ -5,12 +5,14 @@ each further Ctrl-C goes to those that still run. When a script ends by itself, 
 unless it was still starting. Exit status 0: Ctrl-C has ended all scripts, each with exit status 0.
 
 With a lab's folder, ring and cluster run a student's scripts instead of the full solutions.
+With --watch they show them on a page: see live/.
 """
 
 import argparse
 import contextlib
 import functools
 import queue
+import shutil
 import signal
 import sys
 import tempfile
@@ -161,6 +163,27 @@ def _run_folder(args: argparse.Namespace, spare: Path) -> int:
     return run(found, work)
 
 
+def _watch(args: argparse.Namespace, spare: Path) -> int:
+    """Show a ring or a cluster on a page; `spare` takes the copies of its folder."""
+    from labtools.launcher import lab_folder, rehearsal
+    from labtools.launcher.live import session
+    from labtools.launcher.live.chord import Chord
+    from labtools.launcher.live.raft import Raft
+
+    port, is_ring = args.port or DEFAULT_PORTS[args.what], args.what == "ring"
+    full = "lab05_chord" if is_ring else "lab06_raft"
+    folder = args.folder or Path(shutil.copytree(ROOT / full, spare / full))
+    try:
+        if is_ring:
+            trial = rehearsal.try_ring(folder, spare, port, args.n)
+            return session.serve(trial, functools.partial(Chord, m=args.m), PAGES)
+        trial = rehearsal.try_cluster(folder, spare, port, args.n, args.is_sized)
+        return session.serve(trial, Raft, PAGES + 1)
+    except (lab_folder.NotRunnable, OSError) as error:
+        print(f"labs {args.what}: {error}", file=sys.stderr)
+        return 2
+
+
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
     parser = Parser(
         "",
@@ -182,9 +205,14 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
         help="port of the registry or of server 0; the others have the ports after it (default: "
         f"5000 or 50000; the pages: {PAGES} and {PAGES + 1})",
     )
+    parser.add_argument(
+        "--watch", action="store_true", help="show all calls on a page, with buttons for faults"
+    )
     args = parser.parse_intermixed_args(argv)
-    if args.what == "watch" and (args.folder or not _HAS_SOLUTIONS):
-        parser.error("the live pages need the full solutions; ring and cluster take your folder")
+    if args.what == "watch" and (args.folder or args.watch or not _HAS_SOLUTIONS):
+        parser.error(
+            "the live pages need the full solutions; ring and cluster take your folder, and --watch"
+        )
     if not args.folder and not _HAS_SOLUTIONS:
         example = "lab5" if args.what == "ring" else "lab6"
         parser.error(f"name the folder with your programs, such as {example}")
@@ -204,9 +232,9 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
 def main(argv: list[str] | None = None) -> int:
     args = parse_args(argv)
     with tempfile.TemporaryDirectory() as folder:
-        if not args.folder:
+        if not args.folder and not args.watch:
             return run(commands(args, Path(folder)))
         try:
-            return _run_folder(args, Path(folder))
+            return (_watch if args.watch else _run_folder)(args, Path(folder))
         except KeyboardInterrupt:
             return 0

@@ -7,6 +7,7 @@ gets the task's command line, so that the student sees its error.
 import signal
 from collections.abc import Iterable
 from pathlib import Path
+from typing import NamedTuple
 
 from labtools.author import HOST, Failed, Program, Scene, await_server, require
 from labtools.common import system
@@ -25,24 +26,28 @@ _TRIAL_M = 5  # bits of an id, so that the ring has room for the nodes of failed
 _TRIAL_SERVERS = 3
 
 
-def ring(folder: Path, spare: Path, port: int, count: int, m: int) -> tuple[list[Command], Work]:
-    """Return the commands of a registry on this port and of its nodes; `spare` takes copies."""
+class Trial(NamedTuple):
+    """A lab whose programs have been tried. The scene has its copy, and their command lines."""
+
+    found: Found
+    scene: Scene
+    ports: dict[int, int]  # by id; in a ring, the registry is 0
+    ignores_config: bool = False
+
+
+def try_ring(folder: Path, spare: Path, port: int, count: int) -> Trial:
+    """Prepare a registry on this port, and its nodes; `spare` takes copies."""
     found = lab_folder.find(folder, 5, "registry", "node")
-    nodes = {f"node {own}": own for own in range(port + 1, port + 1 + count)}
-    _require_free([port, *nodes.values()])
+    ports = {n: port + n for n in range(count + 1)}
+    _require_free(ports.values())
     _write_stubs(found)
     with _trial_scene(found, spare) as scene:
         _try_ring(scene)
-    plan = _Plan(found, spare, scene.known(CommandLines))
-    commands = [plan.command("registry", REGISTRY, port, m=m)]
-    commands += [plan.command(name, NODE, port, port=own) for name, own in nodes.items()]
-    return commands, plan.work({"registry": port, **nodes})
+    return Trial(found, scene, ports)
 
 
-def cluster(
-    folder: Path, spare: Path, port: int, count: int, is_sized: bool
-) -> tuple[list[Command], Work]:
-    """Return the commands of the servers; `spare` takes copies.
+def try_cluster(folder: Path, spare: Path, port: int, count: int, is_sized: bool) -> Trial:
+    """Prepare the servers; `spare` takes copies.
 
     Args:
         is_sized: `port` and `count` hold even if the folder has a config.conf.
@@ -58,6 +63,25 @@ def cluster(
         show("all", "the servers ignore config.conf, and keep their own ports")
         ports = {n: fixed + n for n in range(len(ports))}
         _require_free(ports.values())
+    return Trial(found, scene, ports, bool(fixed))
+
+
+def ring(folder: Path, spare: Path, port: int, count: int, m: int) -> tuple[list[Command], Work]:
+    """Return the commands of the registry and the nodes that `try_ring` prepares."""
+    found, scene, ports, _ = try_ring(folder, spare, port, count)
+    nodes = {f"node {own}": own for own in ports.values() if own != port}
+    plan = _Plan(found, spare, scene.known(CommandLines))
+    commands = [plan.command("registry", REGISTRY, port, m=m)]
+    commands += [plan.command(name, NODE, port, port=own) for name, own in nodes.items()]
+    return commands, plan.work({"registry": port, **nodes})
+
+
+def cluster(
+    folder: Path, spare: Path, port: int, count: int, is_sized: bool
+) -> tuple[list[Command], Work]:
+    """Return the commands of the servers that `try_cluster` prepares."""
+    found, scene, ports, _ = try_cluster(folder, spare, port, count, is_sized)
+    config = None if is_sized else lab_folder.configuration(found)
     plan = _Plan(found, spare, scene.known(CommandLines))
     is_usual = config == (found.folder / found.scripts["server"]).with_name("config.conf")
     if not is_usual or b"Config.conf" in lab_folder.code_of(found.folder):

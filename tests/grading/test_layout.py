@@ -79,7 +79,9 @@ def test_only_the_list_of_known_labs_and_the_launcher_import_a_lab():
     users = {module for module, names in imports().items() for name in names if CHECKS in name}
     outside = {module for module in users if not module.startswith((CHECKS, COMPAT))}
     # `labs ring` and `labs cluster` are about labs 5 and 6, and follow their gates' command lines.
-    assert outside <= {"labtools.grading.loader.known", "labtools.launcher.rehearsal"}
+    assert all(
+        it.startswith(("labtools.grading.loader.known", "labtools.launcher.")) for it in outside
+    )
 
 
 def test_no_live_code_needs_what_is_kept_for_earlier_releases():

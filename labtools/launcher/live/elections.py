@@ -1,4 +1,4 @@
-"""The invariants of elections that version 1.2.0 had; the model of lab 6 judges these rules now."""
+"""The invariants of elections, which need only the calls within a cluster."""
 
 import functools
 from collections.abc import Callable, Iterator

@@ -1,0 +1,77 @@
+"""A watched Chord ring: start its registry, and let nodes join and leave."""
+
+import time
+from collections.abc import Iterator
+
+from labtools.author import Cluster, Program, Unsafe
+from labtools.common.ports import listens
+from labtools.grading.checks.lab05.programs import NODE, REGISTRY
+from labtools.grading.harness.scene import START_TIME
+from labtools.launcher.live.chord_state import Ring
+from labtools.launcher.live.programs import Programs
+from labtools.launcher.live.recording import Batch
+from labtools.launcher.rehearsal import Trial
+
+
+class Chord:
+    """See `Subject` in session.py."""
+
+    kind = "chord"
+
+    def __init__(self, trial: Trial, m: int) -> None:
+        self._scene, self._m = trial.scene, m
+        self._waiting = len(trial.ports) - 1  # nodes that are still to be started
+        self._started_at = time.monotonic()
+        self._has_restarted = False
+        self.not_judged = ""
+        self.programs = Programs(trial.scene, "node", [], self._start, swaps_ports=True)
+        self.state = Ring(m, self.programs.names)
+        self.programs.join("registry", trial.ports[0])
+
+    def _start(self, cluster: Cluster, number: int) -> Program:
+        lane, port = cluster.lanes[number], cluster.ports[number]
+        self._has_restarted |= lane in self.state.ids or (not number and len(cluster.lanes) > 1)
+        self._started_at = time.monotonic()
+        if not number:
+            return REGISTRY.start(self._scene, port, m=self._m, lane=lane)
+        return NODE.start(self._scene, cluster.relay(lane, 0).port, port=port, lane=lane)
+
+    def buttons(self, lane: str) -> list[str]:
+        if lane == "registry":
+            return ["add a node"]
+        return ["leave"] if self.programs.state(lane) == "runs" else []
+
+    def press(self, button: str, lane: str) -> None:
+        if button == "leave":
+            self.programs[lane].press_ctrl_c()
+        else:
+            self._waiting += 1
+
+    def read(self, batch: Batch, has_faults: bool) -> Iterator[tuple[str, Unsafe]]:
+        self._start_next()
+        self.not_judged = self._why_not_judged(has_faults)
+        yield from self.state.read(batch, is_disturbed=bool(self.not_judged))
+
+    def _why_not_judged(self, has_faults: bool) -> str:
+        if self._has_restarted:
+            return "The task does not cover a restart, so this run is no longer judged."
+        for lane in ("registry", *self.state.ids):
+            name, state = self.programs.name(lane).capitalize(), self.programs.state(lane)
+            if self.programs[lane].interrupted:
+                return f"{name} is to leave (R15). Nothing is judged until it has deregistered."
+            if state == "ended":
+                return f"{name} has ended. The task does not cover a crash, so nothing is judged."
+            has_faults |= state == "paused"
+        return "A node may avoid a peer that fails, so nothing is judged now." if has_faults else ""
+
+    def _start_next(self) -> None:
+        """Start a node when the last program is up: the task lets only one join at a time."""
+        last = self.programs[self.programs.lanes[-1]]
+        if not self._waiting:
+            return
+        is_up = last.lane in ("registry", *self.state.ids) and listens(last.port)
+        if is_up or not last.running or time.monotonic() > self._started_at + START_TIME:
+            after = range(max(self.programs.ports.values()) + 1, 65536)
+            self._waiting -= 1
+            if port := next((port for port in after if not listens(port)), None):
+                self.programs.join(f"node on {port}", port)

@@ -1,0 +1,64 @@
+"""The faults of the network that the user has asked for. The client's calls meet none of them."""
+
+from labtools.author import GRADER, Call, Fault, Scene
+from labtools.grading.harness.network import Network
+from labtools.launcher.live.programs import Programs
+from labtools.launcher.live.timeline import CLIENT
+
+_LONGEST_DELAY = 10_000  # ms
+
+
+class Faults:
+    """`active` has the faults in force, by their descriptions."""
+
+    def __init__(self, scene: Scene, programs: Programs) -> None:
+        self.active: dict[str, Fault] = {}
+        self._scene, self._programs = scene, programs
+        scene.network = Network("", tell=lambda text: None)  # These have their own descriptions.
+
+    def add(self, kind: str, ends: set[str], amount: object) -> None:
+        """Cut, lose or delay the calls of all programs, of one, or between two.
+
+        Args:
+            amount: the percentage of messages to lose, or the milliseconds of a delay.
+        """
+
+        def applies(call: Call) -> bool:
+            return call.sender != CLIENT and ends <= {call.sender, call.receiver}
+
+        if not self._programs.is_relayed:
+            raise ValueError("these programs do not call each other through relays")
+        network, place = self._scene.network, self._place(ends)
+        if kind == "delay":
+            ms = _number(amount, _LONGEST_DELAY, "a delay is from 1 to {} ms")
+            text, make = f"{ms:g} ms delay {place}", lambda: network.delay(ms / 1000, applies)
+        else:
+            share = 100 if kind == "cut" else _number(amount, 100, "a loss is from 1 to {} %")
+            text = f"no calls {place}" if share == 100 else f"{share:g} % loss {place}"
+            make = lambda: network.disturb(loss=share / 100, when=applies)  # noqa: E731
+        if text not in self.active:
+            self._scene.trace.fault(GRADER, text)
+            self.active[text] = make()
+
+    def heal(self, text: str) -> None:
+        """End the fault with this description; without one, all."""
+        for each in [it for it in self.active if text in ("", it)]:
+            self.active.pop(each).lift()
+            self._scene.trace.fault(GRADER, f"healed: {each}")
+
+    def forget(self) -> None:
+        """Drop the faults' records of the calls that they have met."""
+        for fault in self.active.values():
+            fault.caught.clear()
+
+    def _place(self, ends: set[str]) -> str:
+        names = [self._programs.name(lane) for lane in self._programs.lanes if lane in ends]
+        if len(names) == 2:
+            return f"between {names[0]} and {names[1]}"
+        return f"to or from {names[0]}" if names else "on any link"
+
+
+def _number(amount: object, most: int, rule: str) -> float:
+    if not isinstance(amount, int | float) or not 1 <= amount <= most:
+        raise ValueError(rule.format(most))
+    return amount

@@ -1,0 +1,133 @@
+"""The watched programs, and what the page's buttons do to them.
+
+A program listens on a hidden port. Its usual port is a relay, so the user's client gets a lane, and
+every address that the user sees is the usual one.
+"""
+
+import re
+from collections.abc import Callable, Sequence
+
+from google.protobuf.message import Message
+
+from labtools.author import Call, Cluster, GrpcRelay, Program, Scene
+from labtools.grading.harness.addresses import text_with_ports, with_ports
+from labtools.grading.runner.judge import without_folders
+from labtools.launcher.live.timeline import CLIENT
+
+_OUTPUT = 50_000  # bytes a second that are taken from a program
+
+
+class _Cluster(Cluster):
+    def await_port(self, program: Program) -> None:
+        """Do not wait: the page shows what becomes of a program that does not start."""
+
+
+class _Front(GrpcRelay):
+    """The relay on a program's usual port."""
+
+    def __init__(self, scene: Scene, port: int, program: Program, usual: Callable[[int], int]):
+        self._usual = usual
+        super().__init__(scene, port, program.port, CLIENT, program.lane)
+
+    def translate(self, message: Message, lane: str) -> Message:
+        return with_ports(message, self._usual) if lane == CLIENT else message
+
+
+class Programs:
+    """A Cluster with a program for each of the usual `ports`.
+
+    Args:
+        start, swaps_ports: see Cluster.
+        is_relayed: False for programs that have chosen these ports themselves.
+    """
+
+    def __init__(
+        self,
+        scene: Scene,
+        role: str,
+        ports: Sequence[int],
+        start: Callable[[Cluster, int], Program],
+        *,
+        swaps_ports: bool = False,
+        is_relayed: bool = True,
+    ) -> None:
+        self.is_relayed = is_relayed
+        self.lanes = [CLIENT]
+        self.names: dict[str, str] = {}  # for lanes that are known by another name meanwhile
+        self.ports: dict[str, int] = {}  # the usual ones, by lane
+        self._scene = scene
+        self._fronts: dict[str, _Front] = {}
+        self._paused: set[Program] = set()
+        own = () if is_relayed else ports
+        self._all = _Cluster(
+            scene, role, len(ports), start=start, ports=own, swaps_ports=swaps_ports
+        )
+        for program, port in zip(self._all, ports, strict=True):
+            self._admit(program, port)
+
+    def __getitem__(self, lane: str) -> Program:
+        return self._all[self._all.lanes.index(lane)]
+
+    def join(self, lane: str, port: int) -> None:
+        """Start one more program, with this usual port."""
+        self._admit(self._all.join(lane), port)
+
+    def _admit(self, program: Program, port: int) -> None:
+        self.lanes.append(program.lane)
+        self.ports[program.lane] = port
+        if self.is_relayed:
+            try:
+                self._fronts[program.lane] = _Front(self._scene, port, program, self._usual)
+            except RuntimeError:  # gRPC's way to say so
+                raise OSError(f"port {port} is taken: try again, or give --port") from None
+
+    def _usual(self, port: int) -> int:
+        number = self._all.id_at(port)
+        return port if number is None else self.ports[self._all.lanes[number]]
+
+    def name(self, lane: str) -> str:
+        return self.names.get(lane, lane)
+
+    def public(self, text: str) -> str:
+        """Return a text with the usual ports and names, and without the temporary folder."""
+        text = re.sub(r"node on \d+", lambda lane: self.name(lane[0]), text)
+        return without_folders(self._scene, text_with_ports(text, self._usual))
+
+    def state(self, lane: str) -> str:
+        """Return "runs", "paused" or "ended"."""
+        if not self[lane].running:
+            return "ended"
+        return "paused" if self[lane] in self._paused else "runs"
+
+    def buttons(self, lane: str) -> list[str]:
+        """Return those of `press` that a program takes now."""
+        by_state = {"runs": ["kill", "pause"], "paused": ["kill", "resume"], "ended": ["restart"]}
+        return by_state[self.state(lane)]
+
+    def press(self, button: str, lane: str) -> None:
+        program = self[lane]
+        if button == "restart":
+            program.stop()  # Its children may still have its port.
+            self._all.start(self._all.lanes.index(lane))
+        elif button == "kill":
+            program.kill()
+        elif button == "pause":
+            program.pause()
+            self._paused.add(program)
+        else:
+            program.resume()
+            self._paused.remove(program)
+
+    def forget(self, calls: list[Call]) -> None:
+        """Let the relays of these calls drop their own records."""
+        for sender, receiver in {(call.sender, call.receiver) for call in calls}:
+            if sender == CLIENT:
+                self._fronts[receiver].calls.clear()
+            else:
+                self._all.relay(sender, self._all.lanes.index(receiver)).calls.clear()
+
+    def renew_output(self) -> None:
+        """Call this once a second: it bounds what a program that floods its output can cost."""
+        for program in self._all:
+            if program.out_stream.renew(_OUTPUT):
+                self._scene.trace.add("printed", program.lane, "(more output than the page shows)")

@@ -1,0 +1,67 @@
+"""Hand on what a scene records, and keep none of it: a watched run may last for hours."""
+
+from collections import deque
+from typing import NamedTuple, TypeVar
+
+from labtools.author import Call, History, Record, Scene
+from labtools.grading.common.trace import Event, Trace
+
+_T = TypeVar("_T")
+_Kind = TypeVar("_Kind", bound=Record)
+
+
+class Batch(NamedTuple):
+    """What has happened in one interval."""
+
+    events: list[tuple[Event, Call | None]]  # each message with its call
+    begun: list[Call]
+    ended: list[Call]
+
+
+class _Trace(Trace):
+    def __init__(self) -> None:
+        super().__init__()
+        self.new: deque[Event] = deque()
+
+    def add(self, kind: str, lane: str, text: str, receiver: str = "", lost: bool = False) -> Event:
+        event = super().add(kind, lane, text, receiver, lost)
+        self.new.append(event)
+        return event
+
+
+class _History(History):
+    def __init__(self) -> None:
+        super().__init__()
+        self.new: deque[Call] = deque()
+
+    def add(self, record: _Kind) -> _Kind:
+        if isinstance(record, Call):
+            self.new.append(record)
+        return record
+
+
+class Recording:
+    """Takes the place of a scene's trace and history."""
+
+    def __init__(self, scene: Scene) -> None:
+        scene.trace = self._trace = _Trace()
+        scene.history = self._history = _History()
+        self._in_flight: list[Call] = []
+        self._held: tuple[list[Event], list[Call], list[Call]] = [], [], []
+
+    def take(self) -> Batch:
+        """Return the interval before the last one, so that its calls have got their replies."""
+        events, begun, ended = self._held
+        calls = {id(event): call for call in ended + self._in_flight for event in call.events}
+        batch = Batch([(event, calls.get(id(event))) for event in events], begun, ended)
+        # Calls are taken after events, so that no event lacks its call.
+        ended = [call for call in self._in_flight if call.done]
+        events, begun = _drain(self._trace.new), _drain(self._history.new)
+        over = set(ended)
+        self._in_flight = [call for call in self._in_flight if call not in over] + begun
+        self._held = events, begun, ended
+        return batch
+
+
+def _drain(queue: deque[_T]) -> list[_T]:
+    return [queue.popleft() for _ in range(len(queue))]

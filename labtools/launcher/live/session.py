@@ -1,0 +1,191 @@
+"""The page's server: it reads the run at a steady pace, draws it, and does what the buttons ask.
+
+One thread does all of that, so nothing here needs a lock. The page asks for what has changed, so a
+slow or hidden page costs nothing. It gets HTML from the templates of the reports.
+"""
+
+import functools
+import os
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any, NamedTuple, Protocol
+
+import jinja2
+
+from labtools.author import HOST, Unsafe
+from labtools.common import system
+from labtools.grading.common.jobs import Findings
+from labtools.grading.harness.pictures import as_json
+from labtools.grading.reports import pages, words
+from labtools.grading.reports.diagram import Row
+from labtools.grading.runner.judge import compile_protos
+from labtools.launcher.children import show
+from labtools.launcher.live import web_server
+from labtools.launcher.live.faults import Faults
+from labtools.launcher.live.programs import Programs
+from labtools.launcher.live.recording import Batch, Recording
+from labtools.launcher.live.timeline import Timeline
+from labtools.launcher.rehearsal import Trial
+
+_FOLDER = Path(__file__).with_name("page")
+_INTERVAL = 0.125  # s between two readings of the run
+_SWITCH_INTERVAL = 0.001  # s that a relay waits at most while the page is drawn; Python's is 0.005
+
+
+class Subject(Protocol):
+    """A ring or a cluster."""
+
+    kind: str  # live.html draws its `state` by this
+    programs: Programs
+
+    @property
+    def not_judged(self) -> str:
+        """Why the run is not judged in full, if so."""
+
+    def buttons(self, lane: str) -> list[str]:
+        """Return its own buttons for a program."""
+
+    def press(self, button: str, lane: str) -> None: ...
+
+    def read(self, batch: Batch, has_faults: bool) -> Iterator[tuple[str, Unsafe]]:
+        """Take what has happened; yield each violation with its requirement."""
+
+
+class _Finding(NamedTuple):
+    failure: Unsafe
+    rows: list[Row]  # of its evidence
+
+
+class _Session:
+    """A run that is being watched."""
+
+    def __init__(self, trial: Trial, start: Callable[[Trial], Subject]) -> None:
+        self.title = trial.found.folder.resolve().name
+        self._recording = Recording(trial.scene)
+        self.subject = start(trial)
+        self.programs = self.subject.programs
+        self.faults = Faults(trial.scene, self.programs)
+        self.timeline = Timeline(self.programs.lanes, self.programs.public)
+        self.findings: dict[str, _Finding] = {}  # the first violation of each requirement
+        self._renewed = 0.0
+        reports = pages.environment()
+        assert reports.loader
+        loader = jinja2.ChoiceLoader([jinja2.FileSystemLoader(_FOLDER), reports.loader])
+        self._templates = reports.overlay(loader=loader, auto_reload=False)
+        self._templates.globals["as_json"] = as_json
+
+    def read(self) -> None:
+        batch = self._recording.take()
+        self.timeline.add(batch.events)
+        for requirement, failure in self.subject.read(batch, bool(self.faults.active)):
+            if requirement not in self.findings:
+                rows = self.timeline.mark(failure, f"{failure.expected} ({requirement})")
+                self.findings[requirement] = _Finding(failure, rows)
+        self.programs.forget(batch.ended)
+        self.faults.forget()
+        if time.monotonic() > self._renewed + 1:
+            self.programs.renew_output()
+            self._renewed = time.monotonic()
+
+    @property
+    def lanes(self) -> list[str]:
+        return list(map(self.programs.name, self.programs.lanes))
+
+    def buttons(self, lane: str) -> list[str]:
+        return self.programs.buttons(lane) + self.subject.buttons(lane)
+
+    def html(self, is_live: bool) -> str:
+        """Return the page that follows the run, or else a file with the run so far."""
+        template = self._templates.get_template("live.html")
+        return words.plain(template.render(run=self, is_live=is_live, now=time.time()))
+
+    # What the page asks for
+
+    def view(self, request: dict[str, Any]) -> dict[str, Any]:
+        """Return the page's parts; with a `version`, also the rows that have changed since then."""
+        macros = vars(self._templates.get_template("panels.html").module)
+        parts = "heads", "findings", "verdict", "state", "programs", "ends", "faults"
+        view: dict[str, Any] = {"parts": {it: words.plain(macros[it](self)) for it in parts}}
+        view |= {"findings": len(self.findings), "run": os.getpid()}
+        if isinstance(version := request.get("version"), int):
+            first, rows = self.timeline.since(version)
+            view |= {"first": first, "rows": words.plain(macros["rows"](self, rows))}
+            view |= {"version": self.timeline.version, "dropped": self.timeline.dropped}
+        return view
+
+    def press(self, request: dict[str, Any]) -> dict[str, Any]:
+        button, lane = str(request.get("button")), self._lane(request.get("lane"))
+        if button not in self.buttons(lane):
+            raise ValueError(f"{self.programs.name(lane)} has no button {button!r} now")
+        (self.programs if button in self.programs.buttons(lane) else self.subject).press(
+            button, lane
+        )
+        return {}
+
+    def disturb(self, kind: str, request: dict[str, Any]) -> dict[str, Any]:
+        ends = [self._lane(lane) for lane in (request.get("one"), request.get("other")) if lane]
+        if len(set(ends)) < len(ends):
+            raise ValueError("a link needs two different programs")
+        self.faults.add(kind, set(ends), request.get("amount"))
+        return {}
+
+    def heal(self, request: dict[str, Any]) -> dict[str, Any]:
+        self.faults.heal(str(request.get("fault", "")))
+        return {}
+
+    def save(self, request: dict[str, Any]) -> dict[str, Any]:
+        return {"name": f"{self.title}-run.html", "html": self.html(is_live=False)}
+
+    def _lane(self, lane: object) -> str:
+        if str(lane) not in self.programs.ports:
+            raise ValueError(f"there is no program {lane!r}")
+        return str(lane)
+
+
+def serve(trial: Trial, start: Callable[[Trial], Subject], port: int) -> int:
+    """Run the programs, and serve their page until a stop signal: on this port, if it is free."""
+    sys.setswitchinterval(_SWITCH_INTERVAL)
+    compile_protos(trial.scene, Findings())
+    stops: list[int] = []
+    system.on_stop(lambda signum, frame: stops.append(signum))
+    with trial.scene, ThreadPoolExecutor(1) as worker:
+        run = _Session(trial, start)
+        actions: dict[str, web_server.Action] = {
+            **{it.__name__: it for it in (run.view, run.press, run.heal, run.save)},
+            **{kind: functools.partial(run.disturb, kind) for kind in ("cut", "lose", "delay")},
+        }
+        in_turn = {name: functools.partial(_in_turn, worker, it) for name, it in actions.items()}
+        with _server(port, run.html(is_live=True), in_turn) as server:
+            threading.Thread(target=server.serve_forever, args=[0.1], daemon=True).start()
+            show("all", f"ports for your client: {', '.join(map(str, trial.ports.values()))}")
+            print(f"Open http://{HOST}:{server.port}", flush=True)
+            while not stops:
+                worker.submit(run.read).result()
+                time.sleep(_INTERVAL)
+            server.shutdown()
+    return 0
+
+
+def _in_turn(worker: ThreadPoolExecutor, action: web_server.Action, request: dict) -> dict:
+    try:
+        future = worker.submit(action, request)
+    except RuntimeError:
+        raise ValueError("the run has ended") from None
+    return future.result()
+
+
+def _server(port: int, page: str, actions: dict[str, Any]) -> web_server.Server:
+    try:
+        server = web_server.Server(port, _FOLDER, web_server.Feed(keep=1), actions)
+    except OSError:
+        server = web_server.Server(0, _FOLDER, web_server.Feed(keep=1), actions)
+    server.files = {"/": (".html", page.encode()), "/live.js": server.files["/live.js"]}
+    # The diagrams place their rows with style attributes. Scripts still come from here alone.
+    policy = server.headers["Content-Security-Policy"]
+    policy = policy.replace("style-src 'self'", "style-src 'unsafe-inline'")
+    server.headers["Content-Security-Policy"] = policy
+    return server

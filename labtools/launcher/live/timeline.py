@@ -1,0 +1,197 @@
+"""The rows of a sequence diagram that grows while the programs run.
+
+A report folds a run that is over. Here each event is shown or folded as it comes, and only the
+latest rows are kept. An event is folded if it is equal to a recent one, if several were equal to it
+but for their numbers, or if its lane has had too many rows in that second.
+"""
+
+import bisect
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from typing import Any
+from weakref import WeakSet
+
+from labtools.author import Call, Failed, unfold
+from labtools.grading.common.trace import Event
+from labtools.grading.harness.output import TRACEBACK
+from labtools.grading.reports.diagram import Row, Tally, shape_of
+
+CLIENT = "client"  # the lane of all that connects to the usual ports
+MAX_ROWS = 5000  # that are kept, with those in folds
+_MAX_FOLDED = 16  # rows that a fold shows when it is opened
+_MAX_ALIKE, _MAX_RATE = 3, 24  # rows that differ only in numbers; rows of a lane in a second
+_MAX_LINES, _MAX_FIELDS = 40, 1500  # lines that are printed at once; characters of a message
+_AT_ONCE = 0.01  # s within which printed lines are one row
+_RECENT = 12.0  # s; some nodes poll every 10 s
+_SHORT_FOLD = 0.5  # s; a shorter fold stays below the new rows, so that it does not part them
+
+
+@dataclass(eq=False)
+class _Item:
+    row: Row
+    event: Event | None = None
+    version: int = 0  # of the timeline, when this place last changed
+
+
+class _Repeats:
+    """Tells which rows say nothing new."""
+
+    def __init__(self) -> None:
+        self._seen: dict[tuple[str, object], tuple[int, float]] = {}  # how often, and when last
+        self._rates: dict[int, list[float]] = {}  # by column: the times of its last new rows
+        self._shown: WeakSet[Call] = WeakSet()
+
+    def is_repeat(self, row: Row, call: Call | None) -> bool:
+        if row.kind in ("start", "exit", "fault"):
+            self._seen.clear()
+            return False
+        is_command = call is not None and call.sender == CLIENT
+        if is_command and row.start == 0:  # What a command causes is new, and polls are not.
+            self._seen = {k: it for k, it in self._seen.items() if k[0] != "alike" and it[0] > 2}
+        is_old = self._is_old(row, call) and not is_command
+        if (is_old or self._is_flood(row)) and call not in self._shown:
+            return True
+        if call and not call.method.server_streaming and not call.method.client_streaming:
+            self._shown.add(call)  # Its reply is shown too.
+        return False
+
+    def _is_old(self, row: Row, call: Call | None) -> bool:
+        """A request is as new as its reply, if that has come. So the two are shown together."""
+        count = self._count("equal", (row.start, row.end, row.lost, row.text), row.time)
+        if call and len(call.events) == 2:
+            row = replace(row, text=str([(it.text, it.lost) for it in call.events]))
+            count = self._count("equal", (row.start, row.end, row.text), row.time)
+        return count > 1 or self._count("alike", shape_of(row), row.time) > _MAX_ALIKE
+
+    def _is_flood(self, row: Row) -> bool:
+        times = [it for it in self._rates.get(row.start, []) if row.time - it < 1]
+        self._rates[row.start] = [*times, row.time][:_MAX_RATE]
+        return len(times) == _MAX_RATE
+
+    def _count(self, kind: str, key: object, now: float) -> int:
+        count, last = self._seen.pop((kind, key), (0, now))
+        count = count + 1 if now - last < _RECENT else 1
+        self._seen[kind, key] = count, now
+        if len(self._seen) > MAX_ROWS:
+            del self._seen[next(iter(self._seen))]
+        return count
+
+
+class Timeline:
+    """Rows in the order of time.
+
+    Args:
+        lanes: the columns; the list may grow. public: rewrites a text for the user.
+    """
+
+    def __init__(self, lanes: list[str], public: Callable[[str], str]) -> None:
+        self.version = 0  # rises with each change
+        self.dropped = 0  # old rows
+        self._lanes, self._public = lanes, public
+        self._items: list[_Item] = []
+        self._repeats = _Repeats()
+        self._tally: Tally | None = None  # of the last row, while that is a fold which still grows
+
+    def since(self, version: int) -> tuple[int, list[Row]]:
+        """Return the first row to have changed since a version: its number, and all from it on."""
+        first = bisect.bisect(self._items, version, key=lambda item: item.version)
+        return self.dropped + first, [item.row for item in self._items[first:]]
+
+    def add(self, events: list[tuple[Event, Call | None]]) -> None:
+        for event, call in _joined(events):
+            if event.marked:  # `mark` has been ahead of it.
+                continue
+            row = self._row(event)
+            if self._repeats.is_repeat(row, call):
+                self._fold(row, call)
+                continue
+            if self._tally and row.time - self._items[-1].row.time > _SHORT_FOLD:
+                self._tally = None
+            row.more = self._fields(call)
+            place = len(self._items) - bool(self._tally)
+            self._items.insert(place, _Item(row, event))
+            self._touch(place)
+        size = sum(1 + len(item.row.folded) for item in self._items)
+        while size > MAX_ROWS:
+            size -= 1 + len(self._items.pop(0).row.folded)
+            self.dropped += 1
+
+    def mark(self, failure: Failed, expected: str) -> list[Row]:
+        """Mark the calls that show a failure, add a row for it, and return the marked rows."""
+        self._tally, marked = None, []
+        calls = dict.fromkeys(it for it in failure.evidence if isinstance(it, Call))
+        for event, call in [(event, it) for it in calls for event in it.events]:
+            event.marked = True
+            item = next((it for it in self._items if it.event is event), None)
+            if not item:  # It is folded, or no longer kept, or still to come.
+                item = _Item(self._row(event), event)
+                later = [it.row.time > event.time for it in self._items]
+                self._items.insert([*later, True].index(True), item)
+            item.row.blamed, item.row.more = True, self._fields(call)
+            marked.append(item)
+        places = [k for k, item in enumerate(self._items) if item in marked]
+        rows = [self._items[k].row for k in places]
+        last = _Item(Row("failure", rows[-1].time, expected, -1, -1, more=failure.seen))
+        self._items.insert(places[-1] + 1, last)
+        self._touch(places[0])
+        return rows
+
+    def _row(self, event: Event) -> Row:
+        """Return the row of an event. One of no lane, such as a fault of the network, spans all."""
+        start, end = 0, len(self._lanes) - 1
+        if event.lane in self._lanes:
+            start, end = map(self._lanes.index, (event.lane, event.receiver or event.lane))
+        kind = "exception" if event.kind == "printed" and TRACEBACK in event.text else event.kind
+        return Row(kind, event.time, self._public(event.text), start, end, event.lost)
+
+    def _fields(self, call: Call | None) -> str:
+        if not call:
+            return ""
+        lines = [f"{call.method.name}: {call.sender} calls {call.receiver}"]
+        for title, messages in (("request", call.requests[:1]), ("reply", call.replies[:1])):
+            lines += [title + _spelled(message) for message in messages]
+        if call.error:
+            lines.append(f"failed: {call.error}")
+        if call.returned:
+            lines.append(f"took {(call.returned - call.began) * 1000:.1f} ms")
+        return self._public("\n".join(lines))
+
+    def _fold(self, row: Row, call: Call | None) -> None:
+        if not self._tally:
+            self._tally = Tally([])
+            self._items.append(_Item(Row("fold", row.time, "")))
+        self._tally.add(row)
+        fold = self._items[-1].row
+        fold.text = str(self._tally)
+        if len(fold.folded) < _MAX_FOLDED:
+            fold.folded.append(replace(row, more=self._fields(call)))
+        elif len(fold.folded) == _MAX_FOLDED:
+            fold.folded.append(Row("gap", row.time, "the others are only counted"))
+        self._touch(len(self._items) - 1)
+
+    def _touch(self, place: int) -> None:
+        self.version += 1
+        for item in self._items[place:]:
+            item.version = self.version
+
+
+def _joined(events: list[tuple[Event, Call | None]]) -> list[tuple[Event, Call | None]]:
+    """Return the events, with the lines that a program has printed at once as one."""
+    kept, last = [], dict[str, Event]()
+    for event, call in events:
+        before = last.get(event.lane)
+        if event.kind != "printed" or not before or event.time - before.time > _AT_ONCE:
+            kept.append((event, call))
+            last.pop(event.lane, None)
+            if event.kind == "printed":
+                last[event.lane] = event
+        elif (lines := before.text.count("\n")) <= _MAX_LINES:
+            before.text += f"\n{event.text if lines < _MAX_LINES else '...'}"
+    return kept
+
+
+def _spelled(message: Any) -> str:
+    """Return a message with a line for each field, also for one that has its default value."""
+    fields = sorted(message.DESCRIPTOR.fields, key=lambda field: field.number)
+    pairs = zip(fields, unfold(message), strict=True)
+    return "".join(f"\n  {field.name}: {value!r}" for field, value in pairs)[:_MAX_FIELDS]
