@@ -23,6 +23,8 @@ _MOVED = {
     "grading.check": "grading.commands.check_lab",
     "grading.checks": "compat.single_names",
     "grading.checks.grpc_relay": "grading.harness.grpc_relay",
+    "grading.checks.habits": "TCP_LISTEN=grading.harness.ports:TCP_LISTEN"
+    " UDP_BOUND=grading.harness.ports:UDP_BOUND counts=grading.harness.ports:counts",
     "grading.checks.lab01": "grading.checks.lab01.server grading.checks.lab01.sessions"
     " grading.checks.lab01.client grading.checks.lab01.habits grading.checks.lab01.protocol",
     "grading.checks.lab01.bad_network": "grading.checks.lab01.server grading.checks.lab01.client"

@@ -45,4 +45,5 @@ def teacher_s_lab(release, lab, folder):
 def test_the_checks_of_a_release_give_its_plain_solution_all_points(lab, release, tmp_path):
     plain = unpacked(release) / f"labtools/course/plain/lab{lab}"
     done = labs("check", teacher_s_lab(release, lab, tmp_path / "copied"), plain, "--seed", 1)
-    assert score(done) == (100, 100) and "excused" not in done.stdout, done.stdout + done.stderr
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert score(done) == (100, 100) and "excused" not in done.stdout, done.stdout
