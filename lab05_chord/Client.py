@@ -7,13 +7,17 @@ get <key>, help, exit. In save, a key with spaces stands in quotes.
 import argparse
 import re
 import sys
+from concurrent.futures import Future
 from contextlib import closing
+from functools import partial
 
 import cli
+import pipeline
 import rpc
 import shell
 from codec import protobuf, services
 from large_replies import call_while_answering
+from overlapping import Overlapping
 from rpc import grpc
 from transfer import slow_link_time
 from wire import ANY_LENGTH, BULK_OPTIONS, BULK_SIZE
@@ -27,7 +31,7 @@ KEY_AND_REST = re.compile(
 )
 
 
-class Client(shell.Shell):
+class Client(pipeline.Shell):
     """The prompt."""
 
     commands = {
@@ -40,10 +44,12 @@ class Client(shell.Shell):
         "find <key>": 'find "some key"',
         "get <key>": 'get "some key"',
     }
+    pipelined = "save", "remove", "find", "get"
 
-    def __init__(self, terminal: bool):
-        super().__init__(terminal)
+    def __init__(self, terminal: bool, pipeline: bool = False):
+        super().__init__(terminal, pipeline)
         self.address = ""
+        self._overlapping: Overlapping | None = None  # for --pipeline
         self.channel = self.probe = self.registry = self.node = None
 
     def obey(self, line: str) -> bool:
@@ -89,7 +95,9 @@ class Client(shell.Shell):
     def close(self) -> None:
         for channel in filter(None, (self.channel, self.probe)):
             channel.close()
-        self.address, self.channel = "", None
+        if self._overlapping:
+            self._overlapping.close()
+        self.address, self.channel, self._overlapping = "", None, None
         self.probe = self.registry = self.node = None
 
     def do_get_info(self, text: str) -> None:
@@ -130,14 +138,9 @@ class Client(shell.Shell):
         key, rest = split_key(text)
         if not key or not rest:
             return self.fail('save needs a key and a text: save "some key" some text')
-        if node := self.need_node():
+        if self.need_node():
             request = protobuf.SaveRequest(key=key, text=rest)
-            if len(key) + len(rest) <= BULK_SIZE:
-                timeout = CALL_TIMEOUT + slow_link_time(request.ByteSize())
-                return self.tell(node.save(request, timeout=timeout), key)
-            with rpc.open_channel(self.address, *BULK_OPTIONS) as bulk:
-                save = services.NodeServiceStub(bulk).save
-                self.tell(call_while_answering(save, request, CALL_TIMEOUT, self.probe), key)
+            self._operate("save", request, CALL_TIMEOUT + slow_link_time(request.ByteSize()))
 
     def do_remove(self, text: str) -> None:
         self.ask("remove", text, "is removed from")
@@ -146,9 +149,7 @@ class Client(shell.Shell):
         self.ask("find", text)
 
     def do_get(self, text: str) -> None:
-        reply = self.ask("get", text)
-        if reply and reply.success:
-            self.show(cli.printable(reply.text))
+        self.ask("get", text)
 
     def ask(self, method: str, text: str, done: str = "is saved in"):
         """Call a method that takes nothing but a key, and print the result."""
@@ -157,14 +158,40 @@ class Client(shell.Shell):
             key, rest = text.strip(), ""
         if not key or rest:
             return self.fail(f'{method} needs one key: {method} "some key"')
-        if node := self.need_node():
-            request = protobuf.KeyRequest(key=key)
-            if method == "get":
-                reply = call_while_answering(node.get, request, CALL_TIMEOUT, self.probe)
-            else:
-                reply = getattr(node, method)(request, timeout=CALL_TIMEOUT)
-            self.tell(reply, key, done)
+        if self.need_node():
+            return self._operate(method, protobuf.KeyRequest(key=key), CALL_TIMEOUT, done)
+
+    def _operate(self, method: str, request, timeout: float, done: str = "is saved in"):
+        """Have the node carry out an operation, and print the result; return it if it is there."""
+
+        call = partial(self._call, method, request, timeout)
+
+        def tell(reply):
+            self.tell(reply, request.key, done)
+            if reply.success and method == "get":
+                self.show(cli.printable(reply.text))
             return reply
+
+        def tell_later(work: Future) -> None:
+            try:
+                tell(work.result())
+            except grpc.RpcError as error:
+                self.fail(describe(error, self.address))
+
+        if not self.pipeline:
+            return tell(call())
+        self._overlapping = self._overlapping or Overlapping(self.address)
+        self.then(self._overlapping.begin(method, request, timeout, call), tell_later)
+
+    def _call(self, method: str, request, timeout: float):
+        """Make a unary call; one that may carry a large value lasts while the node answers."""
+        if method == "save" and len(request.key) + len(request.text) > BULK_SIZE:
+            with rpc.open_channel(self.address, *BULK_OPTIONS) as bulk:
+                save = services.NodeServiceStub(bulk).save
+                return call_while_answering(save, request, CALL_TIMEOUT, self.probe)
+        if method == "get":
+            return call_while_answering(self.node.get, request, CALL_TIMEOUT, self.probe)
+        return getattr(self.node, method)(request, timeout=timeout)
 
     def need_node(self):
         """Return the node to ask, or say that there is none."""
@@ -219,13 +246,14 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
         "Save, find and remove keys in a Chord ring; `help` lists the commands.", ""
     )
     shell.add_commands(parser)
+    pipeline.add_option(parser, "commands on one key keep their order")
     return parser.parse_args(argv)
 
 
 def main(argv: list[str] | None = None) -> int:
     cli.start()
     args = parse_args(argv)
-    with shell.console() as terminal, closing(Client(terminal)) as client:
+    with shell.console() as terminal, closing(Client(terminal, args.pipeline)) as client:
         return client.run(args.commands)
 
 

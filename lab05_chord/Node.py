@@ -17,6 +17,8 @@ import sys
 from collections.abc import Callable
 
 import cli
+import rpc  # noqa: F401  (it must come before anything that imports gRPC)
+from chord_client._batches import serve_batches
 from codec import protobuf, services, to_message
 from lookup import Path
 from member import Member
@@ -225,7 +227,9 @@ async def serve(args: argparse.Namespace) -> int:
     announced, announced_port = args.announce
     ipaddr = f"[{announced}]" if ":" in announced else announced
     member = Member(host, ipaddr, announced_port or bound, cli.join_address(*args.registry))
-    services.add_NodeServiceServicer_to_server(Servicer(host, member), server)
+    servicer = Servicer(host, member)
+    services.add_NodeServiceServicer_to_server(servicer, server)
+    serve_batches(server, servicer, protobuf.DESCRIPTOR)
     await server.start()
     if port == 0:
         cli.report_ready(f"Node listens on {cli.join_address(name, bound)}")

@@ -101,7 +101,9 @@ class AsyncioHost:
                 call = send(message, timeout=timeout + extra)
                 reply = await self._while_peer_answers(call, channel, request.ring, timeout)
             else:
-                reply = await send(message, timeout=timeout)
+                reply = await channel.stream.call(
+                    method, message, timeout, lambda size: send(message, timeout=timeout)
+                )
         except grpc.RpcError as error:
             log.info("%s: %s fails: %s", address, method, error.code().name)
             other_ring = error.code() is grpc.StatusCode.FAILED_PRECONDITION

@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import chord
 import codec
 import messages
+from chord_client._batches import Stream
 from codec import services
 from rpc import CHANNEL_OPTIONS, SERVER_OPTIONS, grpc, target
 
@@ -62,6 +63,7 @@ class Channel:
         self.close = channel.close
         self.registry = services.RegistryServiceStub(channel)
         self.node = services.NodeServiceStub(channel)
+        self.stream = Stream(channel, codec.protobuf.DESCRIPTOR)  # for small calls that overlap
         self.key = address, bulk
         self.calls = 0  # in flight
         self.used = self.heard = time.monotonic()

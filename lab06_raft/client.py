@@ -12,21 +12,27 @@ import argparse
 import secrets
 import sys
 import time
+from concurrent.futures import Future
+from contextlib import closing
 
 import cli
+import pipeline
 import rpc
 import shell
+from raft_client import AsyncClient, OutcomeUnknown
+from raft_client._calls import Background
 from rpc import grpc
 
 messages, services = rpc.compile_proto("raft.proto")
 
 ANSWER_TIMEOUT = 2.0  # s for a server to answer
 SETVAL_TIMEOUT = 4.0  # s; a server gives up on a majority after 2.4
+_MAX_BEGUN = 10_000  # keys that --pipeline remembers
 # Of a server that is there: the request makes no sense, or is larger than a message may be.
 REFUSALS = (grpc.StatusCode.INVALID_ARGUMENT, grpc.StatusCode.RESOURCE_EXHAUSTED)
 
 
-class Client(shell.Shell):
+class Client(pipeline.Shell):
     """Each `do_` method is a command; what it prints is the assignment's."""
 
     commands = {
@@ -36,10 +42,14 @@ class Client(shell.Shell):
         "setval KEY VALUE": "setval city Kazan",
         "getval KEY": "getval city",
     }
+    pipelined = "setval", "getval"
 
-    def __init__(self, terminal: bool):
-        super().__init__(terminal)
+    def __init__(self, terminal: bool, pipeline: bool = False):
+        super().__init__(terminal, pipeline)
         self.target: str | None = None
+        self._channel: grpc.Channel | None = None  # to the target
+        self._cluster: AsyncClient | None = None  # for --pipeline
+        self._begun: dict[str, str] = {}  # key -> its command, which may still be in flight
         # The session: a command that is sent twice is done once.
         self.client_id = secrets.randbits(62) + 1
         self.sequence = 0
@@ -53,6 +63,16 @@ class Client(shell.Shell):
                 self.target = cli.join_address(*cli.parse_address(line.strip()))
         except argparse.ArgumentTypeError:
             self.fail("usage: connect ADDRESS PORT")
+        else:
+            self.close()
+
+    def close(self) -> None:
+        """Close the connections; the next command opens what it needs."""
+        if self._channel:
+            self._channel.close()
+        if self._cluster:
+            self._background.close(self._cluster.close)
+        self._channel = self._cluster = None
 
     def do_getleader(self, line: str) -> None:
         if reply := self.call("GetLeader", messages.GetLeaderRequest()):
@@ -74,6 +94,9 @@ class Client(shell.Shell):
         if len(words) != 2:
             self.fail("usage: setval KEY VALUE, one word each")
             return
+        if self.pipeline and self.target:
+            self._begin("set", *words)
+            return
         self.sequence += 1
         request = messages.SetValRequest(
             key=words[0], value=words[1], client_id=self.client_id, sequence=self.sequence
@@ -85,6 +108,8 @@ class Client(shell.Shell):
         words = line.split()
         if len(words) != 1:
             self.fail("usage: getval KEY")
+        elif self.pipeline and self.target:
+            self._begin("get", *words)
         elif reply := self.call("GetVal", messages.GetValRequest(key=words[0])):
             self.show(cli.printable(reply.value) if reply.success else "None")
             if reply.asked_as_leader and not reply.confirmed:
@@ -93,6 +118,33 @@ class Client(shell.Shell):
                     f"the value may be stale: no majority has confirmed that {self.target}"
                     " still leads; ask again, or ask another server"
                 )
+
+    def _begin(self, command: str, key: str, *value: str) -> None:
+        """Give a command to the library, which commits the writes in their order at the leader."""
+        if self._begun.get(key, command) != command or len(self._begun) > _MAX_BEGUN:
+            self.drain()  # a read must see the writes before it, and none after it
+            self._begun.clear()
+        self._begun[key] = command
+        try:
+            if not self._cluster:
+                self._cluster = AsyncClient(self.target, timeout=SETVAL_TIMEOUT)
+                self._background = Background()
+        except ValueError:  # port 0
+            return self.fail(f"The server {self.target} is unavailable")
+        work = self._background.submit(getattr(self._cluster, command)(key, *value))
+        self.then(work, lambda work: self._tell(work, "True" if value else "None"))
+
+    def _tell(self, work: Future, without_value: str) -> None:
+        try:
+            value = work.result()
+        except OutcomeUnknown:
+            self.fail("False")
+        except ConnectionError:
+            self.fail(f"The server {self.target} is unavailable")
+        except ValueError as error:
+            self.fail(str(error))
+        else:
+            self.show(without_value if value is None else cli.printable(value))
 
     def call(self, method: str, request, timeout: float = ANSWER_TIMEOUT):
         """Return the reply, or None after a line that says why there is none.
@@ -117,15 +169,21 @@ class Client(shell.Shell):
             return None
 
     def attempt(self, method: str, request, deadline: float):
-        """Make a call on a new channel: an old one may wait before it connects again."""
-        with rpc.open_channel(self.target) as channel:
-            call = getattr(services.RaftStub(channel), method)
+        """Make a call. After a failure the channel goes: it may wait before it connects again."""
+        self._channel = channel = self._channel or rpc.open_channel(self.target)
+        call = getattr(services.RaftStub(channel), method)
+        try:
             return rpc.insist(call, request, deadline - time.monotonic())
+        except grpc.RpcError:
+            self._channel = None
+            channel.close()
+            raise
 
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
     parser = cli.parser("Ask the servers of a Raft cluster; `help` lists the commands.", "")
     shell.add_commands(parser)
+    pipeline.add_option(parser, "setval and getval go to the leader, and writes commit in order")
     return parser.parse_args(argv)
 
 
@@ -134,7 +192,8 @@ def main(argv: list[str] | None = None) -> int:
     args = parse_args(argv)
     with shell.console("The client ends") as terminal:
         print("The client starts")
-        return Client(terminal).run(args.commands)
+        with closing(Client(terminal, args.pipeline)) as client:
+            return client.run(args.commands)
 
 
 # Not used here: programs written against version 1.0.0 import these names from this module.

@@ -19,8 +19,9 @@ import rpc
 from config import add_config, members_of, parse_id
 from lines import Printer
 from node import Node
-from peers import SERVER_OPTIONS, Peer, services
+from peers import SERVER_OPTIONS, Peer, messages, services
 from raft import ELECTION_TIMEOUT_RANGE, Raft
+from raft_client._batches import serve_batches
 from rpc import grpc
 from service import RaftServicer
 from storage import Disk, Memory, StorageError
@@ -45,7 +46,9 @@ async def serve(args: argparse.Namespace, printer: Printer) -> None:
     others = {peer: Peer(addresses[peer]) for peer in raft.peers}
     saver = ThreadPoolExecutor(1) if args.data_dir else None
     node = Node(raft, others, store.save, saver, printer.announce)
-    services.add_RaftServicer_to_server(RaftServicer(node, addresses, printer), server)
+    servicer = RaftServicer(node, addresses, printer)
+    services.add_RaftServicer_to_server(servicer, server)
+    serve_batches(server, servicer, messages.DESCRIPTOR)
     await server.start()
     cli.report_ready(f"The server starts at {addresses[args.id]}")
     node.start()
@@ -118,7 +121,6 @@ def main(argv: list[str] | None = None) -> int:
 # Not used here: programs written against earlier versions import these names from this module.
 from lines import MAX_UNPRINTED, announcements  # noqa: E402, F401
 from node import Announced  # noqa: E402, F401
-from peers import messages  # noqa: E402, F401
 from raft import Role  # noqa: E402, F401
 from service import MAX_COMMAND, MAX_INDEX, RETRY_INTERVAL  # noqa: E402, F401
 

@@ -7,6 +7,7 @@ from typing import Any, TypeAlias
 
 import protocol
 from google.protobuf.message import DecodeError
+from leader import Leadership
 from lines import Printer
 from node import Node
 from parts import Assembly
@@ -128,11 +129,14 @@ class RaftServicer(services.RaftServicer):  # type: ignore[name-defined]
         self.node.suspend(request.period)
         return messages.SuspendReply()  # still goes out
 
-    async def SetVal(self, request: Message, context: Context) -> Message:
-        await self._check(context)
-        if not request.key or protocol.text_size(request.key, request.value) > MAX_COMMAND:
+    async def _check_size(self, command: Message, context: Context) -> None:
+        if not command.key or protocol.text_size(command.key, command.value) > MAX_COMMAND:
             reason = f"a key and its value together have 1 to {MAX_COMMAND} bytes"
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
+
+    async def SetVal(self, request: Message, context: Context) -> Message:
+        await self._check(context)
+        await self._check_size(request, context)
         if request.client_id and request.sequence < 1:
             reason = "the commands of a session are numbered 1, 2, 3, ..."
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
@@ -198,6 +202,38 @@ class RaftServicer(services.RaftServicer):  # type: ignore[name-defined]
         if reply.success and await self.node.waiting.until(is_here, timeout):
             self.node.step(raft.learn_commit, place)
         return reply
+
+    async def SetVals(self, request: Message, context: Context) -> Message:
+        await self._check(context)
+        for value in request.values:
+            await self._check_size(value, context)
+        if not (request.values and request.client_id and 0 < request.sequence <= MAX_INDEX):
+            reason = "expected commands of a session, numbered 1, 2, 3, ..."
+            await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
+        leadership = self.raft.leadership
+        success = leadership is not None and await self._commit_all(request, leadership)
+        if logger.isEnabledFor(logging.INFO):
+            for value in request.values:
+                logger.info("%s: setval %s: %s", context.peer(), value.key, success)
+        await self._check(context)
+        return messages.SetValsReply(success=success, asked_as_leader=bool(leadership))
+
+    async def _commit_all(self, request: Message, leadership: Leadership) -> bool:
+        """Commit commands as the leader, in their order.
+
+        No other step comes between their entries. So the last is in no log without the others.
+        """
+        done = self.raft.replica.machine.sessions.get(request.client_id, 0)
+        commands = [
+            protocol.Command(value.key, value.value, request.client_id, sequence)
+            for sequence, value in enumerate(request.values, request.sequence)
+        ]
+        *others, last = commands
+        if done >= last.sequence:
+            return done == last.sequence
+        if not all(leadership.propose(it) for it in others if it.sequence > done):
+            return False
+        return bool(await self.node.waiting.commit(last, COMMIT_TIMEOUT))
 
     async def GetVal(self, request: Message, context: Context) -> Message:
         await self._check(context)

@@ -16,6 +16,9 @@ SHARED = {
     "editing.py": (5, 3, 4, 6),
     "process.py": (5, 3, 4, 6),
     "rpc.py": (5, 4, 6),
+    "{topic}_client/_batches.py": (5, 6),
+    "{topic}_client/_calls.py": (5, 6),
+    "pipeline.py": (5, 6),
     "web.py": (5, 6),
     "web_server.py": (5, 6, "live"),
     "page/connection.js": (5, 6),
@@ -24,15 +27,23 @@ SHARED = {
 }
 COMMENTS = {".py": "#", ".js": "//"}
 SHARED_NOTE = "Shared, so that each lab runs alone:"
+LINE_LENGTH = 100  # as ruff has it
 GENERATED = " linguist-generated"  # GitHub folds such files in a diff
+
+
+def in_lab(pattern: str, lab: int | str) -> str:
+    """Return a pattern's path from the root; {topic} is the end of the folder's name: "chord"."""
+    folder = FOLDERS[lab]
+    return f"{folder}/{pattern.format(topic=folder.partition('_')[2])}"
 
 
 def pairs(root: Path = ROOT) -> list[tuple[Path, Path]]:
     """Return (source, copy) for each shared file; one of the two may be missing."""
     found = []
     for pattern, labs in SHARED.items():
-        source, *others = folders = [root / FOLDERS[lab] for lab in labs]
-        names = {file.relative_to(folder) for folder in folders for file in folder.glob(pattern)}
+        paths = [root / in_lab(pattern, lab) for lab in labs]
+        source, *others = [path.parent for path in paths]
+        names = {file.name for path in paths for file in path.parent.glob(path.name)}
         found += [(source / name, other / name) for name in sorted(names) for other in others]
     return found
 
@@ -52,7 +63,8 @@ def with_header(source: Path, root: Path = ROOT) -> str:
     text = source.read_text("utf-8")
     if text.startswith(begin):
         text = text.partition("\n")[2]
-    return f"{begin} edit {source.relative_to(root).as_posix()}, then run `make copies`.\n{text}"
+    header = f"{begin} edit {source.relative_to(root).as_posix()}, then run `make copies`."
+    return f"{header if len(header) <= LINE_LENGTH else header.replace(' then', '')}\n{text}"
 
 
 def attributes(root: Path = ROOT) -> str:
@@ -60,7 +72,7 @@ def attributes(root: Path = ROOT) -> str:
     lines = (content(root / ".gitattributes") or b"").decode().splitlines()
     kept = [line for line in lines if not line.endswith(GENERATED)]
     marked = [
-        f"/{FOLDERS[lab]}/{pattern}{GENERATED}"
+        f"/{in_lab(pattern, lab)}{GENERATED}"
         for pattern, (_, *others) in SHARED.items()
         for lab in others
     ]

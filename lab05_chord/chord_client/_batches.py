@@ -1,0 +1,338 @@
+# Shared, so that each lab runs alone: edit lab05_chord/chord_client/_batches.py, run `make copies`.
+"""Small calls to one peer, in batches on one long-lived stream.
+
+A unary call costs Python's gRPC far more than a message on a stream does, and the calls that are
+queued while one message is written share the next:
+
+    caller                                     server
+       |  <---------  Replies {}  ----------------|  the greeting: this server has the stream
+       |  ----------  Calls {1, 2, 3}  ---------> |  each runs its unary method, in a task
+       |  <---------  Replies {1, 3}  ------------|
+       |  <---------  Replies {2}  ---------------|
+
+The .proto says which methods may go this way: `Call` and `Reply` have a field of each one's name.
+A call is still made alone, as a unary one, if its request or its reply is large, if no stream is
+open, or if the server is of a release without the stream.
+
+Neither side's queue grows without bound when the other does not read. A caller takes its call out
+of the queue when it gives up, and a server stops reading while it owes too many replies.
+"""
+
+import asyncio
+import contextlib
+import itertools
+import logging
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable
+from typing import Any, NoReturn, TypeAlias
+
+import grpc
+from google.protobuf.descriptor import FileDescriptor, MethodDescriptor
+from google.protobuf.message_factory import GetMessageClass
+
+Message: TypeAlias = Any  # of a .proto, whose classes exist only at run time
+
+LARGE_REQUEST = 8_000  # bytes; a larger one would hold up the calls behind it on a slow link
+# A call with a larger reply is made again, alone. The reply to a write only repeats parts of its
+# request, so it stays below this size, and no write is made twice.
+LARGE_REPLY = 2 * LARGE_REQUEST
+BATCH_SIZE = 16_000  # bytes after which a message ends
+MAX_OWED = 1000  # calls of one stream whose replies a server has not sent yet
+IDLE_TIMEOUT = 2.0  # s without a call until a stream is closed, so that its connection can rest
+UPGRADE_INTERVAL = 10.0  # s until a server without the stream is asked for it again
+
+_CODES = {code.value[0]: code for code in grpc.StatusCode}
+_log = logging.getLogger(__name__)
+
+
+def path_of(method: MethodDescriptor) -> str:
+    """Return the name of a method on the wire."""
+    return f"/{method.containing_service.full_name}/{method.name}"
+
+
+def failure(code: grpc.StatusCode, details: str) -> grpc.aio.AioRpcError:
+    """Return the exception with which a unary call would fail."""
+    return grpc.aio.AioRpcError(code, grpc.aio.Metadata(), grpc.aio.Metadata(), details)
+
+
+def _batch_method(proto: FileDescriptor) -> MethodDescriptor:
+    method: MethodDescriptor = proto.services_by_name["BatchService"].methods[0]
+    return method
+
+
+class _Queue:
+    """The calls or replies that wait for the next message of a stream, by id."""
+
+    def __init__(self, batch: Callable[[], Message]) -> None:
+        self._batch = batch
+        self._items: dict[int, tuple[dict[str, object], int]] = {}
+        self._filled = asyncio.Event()
+
+    def put(self, id: int, size: int, fields: dict[str, object]) -> None:
+        self._items[id] = fields, size
+        self._filled.set()
+
+    def discard(self, id: int) -> None:
+        self._items.pop(id, None)
+
+    async def take(self) -> Message:
+        """Wait for an item; return a message with the first ones."""
+        while not self._items:
+            self._filled.clear()
+            await self._filled.wait()
+        batch, room = self._batch(), BATCH_SIZE
+        for id in list(self._items):
+            fields, size = self._items.pop(id)
+            batch.items.add(**fields)
+            if (room := room - size) <= 0:
+                break
+        return batch
+
+
+class Stream:
+    """The caller's side. It opens when calls overlap or on request, and closes when it is idle.
+
+    Args:
+        channel: of grpc.aio, to the server. proto: the compiled .proto.
+    """
+
+    def __init__(self, channel: grpc.aio.Channel, proto: FileDescriptor) -> None:
+        self._channel, self._method = channel, _batch_method(proto)
+        self._carried = set(proto.message_types_by_name["Call"].fields_by_name)
+        self._queue = _Queue(GetMessageClass(self._method.input_type))
+        self._waiting: dict[int, asyncio.Future[Message]] = {}
+        self._ids = itertools.count(1)
+        self._task: asyncio.Task[None] | None = None
+        self._greeted = asyncio.Event()  # or else the task has ended, with this error:
+        self._error = failure(grpc.StatusCode.UNAVAILABLE, "the stream has ended")
+        self._is_open = self._is_used = False
+        self._alone = 0  # small calls in flight that found no open stream
+        self._missing_until = 0.0
+
+    @property
+    def is_missing(self) -> bool:
+        """Whether the server has lately said that it has no such stream."""
+        return time.monotonic() < self._missing_until
+
+    async def open(self, timeout: float) -> None:
+        """Wait until the stream is open or known to be missing; else raise AioRpcError."""
+        self._is_used = True
+        if self._is_open or self.is_missing:
+            return
+        self._start()
+        try:
+            await asyncio.wait_for(self._greeted.wait(), timeout)
+        except asyncio.TimeoutError:
+            raise failure(grpc.StatusCode.DEADLINE_EXCEEDED, "no answer in time") from None
+        if not (self._is_open or self.is_missing):
+            raise _copy(self._error)
+
+    async def close(self) -> None:
+        """End the stream; its calls fail as UNAVAILABLE."""
+        if self._task:
+            self._task.cancel()
+            await asyncio.wait([self._task])
+
+    async def call(
+        self,
+        method: str,
+        request: Message,
+        timeout: float,
+        alone: Callable[[int], Awaitable[Message]],
+    ) -> Message:
+        """Return the reply of a unary method, or raise AioRpcError as a call of it does.
+
+        Args:
+            alone: makes the call without the stream. It gets the size of the request, or that of
+                the reply if the server has said that it is large.
+        """
+        size = request.ByteSize()
+        if method not in self._carried or size > LARGE_REQUEST:
+            return await alone(size)
+        self._is_used = True
+        if self._is_open:
+            reply = await self._send(method, request, size, timeout)
+            if reply.HasField(method):
+                return getattr(reply, method)
+            if not reply.large:
+                raise failure(_CODES.get(reply.code, grpc.StatusCode.UNKNOWN), reply.details)
+            return await alone(reply.large)
+        # For calls that come one at a time, a stream would have nothing to put together.
+        if self._alone and not self.is_missing:
+            self._start()
+        self._alone += 1
+        try:
+            return await alone(size)
+        finally:
+            self._alone -= 1
+
+    async def _send(self, method: str, request: Message, size: int, timeout: float) -> Message:
+        loop, id = asyncio.get_running_loop(), next(self._ids)
+        reply = self._waiting[id] = loop.create_future()
+        self._queue.put(id, size, {"id": id, method: request})
+        timer = loop.call_later(timeout, _time_out, reply)
+        try:
+            return await reply
+        finally:
+            timer.cancel()
+            self._queue.discard(id)
+            del self._waiting[id]
+
+    def _start(self) -> None:
+        if not self._task:
+            self._greeted = asyncio.Event()
+            self._task = asyncio.create_task(self._run())
+            self._task.add_done_callback(self._end)
+
+    async def _run(self) -> None:
+        stream: Any = self._channel.stream_stream(
+            path_of(self._method),
+            GetMessageClass(self._method.input_type).SerializeToString,
+            GetMessageClass(self._method.output_type).FromString,
+        )()
+        helpers = [asyncio.create_task(self._close_when_idle())]
+        try:
+            # Nothing is written before the greeting. A write to a stream that the server lacks
+            # often fails as INTERNAL, which would hide that the call was not carried out.
+            if await stream.read():
+                self._is_open = True
+                self._greeted.set()
+                helpers.append(asyncio.create_task(self._write(stream)))
+            while self._is_open and (replies := await stream.read()):
+                for reply in replies.items:
+                    if (waiting := self._waiting.get(reply.id)) and not waiting.done():
+                        waiting.set_result(reply)
+        finally:
+            self._is_open = False
+            stream.cancel()
+            for helper in helpers:
+                helper.cancel()
+
+    def _end(self, task: asyncio.Task[None]) -> None:
+        """Fail the calls of a stream that has ended."""
+        error = None if task.cancelled() else task.exception()
+        if not isinstance(error, grpc.aio.AioRpcError):
+            error = failure(grpc.StatusCode.UNAVAILABLE, str(error or "the stream has ended"))
+        if error.code() is grpc.StatusCode.UNIMPLEMENTED:
+            self._missing_until = time.monotonic() + UPGRADE_INTERVAL
+        self._task, self._error = None, _copy(error)
+        self._greeted.set()
+        for waiting in self._waiting.values():
+            if not waiting.done():
+                waiting.set_exception(_copy(error))
+
+    async def _write(self, stream: Any) -> None:
+        # If a write fails, the stream has ended, and the next read says why.
+        with contextlib.suppress(grpc.aio.AioRpcError, asyncio.InvalidStateError):
+            while True:
+                await stream.write(await self._queue.take())
+
+    async def _close_when_idle(self) -> None:
+        while self._is_used or self._waiting:
+            self._is_used = False
+            await asyncio.sleep(IDLE_TIMEOUT)
+        self._is_open = False
+        if self._task:
+            self._task.cancel()
+
+
+def _copy(error: grpc.aio.AioRpcError) -> grpc.aio.AioRpcError:
+    """Return an error anew: one that many callers raise would collect all their tracebacks."""
+    return failure(error.code(), error.details() or "")
+
+
+def _time_out(reply: asyncio.Future[Message]) -> None:
+    if not reply.done():
+        reply.set_exception(failure(grpc.StatusCode.DEADLINE_EXCEEDED, "no answer in time"))
+
+
+# --- the server's side ---
+
+
+def serve_batches(server: grpc.aio.Server, servicer: object, proto: FileDescriptor) -> None:
+    """Add the stream to a server that is not started yet; its calls go to `servicer`."""
+    method = _batch_method(proto)
+    replies = GetMessageClass(method.output_type)
+
+    async def answer(batches: AsyncIterator[Message], context: grpc.aio.ServicerContext) -> None:
+        await _Answering(servicer, context, replies).run(batches)
+
+    handler: Any = grpc.stream_stream_rpc_method_handler(
+        answer, GetMessageClass(method.input_type).FromString, replies.SerializeToString
+    )
+    service = method.containing_service.full_name
+    server.add_generic_rpc_handlers(
+        [grpc.method_handlers_generic_handler(service, {method.name: handler})]
+    )
+
+
+class _Aborted(Exception):
+    """A method has refused its call; the arguments are the status code and the details."""
+
+
+class _Answering:
+    """One stream at the server. For the methods it stands in for the context of a unary call."""
+
+    def __init__(
+        self, servicer: object, context: grpc.aio.ServicerContext, replies: Callable[[], Message]
+    ) -> None:
+        self._servicer, self._context, self._replies = servicer, context, replies
+        self._queue = _Queue(replies)
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._numbers = itertools.count()  # the caller's ids may repeat
+        self._owed = 0
+        self._sent = asyncio.Event()
+        self.peer = context.peer
+
+    async def abort(self, code: grpc.StatusCode, details: str = "") -> NoReturn:
+        raise _Aborted(code, details)
+
+    async def run(self, batches: AsyncIterator[Message]) -> None:
+        """Answer until the caller ends the stream."""
+        await self._context.write(self._replies())
+        self._spawn(self._write())
+        try:
+            async for batch in batches:
+                for call in batch.items:
+                    await self._owe_less_than(MAX_OWED)
+                    self._owed += 1
+                    self._spawn(self._answer(call))
+            await self._owe_less_than(1)
+        finally:
+            for task in self._tasks:  # as gRPC cancels a unary method whose caller has gone
+                task.cancel()
+
+    def _spawn(self, work: Any) -> None:
+        task = asyncio.create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+
+    async def _owe_less_than(self, count: int) -> None:
+        while self._owed >= count:
+            self._sent.clear()
+            await self._sent.wait()
+
+    async def _write(self) -> None:
+        # If a write fails, the caller has gone, and gRPC cancels run().
+        with contextlib.suppress(grpc.aio.BaseError):
+            while True:
+                batch = await self._queue.take()
+                await self._context.write(batch)
+                self._owed -= len(batch.items)
+                self._sent.set()
+
+    async def _answer(self, call: Message) -> None:
+        fields: dict[str, object]
+        try:
+            if not (method := call.WhichOneof("request")):  # one of a later release
+                await self.abort(grpc.StatusCode.UNIMPLEMENTED, "no such method on the stream")
+            reply = await getattr(self._servicer, method)(getattr(call, method), self)
+            size = reply.ByteSize()
+            size, fields = (0, {"large": size}) if size > LARGE_REPLY else (size, {method: reply})
+        except _Aborted as error:
+            code, details = error.args
+            size, fields = len(details), {"code": code.value[0], "details": details}
+        except Exception as error:
+            _log.exception("a call on a stream has failed")
+            size, fields = 0, {"code": grpc.StatusCode.UNKNOWN.value[0], "details": repr(error)}
+        self._queue.put(next(self._numbers), size, {"id": call.id, **fields})

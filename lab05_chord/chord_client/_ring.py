@@ -1,0 +1,224 @@
+"""A client of the whole ring: it keeps the registry's view, and asks the owner of each key.
+
+It speaks to the owner as a node does at the end of its walk (lookup.py): by `route`, and under a
+request id, so that a retry is applied once. A stale view costs only time, since a node answers for
+no key but its own. So the client asks for a new view only when an attempt fails, or a reply shows a
+later epoch.
+"""
+
+import asyncio
+import contextlib
+import itertools
+import secrets
+import zlib
+from bisect import bisect_left
+
+import grpc
+
+from ._batches import Message
+from ._calls import (
+    ATTEMPT_TIMEOUT,
+    Attempts,
+    Background,
+    Connections,
+    check_address,
+    check_texts,
+    compiled,
+    open_channel,
+)
+
+TIMEOUT = 10.0  # s; the registry drops a dead node after 3
+REFRESH_INTERVAL = 0.05  # s between two questions to the registry
+GET, SAVE, REMOVE = 1, 2, 3  # Operation.kind
+DONE, NEXT = 0, 1  # Outcome.status
+
+
+class _Ring:
+    """The last view that the registry has given."""
+
+    def __init__(self, registry: str) -> None:
+        self._registry = registry
+        self._messages = compiled("chord.proto")
+        self.view = self._messages.View()
+        self.problem = ""  # with the last question to the registry
+        self._nodes: list[tuple[int, str]] = []  # (id, address), in the order of the circle
+        self._task: asyncio.Task[None] | None = None
+
+    def owner(self, key: str) -> tuple[int, str] | None:
+        """Return the id and address of a key's owner, as chord.py defines it."""
+        return self.successor(zlib.adler32(key.encode()) % 2**self.view.m)
+
+    def successor(self, id: int) -> tuple[int, str] | None:
+        nodes = self._nodes
+        return nodes[bisect_left(nodes, (id,)) % len(nodes)] if nodes else None
+
+    def refresh(self) -> None:
+        """Ask for the view in the background: the nodes serve also while the registry hangs."""
+        if not self._task or self._task.done():
+            self._task = asyncio.create_task(self._ask())
+
+    async def close(self) -> None:
+        if self._task:
+            self._task.cancel()
+            await asyncio.wait([self._task])
+
+    async def _ask(self) -> None:
+        # Only the reply to a heartbeat has the ring's identity. No node has the id -1.
+        request = self._messages.Heartbeat(id=-1, epoch=self.view.epoch, ring=self.view.ring)
+        async with open_channel(self._registry) as channel:
+            ask: Message = channel.unary_unary(
+                "/chord.RegistryService/populate_finger_table",
+                self._messages.Heartbeat.SerializeToString,
+                self._messages.HeartbeatReply.FromString,
+            )
+            try:
+                reply = await ask(request, timeout=ATTEMPT_TIMEOUT)
+            except grpc.aio.AioRpcError as error:
+                self.problem = f"no registry answers at {self._registry} ({error.code().name})"
+            else:
+                self._adopt(reply or self._messages.HeartbeatReply())
+        await asyncio.sleep(REFRESH_INTERVAL)
+
+    def _adopt(self, reply: Message) -> None:
+        """Take the view of a reply, unless a restarted registry has not heard of its ring yet."""
+        view = reply.view
+        if view.members and (view.ring != self.view.ring or view.epoch > self.view.epoch):
+            self.view, self._nodes = view, sorted((it.id, it.address) for it in view.members)
+        is_empty = reply.HasField("view") and not view.members or not self._nodes
+        self.problem = f"the registry at {self._registry} knows no node" if is_empty else ""
+
+
+class _Operation:
+    """The attempts at one operation."""
+
+    def __init__(self, request: Message, ring: _Ring, connections: Connections) -> None:
+        self._request, self._ring, self._connections = request, ring, connections
+        self._view: Message = None  # in which the node was chosen
+        self._node: tuple[int, str] | None = None
+
+    async def attempt(self, attempts: Attempts) -> Message:
+        """Ask one node; return its outcome, or None if the operation is not done."""
+        ring = self._ring
+        if not self._node or self._view is not ring.view or not ring.problem:
+            self._view, self._node = ring.view, ring.owner(self._request.key)
+        if self._node:
+            outcome = await self._ask(self._node[1], attempts)
+            if outcome and outcome.status == DONE:
+                if outcome.epoch > ring.view.epoch:
+                    ring.refresh()
+                return outcome
+            # This counts only without a registry: then the nodes have to show the way.
+            if outcome and outcome.status == NEXT:
+                self._node = outcome.node.id, outcome.node.address
+            else:
+                self._node = ring.successor(self._node[0] + 1)
+        if not self._connections.is_closed:
+            ring.refresh()
+        await attempts.pause()
+        attempts.problem = ring.problem or attempts.problem
+        return None
+
+    async def _ask(self, address: str, attempts: Attempts) -> Message:
+        self._request.ring = self._view.ring
+        with contextlib.suppress(grpc.aio.AioRpcError):
+            async with self._connections.to(address, attempts) as node:
+                before, attempts.may_be_done = attempts.may_be_done, self._request.kind != GET
+                outcome = await node.call("route", self._request, attempts)
+                if outcome.status == NEXT:  # this node has not touched the key
+                    attempts.may_be_done = before
+                attempts.problem = f"{address}: it cannot serve the key now"
+                return outcome
+        return None
+
+
+class AsyncClient:
+    """A client of a Chord ring, for any number of tasks of one event loop.
+
+    Each operation raises ConnectionError if it gets no answer and has had no effect. A save or
+    removal that may have one raises OutcomeUnknown instead.
+
+    Args:
+        registry: its "host:port". timeout: s for which an operation is retried.
+    """
+
+    def __init__(self, registry: str, *, timeout: float = TIMEOUT) -> None:
+        self._messages = compiled("chord.proto")
+        self._ring = _Ring(check_address(registry))
+        self._connections = Connections(self._messages.DESCRIPTOR, timeout)
+        self._process = secrets.randbits(62) + 1
+        self._counters = itertools.count(1)
+        self._in_flight: dict[str, dict[int, None]] = {}  # key -> counters of its writes, in order
+
+    async def save(self, key: str, text: str) -> bool:
+        """Store a text under a key; return False, and change nothing, if the key is taken."""
+        check_texts(key, text)
+        return await self._write(self._messages.Operation(kind=SAVE, key=key, text=text))
+
+    async def get(self, key: str) -> str | None:
+        """Return the text of a key, or None."""
+        check_texts(key)
+        outcome = await self._operate(self._messages.Operation(kind=GET, key=key))
+        return outcome.text if outcome.success else None
+
+    async def remove(self, key: str) -> bool:
+        """Free a key; return False if it was free."""
+        check_texts(key)
+        return await self._write(self._messages.Operation(kind=REMOVE, key=key))
+
+    async def _write(self, request: Message) -> bool:
+        id, in_flight = request.request_id, self._in_flight.setdefault(request.key, {})
+        id.process, id.counter = self._process, next(self._counters)
+        in_flight[id.counter] = None
+        id.oldest = next(iter(in_flight))
+        try:
+            return bool((await self._operate(request)).success)
+        finally:
+            del in_flight[id.counter]
+            if not in_flight:
+                del self._in_flight[request.key]
+
+    async def _operate(self, request: Message) -> Message:
+        operation = _Operation(request, self._ring, self._connections)
+        return await self._connections.retry(operation.attempt)
+
+    async def close(self) -> None:
+        """Close the connections; operations that are in flight fail."""
+        self._connections.is_closed = True
+        await self._ring.close()
+        await self._connections.close()
+
+    async def __aenter__(self) -> "AsyncClient":
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.close()
+
+
+class Client:
+    """The blocking form of AsyncClient, for any number of threads."""
+
+    def __init__(self, registry: str, *, timeout: float = TIMEOUT) -> None:
+        self._client = AsyncClient(registry, timeout=timeout)
+        self._background = Background()
+
+    def save(self, key: str, text: str) -> bool:
+        """Store a text under a key; return False, and change nothing, if the key is taken."""
+        return self._background.wait_for(self._client.save(key, text))
+
+    def get(self, key: str) -> str | None:
+        """Return the text of a key, or None."""
+        return self._background.wait_for(self._client.get(key))
+
+    def remove(self, key: str) -> bool:
+        """Free a key; return False if it was free."""
+        return self._background.wait_for(self._client.remove(key))
+
+    def close(self) -> None:
+        """Close the connections; operations that are in flight fail."""
+        self._background.close(self._client.close)
+
+    def __enter__(self) -> "Client":
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
