@@ -1,10 +1,15 @@
 """Attacks on lab 5: churn under load, a ring of sixty-four, and thousands of simulated rings."""
 
 import contextlib
+import itertools
 import random
 import time
 from collections import Counter, defaultdict
+from types import SimpleNamespace
 
+from labtools.catalog import ROOT
+from labtools.clients import chord_client
+from labtools.common.ports import free_port
 from labtools.common.processes import spawning
 from labtools.common.waiting import pass_time, wait_until
 from labtools.grading.harness.linearizability import can_be_ordered
@@ -13,6 +18,8 @@ from tests.lab05.sim import messages
 from tests.lab05.sim.oracle import WRITES, Operation
 from tests.lab05.sim.scenarios import SCENARIOS, run
 from tests.soak import clients
+from tests.support.relays import TcpRelay
+from tests.support.releases import unpacked
 
 HEALING = 60.0  # s for a ring to be whole again, on a busy machine
 KEYS = 12  # in use at a time
@@ -55,6 +62,50 @@ class Client(clients.Client):
         return True
 
 
+class LibraryClient(Client):
+    """The same through the library, which several of these share."""
+
+    def __init__(self, library, ring, number):
+        self.library = library
+        super().__init__(None, ring, number)
+
+    def ask(self, node, kind, key, text=""):
+        kind = messages.Kind.GET if kind is messages.Kind.FIND else kind
+        operation = Operation(kind, key, text, time.monotonic())
+        self.history.append(operation)
+        arguments = (key, text) if kind is messages.Kind.SAVE else (key,)
+        try:
+            result = getattr(self.library, kind.name.lower())(*arguments)
+        except chord_client.OutcomeUnknown:
+            return False
+        except ConnectionError:  # it promises that nothing has happened
+            self.history.pop()
+            return False
+        reply = SimpleNamespace(success=result not in (None, False), text=result)
+        operation.answer(reply, time.monotonic())
+        self.slowest = max(self.slowest, operation.returned - operation.called)
+        self.stopping.wait(0.005)  # s: or the clients are all that the machine does
+        return True
+
+
+class RelayedRing(Ring):
+    """A ring whose nodes take turns in their release, each behind relays that can cut it off."""
+
+    def __init__(self, spawn, stack, roots, count, m):
+        self.stack, self.roots = stack, itertools.cycle(roots)
+        super().__init__(spawn, count, m)
+
+    def start_node(self, port=None):
+        port = free_port()
+        inward, outward = (self.stack.enter_context(TcpRelay(to)) for to in (port, self.port))
+        addresses = [f"127.0.0.1:{it}" for it in (outward.port, port, inward.port)]
+        script = next(self.roots) / "lab05_chord/Node.py"
+        node = self.spawn(script, *addresses[:2], "--announce", addresses[2])
+        node.port, node.id, node.relays = inward.port, None, (inward, outward)
+        self.nodes.append(node)
+        return node
+
+
 class Churn:
     """What befalls a ring: one thing after the other, each with time to heal."""
 
@@ -69,6 +120,7 @@ class Churn:
         options = ["registry", "pause", "pause"]
         options += ["join"] * 3 if len(running) < 9 else []
         options += ["leave", "leave", "kill", "kill two"] if len(running) > 5 else []
+        options += ["cut", "cut", "reset"] if isinstance(self.ring, RelayedRing) else []
         what = self.chance.choice(options)
         self.counts[what] += 1
         begun = time.monotonic()
@@ -104,17 +156,37 @@ class Churn:
         for node in nodes:
             node.resume()
 
+    def cut(self):
+        """Let nothing reach a node, and perhaps not its heartbeats the registry."""
+        relays = self.chance.choice(self.running()).relays[: self.chance.choice([1, 2])]
+        for relay in relays:
+            relay.hold()
+        pass_time(self.chance.uniform(0.2, 5))
+        for relay in relays:
+            relay.release(old_connections=self.chance.random() < 0.5)
+
+    def reset(self):
+        """Break all connections to the nodes, with the calls and replies that are on them."""
+        for _ in range(10):
+            for node in self.running():
+                node.relays[0].cut()
+            pass_time(0.1)
+
     def registry(self):
         self.ring.registry.kill()
         pass_time(self.chance.uniform(0, 5))
         self.ring.start_registry()
 
 
-def churn(scale):
-    with spawning() as spawn, contextlib.closing(Rpc()) as rpc:
-        ring = Ring(spawn, 6, m=8)
-        churn = Churn(rpc, ring, seed=5)
-        eight = [Client(rpc, ring, number) for number in range(8)]
+def churn(scale, roots=(), seed=5):
+    """With `roots`, the folders of releases, links are cut too, and clients use the library."""
+    with contextlib.ExitStack() as stack, spawning() as spawn, contextlib.closing(Rpc()) as rpc:
+        ring = RelayedRing(spawn, stack, roots, 6, m=8) if roots else Ring(spawn, 6, m=8)
+        churn = Churn(rpc, ring, seed)
+        eight = [Client(rpc, ring, number) for number in range(2 if roots else 8)]
+        for timeout in (10, 1) if roots else ():  # the second often gives up
+            library = stack.enter_context(chord_client.Client(ring.address, timeout=timeout))
+            eight += [LibraryClient(library, ring, len(eight) + n) for n in range(3)]
         end = time.monotonic() + 600 * scale
         try:
             while time.monotonic() < end:
@@ -182,4 +254,10 @@ def simulation(scale):
     return figures
 
 
-ATTACKS = {"churn": churn, "sixty_four": sixty_four, "simulation": simulation}
+ATTACKS = {
+    "churn": churn,
+    "library": lambda scale: churn(scale, [ROOT], seed=1),
+    "releases": lambda scale: churn(scale, [ROOT, unpacked("4223893")], seed=2),
+    "sixty_four": sixty_four,
+    "simulation": simulation,
+}

@@ -9,8 +9,10 @@ import tempfile
 import time
 from collections import Counter, defaultdict
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
+from labtools.clients import raft_client
 from labtools.common.processes import spawning
 from labtools.common.waiting import pass_time, wait_until
 from tests.lab06.cluster import TROUBLED, Cluster, messages, rpc, services
@@ -18,6 +20,7 @@ from tests.lab06.sim_core.cluster import violation
 from tests.soak.clients import Client
 from tests.support.linearizability import FOREVER, Operation, is_linearizable
 from tests.support.relays import TcpRelay
+from tests.support.releases import unpacked
 
 CALL_TIMEOUT = 1.0  # s for an answer; the outcome of a write is open then
 KEYS = 4  # in use at a time
@@ -57,6 +60,50 @@ class Writer(Client):
         return True
 
 
+class LibraryWriter(Writer):
+    """The same through the library, which several of these share."""
+
+    def __init__(self, library, cluster, number):
+        self.library = library
+        super().__init__(cluster, number)
+
+    def write(self, server, key, value):
+        called, returned = time.monotonic(), FOREVER
+        try:
+            self.library.set(key, value)
+            returned = time.monotonic()
+        except raft_client.OutcomeUnknown:
+            pass
+        except ConnectionError:  # it promises that nothing has happened
+            return
+        self.history.append(Operation("write", key, value, called, returned))
+
+    def read(self, server, key):
+        called = time.monotonic()
+        try:
+            value = self.library.get(key)
+        except ConnectionError:
+            return False
+        self.history.append(Operation("read", key, value, called, time.monotonic()))
+        return True
+
+
+class RelayedCluster(Cluster):
+    """A cluster that the library reaches through relays too; some servers are of 1.3.0."""
+
+    def __init__(self, *arguments, relay, old, **options):
+        self.old = old
+        super().__init__(*arguments, relay=relay, **options)
+        self.fronts = [relay(port) for port in self.ports]
+        # So a server that is cut off from the others is cut off from these clients as well. The
+        # library also takes the addresses that servers name, and may still reach it by those.
+        self.relays |= {("library", n): front for n, front in enumerate(self.fronts)}
+
+    def start(self, n):
+        self.script = unpacked("4223893") / TROUBLED if n in self.old else TROUBLED
+        return super().start(n)
+
+
 class Chaos:
     """Faults of a cluster, one after the other; a majority is never without a leader for long."""
 
@@ -68,6 +115,7 @@ class Chaos:
 
     def once(self):
         faults = ["kill", "kill", "stop", "suspend", "part", "kill all", "slow disk"]
+        faults += ["part", "reset"] if isinstance(self.cluster, RelayedCluster) else []
         what = self.chance.choice(faults)
         self.counts[what] += 1
         victim = self.chance.randrange(len(self.cluster.servers))
@@ -80,6 +128,11 @@ class Chaos:
             sync = self.cluster.folders[victim] / "sync"
             sync.write_text(str(self.chance.uniform(0.05, 0.4)))
             mend, victim = sync.unlink, None
+        elif what == "reset":  # of all connections, with the calls and replies that are on them
+            for relay in list(self.cluster.relays.values()) * 5:
+                relay.cut()
+                pass_time(0.02)
+            mend, victim = (lambda: None), None
         elif what == "kill all":
             for server in self.cluster.servers:
                 server.kill()
@@ -106,6 +159,16 @@ class Chaos:
         return ("leader", max(term for _, term in states)) in states
 
 
+def eight_writers(stack, cluster):
+    if not isinstance(cluster, RelayedCluster):
+        return [Writer(cluster, number) for number in range(8)]
+    addresses = [f"127.0.0.1:{front.port}" for front in cluster.fronts]
+    libraries = [  # the second often gives up
+        stack.enter_context(raft_client.Client(*addresses, timeout=timeout)) for timeout in (10, 1)
+    ]
+    return [LibraryWriter(libraries[number % 2], cluster, number) for number in range(8)]
+
+
 def leaders_by_term(scripts) -> dict[int, set[str]]:
     """Return by term the servers that have said that they lead, of all that have ever run."""
     found = defaultdict(set)
@@ -116,7 +179,8 @@ def leaders_by_term(scripts) -> dict[int, set[str]]:
     return found
 
 
-def chaos(scale):
+def chaos(scale, old=None, seed=6):
+    """With `old`, the numbers of the servers of 1.3.0, the writers use the library."""
     with contextlib.ExitStack() as stack:
         spawn = stack.enter_context(spawning())
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
@@ -124,10 +188,11 @@ def chaos(scale):
         def relay(port):
             return stack.enter_context(TcpRelay(port))
 
-        cluster = Cluster(spawn, folder, 3, "--data-dir", "data", relay=relay, script=TROUBLED)
+        kind = Cluster if old is None else partial(RelayedCluster, old=old)
+        cluster = kind(spawn, folder, 3, "--data-dir", "data", relay=relay, script=TROUBLED)
         cluster.leader()
-        chaos = Chaos(cluster, seed=6)
-        writers = [Writer(cluster, number) for number in range(8)]
+        chaos = Chaos(cluster, seed)
+        writers = eight_writers(stack, cluster)
         end = time.monotonic() + 600 * scale
         try:
             while time.monotonic() < end:
@@ -229,4 +294,12 @@ def mixed_sizes(scale):
     return f"{small} keys after {large} values of 990 kB: longest pause {pause:.2f} s, 0 elections"
 
 
-ATTACKS = {"chaos": chaos, "idle": idle, "kills": kills, "growth": growth, "mixed": mixed_sizes}
+ATTACKS = {
+    "chaos": chaos,
+    "library": partial(chaos, old=(), seed=1),
+    "releases": partial(chaos, old=(0,), seed=2),
+    "idle": idle,
+    "kills": kills,
+    "growth": growth,
+    "mixed": mixed_sizes,
+}

@@ -1,0 +1,179 @@
+"""Lab 6's client library, its RPC SetVals, and client.py --pipeline."""
+
+import asyncio
+import contextlib
+import sqlite3
+
+import pytest
+
+from labtools.catalog import ROOT
+from labtools.clients import raft_client
+from labtools.common.ports import free_port
+from tests.lab06.cluster import CLIENT, SERVER, messages, rpc
+from tests.lab06.driven import until
+from tests.support.harness import load
+from tests.support.releases import unpacked
+
+service = load(ROOT / "lab06_raft/service.py")
+
+
+def addresses(cluster, *numbers):
+    return [f"127.0.0.1:{cluster.ports[n]}" for n in numbers or range(len(cluster.ports))]
+
+
+class Context:
+    async def abort(self, code, details=""):
+        raise rpc.grpc.aio.AbortError(code, details)
+
+
+def set_all(node, keys, sequence=1, client_id=7):
+    values = [{"key": key, "value": "1"} for key in keys]
+    request = messages.SetValsRequest(values=values, client_id=client_id, sequence=sequence)
+    return asyncio.ensure_future(service.RaftServicer(node, {}, None).SetVals(request, Context()))
+
+
+def test_a_retry_of_several_commands_appends_only_those_that_are_not_done(play):
+    async def scene(node):
+        for keys, sequence, log in [("abc", 1, "abc"), ("bcde", 2, "abcde")]:
+            reply = set_all(node, keys, sequence)
+            await until(lambda log=log: node.keys == list(log))
+            assert not reply.done()
+            node.acknowledge_all()
+            assert (await reply).success
+        assert (await set_all(node, "de", 4)).success
+        assert not (await set_all(node, "ab", 1)).success  # its client has given up
+        assert node.keys == list("abcde")
+
+    play(scene)
+
+
+def test_a_leader_without_room_for_all_commands_appends_none_behind_a_gap(play):
+    async def scene(node):
+        reply = await set_all(node, "abcde")
+        assert (reply.success, reply.asked_as_leader, node.keys) == (False, True, ["a", "b"])
+
+    play(scene, waiting_entries=2)
+
+
+def test_a_follower_says_that_it_has_appended_nothing(play):
+    async def scene(node):
+        assert await set_all(node, "a") == messages.SetValsReply()
+
+    play(scene, leads=False)
+
+
+@pytest.mark.parametrize(
+    "keys, sequence, client_id",
+    [("", 1, 7), (["a", ""], 1, 7), ("a", 0, 7), ("a", 1, 0), ("ab", 2**63 - 1, 7)],
+)
+def test_commands_that_no_client_sends_are_refused_together(play, keys, sequence, client_id):
+    async def scene(node):
+        with pytest.raises(rpc.grpc.aio.AbortError):
+            await set_all(node, keys, sequence, client_id)
+        assert not node.keys
+
+    play(scene)
+
+
+def test_a_program_that_knows_only_a_follower_sets_and_gets_at_the_leader(three):
+    with raft_client.Client(*addresses(three, three.followers()[0]), timeout=20) as cluster:
+        for value in ("", "two words, Казань", "x" * 100_000):
+            cluster.set("library", value)
+            assert cluster.get("library") == value
+        assert cluster.get("never set") is None
+        with pytest.raises(ValueError, match="at most 1000000 bytes"):
+            cluster.set("library", "я" * 500_000)
+    with pytest.raises(ConnectionError, match="closed"):
+        cluster.set("library", "x")
+
+
+def test_without_a_server_a_write_has_certainly_not_happened():
+    with raft_client.Client(f"127.0.0.1:{free_port()}", timeout=0.3) as cluster:
+        for operation in (lambda: cluster.set("key", "value"), lambda: cluster.get("key")):
+            with pytest.raises(ConnectionError):
+                operation()
+
+
+@pytest.mark.slow
+def test_a_leader_without_a_majority_leaves_a_write_unknown_and_answers_no_read(start):
+    cluster = start(2)
+    with raft_client.Client(*addresses(cluster), timeout=3) as client:
+        cluster.write("key", "old")
+        assert client.get("key") == "old"
+        cluster.servers[cluster.followers()[0]].kill()
+        with pytest.raises(raft_client.OutcomeUnknown):
+            client.set("key", "new")
+        with pytest.raises(ConnectionError):
+            client.get("key")
+
+
+def applied(cluster, n):
+    """Return the keys of a stopped server's log, without the entries that its sessions skip."""
+    (file,) = cluster.folders[n].glob("data/*.sqlite3")
+    with contextlib.closing(sqlite3.connect(file)) as database:
+        rows = database.execute("SELECT key, client_id, sequence FROM log ORDER BY position")
+        keys, last = [], {}
+        for key, client_id, sequence in rows:
+            if key and sequence > last.get(client_id, 0):
+                keys.append(key)
+                last[client_id] = sequence
+        return keys
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("fault", ["kill", "stop", "suspend"])
+def test_writes_are_applied_once_and_in_order_although_the_leader_fails(start, fault):
+    cluster, keys = start(3, "--data-dir", "data"), [f"key {n}" for n in range(4000)]
+
+    async def scene():
+        async with raft_client.AsyncClient(*addresses(cluster), timeout=30) as client:
+            writes = [asyncio.create_task(client.set(key, "x")) for key in keys]
+            await writes[0]
+            await asyncio.sleep(0.002)  # the next request is on its way
+            cluster.break_down(cluster.leader(), fault)
+            assert not writes[-1].done()
+            await asyncio.gather(*writes)
+
+    asyncio.run(scene())
+    leader = cluster.leader()
+    cluster.servers[leader].kill()
+    assert applied(cluster, leader) == keys
+
+
+@pytest.mark.slow
+def test_servers_of_1_3_0_get_the_writes_one_by_one_and_in_order(start):
+    cluster = start(3, "--data-dir", "data", script=unpacked("4223893") / SERVER)
+    keys = [f"key {n}" for n in range(100)]
+
+    async def scene():
+        async with raft_client.AsyncClient(*addresses(cluster), timeout=30) as client:
+            await asyncio.gather(*(client.set(key, key) for key in keys))
+            assert await asyncio.gather(*map(client.get, keys)) == keys
+
+    asyncio.run(scene())
+    leader = cluster.leader()
+    cluster.servers[leader].kill()
+    assert applied(cluster, leader) == keys
+
+
+def test_with_pipeline_a_read_sees_the_writes_before_it_and_answers_keep_their_order(spawn, one):
+    lines, answers = [f"connect {addresses(one)[0]}", "getval p0"], ["None"]
+    for n in range(100):
+        lines += [f"setval p{n % 3} old", f"setval p{n % 3} {n}"]
+        answers += ["True", "True"]
+        if n % 10 == 0:
+            lines += [f"getval p{n % 3}", "getval"]
+            answers += [f"{n}", "usage: getval KEY"]
+    client = spawn(CLIENT, "--pipeline", *(f"-c{line}" for line in lines))
+    assert (client.wait(), client.err) == (1, "")
+    assert client.lines == ["The client starts", *answers, "The client ends"]
+
+
+def test_the_client_keeps_its_connection_from_command_to_command(one, relay, capsys):
+    client, between = load(ROOT / CLIENT).Client(terminal=False), relay(one.ports[0])
+    with contextlib.closing(client):
+        client.run([f"connect 127.0.0.1 {between.port}", "setval kept 1"])
+        first = set(between._carriers)
+        client.run(["getval kept", "getval kept"])
+        assert len(first) == 1 and between._carriers == first
+    assert capsys.readouterr().out == "True\n1\n1\n"
