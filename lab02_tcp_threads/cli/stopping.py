@@ -23,6 +23,7 @@ from concurrent.futures import Future
 from .printing import complain, flush, say
 
 ECHO_TIME = 0.5  # s after a request to stop in which further signals are the same request
+_WAKE_INTERVAL = 0.05  # s
 STOP_SIGNALS = {signal.SIGINT, signal.SIGTERM}
 if sys.platform == "win32":
     STOP_SIGNALS.add(signal.SIGBREAK)
@@ -39,6 +40,7 @@ class Signals:
         self.lock = threading.Lock()
         self.act: Callable[[], object] | None = None  # None while no thread waits
         self.latest = 0  # the signal for which `act` was called last
+        self._is_awake = True  # The main thread has run its handlers since the last Ctrl-Z.
 
     def on_next(self, act: Callable[[], object]) -> None:
         with self.lock:
@@ -50,10 +52,25 @@ class Signals:
         number = 0
         while number not in STOP_SIGNALS:
             (number,) = self.receiver.recv(1)
+            if sys.platform != "win32" and number == signal.SIGTSTP:
+                threading.Thread(target=self._wake_main_thread, daemon=True).start()
         with self.lock:
             act, self.act, self.latest = self.act, None, number
         assert act is not None
         act()
+
+    if sys.platform != "win32":
+
+        def _wake_main_thread(self) -> None:
+            """Interrupt the main thread with a harmless signal until it runs its handlers.
+
+            At a prompt, Python runs them only after a signal has interrupted the wait for a key. So
+            it misses a Ctrl-Z that comes while a key is echoed (CPython issue 112585).
+            """
+            self._is_awake = False
+            while not self._is_awake:
+                signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGURG)
+                time.sleep(_WAKE_INTERVAL)
 
 
 _signals: Signals | None = None
@@ -70,8 +87,10 @@ def catch_signals() -> Signals:
         signal.set_wakeup_fd(_signals.sender.fileno(), warn_on_full_buffer=False)
         for number in STOP_SIGNALS:
             signal.signal(number, lambda number, frame: None)
-        if sys.platform != "win32":  # the caller or the parent process may have blocked them
-            signal.pthread_sigmask(signal.SIG_UNBLOCK, STOP_SIGNALS)
+        if sys.platform != "win32":
+            signal.signal(signal.SIGURG, lambda *_: setattr(_signals, "_is_awake", True))
+            # The caller or the parent process may have blocked them.
+            signal.pthread_sigmask(signal.SIG_UNBLOCK, {*STOP_SIGNALS, signal.SIGURG})
     return _signals
 
 

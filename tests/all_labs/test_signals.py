@@ -1,5 +1,6 @@
 """Ctrl-C, Ctrl-D, Ctrl-Z, SIGTERM and SIGHUP at every script, once main() runs."""
 
+import os
 import signal
 import socket
 import subprocess
@@ -64,13 +65,6 @@ def test_ctrl_c_and_ctrl_d_at_the_prompt_end_an_interactive_client_with_0(
     assert process.out.endswith("\n") or key == "\x03"
 
 
-def suspend(shell):
-    """Type Ctrl-Z when the client waits for a key: only then can a signal handler run."""
-    (client,) = psutil.Process(shell.pid).children()
-    wait_until(lambda: client.status() == psutil.STATUS_SLEEPING)
-    shell.write("\x1a")
-
-
 @pytest.mark.parametrize("script, arguments", PROMPTS)
 @pytest.mark.linux
 def test_a_client_suspended_with_ctrl_z_comes_back_and_can_be_told_to_end(
@@ -79,16 +73,32 @@ def test_a_client_suspended_with_ctrl_z_comes_back_and_can_be_told_to_end(
     (tmp_path / "shell.py").write_text(JOB_CONTROL)
     shell = spawn(tmp_path / "shell.py", ROOT / script, *arguments, tty=True)
     shell.expect("> ")
-    suspend(shell)
+    shell.write("\x1a")
     shell.expect("suspended")
     shell.expect("> ")  # the prompt is back
     assert not termios.tcgetattr(shell.out_stream.fd)[3] & termios.ICANON  # and line editing
     shell.send("help")  # to the client, which is back
     shell.expect(r"commands: .*\n> ")
-    suspend(shell)
+    shell.write("\x1a")
     shell.expect("suspended")
     assert shell.wait() == 0
     assert "ended with 0" in shell.out
+
+
+@pytest.mark.linux
+def test_ctrl_z_suspends_a_client_even_if_it_does_not_interrupt_readline(spawn, tmp_path):
+    (tmp_path / "shell.py").write_text(JOB_CONTROL)
+    script, arguments = PROMPTS[0]
+    shell = spawn(tmp_path / "shell.py", ROOT / script, *arguments, tty=True)
+    shell.expect("> ")
+    (client,) = psutil.Process(shell.pid).children()
+    wait_until(lambda: client.status() == psutil.STATUS_SLEEPING)
+    # Linux gives the signal to this thread. So readline misses it, as while it echoes a key.
+    os.kill(client.threads()[1].id, signal.SIGTSTP)
+    shell.expect("suspended")
+    shell.expect("> ")
+    shell.write("\x04")
+    wait_until(lambda: not client.is_running(), "its end")
 
 
 # A shell with job control. It starts a command in the foreground, and brings it back there after
