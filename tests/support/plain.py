@@ -6,12 +6,17 @@ from grpc_tools import protoc
 
 from labtools.catalog import PLAIN
 
-UNBUFFERED = {"PYTHONUNBUFFERED": "1"}  # The plain solutions print as for a terminal.
+EXAMPLES = PLAIN.with_name("examples")
 
 
 def compiled(lab, parent):
-    """Copy a plain solution into a folder, and run protoc there as its task says."""
-    folder = shutil.copytree(PLAIN / f"lab{lab}", parent / f"plain{lab}")
+    """Copy a plain solution, or an example's, into a folder, and run protoc there."""
+    folder, example = parent / f"plain{lab}", EXAMPLES / str(lab)
+    sources = (
+        [example / "given", example / "solution"] if example.is_dir() else [PLAIN / f"lab{lab}"]
+    )
+    for source in sources:
+        shutil.copytree(source, folder, dirs_exist_ok=True)
     for proto in folder.glob("*.proto"):
         outputs = f"--python_out={folder}", f"--grpc_python_out={folder}"
         assert protoc.main(["protoc", f"-I{folder}", *outputs, str(proto)]) == 0

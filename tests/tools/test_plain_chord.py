@@ -1,8 +1,10 @@
 """The plain Chord loses no acknowledged key while nodes join and leave."""
 
 import contextlib
+import functools
 import itertools
 import random
+import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -10,10 +12,10 @@ import grpc
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.common.ports import free_port
-from labtools.common.waiting import wait_until
+from labtools.common.ports import free_port, listens
+from labtools.common.waiting import pass_time, wait_until
 from tests.support.harness import load
-from tests.support.plain import UNBUFFERED, compiled
+from tests.support.plain import compiled
 
 pytestmark = pytest.mark.slow
 TIMEOUT = 20  # s
@@ -25,7 +27,7 @@ class Ring:
     def __init__(self, spawn, folder):
         self.spawn, self.folder = spawn, folder
         self.registry = f"127.0.0.1:{free_port()}"
-        spawn(folder / "Registry.py", self.registry, 5, env=UNBUFFERED).expect("Listening")
+        spawn(folder / "Registry.py", self.registry, 5).expect("Listening")
         codec = load(ROOT / "lab05_chord/codec.py")
         self.messages, self.services = codec.protobuf, codec.services
         self.saved = {}
@@ -33,7 +35,7 @@ class Ring:
 
     def start(self):
         address = f"127.0.0.1:{free_port()}"
-        node = self.spawn(self.folder / "Node.py", self.registry, address, env=UNBUFFERED)
+        node = self.spawn(self.folder / "Node.py", self.registry, address)
         node.address = address
         return node
 
@@ -119,3 +121,36 @@ def test_saves_are_kept_while_nodes_leave_as_others_join(ring):
 
 def test_all_nodes_can_leave_at_once(ring):
     ring.leave(ring.join(4))
+
+
+@pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGHUP])
+def test_a_node_also_leaves_on_kill_and_when_its_window_is_closed(ring, spawn_after, signum):
+    (first,) = ring.join(1)
+    # The tests themselves may run under nohup.
+    code = "import signal; signal.signal(signal.SIGHUP, signal.SIG_DFL)"
+    ring.spawn = functools.partial(spawn_after, code)
+    (other,) = ring.join(1)
+    for _ in range(40):
+        ring.save(first)
+    wait_until(lambda: other.signal(signum) or not other.running, "its end")
+    assert other.err == ""
+    ring.check(first, ring.saved)
+
+
+def test_a_node_under_nohup_stays_when_its_window_is_closed(ring, spawn_after):
+    code = "import signal; signal.signal(signal.SIGHUP, signal.SIG_IGN)"
+    ring.spawn = functools.partial(spawn_after, code)
+    (node,) = ring.join(1)
+    node.signal(signal.SIGHUP)
+    pass_time(1)
+    ring.save(node)
+
+
+def test_a_node_that_cannot_print_keeps_the_keys_that_it_has_fetched(ring):
+    (first,) = ring.join(1)
+    for _ in range(40):
+        ring.save(first)
+    ring.spawn = functools.partial(ring.spawn, head=0)
+    other = ring.start()
+    wait_until(lambda: listens(int(other.address.partition(":")[2])), "the new node")
+    ring.check(other, ring.saved)

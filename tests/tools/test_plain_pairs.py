@@ -13,7 +13,7 @@ from labtools.common.ports import free_port, listens
 from labtools.common.relay import UdpRelay
 from labtools.common.waiting import wait_until
 from labtools.course import gaps
-from tests.support.plain import UNBUFFERED, compiled
+from tests.support.plain import compiled
 
 # Chord's nodes do not mix in one ring: the full ones move keys as replicas, by other calls.
 HANDOFF = re.compile(r"chord\.(NodeService\.(hand_over|take_over|poll_now)|Arc\.\w+)")
@@ -56,7 +56,7 @@ def pair(request, spawn, tmp_path):
     """Return a function that gives two others for a lab: one starts servers, one clients."""
 
     def starter(folder):
-        return lambda script, *args: spawn(folder / script, *args, cwd=tmp_path, env=UNBUFFERED)
+        return lambda script, *args: spawn(folder / script, *args, cwd=tmp_path)
 
     def of(lab):
         both = starter(full(lab)), starter(compiled(lab, tmp_path))
@@ -169,7 +169,7 @@ def three(spawn, tmp_path):
     (folder / "config.conf").write_text("".join(lines))
 
     def start(script, *arguments):
-        return spawn(folder / script, *arguments, cwd=folder, env=UNBUFFERED)
+        return spawn(folder / script, *arguments, cwd=folder)
 
     return [start("server.py", i) for i in range(3)], ports, start
 

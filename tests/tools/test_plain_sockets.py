@@ -8,10 +8,23 @@ import pytest
 from labtools.catalog import PLAIN
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
-from tests.support.plain import UNBUFFERED
 
 # The server of lab 2 keeps a descriptor for each client that waits.
 DESCRIPTORS = "import resource; resource.setrlimit(resource.RLIMIT_NOFILE, ({0}, {0}))"
+# It runs a script, and presses Ctrl-C just as the main thread has taken the lock of a queue.
+CTRL_C_IN_PUT = """
+import itertools, runpy, signal, sys, threading
+
+puts = itertools.count()  # The first one starts the queue's thread and its finalizer.
+
+def enter(condition):
+    condition.acquire()
+    if sys._getframe(1).f_code.co_name == "put" and next(puts):
+        signal.raise_signal(signal.SIGINT)
+
+threading.Condition.__enter__ = enter
+runpy.run_path(sys.argv.pop(1), run_name="__main__")
+"""
 
 
 def port_of(server):
@@ -23,7 +36,7 @@ def port_of(server):
 @pytest.mark.parametrize("lab, kind", [(1, socket.SOCK_DGRAM), (2, socket.SOCK_STREAM)])
 def test_a_server_leaves_its_port_free_on_other_addresses(spawn, tmp_path, lab, kind, upto):
     write_missing(starter(lab, upto), tmp_path)
-    port = port_of(spawn(tmp_path / "server.py", 0, cwd=tmp_path, env=UNBUFFERED))
+    port = port_of(spawn(tmp_path / "server.py", 0, cwd=tmp_path))
     with socket.socket(type=kind) as other:
         other.bind(("127.0.0.2", port))
 
@@ -40,7 +53,7 @@ def test_the_client_of_lab_1_tells_which_names_a_server_may_refuse(spawn, tmp_pa
 
 @pytest.mark.linux
 def test_ctrl_c_ends_lab_2_while_500_clients_wait(spawn):
-    server = spawn(PLAIN / "lab2/server.py", 0, env=UNBUFFERED)
+    server = spawn(PLAIN / "lab2/server.py", 0)
     address = "127.0.0.1", port_of(server)
     with ExitStack() as clients:
         for _ in range(500):
@@ -49,9 +62,17 @@ def test_ctrl_c_ends_lab_2_while_500_clients_wait(spawn):
         assert (server.wait(), server.err) == (0, "")
 
 
+def test_ctrl_c_ends_lab_2_while_it_puts_a_connection_into_the_queue(spawn, tmp_path):
+    (tmp_path / "run.py").write_text(CTRL_C_IN_PUT)
+    server = spawn(tmp_path / "run.py", PLAIN / "lab2/server.py", 0)
+    address = "127.0.0.1", port_of(server)
+    with socket.create_connection(address), socket.create_connection(address):
+        assert (server.wait(), server.err) == (0, "")
+
+
 @pytest.mark.linux
 def test_lab_2_ends_with_its_workers_when_it_has_no_descriptor_left(spawn_after):
-    server = spawn_after(DESCRIPTORS.format(64), PLAIN / "lab2/server.py", 0, env=UNBUFFERED)
+    server = spawn_after(DESCRIPTORS.format(64), PLAIN / "lab2/server.py", 0)
     address = "127.0.0.1", port_of(server)
     with ExitStack() as clients:
         with pytest.raises(ConnectionError):

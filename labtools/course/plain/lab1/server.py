@@ -98,8 +98,12 @@ def serve(sock: socket.socket) -> None:
 
 
 def main() -> None:
+    sys.stdout.reconfigure(line_buffering=True)  # type: ignore  # A log gets each line at once.
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock, suppress(KeyboardInterrupt):
-        sock.bind((HOST, int(sys.argv[1])))
+        try:
+            sock.bind((HOST, int(sys.argv[1])))
+        except OSError as error:
+            sys.exit(f"Cannot listen on port {sys.argv[1]}: {error}")
         sock.settimeout(0.1)  # Sessions must also end while no datagram comes.
         print(f"Listening on port {sock.getsockname()[1]}")
         serve(sock)

@@ -6,6 +6,7 @@ the main thread sees Ctrl-C. So no thread waits for long without a look at `stop
 """
 
 import math
+import signal
 import socket
 import sys
 from contextlib import suppress
@@ -58,9 +59,21 @@ def work(connections: Queue, stopping: Event) -> None:
 
 
 def main() -> None:
-    listener = socket.create_server((HOST, int(sys.argv[1])))
+    sys.stdout.reconfigure(line_buffering=True)  # type: ignore  # A log gets each line at once.
+    try:
+        listener = socket.create_server((HOST, int(sys.argv[1])))
+    except OSError as error:
+        sys.exit(f"Cannot listen on port {sys.argv[1]}: {error}")
     listener.settimeout(TIMEOUT)  # On Windows, Ctrl-C does not interrupt an endless wait.
     stopping = Event()
+    # Milestone 4: let Ctrl-C set `stopping`, with signal.signal (R10).
+
+    def stop(*_: object) -> None:  # A KeyboardInterrupt inside `put` could leave the queue locked.
+        signal.signal(signal.SIGINT, signal.SIG_DFL)  # A second Ctrl-C ends the process at once.
+        stopping.set()
+
+    signal.signal(signal.SIGINT, stop)
+    # End. Starter: pass
     # Milestone 3: make the queue, and start the workers (R6, R7).
     connections: Queue = Queue()
     workers = [Thread(target=work, args=(connections, stopping)) for _ in range(WORKERS)]
@@ -70,7 +83,7 @@ def main() -> None:
     try:
         with listener, suppress(KeyboardInterrupt):
             print(f"Listening on port {listener.getsockname()[1]}")
-            while True:
+            while not stopping.is_set():
                 with suppress(TimeoutError, ConnectionError):
                     # Milestone 3: pass the connection and its address to the workers instead (R7).
                     connections.put(listener.accept())

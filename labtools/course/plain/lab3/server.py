@@ -17,7 +17,10 @@ def main() -> None:
     context = zmq.Context()
     sockets = [context.socket(kind) for kind in (zmq.REP, zmq.PUB, zmq.PUB, zmq.SUB)]
     for sock, port in zip(sockets, sys.argv[1:], strict=True):
-        sock.bind(f"tcp://127.0.0.1:{port}")
+        try:
+            sock.bind(f"tcp://127.0.0.1:{port}")
+        except zmq.ZMQError as error:
+            sys.exit(f"Cannot listen on port {port}: {error}")
     client_inputs, client_outputs, worker_inputs, worker_outputs = sockets
     worker_outputs.subscribe("")
     poller = zmq.Poller()

@@ -6,6 +6,7 @@ methods, and gRPC runs each call in a thread of a pool. A method that streams is
 
 import logging
 import math
+import os
 import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -14,6 +15,8 @@ import grpc
 import service_pb2 as pb
 import service_pb2_grpc as rpc
 from grpc import ServicerContext as Context
+
+OPTIONS = [("grpc.so_reuseport", 0)]  # By default a second server would share the port.
 
 
 def is_prime(n: int) -> bool:
@@ -47,12 +50,17 @@ class TextTools(rpc.TextToolsServicer):
 
 
 def main() -> None:
+    sys.stdout.reconfigure(line_buffering=True)  # type: ignore  # A log gets each line at once.
     logging.basicConfig()  # Without this, gRPC hides the exceptions of handlers.
+    os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # This turns off the log of gRPC's C core.
     # Milestone 4: each open stream holds a thread; let several clients be served at once (R5).
-    server = grpc.server(ThreadPoolExecutor(20))
-    # End. Starter: server = grpc.server(ThreadPoolExecutor(1))
+    server = grpc.server(ThreadPoolExecutor(20), options=OPTIONS)
+    # End. Starter: server = grpc.server(ThreadPoolExecutor(1), options=OPTIONS)
     rpc.add_TextToolsServicer_to_server(TextTools(), server)
-    port = server.add_insecure_port(f"127.0.0.1:{sys.argv[1]}")
+    try:
+        port = server.add_insecure_port(f"127.0.0.1:{sys.argv[1]}")
+    except RuntimeError:
+        sys.exit(f"Cannot listen on 127.0.0.1:{sys.argv[1]}. Is the port taken?")
     server.start()
     print(f"Listening on 127.0.0.1:{port}")
     try:

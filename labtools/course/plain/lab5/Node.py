@@ -8,6 +8,7 @@ moves together with its keys, in one call. A stale finger then costs a detour, n
 """
 
 import logging
+import os
 import random
 import signal
 import sys
@@ -17,6 +18,7 @@ import zlib
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from queue import Empty, SimpleQueue
 
 import chord_pb2 as pb
 import chord_pb2_grpc as rpc
@@ -25,6 +27,7 @@ from grpc import ServicerContext as Context
 
 TIMEOUT = 8  # s for a call, and for all retries of a join or a leave
 OPTIONS = [("grpc.max_receive_message_length", -1)]  # An arc may exceed the default of 4 MB.
+OPTIONS += [("grpc.so_reuseport", 0)]  # By default a second server would share the port.
 
 
 def between(k: int, a: int, b: int) -> bool:
@@ -206,19 +209,21 @@ class Node(rpc.NodeServiceServicer):
             return pb.Empty()
             # End.
 
-    def run(self, is_first: bool, ctrl_c: threading.Event) -> None:
-        """Join the ring, keep the fingers fresh until Ctrl-C, and leave."""
+    def run(self, is_first: bool, stops: SimpleQueue) -> None:
+        """Join the ring, keep the fingers fresh until a stop signal comes, and leave."""
         try:
             self.tell_predecessor()
             if not is_first:
                 retry(self.fetch_arc)
             self.become("member")
             successor = (self.finger_table or [self.me])[0]
-            print(
-                f"assigned node_id={self.me.id}, successor_id={successor.id},"
-                f" predecessor_id={self.predecessor.id}"
-            )
-            while not ctrl_c.wait(1):
+            ids = f"node_id={self.me.id}, successor_id={successor.id}"
+            with suppress(OSError):  # Its window may be closed, and it has keys to hand over.
+                print(f"assigned {ids}, predecessor_id={self.predecessor.id}")
+            while True:
+                with suppress(Empty):
+                    stops.get(timeout=1)
+                    break
                 with suppress(grpc.RpcError):
                     self.poll()
             retry(self.give_arc)
@@ -229,14 +234,29 @@ class Node(rpc.NodeServiceServicer):
             self.tell_predecessor()
 
 
+def catch_stops() -> SimpleQueue:
+    """Queue Ctrl-C, `kill` and a closed window: none of them may cut a handoff short."""
+    stops: SimpleQueue = SimpleQueue()  # Unlike an Event, it is safe in a signal handler.
+    numbers = [signal.SIGINT, signal.SIGTERM]
+    if sys.platform != "win32" and signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # by nohup
+        numbers.append(signal.SIGHUP)
+    for number in numbers:
+        signal.signal(number, lambda number, _: stops.put(number))
+    return stops
+
+
 def main() -> None:
     registry_address, address = sys.argv[1:]
     host, port = address.split(":")
+    sys.stdout.reconfigure(line_buffering=True)  # type: ignore  # A log gets each line at once.
     logging.basicConfig()  # Without this, gRPC hides the exceptions of handlers.
-    ctrl_c = threading.Event()  # A KeyboardInterrupt could strike in the middle of a handoff.
-    signal.signal(signal.SIGINT, lambda *_: ctrl_c.set())
+    os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # This turns off the log of gRPC's C core.
+    stops = catch_stops()
     server = grpc.server(ThreadPoolExecutor(100), options=OPTIONS)
-    server.add_insecure_port(address)
+    try:
+        server.add_insecure_port(address)
+    except RuntimeError:
+        sys.exit(f"Cannot listen on {address}. Is the port taken?")
     registry = rpc.RegistryServiceStub(grpc.insecure_channel(registry_address))
     try:
         reply = registry.register(pb.Registration(ipaddr=host, port=int(port)), TIMEOUT)
@@ -245,7 +265,7 @@ def main() -> None:
         node = Node(pb.Node(id=reply.id, address=address), reply.m, registry)
         rpc.add_NodeServiceServicer_to_server(node, server)
         server.start()
-        node.run(len(reply.view.members) == 1, ctrl_c)
+        node.run(len(reply.view.members) == 1, stops)
     except grpc.RpcError as error:
         sys.exit(f"{error.code().name}: {error.details()}")
     finally:

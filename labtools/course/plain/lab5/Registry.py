@@ -5,6 +5,7 @@ It stores no keys, and no request for a key passes through it.
 """
 
 import logging
+import os
 import random
 import sys
 import threading
@@ -14,6 +15,8 @@ import chord_pb2 as pb
 import chord_pb2_grpc as rpc
 import grpc
 from grpc import ServicerContext as Context
+
+OPTIONS = [("grpc.so_reuseport", 0)]  # By default a second server would share the port.
 
 
 class Registry(rpc.RegistryServiceServicer):
@@ -76,11 +79,16 @@ class Registry(rpc.RegistryServiceServicer):
 
 def main() -> None:
     address, m = sys.argv[1:]
+    sys.stdout.reconfigure(line_buffering=True)  # type: ignore  # A log gets each line at once.
     logging.basicConfig()  # Without this, gRPC hides the exceptions of handlers.
+    os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # This turns off the log of gRPC's C core.
     random.seed(0)
-    server = grpc.server(ThreadPoolExecutor(20))
+    server = grpc.server(ThreadPoolExecutor(20), options=OPTIONS)
     rpc.add_RegistryServiceServicer_to_server(Registry(int(m)), server)
-    server.add_insecure_port(address)
+    try:
+        server.add_insecure_port(address)
+    except RuntimeError:
+        sys.exit(f"Cannot listen on {address}. Is the port taken?")
     server.start()
     print(f"Listening on {address}")
     try:

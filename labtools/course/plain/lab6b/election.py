@@ -6,6 +6,7 @@ leaders. Every message carries its sender's term, so a server that is behind fin
 """
 
 import logging
+import os
 import random
 import sys
 import threading
@@ -24,6 +25,7 @@ HEARTBEAT = 0.05  # s
 CALL_TIMEOUT = 1  # s
 # By default gRPC waits up to two minutes before it tries a peer again that was down.
 OPTIONS = [("grpc.initial_reconnect_backoff_ms", 100), ("grpc.max_reconnect_backoff_ms", 100)]
+OPTIONS += [("grpc.so_reuseport", 0)]  # By default a second server would share the port.
 
 
 class Server(rpc.RaftServicer):
@@ -222,13 +224,18 @@ class Server(rpc.RaftServicer):
 
 
 def main(kind: type[Server] = Server) -> None:
+    sys.stdout.reconfigure(line_buffering=True)  # type: ignore  # A log gets each line at once.
     logging.basicConfig()  # Without this, gRPC hides the exceptions of handlers.
+    os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # This turns off the log of gRPC's C core.
     rows = [line.split() for line in Path("config.conf").read_text().splitlines() if line.strip()]
     addresses = {int(i): f"{host}:{port}" for i, host, port in rows}
     raft = kind(int(sys.argv[1]), addresses)
-    server = grpc.server(ThreadPoolExecutor(100))
+    server = grpc.server(ThreadPoolExecutor(100), options=OPTIONS)
     rpc.add_RaftServicer_to_server(raft, server)
-    server.add_insecure_port(addresses[raft.id])
+    try:
+        server.add_insecure_port(addresses[raft.id])
+    except RuntimeError:
+        sys.exit(f"Cannot listen on {addresses[raft.id]}. Is the port taken?")
     # Milestone 1: copy your server.py of lab 6 over this file.
     print(f"The server starts at {addresses[raft.id]}")
     raft.become("follower")

@@ -1,11 +1,14 @@
 """A Nim server: python server.py PORT."""
 
+import os
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 import nim_pb2_grpc
 from nim_pb2 import Game, Heap, Move
+
+OPTIONS = [("grpc.so_reuseport", 0)]  # By default a second server would share the port.
 
 
 class Nim(nim_pb2_grpc.NimServicer):
@@ -46,8 +49,12 @@ class Nim(nim_pb2_grpc.NimServicer):
 
 
 if __name__ == "__main__":
-    server = grpc.server(ThreadPoolExecutor(1))  # One thread, so the games need no lock.
+    os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # This turns off the log of gRPC's C core.
+    server = grpc.server(ThreadPoolExecutor(1), options=OPTIONS)  # One thread needs no lock.
     nim_pb2_grpc.add_NimServicer_to_server(Nim(), server)
-    server.add_insecure_port(f"127.0.0.1:{sys.argv[1]}")
+    try:
+        server.add_insecure_port(f"127.0.0.1:{sys.argv[1]}")
+    except RuntimeError:
+        sys.exit(f"Cannot listen on 127.0.0.1:{sys.argv[1]}. Is the port taken?")
     server.start()
     server.wait_for_termination()

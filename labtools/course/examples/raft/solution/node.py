@@ -5,6 +5,7 @@ term has two leaders. Every message carries its sender's term, so a node that is
 """
 
 import logging
+import os
 import random
 import sys
 import threading
@@ -23,6 +24,7 @@ ELECTION_TIMEOUT, HEARTBEAT = (2, 4), 0.5  # s
 CALL_TIMEOUT = 1  # s
 # By default gRPC waits up to two minutes before it tries a peer again that was down.
 OPTIONS = [("grpc.initial_reconnect_backoff_ms", 100), ("grpc.max_reconnect_backoff_ms", 100)]
+OPTIONS += [("grpc.so_reuseport", 0)]  # By default a second server would share the port.
 
 
 class Node(rpc.RaftNodeServicer):
@@ -171,12 +173,16 @@ class Node(rpc.RaftNodeServicer):
 
 def main() -> None:
     logging.basicConfig()  # Without this, gRPC hides the exceptions of handlers.
+    os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # This turns off the log of gRPC's C core.
     rows = [line.split() for line in Path("nodes.conf").read_text().splitlines() if line.strip()]
     addresses = {int(i): f"{host}:{port}" for i, host, port in rows}
     node = Node(int(sys.argv[1]), addresses)
-    server = grpc.server(ThreadPoolExecutor(16))
+    server = grpc.server(ThreadPoolExecutor(16), options=OPTIONS)
     rpc.add_RaftNodeServicer_to_server(node, server)
-    server.add_insecure_port(addresses[node.id])
+    try:
+        server.add_insecure_port(addresses[node.id])
+    except RuntimeError:
+        sys.exit(f"Cannot listen on {addresses[node.id]}. Is the port taken?")
     node.reset_timer()
     server.start()
     while True:

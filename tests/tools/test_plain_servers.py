@@ -1,0 +1,59 @@
+"""The servers of the plain solutions, starters and examples: a taken port, and a log in a file."""
+
+import pytest
+
+from labtools.common.ports import free_port, listens
+from labtools.common.waiting import wait_until
+from labtools.course import gaps
+from tests.support.plain import compiled
+
+pytestmark = pytest.mark.slow
+SERVERS = {
+    "1": "server.py {0}",
+    "2": "server.py {0}",
+    "3": "server.py {0} {1} {2} {3}",
+    "4": "server.py {0}",
+    "5": "Registry.py 127.0.0.1:{0} 5",
+    "5 node": "Node.py 127.0.0.1:{1} 127.0.0.1:{0}",
+    "6": "server.py 0",
+    "6b": "server.py 0",
+    "nim": "server.py {0}",
+    "raft": "node.py 0",
+}
+SILENT = {"3", "nim", "raft"}
+
+
+@pytest.fixture
+def start(spawn, tmp_path, name, upto):
+    """Return what starts the server, each time on `start.port`."""
+    folder, port = compiled(name.split()[0], tmp_path), free_port(count=4)
+    for path in folder.glob("*.py"):
+        path.write_text(gaps.solved(path.read_text("utf-8"), upto), "utf-8")
+    for path in folder.glob("*.conf"):
+        path.write_text(f"0 127.0.0.1 {port}\n")
+    if name == "5 node":
+        spawn("lab05_chord/Registry.py", f"127.0.0.1:{port + 1}", 5).port()
+    script, *arguments = SERVERS[name].format(*range(port, port + 4)).split()
+
+    def start():
+        return spawn(folder / script, *arguments)
+
+    start.port = port
+    return start
+
+
+@pytest.mark.parametrize("name, upto", [(name, 9) for name in SERVERS])
+def test_a_second_server_on_a_port_ends_with_one_line(start, name):
+    first = start()
+    wait_until(lambda: first.out or listens(start.port), "the first server")
+    second = start()
+    assert (second.wait(), second.out) == (1, "")
+    assert second.err.count("\n") == 1 and str(start.port) in second.err
+
+
+@pytest.mark.parametrize(
+    "name, upto",
+    [(name, 9) for name in SERVERS if name not in SILENT] + [("1", 0), ("2", 0), ("6", 1)],
+)
+def test_a_line_reaches_the_log_while_the_server_runs(start):
+    start().expect("Listening|assigned|The server starts")
