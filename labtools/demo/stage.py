@@ -4,6 +4,7 @@ import re
 from collections.abc import Callable
 from pathlib import Path
 
+from labtools.common import watchdog
 from labtools.common.processes import Script
 from labtools.common.waiting import Failure
 
@@ -22,6 +23,7 @@ class Stage:
         """Start a script, and print its command line and the name for its output."""
         print(f"\n{self.lab}$ python3 {script} {' '.join(map(str, args))}        # {name}")
         self.scripts[name] = self._spawn(f"{self.lab}/{script}", *args)
+        watchdog.watch(self.scripts[name].pid)
         return self.scripts[name]
 
     def type(self, name: str, line: str) -> None:

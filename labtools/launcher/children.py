@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from labtools.catalog import ROOT
-from labtools.common import system
+from labtools.common import system, watchdog
 from labtools.common.ports import listens
 
 _PROBE_INTERVAL = 0.1  # s between two attempts to connect to a student's script
@@ -39,6 +39,7 @@ class Child:
         self.is_ready = False
         self.status: int | None = None  # after its end
         self.is_interrupted = False
+        self._is_ended_early = False  # before it was ready
         self.process = self._start(
             [sys.executable, ROOT / script, *map(str, arguments)],
             stdin=subprocess.DEVNULL,
@@ -46,6 +47,7 @@ class Child:
             stderr=subprocess.STDOUT,
             **system.OWN_GROUP,  # so that the terminal's Ctrl-C does not reach it directly
         )
+        watchdog.watch(self.process.pid)
         words = (f"process {self.process.pid}: python3", script, *map(str, arguments))
         show(self.name, " ".join(words))  # so that a user can kill it and start it again
         threading.Thread(target=self._read).start()
@@ -59,7 +61,7 @@ class Child:
             self._has_printed(line)
         status = self.process.wait()
         # A script that is still importing has no handler yet, and nothing to lose.
-        self.status = 0 if self.is_interrupted and not self.is_ready else status
+        self.status = 0 if self._is_ended_early else status
         if self.status or not self.is_interrupted:
             show(self.name, f"ended with exit status {self.status}")
         self.events.put(self)
@@ -71,8 +73,8 @@ class Child:
 
     def interrupt(self) -> None:
         if self.process.poll() is None:
-            self.is_interrupted = True
-            self.process.send_signal(system.INTERRUPT if self.is_ready else signal.SIGTERM)
+            self.is_interrupted, self._is_ended_early = True, not self.is_ready
+            self.process.send_signal(signal.SIGTERM if self._is_ended_early else system.INTERRUPT)
             system.resume(self.process)
 
 

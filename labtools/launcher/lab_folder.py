@@ -6,10 +6,12 @@ The grader's own code finds the scripts and makes the stubs, so both accept the 
 import os
 import re
 import shutil
+import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
+from labtools.common import watchdog
 from labtools.grading.common.files import Unusable, work_files
 from labtools.grading.common.jobs import Findings, Job
 from labtools.grading.harness.scene import Scene
@@ -37,6 +39,11 @@ class _OwnPython(Sandbox):
 
     def command(self, cwd: Path) -> list[str]:
         return [sys.executable]
+
+    def _spawn(self, words: list[str], cwd: Path) -> subprocess.Popen[bytes]:
+        process = super()._spawn(words, cwd)
+        watchdog.watch(process.pid)
+        return process
 
 
 def find(folder: Path, lab: int, *roles: str) -> Found:

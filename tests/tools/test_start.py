@@ -1,22 +1,28 @@
 """`make ring`, `make cluster` and `make watch`: start, output and end."""
 
+import contextlib
 import os
 import queue
 import re
+import resource
 import signal
 import socket
 import subprocess
+import sys
 import urllib.request
 from types import SimpleNamespace
 
+import psutil
 import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.ports import free_port, listens
 from labtools.common.processes import leftovers
 from labtools.common.waiting import wait_until
+from labtools.grading.sandbox.plain import kill_all
 from labtools.launcher import cli
 from tests.lab05.example import EXAMPLE
+from tests.support.plain import compiled
 
 
 @pytest.fixture
@@ -31,7 +37,7 @@ def start(spawn):
 
     started = []
     yield start
-    for process in started:  # kill -9 would leave its children
+    for process in started:  # After kill -9 its children end only a moment later.
         process.interrupt()
         process.wait()
 
@@ -130,6 +136,37 @@ def test_ctrl_c_also_ends_a_child_that_was_stopped(start, what, stopped, ready):
     os.kill(pid, signal.SIGSTOP)
     process.interrupt()
     assert process.wait() == 0, process.transcript()
+
+
+@pytest.mark.slow
+@pytest.mark.linux
+@pytest.mark.parametrize(
+    "command, ready, signum",
+    [
+        ("ring -n 2 --port {port}", "node_id=26", signal.SIGQUIT),
+        ("ring -n 2 --port {port}", "node_id=26", signal.SIGKILL),
+        ("ring -n 2 --port {port} {folder}", "node_id=26", signal.SIGKILL),
+        ("demo 6", "I am a leader", signal.SIGKILL),
+    ],
+)
+def test_no_child_outlives_a_launcher_that_is_killed(spawn, tmp_path, command, ready, signum):
+    words = command.format(port=free_port(count=3), folder=compiled(5, tmp_path)).split()
+    process = spawn(sys.executable, "-m", "labtools", *words, interpreter=(), cwd=ROOT)
+    process.expect(ready)
+    family = psutil.Process(process.pid).children(recursive=True)
+    resource.prlimit(process.pid, resource.RLIMIT_CORE, (0, 0))
+    [child for child in family if "watchdog" not in str(child.cmdline())][-1].suspend()
+    process.signal(signum)
+    try:
+        wait_until(lambda: not any(map(is_alive, family)), "all children to end")
+    finally:
+        kill_all(family)
+
+
+def is_alive(process):
+    with contextlib.suppress(psutil.NoSuchProcess):
+        return process.status() != psutil.STATUS_ZOMBIE
+    return False
 
 
 def test_only_a_later_ctrl_c_is_a_further_request(monkeypatch):

@@ -40,7 +40,7 @@ def start(spawn):
         return started[-1]
 
     yield start
-    for process in started:  # kill -9 would leave its children
+    for process in started:  # After kill -9 its children end only a moment later.
         process.interrupt()
         process.wait()
 
