@@ -6,8 +6,8 @@ import contextlib
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.ports import free_port
-from labtools.waiting import wait_until
+from labtools.common.ports import free_port
+from labtools.common.waiting import wait_until
 from tests.lab05.loop import runtime, wire
 from tests.lab05.parts import KEY, chord, messages, node_in, view_of
 from tests.lab05.ring import Ring
