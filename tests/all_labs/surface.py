@@ -71,12 +71,17 @@ def assigned(node):
 
 
 @functools.cache
+def parsed(path):
+    return ast.parse(Path(path).read_bytes())
+
+
+@functools.cache
 def attributes(kind):
     """Return the names that a class of labtools declares, or assigns to `self`."""
     if not kind.__module__.startswith("labtools."):
         return set()
-    tree = ast.parse(Path(inspect.getfile(kind)).read_bytes())
-    own = (it for it in ast.walk(tree) if isinstance(it, ast.ClassDef) and it.name == kind.__name__)
+    tree = parsed(inspect.getfile(kind))
+    own = (it for it in tree.body if isinstance(it, ast.ClassDef) and it.name == kind.__name__)
     nodes = (it for each in own for it in ast.walk(each) if isinstance(it, ast.Attribute))
     stored = (it for it in nodes if isinstance(it.ctx, ast.Store))
     declared = inspect.get_annotations(kind)
@@ -92,9 +97,8 @@ def fields(thing):
 
 def own_names(module):
     """Yield "module:name" for its public functions, classes and constants, and their members."""
-    source = ast.parse(Path(module.__file__).read_bytes())
     exported = vars(module).get("__all__", ())
-    offered = {*assigned(source), *exported}
+    offered = {*assigned(parsed(module.__file__)), *exported}
     for name, thing in inspect.getmembers(module):
         is_defined = callable(thing) and getattr(thing, "__module__", "") == module.__name__
         if (is_defined or name in offered) and not name.startswith("_"):
