@@ -237,6 +237,7 @@ def nothing_left_behind():
     assert leftovers() == []
     held_back = signal.pthread_sigmask(signal.SIG_BLOCK, ())  # scripts inherit it
     assert not held_back & {signal.SIGINT, signal.SIGTERM}
+    gc.collect()  # A thread of grpc.aio runs until its last object is gone.
     with contextlib.suppress(Failure):
         wait_until(lambda: set(threading.enumerate()) <= threads)
     assert [thread for thread in threading.enumerate() if thread not in threads] == []

@@ -1,6 +1,7 @@
 """Lab 5's client library, and Client.py --pipeline, with real nodes."""
 
 import asyncio
+from functools import partial
 
 import pytest
 
@@ -96,12 +97,8 @@ def test_a_client_with_a_stale_view_finds_the_owners_without_the_registry(spawn,
         ring.nodes[0].interrupt()
         assert ring.nodes[0].wait() == 0
         wait_until(lambda: rpc.is_whole(ring), "the ring to be whole")
-        epochs = (
-            lambda: {  # noqa: E731
-                rpc.node(node).inspect(rpc.Inspection(), timeout=5).epoch for node in ring.nodes[1:]
-            }
-        )
-        wait_until(lambda: len(epochs()) == 1, "all nodes to have the last view")
+        asks = [partial(rpc.node(it).inspect, rpc.Inspection(), 5) for it in ring.nodes[1:]]
+        wait_until(lambda: len({ask().epoch for ask in asks}) == 1, "all to have the last view")
         ring.registry.kill()
         assert [client.get(key) for key in KEYS] == KEYS
 
