@@ -1,4 +1,8 @@
-"""Lab 5: finds and saves in a ring, beside as many bare gRPC calls, and beside kademlia."""
+"""Lab 5: finds and saves in a ring, beside as many bare gRPC calls, and beside kademlia.
+
+The rates are measured three ways: by unary calls, through the library, and with callers inside the
+nodes, as kademlia has them.
+"""
 
 import contextlib
 import itertools
@@ -9,12 +13,14 @@ import statistics
 import threading
 import time
 from collections.abc import Callable, Iterator
+from functools import partial
 
 from labtools.catalog import ROOT
+from labtools.clients import chord_client
 from labtools.common.ports import free_port
 from labtools.common.processes import running
 from labtools.common.waiting import wait_until
-from tests.benchmarks import rings
+from tests.benchmarks import callers, rings
 from tests.benchmarks.measure import Goal, Row, attempt
 from tests.benchmarks.processes import BARE_GRPC, library
 from tests.support.harness import load
@@ -22,7 +28,7 @@ from tests.support.harness import load
 FINDS = 200  # in a round
 SAVES = 100  # in a round
 CLIENTS = 16
-OPERATIONS = 640  # in a round, of all clients together
+OPERATIONS = 1600  # in a round, of all clients together
 TIMEOUT = 10.0  # s
 CALLS = "bare gRPC, as many calls"
 KADEMLIA = "kademlia, k = 3"
@@ -45,11 +51,13 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
         contestants = {"ours": lambda: saves(ring), CALLS: lambda: saves(ring, bare)}
         yield Row(5, what, "ms", "lower", contestants)
     with contextlib.ExitStack() as servers:
-        ring, bare = Ring(servers, 16, 6), Bare(servers, 16)
+        ring, bare = Ring(servers, 16, 6, (callers.INSIDE, "chord")), Bare(servers, 16)
         kademlia = attempt(lambda: Kademlia(servers, 16).rate)
         for clients in (1, CLIENTS):
             yield rate("sets", "save", ring, bare, kademlia, clients)
             yield rate("gets", "get", ring, bare, kademlia, clients)
+            yield from rates_without_unary_calls(ring, kademlia, clients)
+        yield callers.piped(5, "saves, 16 nodes", "lab05_chord/Client.py", ring.piped_saves)
     with contextlib.ExitStack() as servers:
         ring = Ring(servers, 64, 8)
         yield p50(ring)
@@ -83,25 +91,37 @@ def rate(
         CALLS: lambda: bare.rate([path for _, path in ring.work], copies, clients),
         KADEMLIA: lambda: kademlia(method, clients),
     }
-    what = f"{what}, {len(ring.stubs)} nodes, {clients} client{'s' if clients > 1 else ''}"
-    share = 0.75 if method == "save" else 0.65
-    goals = [Goal(CALLS, 1.0), Goal(KADEMLIA, share)] if clients > 1 else [Goal(KADEMLIA, 1.0)]
-    return Row(5, what, "1/s", "higher", contestants, goals)
+    goals = [Goal(CALLS, 1.0)] if clients > 1 else []
+    return Row(5, title(what, ring, clients, callers.UNARY), "1/s", "higher", contestants, goals)
+
+
+def rates_without_unary_calls(ring: "Ring", kademlia: Callable, clients: int) -> Iterator[Row]:
+    for way, ours in [(callers.LIBRARY, ring.library_rate), (callers.WITHIN, ring.inside_rate)]:
+        for what, method, goal in [("sets", "save", 1.5), ("gets", "get", 4.0)]:
+            contestants = {
+                "ours": partial(ours, method, clients),
+                KADEMLIA: partial(kademlia, method, clients),
+            }
+            goals = [Goal(KADEMLIA, goal if clients > 1 else 1.0)] if way == callers.LIBRARY else []
+            yield Row(5, title(what, ring, clients, way), "1/s", "higher", contestants, goals)
+
+
+def title(what: str, ring: "Ring", clients: int, way: str) -> str:
+    return f"{what}, {len(ring.stubs)} nodes, {clients} client{'s' if clients > 1 else ''}, {way}"
 
 
 class Ring:
     """Our nodes. `work` is a list of keys that are there, and the nodes on the way to each."""
 
-    def __init__(self, stack: contextlib.ExitStack, count: int, m: int):
+    def __init__(
+        self, stack: contextlib.ExitStack, count: int, m: int, node=("lab05_chord/Node.py",)
+    ):
         registry = stack.enter_context(running("lab05_chord/Registry.py", "127.0.0.1:0", m))
-        registry = f"127.0.0.1:{registry.port()}"
+        self.registry = registry = f"127.0.0.1:{registry.port()}"
         addresses = [f"127.0.0.1:{free_port()}" for _ in range(count)]
-        nodes = [
-            stack.enter_context(running("lab05_chord/Node.py", registry, address))
-            for address in addresses
-        ]
-        for node in nodes:
-            node.expect("assigned node_id", timeout=60)
+        self.nodes = [stack.enter_context(running(*node, registry, it)) for it in addresses]
+        for started in self.nodes:
+            started.expect("assigned node_id", timeout=60)
         channels = [stack.enter_context(text_rpc.open_channel(address)) for address in addresses]
         self.stubs = [services.NodeServiceStub(channel) for channel in channels]
         self.numbers = {address: number for number, address in enumerate(addresses)}
@@ -147,11 +167,31 @@ class Ring:
 
     def rate(self, method: str, clients: int) -> float:
         """Return the operations per second of clients, each at a node of its own."""
+        keys = self.keys(method)
+        return rate_of(lambda number, key: getattr(self, method)(number, key), keys, clients)
+
+    def keys(self, method: str) -> list[str]:
+        """Return new keys to save, or the last that were saved."""
         if method == "save":
             self.saved += OPERATIONS
-        first = self.saved - OPERATIONS
-        keys = [f"set {i}" for i in range(first, first + OPERATIONS)]
-        return rate_of(lambda number, key: getattr(self, method)(number, key), keys, clients)
+        return [f"set {i}" for i in range(self.saved - OPERATIONS, self.saved)]
+
+    def library_rate(self, method: str, clients: int) -> float:
+        """Return the operations per second of tasks in this process."""
+
+        async def operate(ring, key: str) -> None:
+            assert await (ring.save(key, "x") if method == "save" else ring.get(key))
+
+        client = chord_client.AsyncClient(self.registry)
+        return callers.library_rate(client, operate, self.keys(method), clients)
+
+    def inside_rate(self, method: str, clients: int) -> float:
+        """Return the operations per second of callers in as many nodes, which inside.py runs."""
+        return rate_inside(self, method, clients)
+
+    def piped_saves(self) -> list[str]:
+        saves = [f'save "{key}" x' for key in new_keys(callers.PIPED)]
+        return [f"connect {next(iter(self.numbers))}", *saves]
 
 
 class Bare:
@@ -204,15 +244,20 @@ class Kademlia:
 
     def rate(self, method: str, clients: int) -> float:
         """Return the operations per second of the clients together."""
-        if method == "save":
-            self.saved += OPERATIONS
-        share = OPERATIONS // clients
-        begun = time.perf_counter()
-        for number, node in enumerate(self.nodes[:clients]):
-            node.send(f"{method} {self.saved - OPERATIONS + number * share} {share}")
-        for node in self.nodes[:clients]:
-            node.expect("done", timeout=60)
-        return OPERATIONS / (time.perf_counter() - begun)
+        return rate_inside(self, method, clients)
+
+
+def rate_inside(ring: Ring | Kademlia, method: str, clients: int) -> float:
+    """Let so many nodes each do a share of the operations; return how many per second."""
+    if method == "save":
+        ring.saved += OPERATIONS
+    share = OPERATIONS // clients
+    begun = time.perf_counter()
+    for number, node in enumerate(ring.nodes[:clients]):
+        node.send(f"{method} {ring.saved - OPERATIONS + number * share} {share}")
+    for node in ring.nodes[:clients]:
+        node.expect("done", timeout=60)
+    return OPERATIONS / (time.perf_counter() - begun)
 
 
 def rate_of(operation: Callable, work: list, clients: int) -> float:

@@ -69,9 +69,12 @@ def kademlia_node(port: str, *others: str) -> None:
         await server.bootstrap([(HOST, int(other)) for other in others])
 
     async def carry_out(server: Server, command: str, key: str) -> bool:
-        if command == "save":
+        if command == "get":
+            return await server.get(key) == "x"
+        try:
             return await server.set(key, "x")
-        return await server.get(key) == "x"
+        except ValueError:  # of max(), when none of the neighbours that it knows has answered
+            return False
 
     asyncio.run(serve())
 

@@ -11,9 +11,11 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from labtools.catalog import ROOT
+from labtools.clients import raft_client
 from labtools.common.ports import free_port
 from labtools.common.processes import resident, running
 from labtools.common.waiting import PATIENCE, wait_until
+from tests.benchmarks import callers
 from tests.benchmarks.clusters import ETCD, Etcd, Ours, ours
 from tests.benchmarks.measure import Goal, Row, attempt
 from tests.benchmarks.processes import BARE_GRPC, MEMORY, RELEASE, earlier_release, library
@@ -42,6 +44,7 @@ text_messages, text_services = text_rpc.compile_proto("service.proto")
 
 def rows() -> Iterator[Row]:
     yield from writing(MEMORY, *WRITES)
+    yield from without_unary_calls(WRITES[1])
     yield from writing(None, *DISK_WRITES)
     yield from with_snapshots()
     yield memory_row()
@@ -71,13 +74,35 @@ def writing(memory: Path | None, one: int, many: int) -> Iterator[Row]:
         contestants = {n: lambda t=t: rate(t(), many) for n, t in together.items()}
         if memory:
             contestants["PySyncObj"] = attempt(lambda: PySyncObj(stack, many).rate)
-        goals = (
-            [Goal(ECHO, 0.9), Goal(ETCD, 0.5), Goal("PySyncObj", 1.0)]
-            if memory
-            else [Goal(ETCD, 0.7)]
-        )
-        what = f"committed writes, {CLIENTS} clients, {place}"
+        goals = [Goal(ECHO, 0.9), Goal(ETCD, 0.5)] if memory else [Goal(ETCD, 0.7)]
+        what = f"committed writes, {CLIENTS} clients, {place}, {callers.UNARY}"
         yield Row(6, what, "1/s", "higher", contestants, goals)
+
+
+def without_unary_calls(count: int) -> Iterator[Row]:
+    """Committed writes through the library, of callers inside the leader, and from a pipe."""
+    with contextlib.ExitStack() as stack:
+        cluster = ours(stack, 3, script=callers.INSIDE)
+        addresses = [f"127.0.0.1:{port}" for port in cluster.ports]
+        peer = attempt(lambda: PySyncObj(stack, count).rate)
+
+        def through_library() -> float:
+            write = lambda client, i: client.set(f"key{i % 100}", f"{i}")  # noqa: E731
+            client = raft_client.AsyncClient(*addresses)
+            return callers.library_rate(client, write, list(range(count)), CLIENTS)
+
+        def inside() -> float:
+            return count / wait_until(lambda: write_inside(cluster.servers, count), "a leader")
+
+        def setvals() -> list[str]:
+            lines = [f"setval key{i % 100} {i}" for i in range(callers.PIPED)]
+            return [f"connect {addresses[cluster.leader()]}", *lines]
+
+        for way, rate in [(callers.LIBRARY, through_library), (callers.WITHIN, inside)]:
+            goals = [Goal("PySyncObj", 1.5)] if way == callers.LIBRARY else []
+            what = f"committed writes, {CLIENTS} clients, in memory, {way}"
+            yield Row(6, what, "1/s", "higher", {"ours": rate, "PySyncObj": peer}, goals)
+        yield callers.piped(6, "setvals, 3 servers", "lab06_raft/client.py", setvals)
 
 
 def with_snapshots() -> Iterator[Row]:
@@ -225,15 +250,16 @@ class PySyncObj:
             )
             for port in ports
         ]
-        wait_until(lambda: self.write(1), "PySyncObj to elect a leader")
-
-    def write(self, count: int) -> float | None:
-        """Let the leader write so often; return the seconds it took, None if there is none."""
-        for node in self.nodes:
-            node.send(f"{count} {CLIENTS}")
-        answers = [node.expect(r"^(not the leader|in (\S+) s)$") for node in self.nodes]
-        return next((float(answer[2]) for answer in answers if answer[2]), None)
+        wait_until(lambda: write_inside(self.nodes, 1), "PySyncObj to elect a leader")
 
     def rate(self) -> float:
         """Return the writes per second."""
-        return self.count / self.write(self.count)
+        return self.count / wait_until(lambda: write_inside(self.nodes, self.count), "a leader")
+
+
+def write_inside(nodes: list, count: int) -> float | None:
+    """Let the leader write so often; return the seconds it took, None if there is none."""
+    for node in nodes:
+        node.send(f"{count} {CLIENTS}")
+    answers = [node.expect(r"^(not the leader|in (\S+) s)$") for node in nodes]
+    return next((float(answer[2]) for answer in answers if answer[2]), None)

@@ -1,0 +1,55 @@
+"""What the rows of labs 5 and 6 share: callers of a library, and piped commands."""
+
+import asyncio
+import time
+from collections.abc import Awaitable, Callable, Iterable
+from pathlib import Path
+
+from labtools.catalog import ROOT
+from labtools.common.processes import running
+from tests.benchmarks.measure import Goal, Row
+from tests.benchmarks.processes import earlier_release, succeed
+
+INSIDE = Path(__file__).with_name("inside.py")
+UNARY, LIBRARY, WITHIN = "by unary calls", "through the library", "with callers inside"
+PIPED = 1000  # commands
+
+
+def library_rate(client, operation: Callable[..., Awaitable], work: list, callers: int) -> float:
+    """Return the operations per second of tasks that share a new AsyncClient, after a first get."""
+
+    async def caller(first: int) -> None:
+        for one in work[first::callers]:
+            await operation(client, one)
+
+    async def all_callers() -> float:
+        async with client:
+            await client.get("connect")
+            begun = time.perf_counter()
+            await asyncio.gather(*map(caller, range(callers)))
+            return len(work) / (time.perf_counter() - begun)
+
+    return asyncio.run(all_callers())
+
+
+def piped(lab: int, what: str, script: str, lines: Callable[[], Iterable[str]]) -> Row:
+    """A client's whole run with piped writes: `lines` returns a connect and PIPED commands."""
+
+    def run(root: Path, *options: str) -> float:
+        text, begun = "".join(f"{line}\n" for line in lines()), time.perf_counter()
+        with running(root / script, *options) as client:
+            client.write(text)
+            client.close_stdin()
+            client.wait(60)
+            taken = time.perf_counter() - begun
+            succeed(client)
+            assert client.out.count("True") == PIPED, client.transcript()
+        return taken
+
+    contestants = {
+        "ours, --pipeline": lambda: run(ROOT, "--pipeline"),
+        "ours, without": lambda: run(ROOT),
+        "the client of 1.3.0": lambda: run(earlier_release("4223893")),
+    }
+    goals = [Goal("the client of 1.3.0", 0.2)]
+    return Row(lab, f"{PIPED:,} piped {what}", "s", "lower", contestants, goals)
