@@ -178,6 +178,7 @@ class Relay:
     ) -> Iterator[bytes]:
         call = self._begin(Call(method))
         call.delivered = call.began
+        self._disturb_stream(call, context, is_reply=False)
 
         def recorded() -> Iterator[bytes]:
             for data in requests:
@@ -194,6 +195,7 @@ class Relay:
                 _send_headers(context, headers)
             for data in onward:
                 passed = self._pass(method.output_type, data, call.replies, self.sender)
+                self._disturb_stream(call, context, is_reply=True)
                 call.answered = call.returned = time.perf_counter()
                 call.draw_reply(self.scene.trace)
                 yield passed
@@ -202,6 +204,19 @@ class Relay:
             self._fail(call, onward, context)
         finally:
             call.done = True
+
+    def _disturb_stream(self, call: Call, context: grpc.ServicerContext, is_reply: bool) -> None:
+        """Delay a stream's start and its first reply; end it if its start or a reply is lost."""
+        if not self.scene.network.reaches_streams:
+            return
+        fate = self.scene.network.fate(call, is_reply)
+        if fate.lost:
+            ends = (call.receiver, call.sender) if is_reply else (call.sender, call.receiver)
+            call.events.append(self.scene.trace.message(*ends, call.method.name, lost=True))
+            call.done = True
+            _cut(context)
+        if not call.returned:
+            fate.wait()
 
     def _fail(self, call: Call, onward: grpc.Call, context: grpc.ServicerContext) -> None:
         """End a call with the receiver's error. This raises."""

@@ -80,6 +80,7 @@ class Network:
         self._lock = threading.RLock()
         self._rules: list[_Rule] = []
         self.lanes: set[str] = set()  # that faults have named
+        self.reaches_streams = False  # In a check, only unary calls meet faults.
         # Each direction of a link has its own dice, so traffic on the others does not shift them.
         self._dice = functools.cache(lambda *link: random.Random(f"{seed} {link}"))
 

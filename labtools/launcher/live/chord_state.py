@@ -124,7 +124,8 @@ class Ring:
         missing = [self.ids[lane] for lane in lanes if not self._ports[lane] & listed]
         if missing and answers.peers_in(text):
             expected = f"the registry tells node {node} its fingers {fingers}"
-            yield "R6", Unsafe(expected, f"its reply lacks node {missing[0]}", evidence=[poll])
+            seen = f"the registry's reply to node {node} lacks its finger {missing[0]}"
+            yield "R6", Unsafe(expected, seen, evidence=[poll])
 
     # Requests
 
@@ -166,7 +167,8 @@ class Ring:
     def _judge_owner(self, request: _Request, owner: int) -> _Findings:
         call = request.call
         reached = {self.ids[it.receiver] for it in (call, *request.calls)}
-        if answers.Result("", call).flag and owner not in reached:
+        result = answers.Result("", call)
+        if result.flag and owner not in reached and owner not in result.ids:
             expected = f"node {owner}, the owner of the id {request.id}, carries out the request"
             seen = f"the reply is True, but no call has gone to node {owner}"
             evidence = [call, *request.hops]

@@ -8,6 +8,8 @@ from labtools.grading.checks.lab06.invariants import one_leader
 from labtools.grading.checks.lab06.messages import stated_term
 from labtools.grading.checks.lab06.runs import Run, Sent, is_student, runs
 
+_SELF_CALL = 0.1  # s; some candidates ask themselves by a call, which another can overtake
+
 
 def invariant(rule: Callable[[Run], Iterator[Unsafe]]) -> Callable[[History], Unsafe | None]:
     """Turn a function that yields the violations of a run into an invariant of a history."""
@@ -70,6 +72,20 @@ def one_vote(run: Run) -> Iterator[Unsafe]:
                 given.call.receiver,
                 evidence=[it.call for it in (*proof, given)],
             )
+
+
+@invariant
+def own_vote_counts(run: Run) -> Iterator[Unsafe]:
+    """A candidate has voted for itself, so it has no vote left in that term."""
+    for given in (it for it in run.votes if it.result):
+        for stood in run.asked(given.receiver):
+            if stood.term == given.term and stood.call.began + _SELF_CALL < given.call.delivered:
+                yield Unsafe(
+                    "a server votes once in a term, and a candidate for itself",
+                    f"in term {given.term}, server {given.receiver} has asked for votes, and then"
+                    f" has voted for server {given.sender}",
+                    evidence=[stood.call, given.call],
+                )
 
 
 def _usurpers(run: Run) -> Iterator[tuple[Sent, list[Sent], list[Sent]]]:

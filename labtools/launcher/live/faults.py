@@ -15,6 +15,7 @@ class Faults:
         self.active: dict[str, Fault] = {}
         self._scene, self._programs = scene, programs
         scene.network = Network("", tell=lambda text: None)  # These have their own descriptions.
+        scene.network.reaches_streams = True
 
     def add(self, kind: str, ends: set[str], amount: object) -> None:
         """Cut, lose or delay the calls of all programs, of one, or between two.

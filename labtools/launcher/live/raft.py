@@ -21,6 +21,7 @@ from labtools.launcher.rehearsal import Trial
 
 _INVARIANTS = {
     elections.one_vote: "R4",
+    elections.own_vote_counts: "R4",
     elections.no_late_vote: "R8",
     elections.elected_by_a_majority: "R8",
     elections.no_way_back: "R3",

@@ -80,18 +80,19 @@ class Servers:
 
     def _copy(self, lane: str, it: Sent) -> None:
         """Put a request's entries into the log of its sender, or of a server that took them."""
-        if len(values := numbers(it.call.requests[0])) < 5:
+        values, texts = numbers(it.call.requests[0]), items(it.call.request)
+        if len(values) < 5 or not (texts or self._empty):
             return
-        # Some count from -1 or 1. The first request of a run comes before all entries and commits.
+        # Some count from -1 or 1. The first entries of a run follow no entry, and no commit.
         empty = self._empty = self._empty or (values[2], values[4])
-        server, last = self.by_lane[lane], values[2] - empty[0]
-        for last, text in enumerate(items(it.call.request), values[2] - empty[0] + 1):  # noqa: B007
-            if server.log.get(last, entry := _entry(text)) != entry:
-                server.log = {index: old for index, old in server.log.items() if index < last}
-            server.log[last] = entry
+        server, previous = self.by_lane[lane], values[2] - empty[0]
+        for index, entry in enumerate(map(_entry, texts), previous + 1):
+            if server.log.get(index, entry) != entry:
+                server.log = {earlier: it for earlier, it in server.log.items() if earlier < index}
+            server.log[index] = entry
         for index in sorted(server.log)[:-_KEPT]:
             del server.log[index]
-        commit = values[4] - empty[1]
+        commit, last = values[4] - empty[1], previous + len(texts)
         server.commit = max(server.commit, commit if lane == it.call.sender else min(commit, last))
 
     def logs(self) -> _Logs | None:

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
 import jinja2
+from google.protobuf.descriptor import MethodDescriptor
 
 from labtools.author import HOST, Unsafe
 from labtools.common import system
@@ -150,6 +151,7 @@ def serve(trial: Trial, start: Callable[[Trial], Subject], port: int) -> int:
     """Run the programs, and serve their page until a stop signal: on this port, if it is free."""
     sys.setswitchinterval(_SWITCH_INTERVAL)
     compile_protos(trial.scene, Findings())
+    _refuse_batches(trial.scene.services.methods)
     stops: list[int] = []
     system.on_stop(lambda signum, frame: stops.append(signum))
     with trial.scene, ThreadPoolExecutor(1) as worker:
@@ -168,6 +170,18 @@ def serve(trial: Trial, start: Callable[[Trial], Subject], port: int) -> int:
                 time.sleep(_INTERVAL)
             server.shutdown()
     return 0
+
+
+def _refuse_batches(methods: list[MethodDescriptor]) -> None:
+    """Leave out each stream that carries calls of other methods, in fields with their names.
+
+    The relays then do not have it, and its users make each call by itself, which the page can read.
+    """
+    names = {method.name for method in methods}
+    for method in [it for it in methods if it.client_streaming and it.server_streaming]:
+        inner = [field.message_type for field in method.input_type.fields if field.message_type]
+        if any(names & kind.fields_by_name.keys() for kind in inner):
+            methods.remove(method)
 
 
 def _in_turn(worker: ThreadPoolExecutor, action: web_server.Action, request: dict) -> dict:

@@ -6,6 +6,7 @@ but for their numbers, or if its lane has had too many rows in that second.
 """
 
 import bisect
+import re
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Any
@@ -22,6 +23,7 @@ _MAX_FOLDED = 16  # rows that a fold shows when it is opened
 _MAX_ALIKE, _MAX_RATE = 3, 24  # rows that differ only in numbers; rows of a lane in a second
 _MAX_LINES, _MAX_FIELDS = 40, 1500  # lines that are printed at once; characters of a message
 _AT_ONCE = 0.01  # s within which printed lines are one row
+_FRACTION = re.compile(r"\d+\.\d+(e-\d+)?|\de-\d+")  # such as a time, which is never the same
 _RECENT = 12.0  # s; some nodes poll every 10 s
 _SHORT_FOLD = 0.5  # s; a shorter fold stays below the new rows, so that it does not part them
 
@@ -57,9 +59,10 @@ class _Repeats:
 
     def _is_old(self, row: Row, call: Call | None) -> bool:
         """A request is as new as its reply, if that has come. So the two are shown together."""
+        row = replace(row, text=_FRACTION.sub("", row.text))
         count = self._count("equal", (row.start, row.end, row.lost, row.text), row.time)
         if call and len(call.events) == 2:
-            row = replace(row, text=str([(it.text, it.lost) for it in call.events]))
+            row = replace(row, text=_FRACTION.sub("", str([(e.text, e.lost) for e in call.events])))
             count = self._count("equal", (row.start, row.end, row.text), row.time)
         return count > 1 or self._count("alike", shape_of(row), row.time) > _MAX_ALIKE
 
@@ -148,13 +151,13 @@ class Timeline:
         if not call:
             return ""
         lines = [f"{call.method.name}: {call.sender} calls {call.receiver}"]
-        for title, messages in (("request", call.requests[:1]), ("reply", call.replies[:1])):
+        for title, messages in (("request", call.requests[-8:]), ("reply", call.replies[-8:])):
             lines += [title + _spelled(message) for message in messages]
         if call.error:
             lines.append(f"failed: {call.error}")
         if call.returned:
             lines.append(f"took {(call.returned - call.began) * 1000:.1f} ms")
-        return self._public("\n".join(lines))
+        return self._public("\n".join(lines)[: 2 * _MAX_FIELDS])
 
     def _fold(self, row: Row, call: Call | None) -> None:
         if not self._tally:

@@ -1,0 +1,179 @@
+"""`labs ring --watch` and `labs cluster --watch`, without a browser."""
+
+import re
+
+import psutil
+import pytest
+
+from labtools.__main__ import main
+from labtools.common.ports import free_port, listens
+from labtools.common.waiting import pass_time, wait_until
+from tests.support.live_page import do
+from tests.tools.watched import plain, watching
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def watch(spawn):
+    with watching(spawn) as watch:
+        yield watch
+
+
+def test_in_a_kit_the_client_uses_the_usual_ports_and_ctrl_c_ends_everything(watch, tmp_path):
+    main(["kit", str(tmp_path / "kit"), "--labs", "6"])
+    run = watch("cluster", plain(tmp_path, "lab6"), cwd=tmp_path / "kit")
+    run.shows("state", "follows.*follows")
+    client = run.client(0)
+    client.send("getleader")
+    number, port = map(int, client.expect(r"(\d) 127.0.0.1:(\d+)").groups())
+    assert port == run.port + number
+    run.shows("rows", f"The server starts at 127.0.0.1:{run.port + 2}.*client calls server 0")
+    run.do("press", button="pause", lane="server 1")
+    children = psutil.Process(run.script.pid).children(recursive=True)
+    run.script.interrupt()
+    assert run.script.wait() == 0 and not run.script.err
+    assert len(children) >= 3 and not psutil.wait_procs(children, timeout=5)[1]
+    assert not listens(run.port) and not listens(run.page)
+
+
+def test_other_sites_and_wrong_requests_are_refused(watch, tmp_path):
+    run = watch("cluster", plain(tmp_path, "lab6"), count=2)
+    kill = {"button": "kill", "lane": "server 0"}
+    assert do(run.page, "press", kill, Origin="http://example.org")[0] == 403
+    assert do(run.page, "view", {}, Host="example.org")[0] == 403
+    for action, request in [
+        ("press", {}),
+        ("press", kill | {"lane": ["server 0"]}),
+        ("press", kill | {"button": "resume"}),
+        ("press", kill | {"button": "leave"}),
+        ("cut", {"one": "client"}),
+        ("cut", {"one": "server 0", "other": "server 0"}),
+        ("lose", {"amount": "5"}),
+        ("delay", {"amount": float("nan")}),
+    ]:
+        assert do(run.page, action, request)[0] == 400, request
+    assert "Restart" not in run.text("programs") and not run.text("faults")
+
+
+def test_a_server_that_does_not_start_shows_its_exception(watch, tmp_path):
+    broken = "server.py", "    server.start()", "    raise NotImplementedError('TODO')"
+    run = watch("cluster", plain(tmp_path, "lab6", broken), count=1)
+    run.shows("rows", r'Traceback .* File "server.py".* NotImplementedError: TODO')
+    run.shows("programs", "Restart")
+
+
+def test_servers_that_ignore_the_configuration_get_lanes_and_no_faults(watch, tmp_path):
+    first = free_port(count=3)
+    own = (
+        "server.py",
+        '{int(i): f"{host}:{port}" for',
+        f'{{int(i): f"{{host}}:{{{first} + int(i)}}" for',
+    )
+    run = watch("cluster", plain(tmp_path, "lab6", own))
+    run.shows("rows", "I am a leader")
+    assert "ignore config.conf" in run.text("verdict") and "Isolate" not in run.text("programs")
+    assert do(run.page, "cut", {})[0] == 400
+
+
+def test_a_flood_of_output_is_cut_short_and_the_page_still_answers(watch, tmp_path):
+    flood = "server.py", "time.sleep(0.005)", "print(random.choices('abcdefgh', k=9))"
+    run = watch("cluster", plain(tmp_path, "lab6", flood), count=1)
+    run.shows("rows", "more output than the page shows")
+    before = run.do("view", version=0)["version"]
+    pass_time(2)
+    assert len(run.do("view", version=before)["rows"]) < 300_000
+    run.do("press", button="kill", lane="server 0")
+    run.shows("rows", "killed")
+
+
+def test_true_from_a_leader_without_a_majority_breaks_r2(watch, tmp_path):
+    at_once = "server.py", "return self.commit_index >= index and", "return"
+    run = watch("cluster", plain(tmp_path, "lab6b", at_once))
+    run.shows("state", "follows.*follows")
+    leader, _ = run.leader()
+    run.do("cut", one=leader)
+    run.client(int(leader[-1])).send("setval river Volga")
+    run.shows("findings", f"R2 of lab 6b is broken: {leader} has returned True for river=Volga")
+
+
+def test_a_candidate_that_forgets_its_own_vote_breaks_r4(watch, tmp_path):
+    run = watch(
+        "cluster",
+        plain(
+            tmp_path,
+            "lab6",
+            ("server.py", "self.vote_for(self.id)", "self.voted_for = None; self.reset_timer()"),
+        ),
+    )
+    run.do("delay", amount=200)
+    run.shows("findings", "R4 of lab 6 is broken: .* has asked for votes, and then has voted")
+
+
+def test_a_registry_that_leaves_out_a_finger_breaks_r6(watch, tmp_path):
+    only_successor = "Registry.py", "range(self.m)", "range(1)"
+    run = watch("ring", plain(tmp_path, "lab5", only_successor), count=4)
+    run.shows("findings", r"R6 is broken: the registry's reply to node \d+ lacks its finger")
+
+
+def test_a_node_that_saves_every_key_itself_breaks_r9(watch, tmp_path):
+    greedy = "Node.py", "if between(k, self.predecessor.id, self.me.id):", "if True:"
+    run = watch("ring", plain(tmp_path, "lab5", greedy), count=2)
+    run.shows("heads", "node 26")
+    client = run.client(2)
+
+    def is_found():
+        for line in ('save "a" text', "remove a"):
+            client.send(line)
+            client.expect("True")
+        pass_time(0.5)
+        return run.text("findings")
+
+    assert "no call has gone to node 24" in wait_until(is_found)
+
+
+def test_a_cut_also_ends_polls_that_are_streams(watch, tmp_path):
+    edits = [
+        ("chord.proto", "returns (HeartbeatReply)", "returns (stream HeartbeatReply)"),
+        ("Registry.py", "            return reply\n", "        yield reply\n"),
+        ("Node.py", "reply = self.registry.populate", "[reply] = self.registry.populate"),
+    ]
+    run = watch("ring", plain(tmp_path, "lab5", *edits), count=1)
+    run.shows("rows", "assigned node_id=24")
+    run.do("cut")
+    run.shows("rows", r"populate_finger_table \(lost\)")
+
+
+@pytest.mark.parametrize("lab", ["lab6b", None], ids=["plain", "full"])
+def test_a_right_cluster_breaks_no_rule_whatever_is_done_to_it(watch, tmp_path, lab):
+    run = watch("cluster", lab and plain(tmp_path, lab))
+    run.shows("state", "follows.*follows")
+    run.client(0).send("setval river Volga")
+    run.shows("state", r"(river Volga.*){3}")
+    _, term = run.leader()
+    run.do("delay", amount=300)
+    run.do("lose", amount=20)
+    for lane in ("server 0", "server 1"):
+        pass_time(1.5)
+        run.do("press", button="kill", lane=lane)
+        run.do("press", button="restart", lane=lane)
+    pass_time(1.5)
+    run.do("heal")
+    run.leader(above=term)
+    assert not run.text("findings")
+
+
+@pytest.mark.parametrize("lab", ["lab5", None], ids=["plain", "full"])
+def test_a_right_ring_shows_its_routes_and_breaks_no_rule(watch, tmp_path, lab):
+    run = watch("ring", lab and plain(tmp_path, lab), count=4)
+    run.shows("heads", "node 16")
+    pass_time(3)  # Until the nodes have polled twice, nothing is judged.
+    clients = [run.client(1), run.client(2)]
+    for key in "cfilorux":
+        for client in clients:  # Their calls overlap, and the full solution would batch them.
+            client.send(f'save "{key}" text')
+    for client in clients:
+        client.expect(r"\bx\b.* node 26")
+    clients[0].send("find b")  # Its id is 3.
+    run.shows("state", "its owner is node 16.* route 24 (→ 2 )?→ 16")
+    assert not run.text("findings") and not re.search(r"(?i)batch", run.text("rows"))

@@ -1,0 +1,62 @@
+"""Which events the page of `--watch` shows, and how much of a long run it keeps."""
+
+import itertools
+import string
+
+from labtools.grading.common.trace import Event
+from labtools.launcher.live.timeline import MAX_ROWS, Timeline
+
+LANES = ["client", "server 0", "server 1"]
+
+
+def timeline_of(events):
+    timeline = Timeline(LANES, lambda text: text)
+    timeline.add([(event, None) for event in events])
+    return timeline
+
+
+def rows(events):
+    return timeline_of(events).since(0)[1]
+
+
+def beat(time, text="beat term=1", lost=False):
+    return Event(time, "message", "server 0", text, "server 1", lost)
+
+
+def test_repeats_are_counted_in_one_fold_though_a_time_in_them_varies():
+    first, fold = rows(beat(n / 20, f"beat delay={n / 7e5 + 1e-5}") for n in range(1001))
+    assert first.kind == "message" and fold.text.startswith("1000 more events")
+
+
+def test_a_change_and_the_first_call_after_a_fault_are_shown():
+    fault = Event(4, "fault", "grader", "healed")
+    events = [beat(0), beat(1), beat(2, lost=True), beat(3, "beat term=2"), fault, beat(5)]
+    assert [row.kind for row in rows(events)] == [
+        "message",
+        "fold",
+        "message",
+        "message",
+        "fault",
+        "message",
+    ]
+
+
+def test_endless_elections_are_folded_after_the_first_ones():
+    shown = rows(beat(term, f"vote term={term}") for term in range(100))
+    assert [row.kind for row in shown] == ["message"] * 3 + ["fold"]
+
+
+def test_a_traceback_is_one_row_though_another_program_prints_meanwhile():
+    lines = "Traceback (most recent call last):", "  f()", "KeyError: 3"
+    events = [Event(0, "printed", lane, line) for line in lines for lane in LANES[1:]]
+    assert [(row.kind, row.text) for row in rows(events)] == [("exception", "\n".join(lines))] * 2
+
+
+def test_a_long_run_keeps_its_last_rows_and_a_page_gets_only_the_changed_ones():
+    words = map("".join, itertools.product(string.ascii_lowercase, repeat=3))
+    timeline = timeline_of(beat(time, next(words)) for time in range(MAX_ROWS + 100))
+    assert timeline.dropped == 100 and len(timeline.since(0)[1]) == MAX_ROWS
+    version = timeline.version
+    timeline.add([(beat(10_000, "news"), None)])
+    first, changed = timeline.since(version)
+    assert (first, [row.text for row in changed]) == (MAX_ROWS + 100, ["news"])

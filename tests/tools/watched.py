@@ -1,0 +1,87 @@
+"""A run of `labs ring --watch` or `labs cluster --watch`, as its page sees it."""
+
+import contextlib
+import html
+import re
+import shutil
+import sys
+
+from labtools.catalog import PLAIN, ROOT
+from labtools.common.ports import free_port
+from labtools.common.waiting import wait_until
+from tests.support.live_page import do
+
+VOTES_TWICE = "server.py", "self.voted_for in (None, request.candidate_id)", "True"
+PASSES_THE_ID = (
+    "Node.py",
+    "before[-1] if before else fingers[0]",
+    "fingers[min(len(before), len(fingers) - 1)]",
+)
+
+
+def plain(folder, lab, *edits):
+    """Return a copy of a plain solution with these edits: file, old text, new text."""
+    copy = shutil.copytree(PLAIN / lab, folder / lab)
+    for name, old, new in edits:
+        text = (copy / name).read_text("utf-8")
+        assert text.count(old) == 1, old
+        (copy / name).write_text(text.replace(old, new), "utf-8")
+    return copy
+
+
+class Watched:
+    def __init__(self, spawn, script, folder, port):
+        self._spawn, self.script, self.folder, self.port = spawn, script, folder, port
+        self.page = int(script.expect(r"Open http://127\.0\.0\.1:(\d+)", timeout=60)[1])
+        self.url = f"http://127.0.0.1:{self.page}/"
+
+    def do(self, action, **request):
+        status, answer = do(self.page, action, request)
+        assert status == 200, answer
+        return answer
+
+    def text(self, part):
+        """Return the text of a part of the page, or of its rows."""
+        view = self.do("view", version=0)
+        marked_up = view["rows"] if part == "rows" else view["parts"][part]
+        return " ".join(html.unescape(re.sub("<[^>]*>", " ", marked_up)).split())
+
+    def shows(self, part, pattern):
+        return wait_until(lambda: re.search(pattern, self.text(part)), f"{pattern} in {part}")
+
+    def leader(self, above=0):
+        """Return the lane and the term of a leader that sends heartbeats in a term above this."""
+
+        def found():
+            leaders = re.findall(r"(server \d) leader term (\d+) sends", self.text("state"))
+            return next(((lane, int(term)) for lane, term in leaders if int(term) > above), None)
+
+        return wait_until(found, f"a leader after term {above}")
+
+    def client(self, number):
+        """Return the lab's client, connected to the usual port of a program."""
+        is_ring = (self.folder / "Client.py").exists() and (self.folder / "chord.proto").exists()
+        script = self.folder / ("Client.py" if is_ring else "client.py")
+        client = self._spawn(script, env={"PYTHONUNBUFFERED": "1"})
+        client.send(f"connect 127.0.0.1{':' if is_ring else ' '}{self.port + number}")
+        return client
+
+
+@contextlib.contextmanager
+def watching(spawn):
+    """Yield a function that starts a run; all runs end with Ctrl-C."""
+    scripts = []
+
+    def watch(what, folder, count=3, cwd=ROOT):
+        port = free_port(count=count + 3)
+        words = what, *[folder] * bool(folder), "--watch", "-n", count, "--port", port
+        scripts.append(spawn(sys.executable, "-m", "labtools", *words, interpreter=(), cwd=cwd))
+        full = ROOT / ("lab05_chord" if what == "ring" else "lab06_raft")
+        return Watched(spawn, scripts[-1], folder or full, port)
+
+    try:
+        yield watch
+    finally:
+        for script in scripts:
+            script.interrupt()
+            script.wait()
