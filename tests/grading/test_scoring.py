@@ -152,3 +152,21 @@ def test_the_points_before_the_cap_stand_beside_the_mark():
 def test_a_failure_that_names_its_causes_is_excused_by_no_other(causes, status):
     lab = tallied({"save": OK, "find": FAILED, "list": replace(FAILED, causes=causes)})
     assert lab.results[-1].status == status
+
+
+def crash(place="server.py, line 7", has_held=True):
+    return Outcome("failed", "an answer", "KeyError", fault=place, has_held=has_held)
+
+
+@pytest.mark.parametrize(
+    "save, find, lost",
+    [
+        (crash(), crash(), ["find"]),
+        (crash(has_held=False), crash(), ["save"]),
+        (crash(has_held=False), crash(has_held=False), ["save", "find"]),
+        (replace(crash(), fault="elsewhere"), replace(crash(), excusable=False), ["save", "find"]),
+    ],
+)
+def test_one_crash_costs_the_dearest_check_and_those_whose_rules_never_held(save, find, lost):
+    lab = tallied({"save": save, "find": find}, find=row("find", points=30))
+    assert [result.test.test for result in lab.results if not result.score] == lost

@@ -129,3 +129,53 @@ def test_a_walk_that_expects_a_failure_ends_at_it_and_leaves_other_rules_to_a_re
     assert isinstance(verdict(walk, REFUSES), Failed) and not walk.tried[LARGE]
     assert isinstance(other := verdict(walk, ADDS), Unobservable) and not other.certain
     assert verdict(walked(Counter(), expects_failure=True), ADDS, REFUSES, LARGE) is None
+
+
+@dataclass
+class Fragile(Counter):
+    """A program that ends when `ends(total, amount)` holds."""
+
+    ends: object = None
+
+    def take(self, amount):
+        if self.ends(self.total, amount):
+            raise Failed("an answer", f"it has ended at {self.total}", certain=True)
+        return super().take(amount)
+
+
+def test_a_program_that_ends_after_right_steps_breaks_the_rule_of_its_last_step():
+    walk = walked(Fragile(ends=lambda total, amount: total and amount > 0))
+    failure = verdict(walk, ADDS)
+    assert isinstance(failure, Failed) and failure.steps[-1].endswith("-> no answer")
+
+
+def test_one_crash_has_one_name_under_all_rules_that_it_breaks():
+    walk = walked(Fragile(ends=lambda total, amount: total > 50 and amount in (-1, 0)))
+    one, other = verdict(walk, ADDS), verdict(walk, REFUSES)
+    assert one.fault and one.fault == other.fault and one.has_held and other.has_held
+
+
+def test_a_start_that_fails_after_right_steps_costs_one_check():
+    class Broken(Counter):
+        def start(self, state):
+            raise Failed("it listens", "it has ended")
+
+    walk = walked(Counter())
+    walk.leg(Model(), Broken(), lambda ignored: World(), [lambda world: [1]])
+    assert verdict(walk, ADDS).seen == "it has ended" and verdict(walk, REFUSES) is None
+
+
+def test_a_rule_has_not_held_unless_the_rule_that_it_needs_has():
+    walk, needing = walked(Counter(), without=[REFUSES]), Rule("It waits.", needs=REFUSES)
+    walk.tried[needing] = 5
+    assert isinstance(verdict(walk, needing), Unobservable)
+
+
+def test_only_the_cases_that_the_model_names_as_evidence_count():
+    class Choosy(Model):
+        def evidence(self, total):
+            return [Case(ADDS)]
+
+    walk = Walk(empty_scene())
+    walk.leg(Choosy(), Counter(), lambda ignored: World(), [lambda world: [1, -1]])
+    assert verdict(walk, ADDS) is None and isinstance(verdict(walk, REFUSES), Unobservable)

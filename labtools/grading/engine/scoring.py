@@ -12,8 +12,8 @@ from labtools.grading.harness.lab import Check
 class Tally:
     """Takes the outcomes of the chosen checks as they end, and tells which results are final.
 
-    A result waits for other checks in two cases: one of them may yet excuse its failure, or may yet
-    break one of its invariants.
+    A result waits for other checks if one of them may yet excuse its failure, fail by the same
+    fault, or break one of its invariants.
     """
 
     def __init__(self, checks: Mapping[str, Check], tests: list[Test]) -> None:
@@ -66,6 +66,24 @@ class Tally:
         names = [name for name in check.excused_by if name in self._tests] if check else []
         return [name for name in names if is_open and name in (outcome.causes or names)]
 
+    def _payers(self, test: Test, outcome: Outcome) -> list[str]:
+        """Return the checks that may pay for an outcome in place of this one.
+
+        Of those that fail by one fault, one pays, whichever has met it first: a check whose rule
+        has never held, or else the one with the most points.
+        """
+
+        def rank(name: str) -> tuple[bool, bool, float]:
+            outcome = self._outcomes[name]
+            return not outcome.has_held, outcome.status == "unsafe", self._tests[name].points
+
+        alike = [
+            it for it in self._tests if outcome.fault and self._outcomes[it].fault == outcome.fault
+        ]
+        if len(alike) < 2:
+            return self._causes(test, outcome)
+        return list({max(alike, key=rank)} - {test.test}) if outcome.has_held else []
+
     def _settle(self, name: str) -> Result | None:
         if name not in self.results and (result := self._final(self._tests[name])):
             self.results[name] = replace(result, counts=dict(self._counts[name]))
@@ -78,7 +96,9 @@ class Tally:
         if not outcome:
             return None
         result = scored(test, outcome)
-        causes = [self._settle(name) for name in self._causes(test, outcome)]
+        if outcome.fault and len(self._outcomes) < len(self._tests):
+            return None
+        causes = [self._settle(name) for name in self._payers(test, outcome)]
         if cause := next((it for it in causes if it and self._excuses(it, outcome)), None):
             root = cause.excused_by or cause.test.test
             result = replace(result, status="excused", score=test.points, excused_by=root, trace=[])

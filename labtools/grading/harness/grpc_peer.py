@@ -47,7 +47,7 @@ class GrpcPeer:
     ) -> bytes:
         request = decode(method.input_type, data)
         call = Call(method, requests=[request], sender=self.sender, receiver=self.lane)
-        call.delivered = call.began
+        call.delivered, call.deadline = call.began, call.began + context.time_remaining()
         call.draw_request(self._scene.trace)
         self.calls.append(self._scene.history.add(call))
         try:

@@ -19,10 +19,13 @@ class Rule:
     Args:
         vital: other rules cannot be tried while this one is broken. Their checks then fail with
             it, and are not left to the teacher.
+        needs: a rule that must have held in some step, or else no step could have broken this one.
+            A server that never leads has not shown that it waits for a majority.
     """
 
     sentence: str
     vital: bool = False
+    needs: "Rule | None" = None
 
 
 class Case(NamedTuple):
@@ -43,6 +46,8 @@ class Wrong(Exception):
         harm: what this answer permits or shows, such as a lost write. The lab is then capped.
         then: the state after this answer, if the rest of the play may yet show its harm.
         symptom: the case in which it showed, if the blame goes to an earlier step.
+        fault: a name for its cause, if that can break several rules. It then costs once. A step
+            without an answer gets its name from the program's exception.
     """
 
     case: Case | None
@@ -52,10 +57,15 @@ class Wrong(Exception):
     harm: str = ""
     then: Any = None
     symptom: Case | None = None
+    fault: str = ""
 
 
 class Model(Protocol):
-    """The task as pure functions of immutable states."""
+    """The task as pure functions of immutable states.
+
+    A right step is evidence for its cases. If only the answer tells whether a rule could have been
+    broken, a method `evidence(state)` returns those cases of the step that has led to a state.
+    """
 
     def cases(self, state: Any, step: Any) -> Sequence[Case]:
         """Return what a step tries, the most general case first."""
@@ -91,10 +101,14 @@ class Driver(Protocol):
         """Start it for this first state, in place of the one that runs."""
 
     def take(self, step: Any) -> Any:
-        """Take a step; return what was seen."""
+        """Take a step; return what was seen. To raise Failed makes it a step without an answer."""
 
 
 class World(Protocol):
-    """What the plays know. The walk keeps `state` up to date."""
+    """What the plays know. The walk keeps `state` up to date.
+
+    After a long history, the walk tries the play that failed by itself. A world whose plays never
+    take the same steps twice prevents that with `repeats_plays = False`.
+    """
 
     state: Any

@@ -24,7 +24,7 @@ def shrink(
         for_real: replays the steps, and returns their history up to the failure; or None.
     """
     best = None
-    for candidate in _candidates(history, on_paper):
+    for candidate in _candidates(history, on_paper, deadline):
         if (best := for_real(candidate)) or time.monotonic() > deadline:
             break
     size = len(best) // 2 if best else 0
@@ -38,7 +38,7 @@ def shrink(
 
 
 def _candidates(
-    history: list[_T], on_paper: Callable[[list[_T]], str | None]
+    history: list[_T], on_paper: Callable[[list[_T]], str | None], deadline: float
 ) -> Iterator[list[_T]]:
     """Yield the boldest cut first, and the whole history last.
 
@@ -49,7 +49,7 @@ def _candidates(
     for kept in (0, 1, 3, 9, len(history)):
 
         def still_fails(candidate: list[_T], kept: int = kept) -> bool:
-            found = on_paper(candidate)
+            found = on_paper(candidate) if time.monotonic() < deadline else None
             return found is not None and (not kept or found == state)
 
         if (candidate := _reduced(history, still_fails, max(kept, 1))) not in tried:

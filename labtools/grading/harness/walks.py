@@ -6,13 +6,14 @@ charged once.
 """
 
 import contextlib
+import re
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from labtools.grading.common.results import BLOCKED
+from labtools.grading.common.results import BLOCKED, GAP
 from labtools.grading.common.trace import GRADER
 from labtools.grading.harness.delays import Delays
 from labtools.grading.harness.models import Case, Driver, Model, Rule, Wording, World, Wrong
@@ -21,7 +22,7 @@ from labtools.grading.harness.shrinking import shrink
 from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe
 
 _SHRINK_TIME = 4.0  # s after which no further replay of the first failure begins
-_MOST_RESTARTS = 30
+_MOST_RESTARTS = 80
 _MOST_REPEATS = 4  # of a miss, while the machine is busy
 _MOST_PLAYS = 4  # tries of one play
 _SHOWN = 12  # steps of a failure that could not be shrunk
@@ -59,6 +60,7 @@ class Walk:
         self.avoided: set[Case] = set()
         self._doubted: set[Case | _Play] = set()  # that went wrong once, perhaps through load
         self._obstacles: list[Failed | Unobservable] = []
+        self._unpaid: list[Failed] = []  # failed starts that no rule has been charged with
         self._blockers: dict[Rule, Rule] = {}  # for a rule, the one for which its step was skipped
         self._restarts = 0
         self._is_cut = False  # by its limits, while the machine was busy
@@ -70,16 +72,23 @@ class Walk:
             self.scene.counts[rule.sentence] += self.tried[rule]
             if rule in self.broken:
                 self.scene.counts[rule.sentence] += 1
-        failures = [failure for rule, failure in self.broken.items() if rule in rules]
-        if failures:
-            raise max(failures, key=_gravity)
+        if failures := [failure for rule, failure in self.broken.items() if rule in rules]:
+            failure = max(failures, key=_gravity)
+            failure.has_held = len(failures) == 1 and all(map(self.has_tried, rules))
+            raise failure
         if self._has_enough():
             raise _worth_a_retry("the walk has ended at the failure of another check")
         for rule in rules:
-            if not self.scene.counts[rule.sentence]:
+            if not self.has_tried(rule):
                 raise self._why_untried(rule)
+        if self._unpaid:
+            raise self._unpaid.pop()
         # A busy machine may have made the walk leave out the very steps that show a bug.
         self.scene.is_in_doubt |= self._is_cut or any(not it.certain for it in self.broken.values())
+
+    def has_tried(self, rule: Rule) -> bool:
+        """Tell whether a rule has held in a step that could have broken it."""
+        return bool(self.tried[rule]) and (not rule.needs or self.has_tried(rule.needs))
 
     def note_obstacle(self, obstacle: Failed | Unobservable) -> None:
         """Note why some rules cannot be tried. Their checks end with it."""
@@ -89,9 +98,11 @@ class Walk:
         self._obstacles.append(obstacle)
 
     def _why_untried(self, rule: Rule) -> Exception:
-        blocker = self._blockers.get(rule)
+        blocker = self._blockers.get(rule, rule.needs)
         broken = sorted(self.broken, key=lambda each: each != blocker)
-        for cause in [*self._obstacles, *(self.broken[each] for each in broken if each.vital)]:
+        gaps = [failure for failure in self.broken.values() if GAP.search(failure.seen)]
+        self._unpaid.clear()  # This check pays.
+        for cause in [*gaps, *self._obstacles, *(self.broken[it] for it in broken if it.vital)]:
             return _as_obstacle(cause) if isinstance(cause, Failed) else cause
         if broken:
             return Unobservable(f"first fix what breaks this rule: {broken[0].sentence}")
@@ -109,6 +120,7 @@ class Walk:
         plays: Iterable[_Play],
         without: Iterable[Rule] = (),
         wording: Wording | None = None,
+        starts: Rule | None = None,
     ) -> None:
         """Start the program, and take the steps of these plays.
 
@@ -116,6 +128,8 @@ class Walk:
             new_world: returns the world of a program that has just started. It is told the cases
                 and rules that are left out, so that the model need not judge those on the side.
             without: rules that no step may try, such as those of a later milestone.
+            starts: the rule that is broken if the program has worked before, and now does not
+                start (default: the first that a check requires).
         """
         left_out, run, self._delays = frozenset(without), None, Delays()
         most = max(_MOST_RESTARTS, self._restarts + _MOST_PLAYS)  # Each leg gets its chance.
@@ -137,8 +151,7 @@ class Walk:
                     if known == len(self.avoided) + len(self._doubted):
                         break
         except (Failed, Unobservable) as obstacle:
-            self.note_obstacle(obstacle)
-            self._deadline = 0  # The program does not start, so neither would a further leg.
+            self._not_started(obstacle, starts)
         finally:
             self._delays.stop()
             # What went wrong under a rule that this leg left out is for a later leg to judge.
@@ -148,6 +161,15 @@ class Walk:
             self.scene.stop_programs()
             self.scene.tried.clear()  # A failure has its own steps and trace.
             self.scene.trace.clear()
+
+    def _not_started(self, obstacle: Failed | Unobservable, rule: Rule | None) -> None:
+        self.note_obstacle(obstacle)
+        if not self.tried:
+            self._deadline = 0  # It has never worked, so a further start is not worth the wait.
+        elif isinstance(obstacle, Failed) and rule:
+            self.broken.setdefault(rule, obstacle)
+        elif isinstance(obstacle, Failed):
+            self._unpaid = [obstacle]
 
 
 class _Run:
@@ -187,11 +209,12 @@ class _Run:
 
     def play(self, play: _Play) -> bool:
         """Take the steps of a play; return whether the program can go on with the next."""
-        steps, is_first = iter(play(self._world)), not self._history
+        steps = iter(play(self._world))
+        can_repeat = self._history and getattr(self._world, "repeats_plays", True)
         try:
             if not (found := self._take(steps)):
                 return True
-            self._charge(self._with_harm(found, steps), None if is_first else play)
+            self._charge(self._with_harm(found, steps), play if can_repeat else None)
         except Unobservable:
             self._walk._doubted.add(play)
         return False
@@ -205,26 +228,37 @@ class _Run:
                 self._walk._blockers.update((case.rule, barred.rule) for case in cases)
                 continue
             begun = time.monotonic()
-            self._history.append((step, self._driver.take(step)))
+            self._history.append((step, self._answer(step)))
             self._step_time = time.monotonic() - begun
             try:
                 self._world.state = self._after(state, *self._history[-1])
             except Wrong as wrong:
                 return _Found(self._history[:], state, wrong)
+            if evidence := getattr(self._model, "evidence", None):
+                cases = evidence(self._world.state)
             self._walk.tried.update({*cases, *(case.rule for case in cases)})
         return None
+
+    def _answer(self, step: Any) -> Any:
+        try:
+            return self._driver.take(step)
+        except Failed as failed:
+            return failed
 
     def _ignores(self, case: Case) -> bool:
         return case in self._ignored or case.rule in self._ignored
 
     def _after(self, state: Any, step: Any, seen: Any) -> Any:
         try:
+            if isinstance(seen, Failed):
+                raise Wrong(None, seen.expected, seen.seen, seen.certain, seen.harm)
             return self._model.after(state, step, seen)
         except Wrong as wrong:
             if not wrong.case:
                 if not (cases := self._model.cases(state, step)):
                     raise Unobservable(wrong.seen) from None
                 wrong.case = cases[-1] if self._walk.tried[cases[0]] else cases[0]
+                wrong.fault = wrong.fault or wrong.seen
             raise
 
     def _with_harm(self, found: _Found, rest: Iterator[Any]) -> _Found:
@@ -287,7 +321,7 @@ class _Run:
 
         def for_real(history: _History) -> _History | None:
             self._start()
-            again = self._judge((step, self._driver.take(step)) for step, _ in history)
+            again = self._judge((step, self._answer(step)) for step, _ in history)
             if not again or not again.is_like(found):
                 return None
             repeats.append((again, self._failure(again)))
@@ -343,7 +377,11 @@ class _Run:
         scene, wrong = self._walk.scene, found.wrong
         for program in scene.programs[-1:]:
             program.out_stream.catch_up()
-        steps = [self._wording.line(*each) for each in found.history[-_SHOWN:]]
+        steps = [
+            f"{step} -> no answer" if isinstance(seen, Failed) else self._wording.line(step, seen)
+            for step, seen in found.history[-_SHOWN:]
+        ]
+        is_answered = not isinstance(found.history[-1][1], Failed)
         if left_out := len(found.history) - len(steps):
             steps.insert(0, f"({left_out} earlier steps: see the whole run)")
         seen = f"{wrong.seen}\nBefore the wrong step: {self._wording.describe(found.state)}."
@@ -351,10 +389,12 @@ class _Run:
             wrong.expected,
             scene.with_exceptions(seen),
             certain=wrong.certain,
-            picture=self._wording.picture(found.state, found.history),
+            picture=self._wording.picture(found.state, found.history) if is_answered else None,
             steps=steps,
             harm=wrong.harm,
         )
+        if wrong.fault and not GAP.search(failure.seen):
+            failure.fault = _fault(wrong.fault, failure.seen)
         failure.may_be_late = not wrong.certain and self._walk._delays.matter(self._pids())
         failure.trace = scene.trace.events(failure=(GRADER, wrong.expected))
         return failure
@@ -366,8 +406,15 @@ def _worth_a_retry(why: str) -> Unobservable:
     return unobservable
 
 
-def _gravity(failure: Failed) -> tuple[bool, bool]:
-    return isinstance(failure, Unsafe), failure.certain
+def _gravity(failure: Failed) -> tuple[bool, bool, bool]:
+    """Rank the failures of one rule. A fault that another check may pay for hides no other."""
+    return isinstance(failure, Unsafe), not failure.fault, failure.certain
+
+
+def _fault(name: str, seen: str) -> str:
+    """Return what is the same in all failures by one fault: where it raises, or else its name."""
+    places = re.findall(r'([^/\\"]+", line \d+)', seen)
+    return places[-1] if places else re.sub(r"\d+", "", name.partition("\n")[0])
 
 
 def _joined(first: _Found, later: _Found) -> _Found:
@@ -382,7 +429,7 @@ def _joined(first: _Found, later: _Found) -> _Found:
 def _as_obstacle(failure: Failed) -> Failed:
     """Return a failure as that of a check that it has blocked, where it caps nothing."""
     copy = Failed(failure.expected, failure.seen)
-    vars(copy).update(vars(failure), harm="", excusable=False)
+    vars(copy).update(vars(failure), harm="", fault="", excusable=False)
     first, _, rest = failure.seen.partition("\n")
     copy.seen = "\n".join(filter(None, [first, BLOCKED, rest]))
     return copy

@@ -215,6 +215,9 @@ def _outcome_of(scene: Scene, failure: Failed) -> Outcome:
         picture=pictures.as_json(failure.picture),
         steps=failure.steps,
         harm=failure.harm,
+        # With a name for its fault, a failure has no result until all other checks have ended.
+        fault="" if scene.expects_failure else failure.fault,
+        has_held=failure.has_held,
     )
 
 
