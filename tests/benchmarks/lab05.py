@@ -5,6 +5,7 @@ nodes, as kademlia has them.
 """
 
 import contextlib
+import hashlib
 import itertools
 import math
 import random
@@ -96,13 +97,19 @@ def rate(
 
 
 def rates_without_unary_calls(ring: "Ring", kademlia: Callable, clients: int) -> Iterator[Row]:
-    for way, ours in [(callers.LIBRARY, ring.library_rate), (callers.WITHIN, ring.inside_rate)]:
+    """Adler-32 gives numbered keys neighbouring ids, so their calls share more messages."""
+    ways = {
+        callers.LIBRARY: ring.library_rate,
+        f"{callers.LIBRARY}, random keys": partial(ring.library_rate, scattered=True),
+        callers.WITHIN: partial(rate_inside, ring),
+    }
+    for way, ours in ways.items():
         for what, method, goal in [("sets", "save", 1.5), ("gets", "get", 4.0)]:
             contestants = {
                 "ours": partial(ours, method, clients),
                 KADEMLIA: partial(kademlia, method, clients),
             }
-            goals = [Goal(KADEMLIA, goal if clients > 1 else 1.0)] if way == callers.LIBRARY else []
+            goals = [Goal(KADEMLIA, goal if clients > 1 else 1.0)] if way != callers.WITHIN else []
             yield Row(5, title(what, ring, clients, way), "1/s", "higher", contestants, goals)
 
 
@@ -176,18 +183,16 @@ class Ring:
             self.saved += OPERATIONS
         return [f"set {i}" for i in range(self.saved - OPERATIONS, self.saved)]
 
-    def library_rate(self, method: str, clients: int) -> float:
+    def library_rate(self, method: str, clients: int, scattered: bool = False) -> float:
         """Return the operations per second of tasks in this process."""
 
         async def operate(ring, key: str) -> None:
             assert await (ring.save(key, "x") if method == "save" else ring.get(key))
 
-        client = chord_client.AsyncClient(self.registry)
-        return callers.library_rate(client, operate, self.keys(method), clients)
-
-    def inside_rate(self, method: str, clients: int) -> float:
-        """Return the operations per second of callers in as many nodes, which inside.py runs."""
-        return rate_inside(self, method, clients)
+        keys = self.keys(method)
+        if scattered:
+            keys = [hashlib.sha256(key.encode()).hexdigest()[:16] for key in keys]
+        return callers.library_rate(chord_client.AsyncClient(self.registry), operate, keys, clients)
 
     def piped_saves(self) -> list[str]:
         saves = [f'save "{key}" x' for key in new_keys(callers.PIPED)]

@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import random
+import re
 import time
 from collections import Counter, defaultdict
 from types import SimpleNamespace
@@ -138,7 +139,9 @@ class Churn:
         node = self.chance.choice(self.running())
         node.interrupt()
         assert node.wait() == 0
-        assert node.err == "", node.transcript()
+        # After a cut it may have to find out that its connections are dead, and says that it waits.
+        may_wait = self.counts["cut"] and re.fullmatch(r"Node\.py: still .*\n", node.err)
+        assert node.err == "" or may_wait, node.transcript()
 
     def kill(self, count=1):
         for node in self.chance.sample(self.running(), count):
