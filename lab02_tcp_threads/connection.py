@@ -90,9 +90,11 @@ class Connection:
 
     def send(self) -> None:
         """Send what the client takes without waiting; raise OSError if the connection is broken."""
-        if self.output:
-            with contextlib.suppress(BlockingIOError):
+        try:
+            if self.output:
                 self.output = self.output[self.sock.send(self.output) :]
+        except BlockingIOError:
+            pass
 
     def give_up(self, error: Exception) -> None:
         """Drop all questions and answers after an error; report a fault of the server itself."""

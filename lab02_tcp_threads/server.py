@@ -93,7 +93,8 @@ class Worker(Thread):
                 self.take(len(ready))
             else:
                 self.serve(key.data, events)
-        self.end_quiet_numbers(now)
+        if self.quiet_at:
+            self.end_quiet_numbers(now)
         if self.polls:
             self.take(BACKLOG)
 

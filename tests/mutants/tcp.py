@@ -104,8 +104,8 @@ MUTANTS = [
     Mutant(
         "a number ends although its next digits are there",
         SERVER,
-        "        self.end_quiet_numbers(now)\n",
-        "        self.end_quiet_numbers(time.monotonic())\n",
+        "            self.end_quiet_numbers(now)\n",
+        "            self.end_quiet_numbers(time.monotonic())\n",
     ),
     Mutant(
         "one new client for each round",
