@@ -26,6 +26,7 @@ SEED = 3
 MESSAGES = 20_000
 BARE_NAME = "bare datagrams"
 FILES_NAME = "bare datagrams, files"
+DISK_NAME = "write and sync alone"
 OPTIMUM = "0.5 s for each loss"
 
 stop_and_wait = load(ROOT / "lab01_udp/stop_and_wait.py")
@@ -100,6 +101,7 @@ def uploads(place: Path, buf_size: int, blksize: int, what: str, goals: list[Goa
             "ours": ours(stack, place, source, buf_size),
             BARE_NAME: bare(stack, buf_size),
             FILES_NAME: bare_with_files(stack, place, source, buf_size),
+            DISK_NAME: lambda: write_and_sync(source, place / "synced"),
             **peers,
         }
         fresh = {name: afresh(place, contestant) for name, contestant in contestants.items()}
@@ -141,6 +143,16 @@ def bare_with_files(stack: contextlib.ExitStack, place: Path, source: Path, buf_
     port = serving(stack, BARE, "udp-file-server", place / "bare")
     payload = buf_size - len(b"d | 12345 | ")
     return lambda: rate(BARE, "udp-file-client", port, payload, source)
+
+
+def write_and_sync(source: Path, target: Path) -> float:
+    """Return the MB/s at which the disk takes the file, with one sync at the end."""
+    data, begun = source.read_bytes(), time.perf_counter()
+    with target.open("wb") as file:
+        file.write(data)
+        file.flush()
+        os.fsync(file.fileno())
+    return len(data) / 1e6 / (time.perf_counter() - begun)
 
 
 # --- Losses ---
