@@ -21,6 +21,7 @@ from tests.lab05.page import Page
 from tests.lab05.ring import Ring
 from tests.lab06.cluster import Cluster
 from tests.support.chromium import browsing, look
+from tests.tools.watched import VOTES_TWICE, plain, watching
 
 WIDTH = 860  # pixels
 
@@ -84,6 +85,18 @@ def cause(spawn, folder: Path, browser) -> bytes:
     return clip(browser, ".test[open]")
 
 
+def watched(spawn, folder: Path, browser) -> bytes:
+    """Return the page of `--watch` where it has stopped at a vote that was given twice."""
+    with watching(spawn) as watch:
+        run = watch("cluster", plain(folder, "lab6", VOTES_TWICE))
+        look(browser, 1200, 760)
+        browser.get(run.url)
+        run.shows("state", "follows.*follows")
+        run.do("delay", amount=300)
+        wait_until(lambda: browser.find_elements("css selector", ".is-paused .failure"))
+        return clip(browser, "body")
+
+
 # --- Smaller files: a palette instead of 24 bits for each pixel ---
 
 
@@ -139,6 +152,7 @@ PICTURES: dict[str, Callable] = {
     "lab05_chord/watch.png": chord,
     "lab06_raft/watch.png": raft,
     "docs/cause.png": cause,
+    "docs/watch.png": watched,
 }
 
 

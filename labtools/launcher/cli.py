@@ -148,11 +148,13 @@ def commands(args: argparse.Namespace, folder: Path) -> list[Command]:
 
 
 def _run_folder(args: argparse.Namespace, spare: Path) -> int:
-    """Run a student's scripts; `spare` takes the copies of their folder."""
+    """Run a student's scripts, or watch any; `spare` takes the copies of their folder."""
     from labtools.launcher import lab_folder, rehearsal  # Only a folder needs the grader.
 
     port = args.port or DEFAULT_PORTS[args.what]
     try:
+        if args.watch:
+            return _watch(args, spare, port)
         if args.what == "ring":
             found, work = rehearsal.ring(args.folder, spare, port, args.n, args.m)
         else:
@@ -163,25 +165,17 @@ def _run_folder(args: argparse.Namespace, spare: Path) -> int:
     return run(found, work)
 
 
-def _watch(args: argparse.Namespace, spare: Path) -> int:
-    """Show a ring or a cluster on a page; `spare` takes the copies of its folder."""
-    from labtools.launcher import lab_folder, rehearsal
-    from labtools.launcher.live import session
-    from labtools.launcher.live.chord import Chord
-    from labtools.launcher.live.raft import Raft
+def _watch(args: argparse.Namespace, spare: Path, port: int) -> int:
+    from labtools.launcher import rehearsal
+    from labtools.launcher.live import chord, raft, session
 
-    port, is_ring = args.port or DEFAULT_PORTS[args.what], args.what == "ring"
-    full = "lab05_chord" if is_ring else "lab06_raft"
+    full = "lab05_chord" if args.what == "ring" else "lab06_raft"
     folder = args.folder or Path(shutil.copytree(ROOT / full, spare / full))
-    try:
-        if is_ring:
-            trial = rehearsal.try_ring(folder, spare, port, args.n)
-            return session.serve(trial, functools.partial(Chord, m=args.m), PAGES)
-        trial = rehearsal.try_cluster(folder, spare, port, args.n, args.is_sized)
-        return session.serve(trial, Raft, PAGES + 1)
-    except (lab_folder.NotRunnable, OSError) as error:
-        print(f"labs {args.what}: {error}", file=sys.stderr)
-        return 2
+    if args.what == "ring":
+        trial = rehearsal.try_ring(folder, spare, port, args.n)
+        return session.serve(trial, functools.partial(chord.Chord, m=args.m), PAGES)
+    trial = rehearsal.try_cluster(folder, spare, port, args.n, args.is_sized)
+    return session.serve(trial, raft.Raft, PAGES + 1)
 
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
@@ -235,6 +229,6 @@ def main(argv: list[str] | None = None) -> int:
         if not args.folder and not args.watch:
             return run(commands(args, Path(folder)))
         try:
-            return (_watch if args.watch else _run_folder)(args, Path(folder))
+            return _run_folder(args, Path(folder))
         except KeyboardInterrupt:
             return 0

@@ -52,6 +52,11 @@ def test_a_traceback_is_one_row_though_another_program_prints_meanwhile():
     assert [(row.kind, row.text) for row in rows(events)] == [("exception", "\n".join(lines))] * 2
 
 
+def test_of_many_lines_at_once_the_first_and_the_last_are_shown():
+    [row] = rows(Event(0, "printed", "server 0", str(n)) for n in range(1000))
+    assert row.text.split() == [*map(str, range(15)), "...", *map(str, range(986, 1000))]
+
+
 def test_a_long_run_keeps_its_last_rows_and_a_page_gets_only_the_changed_ones():
     words = map("".join, itertools.product(string.ascii_lowercase, repeat=3))
     timeline = timeline_of(beat(time, next(words)) for time in range(MAX_ROWS + 100))

@@ -28,7 +28,7 @@ _INVARIANTS = {
     one_leader: "R10",
 }
 _TERMS = 10  # the latest, whose calls are kept for the invariants
-_CARRIERS = 2000  # the latest requests with entries, which are kept for R2
+_CARRIERS, _WRITES = 2000, 10  # the latest requests with entries, and writes, that are kept for R2
 
 
 class Raft:
@@ -120,7 +120,7 @@ class Raft:
 
     def _judge_writes(self) -> Iterator[tuple[str, Unsafe]]:
         """Judge each True of SetVal, once its entry has been seen in a request."""
-        for write in self._writes[-_TERMS:]:
+        for write in self._writes[-_WRITES:]:
             key, value = map(str, [*flat(unfold(write.request)), "", ""][:2])
             seen = [it for it in self._carriers if it.began > write.began]
             seen = [it for it in seen if carries(it, key) and carries(it, value)]
@@ -134,4 +134,4 @@ class Raft:
                 said += f" {len(holders)} of {self._formed.size} servers had"
                 expected = "SetVal returns True only when a majority has its entry"
                 yield "R2 of lab 6b", Unsafe(expected, said, evidence=[write, seen[0]])
-        del self._writes[:-_TERMS]
+        del self._writes[:-_WRITES]

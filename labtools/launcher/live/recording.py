@@ -6,6 +6,7 @@ from typing import NamedTuple, TypeVar
 from labtools.author import Call, History, Record, Scene
 from labtools.grading.common.trace import Event, Trace
 
+_STREAMED = 200  # the last messages of a stream, which are kept
 _T = TypeVar("_T")
 _Kind = TypeVar("_Kind", bound=Record)
 
@@ -59,6 +60,8 @@ class Recording:
         events, begun = _drain(self._trace.new), _drain(self._history.new)
         over = set(ended)
         self._in_flight = [call for call in self._in_flight if call not in over] + begun
+        for call in self._in_flight:  # A stream may stay open for the whole run.
+            del call.requests[1:-_STREAMED], call.replies[1:-_STREAMED], call.events[1:-_STREAMED]
         self._held = events, begun, ended
         return batch
 

@@ -21,7 +21,7 @@ CLIENT = "client"  # the lane of all that connects to the usual ports
 MAX_ROWS = 5000  # that are kept, with those in folds
 _MAX_FOLDED = 16  # rows that a fold shows when it is opened
 _MAX_ALIKE, _MAX_RATE = 3, 24  # rows that differ only in numbers; rows of a lane in a second
-_MAX_LINES, _MAX_FIELDS = 40, 1500  # lines that are printed at once; characters of a message
+_MAX_LINES, _MAX_FIELDS = 30, 1500  # lines that are printed at once; characters of a message
 _AT_ONCE = 0.01  # s within which printed lines are one row
 _FRACTION = re.compile(r"\d+\.\d+(e-\d+)?|\de-\d+")  # such as a time, which is never the same
 _RECENT = 12.0  # s; some nodes poll every 10 s
@@ -188,8 +188,11 @@ def _joined(events: list[tuple[Event, Call | None]]) -> list[tuple[Event, Call |
             last.pop(event.lane, None)
             if event.kind == "printed":
                 last[event.lane] = event
-        elif (lines := before.text.count("\n")) <= _MAX_LINES:
-            before.text += f"\n{event.text if lines < _MAX_LINES else '...'}"
+        else:
+            lines = [*before.text.split("\n"), event.text]
+            if len(lines) > _MAX_LINES:  # The end stays, since a traceback has its error there.
+                lines[_MAX_LINES // 2 : _MAX_LINES // 2 + 2] = ["..."]
+            before.text = "\n".join(lines)
     return kept
 
 
