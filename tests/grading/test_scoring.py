@@ -164,9 +164,16 @@ def crash(place="server.py, line 7", has_held=True):
         (crash(), crash(), ["find"]),
         (crash(has_held=False), crash(), ["save"]),
         (crash(has_held=False), crash(has_held=False), ["save", "find"]),
-        (replace(crash(), fault="elsewhere"), replace(crash(), excusable=False), ["save", "find"]),
+        (replace(crash(), fault="elsewhere"), crash(), ["save", "find"]),
     ],
 )
 def test_one_crash_costs_the_dearest_check_and_those_whose_rules_never_held(save, find, lost):
-    lab = tallied({"save": save, "find": find}, find=row("find", points=30))
+    outcomes = {"save": save, "find": replace(find, excusable=False)}
+    lab = tallied(outcomes, find=row("find", points=30))
     assert [result.test.test for result in lab.results if not result.score] == lost
+
+
+@pytest.mark.parametrize("has_held", [False, True])
+def test_a_crash_that_a_declared_cause_has_paid_for_is_excused(has_held):
+    outcomes = {"save": crash(has_held=has_held), "find": crash(has_held=False)}
+    assert [result.status for result in tallied(outcomes).results] == ["failed", "excused"]

@@ -155,6 +155,16 @@ def test_one_crash_has_one_name_under_all_rules_that_it_breaks():
     assert one.fault and one.fault == other.fault and one.has_held and other.has_held
 
 
+def test_a_wrong_answer_without_a_case_may_decline_a_name_for_its_cause():
+    class Plain(Model):
+        def after(self, total, amount, seen):
+            raise Wrong(None, "a total", "another", fault=None)
+
+    walk = Walk(empty_scene())
+    walk.leg(Plain(), Counter(), lambda ignored: World(), [lambda world: [1]])
+    assert verdict(walk, ADDS).fault == ""
+
+
 def test_a_start_that_fails_after_right_steps_costs_one_check():
     class Broken(Counter):
         def start(self, state):

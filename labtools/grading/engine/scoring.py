@@ -70,19 +70,21 @@ class Tally:
         """Return the checks that may pay for an outcome in place of this one.
 
         Of those that fail by one fault, one pays, whichever has met it first: a check whose rule
-        has never held, or else the one with the most points.
+        has never held, or else the one with the most points. One that has another excuse does not.
         """
 
         def rank(name: str) -> tuple[bool, bool, float]:
             outcome = self._outcomes[name]
             return not outcome.has_held, outcome.status == "unsafe", self._tests[name].points
 
-        alike = [
-            it for it in self._tests if outcome.fault and self._outcomes[it].fault == outcome.fault
-        ]
-        if len(alike) < 2:
-            return self._causes(test, outcome)
-        return list({max(alike, key=rank)} - {test.test}) if outcome.has_held else []
+        def can_pay(name: str) -> bool:
+            own = self._outcomes[name]
+            causes = (self._outcomes[it] for it in self._causes(self._tests[name], own))
+            return own.fault == outcome.fault and not any(it.status in LOST for it in causes)
+
+        alike = filter(can_pay, self._tests if outcome.fault and outcome.has_held else ())
+        payer = max(alike, key=rank, default=test.test)
+        return [it for it in (*self._causes(test, outcome), payer) if it != test.test]
 
     def _settle(self, name: str) -> Result | None:
         if name not in self.results and (result := self._final(self._tests[name])):

@@ -47,7 +47,7 @@ class Wrong(Exception):
         then: the state after this answer, if the rest of the play may yet show its harm.
         symptom: the case in which it showed, if the blame goes to an earlier step.
         fault: a name for its cause, if that can break several rules. It then costs once. A step
-            without an answer gets its name from the program's exception.
+            without a case gets its name from the program's exception, unless this is None.
     """
 
     case: Case | None
@@ -57,7 +57,7 @@ class Wrong(Exception):
     harm: str = ""
     then: Any = None
     symptom: Case | None = None
-    fault: str = ""
+    fault: str | None = ""
 
 
 class Model(Protocol):

@@ -258,7 +258,7 @@ class _Run:
                 if not (cases := self._model.cases(state, step)):
                     raise Unobservable(wrong.seen) from None
                 wrong.case = cases[-1] if self._walk.tried[cases[0]] else cases[0]
-                wrong.fault = wrong.fault or wrong.seen
+                wrong.fault = wrong.seen if wrong.fault == "" else wrong.fault
             raise
 
     def _with_harm(self, found: _Found, rest: Iterator[Any]) -> _Found:
