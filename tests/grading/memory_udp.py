@@ -79,7 +79,7 @@ class MemoryServer:
             return Seen(disk=Disk(names, (step.file.name,) if found else (), found, None, True))
         messages, seen = self._cut.setdefault(step.file, step.file.messages(1024)), Seen()
         for number in range(step.first, min(step.last + 1, len(messages))):
-            reply = self._serve((messages[number], step.file))
+            reply = self._serve((messages[number], step.file.follows or step.file))
             seen = Seen(number, messages[number], reply, passed_after=0, has_ended=self.has_ended)
             if ack := ACK.fullmatch(reply):
                 seen = seen._replace(asks=int(ack[1]) - step.file.seqno0, buf_size=int(ack[2] or 0))
@@ -107,12 +107,15 @@ class MemoryClient(SenderDriver):
         self._now, self._out, inputs = 0.0, [], self._inputs[::-1]
 
         def recv(size):
-            if not inputs:
-                raise Blocked
-            if ack := inputs.pop():
-                return ack
-            self._now += sock.timeout
-            raise TimeoutError
+            due = self._now + sock.timeout
+            while inputs:
+                if isinstance(ack := inputs.pop(), bytes):
+                    return ack
+                if not ack or self._now + ack >= due:
+                    self._now = due
+                    raise TimeoutError
+                self._now += ack  # seconds without a datagram
+            raise Blocked
 
         sock = SimpleNamespace(recv=recv, sendto=lambda message, _: self._out.append(message))
         sock.settimeout = lambda seconds: setattr(sock, "timeout", seconds)
@@ -128,6 +131,13 @@ class MemoryClient(SenderDriver):
         if not lost:
             self._inputs.append(ack)
             self._run()
+
+    def _noise(self, count):
+        """Each old ack comes 0.2 s after the one before, so the client's clock goes on."""
+        while len(self._waits) < count and not self._got:
+            self._ack(1)
+            self._post(0.2, lost=False)
+            self._got, self._waits = self._listen(0), [*self._waits, 0.2]
 
     def _listen(self, seconds):
         unread, self._read = self._out[self._read :], len(self._out)

@@ -38,11 +38,14 @@ def test_the_right_programs_keep_every_rule_and_each_is_tried(seed):
     (of_server, one), (of_client, two) = verdicts(seed), verdicts(seed, role="client")
     assert not of_server and not of_client
     every = {rule for rule in vars(rules).values() if isinstance(rule, Rule)}
-    # The rule of pauses is tried by each play that has one, but no check has it as its own.
-    assert {rule for rule in every if not (one + two)[rule.sentence]} == {rules.STAYS}
+    # These are tried by the plays with pauses, but no check has them as its own.
+    untried = {rule for rule in every if not (one + two)[rule.sentence]}
+    assert untried == {rules.STAYS, rules.RETURNS}
 
 
 AWAITED = "int(seqno) == session.next_seqno"
+HEARS = "if client in sessions:"
+IS_NEW = "int(message.split(b'|')[1]) == sessions[client].next_seqno"
 AGAIN = "duplicate_data_is_acked_once_saved"
 
 
@@ -68,6 +71,16 @@ AGAIN = "duplicate_data_is_acked_once_saved"
         ("save_if_whole(sessions[client])", "", "empty_file_is_saved", False),
         ("ABANDON_AFTER = 3.0", "ABANDON_AFTER = 2.0", "short_silence_is_survived", False),
         ("ABANDON_AFTER = 3.0", "ABANDON_AFTER = 5.0", "silent_session_is_abandoned", False),
+        *(
+            (HEARS, f"if client in sessions and {counts}:", "short_silence_is_survived", False)
+            for counts in ("message != sessions[client].start", f"(message[0] == 115 or {IS_NEW})")
+        ),
+        (
+            "del sessions[client]",
+            "session.is_finished, session.next_seqno = True, 0",
+            "silent_session_is_abandoned",
+            False,
+        ),
         ("KEEP_FINISHED = 1.0", "KEEP_FINISHED = 0.5", "finished_session_is_kept", False),
         ("KEEP_FINISHED = 1.0", "KEEP_FINISHED = 3.0", "finished_session_is_removed", False),
         (
@@ -109,6 +122,12 @@ def test_a_bug_of_the_server_costs_the_check_of_its_rule_alone(old, new, check, 
         ("{len(data)}", "{len(data) + 1}", "client_sends_start", False),
         ("seqno, sent = 1, 0", "seqno, sent = 2, 0", "client_sends_file", False),
         ("TIMEOUT = 0.5", "TIMEOUT = 1.0", "client_waits_half_a_second", False),
+        (
+            "return ack\n",
+            "return ack\n                deadline = time.monotonic() + TIMEOUT\n",
+            "client_waits_half_a_second",
+            False,
+        ),
         ("RETRIES = 5", "RETRIES = 0", "client_repeats_what_is_not_acked", False),
         ("RETRIES = 5", "RETRIES = 6", "client_gives_up", False),
         ('sys.exit("The server does not answer")', "", "client_gives_up_in_the_middle", False),
@@ -169,3 +188,12 @@ def test_an_end_while_older_sessions_run_out_is_not_blamed_on_the_step():
     state = receiver_model.State(sessions=older)
     with pytest.raises(Unobservable):
         Receiver().after(state, Send(FILE, 0, 0), Seen(has_ended=True))
+    with pytest.raises(Wrong) as caught:
+        Receiver().after(state, Send(FILE, 0, 0), Seen(has_ended=True, has_raised=True))
+    assert caught.value.case.rule is rules.GOES_ON and caught.value.fault
+
+
+def test_the_ack_to_a_start_message_is_no_evidence_for_a_rule_about_data():
+    step, state = Send(File("a.txt", b"abcd", fills=True), 0, 0), receiver_model.State()
+    after = Receiver().after(state, step, Seen(asks=1, buf_size=1024))
+    assert [case.rule for case in Receiver().evidence(after)] == [rules.ACKS_START]

@@ -1,10 +1,10 @@
 """The submission's two programs together, with the grader as a bad network between them."""
 
-from labtools.author import Program, Scene, UdpPeer, failure, require, wait
+from labtools.author import Failed, Program, Scene, UdpPeer, failure, wait
 from labtools.grading.checks.lab01 import protocol
 from labtools.grading.checks.lab01.peers import Target, next_datagram, start_client, start_server
 from labtools.grading.checks.lab01.protocol import DATA, MAX_DATAGRAM, Habits, ack_number, show
-from labtools.grading.checks.lab01.walks import declare
+from labtools.grading.checks.lab01.walks import declare, stop_at
 
 _OWN_ACK, _LOSSES = "client_takes_the_awaited_ack_only", "client_survives_a_bad_network"
 _TIMEOUT = "client_waits_half_a_second"
@@ -72,9 +72,9 @@ def own_programs_survive_a_bad_network(scene: Scene) -> None:
     habits, name = scene.known(Habits), protocol.new_name(scene)
     with scene.essential():
         server = start_server(scene)
-        is_ready = habits.acks_a_file and (habits.client_sends_a_file or habits.takes_pictures)
+    if not (habits.acks_a_file and (habits.client_sends_a_file or habits.takes_pictures)):
         seen = "one of them does not get through a file even without faults"
-        require(is_ready, "a server and a client that can copy a file", seen, certain=True)
+        stop_at(scene, Failed("a server and a client that can copy a file", seen, certain=True))
     data = protocol.content(scene, int(9.5 * min(habits.buf_size or 1024, MAX_DATAGRAM)))
     target, front = Target(scene, server, name, data), UdpPeer(scene, show=show)
     client = front.program = start_client(scene, front.port, data, name)

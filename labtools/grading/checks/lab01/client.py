@@ -8,7 +8,14 @@ from labtools.grading.checks.lab01 import rules, sender_world
 from labtools.grading.checks.lab01.habits import client_begins
 from labtools.grading.checks.lab01.peers import CLIENT, SERVER, start_server
 from labtools.grading.checks.lab01.protocol import Habits
-from labtools.grading.checks.lab01.walks import as_effect, client_leg, client_walk, declare, judge
+from labtools.grading.checks.lab01.walks import (
+    as_effect,
+    client_leg,
+    client_walk,
+    declare,
+    judge,
+    stop_at,
+)
 
 _walked = partial(declare, batch="client", outcome=rules.INCOMPLETE)
 _WAITS, _OWN_ACK = "client_waits_for_each_ack", "client_takes_the_awaited_ack_only"
@@ -32,6 +39,8 @@ def command_lines(scene: Scene) -> None:
 
 def _waits(scene: Scene, *plans: sender_world.Plan) -> Walk:
     walk = Walk(scene, shrinks=False)
+    if scene.known(Habits).needs_own_peer and plans != (sender_world.SILENCE,):
+        client_leg(walk, {2: []}, finishes=False)  # If plain acks fail, no loss gets the blame.
     for plan in plans or sender_world.LOST_ACKS:
         client_leg(walk, plan, finishes=False)
     return walk
@@ -54,19 +63,22 @@ def client_sends_any_file(scene: Scene) -> None:
     """The client sends the whole file, whatever its bytes and size."""
     seen = "it takes pictures only"
     require(not scene.known(Habits).takes_pictures, "the client sends any file", seen, certain=True)
-    judge(scene.once(client_walk), rules.ANY_FILE, rules.SENDS_ON, rules.INTACT)
+    walk = scene.once(client_walk)
+    if damage := walk.broken.get(rules.INTACT):  # Even plain text does not arrive.
+        stop_at(scene, as_effect(damage))
+    judge(walk, rules.ANY_FILE)
 
 
 @_walked(4, "R12", 5, "No data message of the client is longer than buf_size")
 def client_keeps_to_buf_size(scene: Scene) -> None:
     """No data message, with its header, is longer than the buf_size that the server has named."""
-    judge(scene.once(client_walk), rules.FITS, rules.SENDS_ON)
+    judge(scene.once(client_walk), rules.FITS)
 
 
 @_walked(3, "R13", 5, "The client sends the next message only after an ack")
 def client_waits_for_each_ack(scene: Scene) -> None:
     """The client sends a new message only after the ack to the one before."""
-    judge(scene.once(client_walk), rules.WAITS, rules.SENDS_ON)
+    judge(scene.once(client_walk), rules.WAITS)
 
 
 @_walked(2, "R13", 5, "A duplicate ack is not taken for the next one", _WAITS)
@@ -81,7 +93,7 @@ def client_repeats_what_is_not_acked(scene: Scene) -> None:
     walk = scene.once(_waits)
     if skips := walk.broken.get(rules.WAITS):
         raise as_effect(skips)
-    judge(walk, rules.RETRIES, rules.SENDS_ON)
+    judge(walk, rules.RETRIES)
 
 
 @declare(2, "R14", 5, "The client's timeout is 0.5 s", _REPEATS, batch="retries")

@@ -10,7 +10,14 @@ from labtools.author import HOST, Failed, Scene, Wrong, failure, require, source
 from labtools.grading.checks.habits import CommandLines, attempt, note_broken
 from labtools.grading.checks.lab01 import protocol, rules
 from labtools.grading.checks.lab01 import sender_model as sender
-from labtools.grading.checks.lab01.peers import CLIENT, SERVER, own_file, start_server
+from labtools.grading.checks.lab01.peers import (
+    CLIENT,
+    SERVER,
+    Target,
+    own_file,
+    start_client,
+    start_server,
+)
 from labtools.grading.checks.lab01.protocol import ACK, ALL, SAVE_TIME, Dialect, Habits
 from labtools.grading.checks.lab01.receiver_driver import ReceiverDriver
 from labtools.grading.checks.lab01.receiver_model import File, Look, Send
@@ -90,6 +97,19 @@ def learn(scene: Scene) -> None:
         habits.client_steps = steps
         if attempt(scene, receive):
             habits.client_steps = Habits.client_steps
+    is_usual = habits.saved_as and habits.client_sends_a_file
+    # A fixed file lies among the server's files, and would pass for a saved one.
+    if SERVER.works(scene) and not (is_usual or habits.own_file or habits.takes_pictures):
+        habits.needs_own_peer = not attempt(scene, _copy_together)
+
+
+def _copy_together(scene: Scene) -> None:
+    """Raise Failed unless the submission's client gets a file to its own server."""
+    server, file = start_server(scene), first_state(scene)
+    target = Target(scene, server, file.name, file.data)
+    client = start_client(scene, server.port, file.data, file.name)
+    wait(lambda: not client.running, client, server)
+    wait(target.saved, server, idle=SAVE_TIME, expected="a saved file")
 
 
 def _transfer(scene: Scene) -> None:

@@ -59,6 +59,12 @@ def has_caught_up(scene: Scene, server: Program, idle: float = 2.0) -> bool:
     return bool(next_datagram(other, server, idle)) or not server.running
 
 
+def has_raised(program: Program, known: int) -> bool:
+    """Tell whether it has raised an exception since its stderr had this length."""
+    program.ends(0)  # If it has ended, this reads the rest of its output.
+    return len(program.err) > known and program.has_own_error
+
+
 class Target:
     """A file on its way to the submission's server, as the server's disk shows it."""
 

@@ -53,6 +53,7 @@ class Habits:
     own_file: str = ""  # which the client opens, whatever it is given
     first_acks: tuple[bytes, ...] = ()  # to `s | 0` and to `d | 1`
     is_slow: bool = True  # to acknowledge or to save
+    needs_own_peer: bool = False  # The two copy a file, but one does not with the grader's peer.
 
 
 class Disk(NamedTuple):

@@ -4,7 +4,7 @@ import math
 import time
 
 from labtools.author import GRADER, Program, Scene, UdpPeer, wait
-from labtools.grading.checks.lab01.peers import Target, has_caught_up, start_server
+from labtools.grading.checks.lab01.peers import Target, has_caught_up, has_raised, start_server
 from labtools.grading.checks.lab01.protocol import ACK, RETRIES, Habits, content, show
 from labtools.grading.checks.lab01.receiver_model import File, Look, Pause, Seen, Send
 
@@ -14,9 +14,13 @@ _TIMEOUT = 0.15  # s for an ack before a retry; one that is merely slow costs on
 class _Client:
     """Sends one file. It retries only after a duplicate, since the loopback loses nothing."""
 
-    def __init__(self, scene: Scene, server: Program, file: File) -> None:
+    def __init__(
+        self, scene: Scene, server: Program, file: File, udp: UdpPeer | None = None
+    ) -> None:
         self._scene, self._server, self._file = scene, server, file
-        self.udp = UdpPeer(scene, server, f"{GRADER} as client {file.client}", show=show)
+        self.udp: UdpPeer = udp or UdpPeer(
+            scene, server, f"{GRADER} as client {file.client}", show=show
+        )
         self.target, self.messages = Target(scene, server, file.name, file.data), file.messages(0)
         self.delivered, self._retries, self._since = -1, False, time.monotonic()
 
@@ -68,11 +72,16 @@ class ReceiverDriver:
         self.clients, self.server = {}, start_server(self._scene)
 
     def take(self, step: Send | Look | Pause) -> Seen:
+        known = len(self.server.err)
+        return self._take(step)._replace(has_raised=has_raised(self.server, known))
+
+    def _take(self, step: Send | Look | Pause) -> Seen:
         if isinstance(step, Pause):
             self._pause(step)
             return Seen(has_ended=not self.server.running)
         if step.file not in self.clients:
-            self.clients[step.file] = _Client(self._scene, self.server, step.file)
+            udp = self.clients[step.file.follows].udp if step.file.follows else None
+            self.clients[step.file] = _Client(self._scene, self.server, step.file, udp)
         client, seen = self.clients[step.file], Seen()
         if isinstance(step, Look):
             return Seen(disk=client.target.look(client.delivered == len(client.messages) - 1))

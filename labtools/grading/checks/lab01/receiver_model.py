@@ -18,11 +18,12 @@ from labtools.grading.checks.lab01.protocol import ABANDON_AFTER, KEEP_FINISHED,
 SWEEP_TIME = 1.3  # s by which a server may be late: many look for old sessions once a second
 LARGE = 350_000  # bytes
 _DUPLICATES = {rules.START_AGAIN, rules.DATA_AGAIN, rules.LATE}
+_OF_STARTS = {rules.ACKS_START, rules.START_AGAIN, rules.LATE, rules.EMPTY}  # Others need data.
 
 
 @dataclass(eq=False)
 class File:
-    """An upload from a new client address. With `fills`, its messages are as long as allowed."""
+    """An upload. With `fills`, its messages are as long as allowed."""
 
     name: str
     data: bytes
@@ -30,6 +31,7 @@ class File:
     fills: bool = False
     client: int = 1  # its number in reports
     dialect: Dialect = Dialect()
+    follows: "File | None" = None  # It comes from that upload's address, and else from a new one.
 
     def messages(self, buf_size: int) -> list[bytes]:
         size = buf_size if self.fills and buf_size else min(300, max(16, buf_size // 2 or 100))
@@ -73,6 +75,7 @@ class Seen(NamedTuple):
     passed_after: float = float("inf")  # s until it has ended, or answered a later message instead
     has_ended: bool = False
     disk: Disk = Disk()
+    has_raised: bool = False
 
 
 @dataclass(frozen=True)
@@ -103,6 +106,7 @@ class State:
     acks_anyone: bool = False  # so that an ack does not show that a session is still there
     sessions: Mapping[File, Session] = field(default_factory=dict)
     marks: tuple[Rule, ...] = ()  # that the next session inherits
+    evidence: tuple[Case, ...] = ()  # that the last step could have broken
 
     def having(self, file: File, session: Session) -> "State":
         return replace(self, sessions={**self.sessions, file: session}, marks=())
@@ -110,6 +114,8 @@ class State:
 
 def _traits(state: State, file: File) -> list[Rule]:
     """Return the rules that apply to a new session."""
+    if file.follows:
+        return [rules.RETURNS]
     facts = {
         rules.GOES_ON: " " in file.name or any(it.name == file.name for it in state.sessions),
         rules.ANY_SEQNO0: file.seqno0,
@@ -170,31 +176,55 @@ class Receiver:
         return [Case(rule) for rule in (*basic, *marks)]
 
     def after(self, state: State, step: Send | Look | Pause, seen: Seen) -> State:
-        case = self.cases(state, step)[-1]
-        if isinstance(step, Pause):
-            if seen.has_ended:
-                raise Wrong(case, "the server runs until it is stopped", "it has ended")
-            older = state.sessions.items()
-            sessions = {file: replace(it, silence=it.silence + step.seconds) for file, it in older}
-            return replace(state, sessions=sessions)
-        finished = sum(each.is_finished for each in state.sessions.values())
-        if seen.has_ended and finished > 1 and rules.GOES_ON not in _marks(state, step):
-            raise Unobservable("the removal of an older session may have ended it; try a new one")
-        session = state.sessions.get(step.file)
-        if not session and (isinstance(step, Look) or (step.first and not step.listens)):
-            return state  # Shrinking has left out its start message, and so the whole upload.
-        if isinstance(step, Look):
-            return _look(state, step.file, seen.disk, case)
-        has_none = session.is_gone if session else step.first
-        return (_send_without_a_session if has_none else _send)(state, step, seen, case)
+        cases = self.cases(state, step)
+        evidence = tuple(case for case in cases if _could_break(case.rule, state, step, seen))
+        try:
+            return replace(_after(state, step, seen, cases[-1]), evidence=evidence)
+        except Wrong as wrong:
+            wrong.fault = "an exception" if seen.has_raised else ""
+            raise
+
+    def evidence(self, state: State) -> tuple[Case, ...]:
+        return state.evidence
+
+
+def _could_break(rule: Rule, state: State, step: Send | Look | Pause, seen: Seen) -> bool:
+    """Tell whether a step says anything about a rule that applies to it."""
+    if not isinstance(step, Send):
+        return True
+    if rule in (rules.ABANDONS, rules.REMOVES):
+        return seen.asks <= step.first or not state.acks_anyone
+    return bool(step.first) or rule in _OF_STARTS
+
+
+def _after(state: State, step: Send | Look | Pause, seen: Seen, case: Case) -> State:
+    if isinstance(step, Pause):
+        if seen.has_ended:
+            raise Wrong(case, "the server runs until it is stopped", "it has ended")
+        older = state.sessions.items()
+        sessions = {file: replace(it, silence=it.silence + step.seconds) for file, it in older}
+        return replace(state, sessions=sessions)
+    finished = sum(each.is_finished for each in state.sessions.values())
+    if seen.has_ended and finished > 1 and rules.GOES_ON not in _marks(state, step):
+        if seen.has_raised and rules.GOES_ON not in state.ignored:
+            raise Wrong(Case(rules.GOES_ON), "the server goes on after several files", answer(seen))
+        raise Unobservable("the removal of an older session may have ended it; try a new one")
+    session = state.sessions.get(step.file)
+    if not session and (isinstance(step, Look) or (step.first and not step.listens)):
+        return state  # Shrinking has left out its start message, and so the whole upload.
+    if isinstance(step, Look):
+        return _look(state, step.file, seen.disk, case)
+    has_none = session.is_gone if session else step.first
+    return (_send_without_a_session if has_none else _send)(state, step, seen, case)
 
 
 def _send_without_a_session(state: State, step: Send, seen: Seen, case: Case) -> State:
     """R7 to R9."""
-    if not (session := state.sessions.get(step.file)):
-        if seen.asks >= 0 or seen.has_ended:
-            expected = f"no ack to `{show(seen.message)}`, which has no session, and no end"
-            raise Wrong(case, expected, answer(seen))
+    session = state.sessions.get(step.file)
+    if seen.has_ended or (seen.asks >= 0 and not session):
+        expected = f"no ack to `{show(seen.message)}`, which has no session, and no end"
+        raise Wrong(Case(rules.NO_SESSION), expected, answer(seen))
+    if not session:
         return replace(state, marks=(rules.NO_SESSION,))
     if (seen.number > step.first or seen.asks > step.first) and not state.acks_anyone:
         expected = f"the session is gone after {session.lifetime:g} s of silence"

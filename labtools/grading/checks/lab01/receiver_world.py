@@ -19,6 +19,8 @@ FAULTS: dict[str, _Fault] = {
     "late data": lambda awaited: range(1, awaited - 1),
     "early data": lambda awaited: [awaited + 1, awaited + 2],
 }
+# What a client sends before and after a pause. A duplicate is a sign of life, as a new piece is.
+NEW_PIECE, SAME_PIECE, SAME_START = (0, 1), (1, 1), (0, 0)
 _IDLE_TIME = 5.3  # s; more than a socket's timeout of 5 s
 
 
@@ -57,8 +59,12 @@ class World:
         yield from self._look(file)
 
     def stranger_comes(self) -> Steps:
-        yield Send(self.file(), number := self.random.randint(1, 3), number, 0.1)
-        yield from self.uploads()
+        """Send data without a session before an upload, and again when that awaits its number."""
+        yield Send(self.file(client=2), number := self.random.randint(1, 3), number, 0.1)
+        yield next(upload := self.uploads())
+        if not self.state.ignored & {rules.SEVERAL, rules.GOES_ON}:
+            yield Send(self.file(client=2), 1, 1, 0.1)
+        yield from upload
 
     def _at_once(self, files: list[File], *faults: _Fault) -> Steps:
         """Let clients take turns. None waits for another's file if the server is slow to save."""
@@ -97,17 +103,32 @@ class World:
         if not is_busy:  # The other play leaves a session without any data.
             yield Send(file, 1, 2)
         yield Pause(ABANDON_AFTER + SWEEP_TIME, is_busy, wakes=True)
-        yield Send(file, self.state.sessions[file].awaited, ALL, 0.4)
-        yield Look(file)
+        yield from (Look(file), Send(file, self.state.sessions[file].awaited, ALL, 0.4), Look(file))
+        if not is_busy:
+            yield from self._returns(file, size=len(file.data), name=file.name)
 
-    def hesitates(self) -> Steps:
-        yield Send(file := self.file(), 0, 0)
-        yield from (Pause(1.7), Send(file, 1, 1), Pause(ABANDON_AFTER - 0.4))
-        yield from (Send(file, 2, ALL), Look(file))
+    def _returns(self, earlier: File, **traits: Any) -> Steps:
+        """Send a new file from the address of a session that is known to have ended."""
+        if not self.state.acks_anyone:
+            yield from self.uploads(follows=earlier, **traits)
 
-    def repeats_the_end(self, is_late: bool) -> Steps:
+    def hesitates(self, manners: Iterable[tuple[int, int]]) -> Steps:
+        """Let a client of each manner pause twice, for more than 3 s in all."""
+        files = {self.file(client=k): manner for k, manner in enumerate(manners, 1)}
+        for file, (before, _) in files.items():
+            yield from (Send(file, number, number) for number in range(before + 1))
+        yield Pause(1.7)
+        yield from (Send(file, after, after) for file, (_, after) in files.items())
+        yield Pause(ABANDON_AFTER - 0.4)
+        yield from (Send(file, after + 1, after + 1) for file, (_, after) in files.items())
+        yield from (Send(file, after + 2, ALL) for file, (_, after) in files.items())
+        yield from self._look(*files)
+
+    def repeats_the_end(self, is_late: bool, is_busy: bool = False) -> Steps:
         yield from self._transfer(file := self.file(), turns=False)
-        yield Pause(KEEP_FINISHED + SWEEP_TIME if is_late else KEEP_FINISHED - 0.35, wakes=is_late)
+        seconds = KEEP_FINISHED + SWEEP_TIME if is_late else KEEP_FINISHED - 0.35
+        yield Pause(seconds, is_busy, wakes=is_late)
         last = self.state.sessions[file].count - 1
         yield Send(file, last, last, 0.4 if is_late else 0.0)
-        yield from () if is_late else self._look(file)
+        if not is_busy:
+            yield from self._returns(file) if is_late else self._look(file)

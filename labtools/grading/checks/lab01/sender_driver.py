@@ -6,11 +6,12 @@ import time
 from labtools.author import GRADER, HOST, Scene, UdpPeer, failure
 from labtools.grading.checks.lab01 import protocol
 from labtools.grading.checks.lab01 import sender_model as model
-from labtools.grading.checks.lab01.peers import next_datagram, start_client
+from labtools.grading.checks.lab01.peers import has_raised, next_datagram, start_client
 from labtools.grading.checks.lab01.protocol import DATA, START, Dialect, Habits, content, show
 from labtools.grading.checks.lab01.sender_model import Seen, State, Step
 
 _HOLD_TIME = 0.12  # s; far less than the client's timeout
+_NOISE_GAP = 0.2  # s between old acks, which is less than the timeout too
 _MOST_IN_VAIN = 200  # datagrams that bring nothing new; some clients retry for ever
 
 
@@ -38,14 +39,17 @@ class SenderDriver:
 
     def take(self, step: Step) -> Seen:
         self._got, self._waits = list[bytes](), list[float]()
+        known = len(self.program.err) if self.taken else 0
         if step.kind == model.BEGIN:
             self.taken = list(filter(START.fullmatch, [self._next(idle=3)]))
         elif self.taken:
             steps = {model.ACK: self._follow, model.FINISH: self._finish, model.LOSE: self._lose}
-            (steps | {model.INSIST: self._insist}).get(step.kind, self._hold)(step.number)
+            steps |= {model.INSIST: self._insist, model.NOISE: self._noise}
+            steps.get(step.kind, self._hold)(step.number)
         has_ended = not self.program.running
         is_hopeless = has_ended and failure("", "", self.program).certain
-        return Seen(tuple(self._got), tuple(self._waits), has_ended, is_hopeless, self._sent)
+        seen = Seen(tuple(self._got), tuple(self._waits), has_ended, is_hopeless, self._sent)
+        return seen._replace(has_raised=has_raised(self.program, known))
 
     def _next(self, idle: float = 2.0) -> bytes:
         begun, message = time.monotonic(), next_datagram(self._udp, self.program, idle)
@@ -93,6 +97,12 @@ class SenderDriver:
             self._ack(lost=True)
             if self._next(protocol.RETRY_TIME) != self.taken[-1]:
                 return
+
+    def _noise(self, count: int) -> None:
+        while len(self._waits) < count and not self._got:
+            self._ack(1)
+            self._got = list(filter(None, self._udp.listen(_NOISE_GAP)))
+            self._waits.append(_NOISE_GAP)
 
     def _insist(self, _: int) -> None:
         while len(self.taken) > 1 and len(self._got) < _MOST_IN_VAIN:

@@ -30,6 +30,7 @@ FINISH = "acknowledge the last message"
 HOLD = "hold back the ack"
 OLD_ACK = "send the old ack `{}` again"  # that of so many messages before
 LOSE = "lose the ack"  # until so many retries have come
+NOISE = "lose the ack, and send the old ack `{}` every 0.2 s"  # so often, or up to a retry
 INSIST = "lose the message in flight, and so answer all later ones with `{}`"
 _MARKS = {HOLD: rules.WAITS, OLD_ACK: rules.OWN_ACK, LOSE: rules.RETRIES}
 
@@ -40,6 +41,7 @@ class Seen(NamedTuple):
     has_ended: bool = False
     is_hopeless: bool = False  # It has ended for a reason that no other try avoids.
     ack: bytes = b""  # the server's last
+    has_raised: bool = False
 
 
 @dataclass(frozen=True)
@@ -56,6 +58,7 @@ class State:
     sends: int = 1  # of the message in flight
     marks: tuple[Rule, ...] = ()
     has_skipped: bool = False  # the message in flight; the rest of the play is to show the harm
+    evidence: tuple[Case, ...] = ()  # that the last step could have broken
 
     @property
     def is_complete(self) -> bool:
@@ -79,6 +82,8 @@ class Sender:
     """The model of the client."""
 
     def cases(self, state: State, step: Step) -> list[Case]:
+        if step.kind == NOISE:
+            return [Case(rules.PACE, "old acks")]
         aside = {BEGIN: [rules.ANNOUNCES], ACK: [rules.IN_ORDER, rules.INTACT]}.get(step.kind, [])
         basic = {BEGIN: [rules.BEGINS], ACK: [rules.SENDS_ON], FINISH: [rules.ENDS]}
         marks = _marks(state, step)
@@ -91,6 +96,19 @@ class Sender:
         return [Case(rule) for rule in found]
 
     def after(self, state: State, step: Step, seen: Seen) -> State:
+        cases = self.cases(state, step)
+        # Only data messages can be too long.
+        evidence = tuple(it for it in cases if it.rule is not rules.FITS or step.kind == ACK)
+        try:
+            return replace(self._after(state, step, seen), evidence=evidence)
+        except Wrong as wrong:
+            wrong.fault = "an exception" if seen.has_raised else ""
+            raise
+
+    def evidence(self, state: State) -> tuple[Case, ...]:
+        return state.evidence
+
+    def _after(self, state: State, step: Step, seen: Seen) -> State:
         is_legal = {ACK: not state.is_complete, FINISH: state.is_complete}
         is_legal |= {OLD_ACK: step.number <= state.count, INSIST: state.has_skipped}
         if (step.kind == BEGIN) == bool(state.in_flight) or not is_legal.get(step.kind, True):
@@ -98,7 +116,7 @@ class Sender:
         case, state = self.cases(state, step)[-1], replace(state, marks=_marks(state, step))
         if step.kind == FINISH and not seen.has_ended:  # A last, empty piece is allowed.
             raise _missing(case, "the client ends after the last ack", seen)
-        judge = {BEGIN: _begin, ACK: _ack, INSIST: _insist}.get(step.kind, _no_ack)
+        judge = {BEGIN: _begin, ACK: _ack, INSIST: _insist, NOISE: _noise}.get(step.kind, _no_ack)
         return state if step.kind == FINISH else judge(state, step, seen, case)
 
 
@@ -167,6 +185,17 @@ def _no_ack(state: State, step: Step, seen: Seen, case: Case) -> State:
     if case.rule is rules.PACE and not 0.35 < (waited := statistics.median(seen.waits)) < 0.75:
         raise Wrong(case, f"a retry of {shown} after 0.5 s", f"after {waited:.1f} s", False)
     return replace(state, sends=sends)
+
+
+def _noise(state: State, step: Step, seen: Seen, case: Case) -> State:
+    """R13 and R14: an old ack does not count, so it does not restart the timeout either."""
+    shown = f"`{show(state.in_flight)}`"
+    if seen.has_ended or {*seen.messages} - {state.in_flight}:
+        raise Wrong(Case(rules.OWN_ACK), f"the client waits for the ack to {shown}", answer(seen))
+    if not seen.messages:
+        expected = f"a retry of {shown} after 0.5 s, also while old acks come"
+        raise Wrong(case, expected, f"none in {sum(seen.waits):.1f} s", certain=False)
+    return replace(state, sends=state.sends + len(seen.messages))
 
 
 def _insist(state: State, step: Step, seen: Seen, case: Case) -> State:

@@ -8,15 +8,27 @@ import random
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from labtools.grading.checks.lab01 import rules
 from labtools.grading.checks.lab01 import sender_model as model
 from labtools.grading.checks.lab01.protocol import ALL
-from labtools.grading.checks.lab01.sender_model import HOLD, LOSE, OLD_ACK, TIMED, State, Step
+from labtools.grading.checks.lab01.sender_model import (
+    HOLD,
+    LOSE,
+    NOISE,
+    OLD_ACK,
+    TIMED,
+    State,
+    Step,
+)
 
 Plan = dict[int, list[Step]]
 HELD_ACKS = {number: [Step(HOLD)] for number in (0, 1, 2, ALL)}
 # One of these is the ack to the start message, and one has a digit fewer than the due one.
 OLD_ACKS = {number: [Step(OLD_ACK, back)] for number, back in [(2, 1), (4, 2), (6, 6), (9, 1)]}
-LOST_ACKS = {0: [Step(LOSE, 1)], 1: [Step(LOSE, TIMED)]}, {0: [Step(LOSE, TIMED)]}
+LOST_ACKS = (
+    {0: [Step(LOSE, 1)], 1: [Step(LOSE, TIMED)]},
+    {0: [Step(LOSE, TIMED)], 2: [Step(NOISE, 7)]},
+)
 SILENCE, LATER_SILENCE = {0: [Step(LOSE, ALL)]}, {1: [Step(LOSE, 2)], 2: [Step(LOSE, ALL)]}
 
 
@@ -41,5 +53,7 @@ class World:
                 if self.state.has_skipped:
                     yield Step(model.INSIST)
                     return
-        if finishes and self.state.is_complete:
+        # Wrong bytes may hide the end of the file, and no mark should get the blame for that.
+        is_unclear = rules.INTACT in self.state.ignored and self.state.marks
+        if finishes and self.state.is_complete and not is_unclear:
             yield Step(model.FINISH)

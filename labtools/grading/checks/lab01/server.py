@@ -3,10 +3,10 @@
 from collections.abc import Iterable
 from functools import partial
 
-from labtools.author import Rule, Scene, Unsafe, require
+from labtools.author import Failed, Rule, Scene, Unsafe, require
 from labtools.grading.checks.lab01 import rules
 from labtools.grading.checks.lab01.protocol import ACK, Habits, show
-from labtools.grading.checks.lab01.walks import as_effect, declare, judge, server_walk
+from labtools.grading.checks.lab01.walks import as_effect, declare, judge, server_walk, stop_at
 
 _walked = partial(declare, batch="server", outcome=rules.CORRUPT)
 AGAIN, GOES_ON = "duplicate_data_is_acked_once_saved", "server_works_with_the_reference"
@@ -15,8 +15,8 @@ AGAIN, GOES_ON = "duplicate_data_is_acked_once_saved", "server_works_with_the_re
 def require_work(scene: Scene) -> None:
     """Acks alone show nothing if the server merely answers each number with the next."""
     habits, seen = scene.known(Habits), "it saves no file, and acknowledges data without a session"
-    with scene.essential():
-        require(habits.saved_as or habits.only_saving_fails, "a server that takes data", seen)
+    if not (habits.saved_as or habits.only_saving_fails):
+        stop_at(scene, Failed("a server that takes data", seen))
 
 
 def _judge(scene: Scene, *which: Rule, after: Iterable[Rule] = ()) -> None:
@@ -62,7 +62,7 @@ def numbers_begin_at_seqno0(scene: Scene) -> None:
 @_walked(4, "R4", 2, "A file with delimiters and every byte value arrives unchanged")
 def data_is_raw(scene: Scene) -> None:
     """A file may have any bytes."""
-    _judge(scene, rules.RAW, rules.SAVES)
+    _judge(scene, rules.RAW)
 
 
 @_walked(3, "R4", 2, "Data messages of the whole buf_size are taken")
@@ -74,13 +74,13 @@ def datagram_of_buf_size(scene: Scene) -> None:
 @_walked(1, "R4", 2, "An empty file is saved")
 def empty_file_is_saved(scene: Scene) -> None:
     """An empty file is complete with its start message."""
-    judge(scene.once(server_walk), rules.EMPTY, rules.SAVES)
+    judge(scene.once(server_walk), rules.EMPTY)
 
 
 @_walked(2, "R4", 2, "Files of one byte and of over a thousand messages are saved")
 def small_and_large_files_are_saved(scene: Scene) -> None:
     """A file may have any size."""
-    _judge(scene, rules.SIZES, rules.SAVES)
+    _judge(scene, rules.SIZES)
 
 
 @_walked(3, "R5", 2, "A start message that comes twice is acknowledged twice")

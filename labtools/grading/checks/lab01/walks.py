@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
-from typing import Any
+from typing import Any, NoReturn
 
 from labtools.author import Case, Failed, Rule, Scene, Unobservable, Walk, check
 from labtools.grading.checks.lab01 import receiver_model, rules, sender_model, sender_world
@@ -51,8 +51,10 @@ def server_walk(scene: Scene) -> Walk:
 
 def timed_server_walk(scene: Scene, play: Play) -> Walk:
     """Take one play that mostly waits. It leaves out what the gate has seen to be broken."""
-    walk, saved_as = Walk(scene, shrinks=False), scene.known(Habits).saved_as
-    without = {"": [rules.NAMES, rules.SAVES], "{}.txt": []}.get(saved_as, [rules.NAMES])
+    walk, habits = Walk(scene, shrinks=False), scene.known(Habits)
+    without = {"": [rules.NAMES, rules.SAVES], "{}.txt": []}.get(habits.saved_as, [rules.NAMES])
+    if habits.needs_own_peer and not habits.saved_as:
+        _server_leg(walk, [World.uploads])  # The plain upload fails first, and so gets the blame.
     return _server_leg(walk, [lambda world: () if walk.broken else play(world)], without)
 
 
@@ -105,10 +107,24 @@ def judge(walk: Walk, *which: Rule, after: Iterable[Rule] = ()) -> None:
     try:
         with walk.scene.essential():
             walk.require(*which)
+    except Failed as failed:
+        if walk.broken.keys().isdisjoint(which):
+            stop_at(walk.scene, failed)
+        raise
     except Unobservable:
         if cause := next(filter(None, map(walk.broken.get, after)), None):
             raise as_effect(cause) from None
         raise
+
+
+def stop_at(scene: Scene, obstacle: Failed) -> NoReturn:
+    """End a check that cannot reach its rule. It fails only if the two programs fail together."""
+    if scene.known(Habits).needs_own_peer:
+        seen = obstacle.seen.partition("\n")[0]
+        why = "the two programs copy a file with each other, but not with the grader's peer"
+        raise Unobservable(f"{why}. Expected: {obstacle.expected}. Seen: {seen}")
+    obstacle.excusable = False
+    raise obstacle
 
 
 def as_effect(cause: Failed, *checks: str) -> Failed:
