@@ -203,13 +203,13 @@ class LearnedClient:
     def shapes(self, numbers: list[int], pause: float = 0.0) -> list[str]:
         asked = numbers if len(numbers) <= 12 else f"{len(numbers)} numbers"
         self.scene.note_step(f"connect, ask for {asked}, and disconnect")
-        found = []
+        found: list[str] = []
         for group in [[n] for n in numbers] if self.dialect.connects_anew else [numbers]:
             with self.server.connect(self.lane) as sock:
                 for number in group:
+                    pass_time(pause if found else 0)
                     self._ask(sock, number)
                     found.append(self._receive(sock, number))
-                    pass_time(pause)
                 if self.dialect.farewell:
                     self._send(sock, self.dialect.farewell.encode("latin-1"))
                     self._read(sock, 0.05)

@@ -26,6 +26,7 @@ from labtools.grading.checks.lab02.peers import (
     Server,
 )
 
+_SILENCE = 2.2  # s; longer than the timeouts with which workers usually look for Ctrl-C
 _MOST_VISITS = 33  # clients of one kind, which are enough for any usual pool
 # How a client leaves. Some ways begin with an answer, so that a worker is waiting for more.
 _RESETS, _RESETS_EARLY = "reset after an answer", "reset before the answer"
@@ -106,6 +107,12 @@ def workers_go_on_to_the_next_client(scene: Scene) -> None:
     """A worker serves a connection until the client leaves, then takes the next from the queue."""
     server = Server(scene)
     server.check_serves()
+    if server.dialect and not server.dialect.connects_anew:
+        try:
+            LearnedClient(server, server.dialect).ask(primes.easy(scene.random, 2), _SILENCE)
+        except Failed as failed:
+            failed.expected += f", from a client that was silent for {_SILENCE:g} s"
+            raise
     count = _pool_size(server.program, most=64)
     scene.note_step("let more clients come, one after the other, than the server has threads")
     for _ in range(count + 1):
