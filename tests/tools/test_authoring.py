@@ -63,6 +63,20 @@ def test_author_check_names_a_milestone_that_tests_nothing(counter):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("at_the_second_call, points", [("pass", 10), ("os._exit(0)", 0)])
+def test_the_walk_of_the_page_fails_a_server_that_ends(
+    counter, tmp_path, at_the_second_call, points
+):
+    walk = re.search(r"(?s)\nADDS = Rule.*?\n(?=```)", PAGE)[0]
+    change(counter / "checks.py", "Lab, check, expect\n", f"*\n{walk}")
+    mine = solved(counter, tmp_path / "mine")
+    counted = f"self.calls = getattr(self, 'calls', 0) + 1\n{' ' * 12}if self.calls == 2: "
+    change(mine / "server.py", SECRET, f"{SECRET}; {counted}import os; {at_the_second_call}")
+    done = labs("check", counter, mine, "--only", "totals_add_up")
+    assert score(done) == (points, 10) and done.returncode == (not points), done.stdout
+
+
+@pytest.mark.slow
 def test_an_error_in_a_check_is_shown_and_not_judged(counter, tmp_path):
     mine = solved(counter, tmp_path / "mine")
     change(counter / "checks.py", ".status(", ".state(")
