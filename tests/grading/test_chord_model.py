@@ -111,6 +111,29 @@ def test_a_fault_of_the_dictionary_is_not_blamed_on_a_join_or_a_leave(plan, old,
     assert not done.broken and done.tried[rules.FETCHES] + done.tried[rules.HANDS_OVER]
 
 
+def test_two_wrong_answers_that_read_alike_are_two_faults():
+    ring = changed("texts = self.texts[node]", "return True, node, text")
+    broken = walk(ring, KEYS, read="find").broken
+    assert not broken[rules.MISSES].fault and not broken[rules.REFUSES].fault
+
+
+@pytest.mark.parametrize(
+    "old, new, rule",
+    [
+        ("return True, node,", "return True, 99,", rules.ROUTES),
+        ("if key in texts:", "if True:", rules.SHARES),
+        ("if key in texts:", "if True:", rules.MISSES),
+    ],
+)
+def test_a_rule_has_not_held_if_another_bug_keeps_it_from_being_broken(old, new, rule):
+    assert not walk(changed(old, new), KEYS).has_tried(rule)
+
+
+@pytest.mark.parametrize("plan, harm", [(KEYS, ""), (walks.EXAMPLE, rules.EXAMPLE_FAILS)])
+def test_a_refused_save_is_a_harm_only_in_the_example_of_the_task(plan, harm):
+    assert walk(changed("if key in texts:", "if True:"), plan).broken[rules.SAVES].harm == harm
+
+
 def answer(command, success, time=0, text="one", took=0.1, **more):
     step, times = Ask(command, KEY, 16), {"called": time, "returned": time + took}
     return Answer(step, "key", success, text, frozenset([16]), (16,), **times, **more)
@@ -131,6 +154,13 @@ def test_a_missing_key_is_a_harm_only_if_the_answer_proves_it(more, harm):
     with pytest.raises(Wrong) as raised:
         after(answer("save", True), answer("find", False, **more))
     assert (raised.value.harm, raised.value.certain) == (harm, bool(harm))
+
+
+def test_a_key_that_is_missing_after_a_join_is_a_harm_once_that_comes_again():
+    gone = Answer(Ask("find", KEY, 10), "key", False, is_proof=False)
+    with pytest.raises(Wrong) as raised:
+        after(answer("save", True), answer("find", True), (Join(0), Seen(ids=[10])), gone)
+    assert (raised.value.harm, raised.value.certain) == (rules.LOST, False)
 
 
 def test_a_run_that_has_not_waited_for_the_polls_accuses_no_program():

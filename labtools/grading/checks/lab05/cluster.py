@@ -58,6 +58,7 @@ class Cluster:
         self.nodes: list[Node] = []
         self.client = Client(scene)
         self.is_orderly = True  # so far, the task has promised that no key is lost
+        self.was_late = False  # The others could hear of the last new node before its first call.
         self._patience = _POLL_TIME
         self._changed = time.perf_counter()
         self.port = port or self.scene.new_port()
@@ -195,7 +196,7 @@ class Cluster:
         self.admit(node)
         self.learn()
         self.settle(sure=sure)
-        self.is_orderly &= bool(is_first or not own_calls())
+        self.was_late = not is_first and bool(own_calls())
         self._end_change(node, began, is_join=True)
         return node
 

@@ -4,7 +4,7 @@ import functools
 import itertools
 import re
 
-from labtools.author import HOST, Scene, check, require
+from labtools.author import HOST, Program, Scene, check, require, wait
 from labtools.grading.checks.habits import CommandLines
 from labtools.grading.checks.lab05 import answers
 from labtools.grading.checks.lab05.answers import DENIED, Result, asked, has_key, ids_in
@@ -12,6 +12,7 @@ from labtools.grading.checks.lab05.client import Client
 from labtools.grading.checks.lab05.cluster import Cluster
 from labtools.grading.checks.lab05.programs import QUOTES, REGISTRY
 
+_CONNECT_TIME = 8.0  # s
 _of_client = functools.partial(check, requirement="R12", milestone=3, batch="client")
 
 
@@ -60,11 +61,31 @@ def client_tells_registry_from_node(scene: Scene) -> None:
         is_right = re.search(r"\w", text) and is_agreed and not is_mistaken
         require(is_right, f"Connected to {kind}", program.tail())
         require(relay.calls[before:], f"connect calls the {relay.receiver}", program.tail())
-    text = program.answer(f"connect {HOST}:{scene.new_port()}", 8)
+    text = program.answer(f"connect {HOST}:{scene.new_port()}", _CONNECT_TIME)
     is_denied = re.search(DENIED, text, re.I) or not re.search(r"(?i)\bconnected", text)
     expected = "a line that nothing answers there, and the client goes on"
     is_told = re.search(r"\w", text) and is_denied
     require(is_told and not program.ends(0.3), expected, program.tail())
+    _check_silence(ring, program)
+
+
+def _check_silence(ring: Cluster, program: Program) -> None:
+    """Connect to a registry that takes calls and does not answer, and again when it is back."""
+    scene, relay, node = ring.scene, ring.front, ring.nodes[0].front
+    silence = scene.network.hold(lambda call: call in relay.calls, "the registry is silent")
+    before = len(node.calls)
+    for port in relay.port, node.port:
+        scene.note_step(f"type in the client: connect {HOST}:{port}")
+        program.type(f"connect {HOST}:{port}")
+    goes_on = wait(lambda: node.calls[before:], program, timeout=_CONNECT_TIME + 0.5)
+    silence.lift()
+    expected = "where no call gets a reply, connect gives up within 8 s, and the client goes on"
+    require(goes_on, expected, f"it has not read the next command\n{program.tail()}")
+    wait(program.awaits_input, timeout=1)
+    before = len(relay.calls)
+    program.answer(f"connect {HOST}:{relay.port}")
+    expected = "connect calls a registry that answers again"
+    require(wait(lambda: relay.calls[before:], program), expected, program.tail())
 
 
 @check(

@@ -11,10 +11,10 @@ import threading
 import time
 from typing import Any
 
-from labtools.author import Failed, Scene, require, wait
+from labtools.author import Failed, Program, Scene, require, wait
 from labtools.grading.checks.lab05 import steps, traffic
 from labtools.grading.checks.lab05.client import Client
-from labtools.grading.checks.lab05.cluster import Cluster
+from labtools.grading.checks.lab05.cluster import Cluster, Node
 from labtools.grading.checks.lab05.model import State
 from labtools.grading.checks.lab05.programs import Habits
 from labtools.grading.checks.lab05.requests import Requests
@@ -23,6 +23,12 @@ from labtools.grading.checks.lab05.topology import Topology
 
 _FETCH_TIME = 3.0  # s that a node may take for its keys once all know of it
 _LIFETIME = 190.0  # s after which no step is taken, so that slow polls cannot time a try out
+
+
+def _has_raised(program: Program, known: int) -> bool:
+    """Tell whether it has raised since its stderr had this length. Ctrl-C itself is no crash."""
+    is_new = len(program.err) > known and program.has_own_error
+    return is_new and "KeyboardInterrupt" not in program.out_stream.traceback
 
 
 class Driver:
@@ -78,8 +84,10 @@ class Driver:
         if hasattr(step, "node") and step.node not in self._cluster.topology.nodes:
             return None  # The registry does not repeat its ids.
         is_steady = self._cluster.is_steady()
+        known = {program: len(program.err) for program in self._scene.programs}
         seen: Seen = getattr(self, f"_{type(step).__name__.lower()}")(step)
         seen.is_steady = is_steady
+        seen.has_raised = any(_has_raised(it, known.get(it, 0)) for it in self._scene.programs)
         seen.is_hasty = self._runs == 1 and (self._is_spoiled or not is_steady)
         return seen
 
@@ -102,7 +110,16 @@ class Driver:
             node = self._cluster.grow(sure=self._runs > 1)
         except Failed as failed:
             return Seen(words=f"this did not happen: {failed.expected}\n{failed.seen}")
+        if self._cluster.was_late and not self._has_received_its_keys(node, began):
+            self._cluster.is_orderly = False
         return Seen(ids=[node.id], texts=self._moved_texts(before, began))
+
+    def _has_received_its_keys(self, node: Node, began: float) -> bool:
+        """Tell whether a handoff has shown all keys of a new node, so that no race has cost one."""
+        ring, words = self._cluster.topology, self._requests.words
+        came = traffic.received(self._cluster.calls_between_nodes(began), node.lane)
+        own = (key for key in self._requests.stored if ring.successor(key.id) == node.id)
+        return all(words[key] in came for key in own)
 
     def _leave(self, step: steps.Leave) -> Seen:
         self._is_spoiled, before, began = True, self._cluster.topology, time.perf_counter()
@@ -139,7 +156,7 @@ class Driver:
         if step.fault == steps.LATE:
             fault = network.disturb(delay=0.04, when=is_hop)
         else:
-            is_reply, times = step.fault == steps.LOST_REPLY, 1 if "lost" in step.fault else 0
+            is_reply, times = step.fault == steps.LOST_REPLY, int(step.fault in steps.LOSSES)
             fault = network.lose(is_hop, step.fault, replies=is_reply, times=times)
         answers: list[Answer] = []
         for requests in step.rounds:

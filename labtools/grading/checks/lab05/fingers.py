@@ -3,11 +3,13 @@
 import functools
 import time
 from collections import Counter
+from collections.abc import Callable
 
 from labtools.author import Scene, check, pass_time, require
 from labtools.grading.checks.lab05 import rules
 from labtools.grading.checks.lab05.cluster import Cluster
-from labtools.grading.checks.lab05.walks import judge, main_walk
+from labtools.grading.checks.lab05.programs import Habits
+from labtools.grading.checks.lab05.walks import as_effect, judge, main_walk
 
 _of_tables = functools.partial(check, requirement="R6", milestone=2, batch="walk")
 
@@ -34,11 +36,24 @@ def fingers_are_listed_once(scene: Scene) -> None:
 def nodes_ask_the_registry_every_second(scene: Scene) -> None:
     """A node renews its predecessor and its fingers once a second."""
     ring = Cluster(scene, 1)
-    begun = time.perf_counter()
-    pass_time(2.8)
-    counts = Counter(call.method.name for call in ring.nodes[0].polls(begun))
-    seen = f"in 2.8 s: {dict(counts) or 'no call'}"
-    require({2, 3} & set(counts.values()), "a call for the finger table every second", seen)
+    (node,), expected = ring.nodes, "a call for the finger table every second"
+
+    def count_polls(meanwhile: Callable[[], object]) -> tuple[set[int], str]:
+        begun = time.perf_counter()
+        for tick in range(1, 8):
+            meanwhile()
+            pass_time(max(0, begun + 0.4 * tick - time.perf_counter()))
+        counts = Counter(call.method.name for call in node.polls(begun))
+        return set(counts.values()), f"in 2.8 s: {dict(counts) or 'no call'}"
+
+    counts, seen = count_polls(lambda: None)
+    require({2, 3} & counts, expected, seen)
+    # A request may make a node ask more often, but must not put off its next call.
+    command = next((it for it in ("find", "get_info") if it in scene.known(Habits).direct), "")
+    if command:
+        values = [ring.word()] if command == "find" else []
+        counts, seen = count_polls(lambda: ring.client.attempt(node.front, command, *values))
+        require(max(counts, default=0) >= 2, f"{expected}, also while requests come", seen)
 
 
 @check(
@@ -51,4 +66,10 @@ def nodes_ask_the_registry_every_second(scene: Scene) -> None:
 )
 def lookup_takes_the_farthest_finger(scene: Scene) -> None:
     """A request goes to the farthest finger that does not pass the key's id."""
-    scene.once(main_walk).require(rules.ROUTES)
+    walk = scene.once(main_walk)
+    of_save, own = walk.broken.get(rules.SAVES), walk.broken.get(rules.ROUTES)
+    if of_save and not own and not walk.tried[rules.ROUTES]:  # No request has reached its owner.
+        raise as_effect(of_save)
+    if of_save and own and of_save.fault and not own.fault:  # A crash explains no wrong hop.
+        own.causes = (finger_tables_are_right.__name__,)
+    walk.require(rules.ROUTES)

@@ -3,7 +3,7 @@
 import functools
 import threading
 
-from labtools.author import Call, Failed, Scene, Unobservable, Walk, check, require
+from labtools.author import Call, Failed, Rule, Scene, Unobservable, Walk, check, require
 from labtools.grading.checks.lab05 import rules, walks
 from labtools.grading.checks.lab05.client import Client
 from labtools.grading.checks.lab05.cluster import Cluster, M
@@ -37,6 +37,15 @@ def _joins(scene: Scene) -> Walk:
 
 def _leaves(scene: Scene) -> Walk:
     return walks.walked(scene, walks.LEAVES, scene.once(_shrinking))
+
+
+def _require_of_leave(scene: Scene, rule: Rule) -> None:
+    """Judge a part of a leave. An exception that cuts the whole leave short costs only once."""
+    try:
+        scene.once(_leaves).require(rule)
+    except Failed as failed:
+        failed.has_held |= bool(failed.fault)
+        raise
 
 
 def _require_texts(driver: Driver) -> None:
@@ -81,7 +90,7 @@ def keys_move_from_a_node_that_leaves(scene: Scene) -> None:
 @_of_leaves(points=2, name="A node that leaves tells both neighbours")
 def neighbours_are_told_of_a_leave(scene: Scene) -> None:
     """Predecessor and successor learn of each other before the node ends."""
-    scene.once(_leaves).require(rules.TELLS)
+    _require_of_leave(scene, rules.TELLS)
 
 
 @_of_leaves(
@@ -93,7 +102,7 @@ def neighbours_are_told_of_a_leave(scene: Scene) -> None:
 def finger_tables_follow_a_leave(scene: Scene) -> None:
     """On Ctrl-C a node deregisters and ends."""
     with scene.essential():
-        scene.once(_leaves).require(rules.LEAVES)
+        _require_of_leave(scene, rules.LEAVES)
     scene.once(_leaves).require(rules.FINGERS)
 
 

@@ -66,8 +66,6 @@ def removed_key_is_gone(scene: Scene) -> None:
 )
 def missing_key_is_not_found(scene: Scene) -> None:
     """find and remove return False for a key that is not stored."""
-    if not scene.once(main_walk).tried[rules.SAVES]:  # To refuse everything is not enough.
-        judge(scene, rules.SAVES)
     judge(scene, rules.MISSES)
 
 

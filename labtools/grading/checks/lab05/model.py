@@ -6,17 +6,29 @@ wrong, the model forgets its key.
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any, cast
+from typing import Any
 
 from labtools.author import Case, Rule, Unobservable, Wrong
 from labtools.grading.checks.lab05 import rules
 from labtools.grading.checks.lab05.concurrency import contradictions
-from labtools.grading.checks.lab05.steps import Answer, Ask, Join, Key, Leave, Seen, Table, Together
+from labtools.grading.checks.lab05.steps import (
+    CROSSING,
+    LOSSES,
+    Answer,
+    Ask,
+    Join,
+    Key,
+    Leave,
+    Seen,
+    Table,
+    Together,
+)
 from labtools.grading.checks.lab05.topology import Topology
 from labtools.grading.checks.lab05.wording import command, outcome
 
 NAMES_OWNER = Case(rules.SAVES, "the id in the reply")
 KEEPS_TEXT = Case(rules.REFUSES, "the text after a refused save")
+_BLOCKS = "\nThe nodes had called each other. Does a node block while it waits for a reply?"
 
 
 @dataclass(frozen=True)
@@ -38,6 +50,9 @@ class State:
     keys: Mapping[Key, Entry | None] = field(default_factory=dict)  # None: forgotten
     changes: int = 0
     misnames: bool = False  # A reply has named another node than the owner, so keys may be astray.
+    is_example: bool = False  # The steps are those of the task's example.
+    has_raised: bool = False  # A program has, in the last join or leave.
+    evidence: tuple[Case, ...] = ()  # that the last step could have broken
 
     def judges(self, case: Case) -> bool:
         return case not in self.ignored and case.rule not in self.ignored
@@ -75,11 +90,39 @@ class Chord:
             raise Unobservable("the step is for another ring")
         judges: Any = {Ask: _ask, Table: _table, Join: _join, Leave: _leave}
         try:
-            return cast(State, judges.get(type(step), _together)(state, step, seen))
+            after: State = judges.get(type(step), _together)(state, step, seen)
         except Wrong as wrong:
             if seen.is_hasty:
                 raise Unobservable("a node may not have read its new table yet") from wrong
+            # Only an exception or a missing answer shows that two rules have failed by one fault.
+            if seen.has_raised or (state.has_raised and _follows_a_change(state, step)):
+                wrong.fault = "an exception"
+            elif all(answer.success is not None for answer in seen.answers):
+                wrong.fault = None
             raise
+        evidence = (it for it in self.cases(state, step) if _could_break(it, state, step, seen))
+        return replace(after, evidence=tuple(evidence))
+
+    def evidence(self, state: State) -> tuple[Case, ...]:
+        return state.evidence
+
+
+def _follows_a_change(state: State, step: Any) -> bool:
+    entry = state.keys.get(step.key) if isinstance(step, Ask) else None
+    return isinstance(step, Table) or bool(entry and entry.change)
+
+
+def _could_break(case: Case, state: State, step: Any, seen: Seen) -> bool:
+    """Tell whether a step that has gone right says anything about one of its cases."""
+    if case.rule is rules.ROUTES:
+        (answer,), ring = seen.answers, state.ring
+        # A hop shows the use of fingers only where the successor is the wrong choice.
+        choices = ((it, ring.next_hops(it, step.key.id)) for it, _ in _judged_hops(state, answer))
+        return any(right and ring.successor(it + 1) not in right for it, right in choices)
+    if case.rule is rules.SHARES:
+        others = (it for key, it in state.keys.items() if key.id == step.key.id and key != step.key)
+        return any(it and it.text for it in others)
+    return True
 
 
 def _cases(state: State, step: Ask) -> list[Case]:
@@ -118,7 +161,7 @@ def _ask(state: State, step: Ask, seen: Seen) -> State:
     judged = [case.rule for case in _cases(state, step) if state.judges(case)]
     if wrong := _wrong_verdict(state, entry, answer) or _wrong_text(state, entry, answer):
         if state.judges(wrong.case) if wrong.case else judged:
-            raise wrong
+            raise _in_the_example(wrong, answer) if state.is_example else wrong
         return state.with_key(step.key, None)
     if answer.success and step.command in ("save", "remove"):
         entry = Entry(answer.text) if step.command == "save" else Entry(was_removed=True)
@@ -132,10 +175,17 @@ def _ask(state: State, step: Ask, seen: Seen) -> State:
         if step.command == "save" and state.judges(NAMES_OWNER):
             # The rest of the play shows whether the key can be found.
             raise Wrong(NAMES_OWNER, expected, outcome(answer), answer.is_proof, then=after)
-        if step.command != "save" and {*judged} - {rules.STORES}:
+        if step.command != "save" and not state.is_example and {*judged} - {rules.STORES}:
             raise Wrong(None, expected, outcome(answer), answer.is_proof)
     _route(state, answer)
     return after
+
+
+def _in_the_example(wrong: Wrong, answer: Answer) -> Wrong:
+    """Return a failure of the task's example as a harm, unless it was read from words."""
+    if wrong.harm or not (answer.has_flag or answer.has_error):
+        return wrong
+    return replace(wrong, certain=wrong.certain or answer.has_raised, harm=rules.EXAMPLE_FAILS)
 
 
 def _together(state: State, step: Together, seen: Seen) -> State:
@@ -143,9 +193,10 @@ def _together(state: State, step: Together, seen: Seen) -> State:
     for expected, story, is_proof in contradictions(seen.answers):
         raise Wrong(None, expected, story, is_proof, rules.IMPOSSIBLE_ANSWERS if is_proof else "")
     for answer in seen.answers:
-        if answer.success is None and "lost" not in step.fault:
+        if answer.success is None and step.fault not in LOSSES:
             expected = f"{command(answer)}: an answer, while other clients work too"
-            raise Wrong(None, expected, outcome(answer), certain=False)
+            is_blocked = step.fault == CROSSING and not answer.has_raised
+            raise Wrong(None, expected, outcome(answer) + _BLOCKS * is_blocked, certain=False)
     return state
 
 
@@ -162,6 +213,9 @@ def _wrong_verdict(state: State, entry: Entry, answer: Answer) -> Wrong | None:
     if answer.success is None or answer.is_doubtful:
         return Wrong(None, expected, outcome(answer), answer.is_proof and answer.has_looped)
     is_harm = _proves_harm(state, entry, answer) and (entry.text or step.command != "save")
+    if not is_harm and entry.change in (rules.FETCHES, rules.JOIN_KEEPS) and _is_local(state, step):
+        # It was read here or at the old owner just before. Without a proof, this must come again.
+        return Wrong(None, expected, outcome(answer), certain=False, harm=harm)
     return Wrong(None, expected, outcome(answer), answer.is_proof, harm if is_harm else "")
 
 
@@ -182,9 +236,19 @@ def _wrong_text(state: State, entry: Entry, answer: Answer) -> Wrong | None:
 
 def _proves_harm(state: State, entry: Entry, answer: Answer) -> bool:
     """Tell whether a wrong answer shows a harm of its own, and not a known fault of routing."""
-    is_local = answer.step.node == state.ring.successor(answer.step.key.id)
     is_astray = state.misnames and not state.judges(NAMES_OWNER)
-    return answer.is_proof and not is_astray and (is_local or not entry.change)
+    return answer.is_proof and not is_astray and (_is_local(state, answer.step) or not entry.change)
+
+
+def _is_local(state: State, step: Ask) -> bool:
+    return step.node == state.ring.successor(step.key.id)
+
+
+def _judged_hops(state: State, answer: Answer) -> tuple[tuple[int, int], ...]:
+    """Return a request's hops if it has arrived, and the nodes agree with the task on its owner."""
+    owner = state.ring.successor(answer.step.key.id)
+    is_arrived = len(answer.route) > 1 and answer.route[-1] == owner
+    return answer.hops if is_arrived and state.judges(NAMES_OWNER) else ()
 
 
 def _route(state: State, answer: Answer) -> None:
@@ -192,8 +256,7 @@ def _route(state: State, answer: Answer) -> None:
     ring, k, case = state.ring, answer.step.key.id, Case(rules.ROUTES)
     if rules.ROUTES in state.ignored or state.broken(rules.ROUTES):
         return
-    is_arrived = len(answer.route) > 1 and answer.route[-1] == ring.successor(k)
-    for sender, receiver in answer.hops if is_arrived and state.judges(NAMES_OWNER) else ():
+    for sender, receiver in _judged_hops(state, answer):
         if (right := ring.next_hops(sender, k)) and receiver not in right:
             best = k if k in right else right[0]
             expected = f"node {sender} passes a request for the id {k} to its finger {best}"
@@ -260,4 +323,6 @@ def _changed(state: State, ring: Topology, seen: Seen, moves: Rule, stays: Rule)
         return replace(entry, is_read=False, change=rule, carried=seen.texts.get(key))
 
     keys = {key: after(key, entry) for key, entry in state.keys.items()}
-    return replace(state, ring=ring, keys=keys, changes=state.changes + 1)
+    return replace(
+        state, ring=ring, keys=keys, changes=state.changes + 1, has_raised=seen.has_raised
+    )

@@ -1,10 +1,11 @@
 """The checks of the registry alone."""
 
+import contextlib
 import random
 import re
 
-from labtools.author import Scene, check, require, wait
-from labtools.grading.checks.lab05.answers import is_refusal, replied
+from labtools.author import Failed, Scene, check, require, wait
+from labtools.grading.checks.lab05.answers import ids_in, is_refusal, replied
 from labtools.grading.checks.lab05.cluster import Cluster, M
 from labtools.grading.checks.lab05.programs import Habits
 
@@ -73,13 +74,34 @@ def full_ring_takes_no_node(scene: Scene) -> None:
     require(is_refused, expected, call.error or replied(call))
     after = ring.listed()
     require(after == before, f"the registry lists its two nodes as before: {before}", after)
+    if scene.milestone in (0, 4, 5) and before and _has_deregistered(ring, port := min(before)):
+        told = ids_in(seen := replied(call := ring.register(port)))
+        is_back = before[port] in told and ring.listed() == before
+        require(
+            is_back, f"a node that comes back gets the free id {before[port]}", call.error or seen
+        )
+
+
+def _has_deregistered(ring: Cluster, port: int) -> bool:
+    """Take an address out of the registry, unless a node runs there; tell whether that works."""
+    with contextlib.suppress(Failed):  # Other checks are about that.
+        if not ring.nodes and port in (listed := ring.listed()):
+            ring.deregister(listed[port])
+            return port not in ring.listed()
+    return False
 
 
 @check(points=1, requirement="R15", milestone=4, name="deregister refuses an unknown id")
 def unknown_id_is_not_deregistered(scene: Scene) -> None:
     """deregister returns False for an id that no node has."""
     ring = Cluster(scene, 0)
-    unknown = (min(_populate(ring, 1).values()) + 1) % 2**M
+    ((port, known),) = _populate(ring, 1).items()
+    _check_refusal(ring, (known + 1) % 2**M)
+    if _has_deregistered(ring, port):
+        _check_refusal(ring, known)
+
+
+def _check_refusal(ring: Cluster, unknown: int) -> None:
     result = ring.deregister(unknown)
     seen = (result.call and result.call.error) or result.wire or "an empty reply"
     require(result.success is False, f"deregister({unknown}) returns False", seen)

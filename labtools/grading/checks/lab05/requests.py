@@ -66,10 +66,15 @@ class Requests:
         text = values[1] if step.command == "save" else result.wire
         answer = Answer(step, key, success, text, frozenset(result.ids), called=called)
         answer.returned, answer.words = returned, _in_words(result)
+        answer.has_flag = success is not None and result.flag == success
+        answer.has_error = bool(success is None and result.call and not result.call.replies)
         is_read = step.command in self._habits.direct and result.flag == success
         answer.is_proof = is_read and is_steady and all(it.program.running for it in cluster.nodes)
         answer.asked_registry = any(has_key(call, key) for call in node.polls(called))
-        self._add_calls(answer, cluster.calls_between_nodes(called))
+        self._add_calls(answer, calls := cluster.calls_between_nodes(called))
+        if result.call and is_steady and returned - called < _TIMEOUT:
+            errors = {call.error.partition(":")[0] for call in (result.call, *calls)}
+            answer.has_raised = "UNKNOWN" in errors and "DEADLINE_EXCEEDED" not in errors
         return answer
 
     def _add_calls(self, answer: Answer, calls: list[Call]) -> None:

@@ -9,10 +9,10 @@ ROUTES = Rule("A request goes to the farthest finger that does not pass the key'
 SAVES = Rule("save stores a new key on its owner, and names that node.", vital=True)
 FINDS = Rule("find returns True for a stored key, and names its owner.")
 REMOVES = Rule("remove deletes a key, and names its owner.")
-MISSES = Rule("find and remove return False for a key that is not stored.")
+MISSES = Rule("find and remove return False for a key that is not stored.", needs=SAVES)
 REFUSES = Rule("save returns False for a stored key, which keeps its text.")
 SHARES = Rule("Different keys may have the same id.")
-ONE_DICTIONARY = Rule("Concurrent clients get the answers of one dictionary.")
+ONE_DICTIONARY = Rule("Concurrent clients get the answers of one dictionary.", needs=SAVES)
 STORES = Rule("A node saves and finds a key in the middle of its own arc.", vital=True)
 JOINS = Rule("A new node listens and registers.", vital=True)
 FETCHES = Rule("A new node gets the keys that it now owns, with their texts.")
@@ -25,4 +25,5 @@ LEAVES = Rule("On Ctrl-C a node deregisters and ends, and then is in no finger t
 
 LOST = "a lost key or text"
 CAME_BACK = "a removed key that came back"
+EXAMPLE_FAILS = "a ring in which the task's own example does not work"
 IMPOSSIBLE_ANSWERS = "answers that no single dictionary would give"

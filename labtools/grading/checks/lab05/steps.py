@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 CROSSING, LATE = "crossing calls", "late calls"
-LOST_CALL, LOST_REPLY = "a lost call", "a lost reply"
+LOSSES = LOST_CALL, LOST_REPLY = "a lost call", "a lost reply"
 
 
 class Key(NamedTuple):
@@ -65,6 +65,9 @@ class Answer:
     asked_registry: bool = False
     is_doubtful: bool = False  # This False may stand for a call that has failed.
     is_proof: bool = True  # `success` was read from a field, in a steady ring.
+    has_flag: bool = True  # `success` was read from a field.
+    has_error: bool = False  # The call has ended with an error, or not at all.
+    has_raised: bool = False  # It has ended at once, since a handler has raised an exception.
     called: float = 0.0
     returned: float = 0.0
     words: str = ""  # the reply, for a report
@@ -88,3 +91,4 @@ class Seen:
     words: str = ""  # the table for a report, or what went wrong in a join or a leave
     is_steady: bool = True  # All nodes are proven to have learned of the last join or leave.
     is_hasty: bool = False  # The run has not waited for that proof.
+    has_raised: bool = False  # A program has printed an exception that no delay explains.

@@ -5,7 +5,7 @@ import random
 from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple
 
-from labtools.author import Case, Rule, Scene, Walk
+from labtools.author import Case, Failed, Rule, Scene, Unsafe, Walk, failure
 from labtools.grading.checks.lab05 import rules
 from labtools.grading.checks.lab05.driver import Driver
 from labtools.grading.checks.lab05.model import NAMES_OWNER, Chord, State
@@ -22,13 +22,15 @@ class Plan(NamedTuple):
 
 
 _OF_KEYS = rules.REMOVES, rules.MISSES, rules.REFUSES, rules.SHARES, rules.ROUTES
+_OF_EXAMPLE = rules.SAVES, rules.FINDS, rules.REMOVES, rules.MISSES
 _PREPARING = *_OF_KEYS, rules.SAVES, rules.FINDS, rules.ONCE, rules.PREDECESSOR
 # A play is repeated only a few times after a wrong step, and `basics` has many cases.
 _PLAYS: list[Play] = [World.basics, World.basics, World.keys_of_one_id, World.routes, World.edges]
 
 # A wrong predecessor mostly shows as a wrong owner, so only a check that this excuses looks at it.
 TABLES = Plan(5, 6, [World.tables], [rules.PREDECESSOR])
-KEYS = Plan(5, 6, [World.tables, *_PLAYS, World.chatter, World.clients], [rules.PREDECESSOR])
+KEYS = TABLES._replace(plays=[World.tables, *_PLAYS, World.example, World.chatter, World.clients])
+EXAMPLE = Plan(5, 6, [World.example], [rules.ROUTES, NAMES_OWNER])
 ALONE = Plan(5, 1, [World.edges], [*_OF_KEYS, NAMES_OWNER])
 # With the ids of R2, the rings of m=2 and m=3 have the nodes 0 and 2^m - 1. The first is full.
 FULL = Plan(2, 4, [World.tables, World.edges], _OF_KEYS)
@@ -42,10 +44,20 @@ def take(walk: Walk, driver: Any, plan: Plan, read: str) -> Walk:
     dice = random.Random(walk.seed)
 
     def new_world(ignored: frozenset[Case | Rule]) -> World:
-        return World(State(driver.ring(), ignored), dice, read)
+        return World(State(driver.ring(), ignored, is_example=plan is EXAMPLE), dice, read)
 
     walk.leg(Chord(), driver, new_world, plan.plays, plan.without, ChordWording())
+    for rule, harm in walk.broken.items():
+        if isinstance(harm, Unsafe) and harm.may_be_late and not harm.certain:
+            walk.broken[rule] = as_effect(harm)  # Only a try on an idle machine may cap the lab.
     return walk
+
+
+def as_effect(cause: Failed) -> Failed:
+    """Return a failure as one that caps nothing, and that another check may excuse."""
+    effect = Failed(cause.expected, cause.seen)
+    vars(effect).update(vars(cause), harm="", excusable=True)
+    return effect
 
 
 def walked(scene: Scene, plan: Plan, driver: Driver | None = None) -> Walk:
@@ -55,7 +67,16 @@ def walked(scene: Scene, plan: Plan, driver: Driver | None = None) -> Walk:
 
 
 def main_walk(scene: Scene) -> Walk:
-    return walked(scene, TABLES if scene.milestone in (1, 2) else KEYS)
+    """Walk the ring of the example. If a command fails there, see whether the example works."""
+    walk = walked(scene, TABLES if scene.milestone in (1, 2) else KEYS)
+    failed = {rule: walk.broken[rule] for rule in _OF_EXAMPLE if rule in walk.broken}
+    is_capped = any(isinstance(it, Unsafe) for it in failed.values())
+    is_unfinished = failed and failure("", "", *scene.programs).certain
+    if failed and not (is_capped or is_unfinished or scene.expects_failure):
+        with contextlib.suppress(Failed):  # A ring that does not start again shows nothing.
+            found = walked(scene, EXAMPLE).broken.items()
+            walk.broken |= {rule: it for rule, it in found if rule in failed}
+    return walk
 
 
 def judge(scene: Scene, *which: Rule, by: Callable[[Scene], Walk] = main_walk) -> None:

@@ -41,6 +41,13 @@ class World:
     def tables(self) -> Steps:
         yield from map(Table, self.state.ring.nodes)
 
+    def example(self) -> Steps:
+        """Give the commands of the task's example, which connects to the third node."""
+        ring = self.state.ring
+        key = self._key(ring.key_id("Kazan"))
+        for command in "save", self.read, "remove", "find":
+            yield Ask(command, key, ring.nodes[2])
+
     def basics(self) -> Steps:
         """Try each command in each state of a key, plain cases first. A * stands for a read."""
         scripts = "find * remove save find *", "save save *", "save find remove find * save *"
