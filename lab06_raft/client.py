@@ -47,7 +47,7 @@ class Client(pipeline.Shell):
     def __init__(self, terminal: bool, pipeline: bool = False):
         super().__init__(terminal, pipeline)
         self.target: str | None = None
-        self._channel: grpc.Channel | None = None  # to the target
+        self._channels: dict[str, grpc.Channel] = {}  # by address, until the next connect
         self._cluster: AsyncClient | None = None  # for --pipeline
         self._begun: dict[str, str] = {}  # key -> its command, which may still be in flight
         # The session: a command that is sent twice is done once.
@@ -68,11 +68,11 @@ class Client(pipeline.Shell):
 
     def close(self) -> None:
         """Close the connections; the next command opens what it needs."""
-        if self._channel:
-            self._channel.close()
+        while self._channels:
+            self._channels.popitem()[1].close()
         if self._cluster:
             self._background.close(self._cluster.close)
-        self._channel = self._cluster = None
+        self._cluster = None
 
     def do_getleader(self, line: str) -> None:
         if reply := self.call("GetLeader", messages.GetLeaderRequest()):
@@ -170,13 +170,13 @@ class Client(pipeline.Shell):
 
     def attempt(self, method: str, request, deadline: float):
         """Make a call. After a failure the channel goes: it may wait before it connects again."""
-        self._channel = channel = self._channel or rpc.open_channel(self.target)
-        call = getattr(services.RaftStub(channel), method)
+        if self.target not in self._channels:
+            self._channels[self.target] = rpc.open_channel(self.target)
+        call = getattr(services.RaftStub(self._channels[self.target]), method)
         try:
             return rpc.insist(call, request, deadline - time.monotonic())
         except grpc.RpcError:
-            self._channel = None
-            channel.close()
+            self._channels.pop(self.target).close()
             raise
 
 

@@ -2,8 +2,7 @@
 
 It speaks to the owner as a node does at the end of its walk (lookup.py): by `route`, and under a
 request id, so that a retry is applied once. A stale view costs only time, since a node answers for
-no key but its own. So the client asks for a new view only when an attempt fails, or a reply shows a
-later epoch.
+no key but its own. So the client asks for a new view only when an attempt fails.
 """
 
 import asyncio
@@ -104,8 +103,6 @@ class _Operation:
         if self._node:
             outcome = await self._ask(self._node[1], attempts)
             if outcome and outcome.status == DONE:
-                if outcome.epoch > ring.view.epoch:
-                    ring.refresh()
                 return outcome
             # This counts only without a registry: then the nodes have to show the way.
             if outcome and outcome.status == NEXT:

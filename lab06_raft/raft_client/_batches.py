@@ -103,10 +103,11 @@ class Stream:
         self._waiting: dict[int, asyncio.Future[Message]] = {}
         self._ids = itertools.count(1)
         self._task: asyncio.Task[None] | None = None
-        self._greeted = asyncio.Event()  # or else the task has ended, with this error:
+        self._greeted = asyncio.Event()  # It is also set when the task ends, with `_error`.
         self._error = failure(grpc.StatusCode.UNAVAILABLE, "the stream has ended")
         self._is_open = self._is_used = False
         self._alone = 0  # small calls in flight that found no open stream
+        self._opening = 0  # callers that wait in open()
         self._missing_until = 0.0
 
     @property
@@ -119,11 +120,16 @@ class Stream:
         self._is_used = True
         if self._is_open or self.is_missing:
             return
+        if self._task and self._greeted.is_set():  # the last one is just ending
+            await asyncio.wait([self._task])
         self._start()
+        self._opening += 1
         try:
             await asyncio.wait_for(self._greeted.wait(), timeout)
         except asyncio.TimeoutError:
             raise failure(grpc.StatusCode.DEADLINE_EXCEEDED, "no answer in time") from None
+        finally:
+            self._opening -= 1
         if not (self._is_open or self.is_missing):
             raise _copy(self._error)
 
@@ -228,7 +234,7 @@ class Stream:
                 await stream.write(await self._queue.take())
 
     async def _close_when_idle(self) -> None:
-        while self._is_used or self._waiting:
+        while self._is_used or self._waiting or self._opening:
             self._is_used = False
             await asyncio.sleep(IDLE_TIMEOUT)
         self._is_open = False

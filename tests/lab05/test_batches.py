@@ -171,6 +171,25 @@ def test_an_idle_stream_is_closed_but_not_while_a_call_waits(monkeypatch):
     with_node(test)
 
 
+def test_a_stream_is_not_idle_while_a_caller_waits_for_its_greeting(monkeypatch):
+    class Late(services.BatchServiceServicer):
+        async def batch(self, requests, context):
+            await asyncio.sleep(0.1)
+            await context.write(protobuf.Replies())
+            await asyncio.Event().wait()
+
+    async def scene():
+        async with serving(Late()) as node:
+            await node.stream.open(20)
+            while node.stream._is_open:
+                await asyncio.sleep(0)
+            await node.stream.open(20)  # in the very moment in which the idle one ends
+            assert node.stream._is_open
+
+    monkeypatch.setattr(batches, "IDLE_TIMEOUT", 0.02)
+    asyncio.run(scene())
+
+
 def test_a_server_that_does_not_read_leaves_nothing_in_the_queue():
     class Deaf(services.BatchServiceServicer):
         async def batch(self, requests, context):

@@ -176,4 +176,6 @@ def test_the_client_keeps_its_connection_from_command_to_command(one, relay, cap
         first = set(between._carriers)
         client.run(["getval kept", "getval kept"])
         assert len(first) == 1 and between._carriers == first
-    assert capsys.readouterr().out == "True\n1\n1\n"
+        client.target = f"127.0.0.1:{free_port()}"  # as a program may do
+        client.run(["getval kept"])
+    assert capsys.readouterr().out == f"True\n1\n1\nThe server {client.target} is unavailable\n"
