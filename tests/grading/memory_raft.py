@@ -12,11 +12,13 @@ from unittest import mock
 
 from labtools.author import Walk
 from labtools.catalog import ROOT
-from labtools.grading.checks.lab06 import steps, walks
-from labtools.grading.checks.lab06.driver import NoAnswer, OpenCall
-from labtools.grading.checks.lab06.steps import ME, Called, Reply
+from labtools.grading.checks.lab06 import rules, steps, walks
+from labtools.grading.checks.lab06.driver import Driver, NoAnswer, OpenCall
+from labtools.grading.checks.lab06.spec import ME
+from labtools.grading.checks.lab06.steps import Called, Reply
 from labtools.grading.checks.lab06b import walks as log_walks
 from labtools.grading.checks.lab06b.driver import LogDriver
+from labtools.grading.checks.lab06b.spec import Entry
 from labtools.grading.checks.lab06b.steps import GetVal, Returned, SetVal
 from labtools.grading.common.trace import Trace
 from tests.lab06.core import protocol
@@ -52,6 +54,9 @@ class MemoryLink:
 
     def has_ended(self):
         return getattr(self.raft, "has_crashed", False)
+
+    def is_unfinished(self):
+        return False
 
     def printed(self):
         return ""
@@ -120,7 +125,7 @@ class MemoryLink:
     def _called(self, call):
         if isinstance(it := call.request, protocol.RequestVoteRequest):
             return Called(self.time, call.peer, steps.RequestVote(*it))
-        entries = tuple(steps.Entry(*entry[:3]) for entry in it.entries)
+        entries = tuple(Entry(*entry[:3]) for entry in it.entries)
         return Called(self.time, call.peer, steps.AppendEntries(*it[:4], entries, it[5]))
 
     def _ending(self, call):
@@ -156,12 +161,12 @@ def empty_scene(seed=0):
 
 
 def walk_elections(kind, seed):
-    legs = [*walks.legs(chatter=8), walks.Leg(3, [walks.World.heartbeats_come, walks.World.sleeps])]
-    driver = LogDriver(MemoryLink(kind, seed, has_log=False), patience=4)
-    return walks.take(Walk(empty_scene(seed)), driver, legs)
+    legs = [*walks.legs(), walks.Leg(3, walks.COMMANDS, [rules.PRINTS])]
+    driver = Driver(MemoryLink(kind, seed, has_log=False), patience=4)
+    return walks.take(Walk(empty_scene(seed)), driver, walks.elections(driver), legs)
 
 
-def walk_logs(kind, seed, milestone=4):
+def walk_logs(kind, seed, milestone=4, most=3):
     walk, driver = Walk(empty_scene(seed)), LogDriver(MemoryLink(kind, seed, has_log=True), 4)
-    log_walks.take(walk, driver, log_walks.legs(milestone))
-    return walk
+    lab = log_walks.replication(driver, most)
+    return walks.take(walk, driver, lab, log_walks.legs(milestone))

@@ -1,40 +1,45 @@
 """The models and worlds of labs 6 and 6b, against the full lab's core in memory."""
 
+import inspect
+import re
+import sys
+
 import pytest
 
-from labtools.author import Rule, Unsafe
+from labtools.author import Unsafe
 from labtools.grading.checks.lab06 import rules as elections
+from labtools.grading.checks.lab06 import spec as election_spec
 from labtools.grading.checks.lab06b import rules as logs
+from labtools.grading.checks.lab06b import spec as log_spec
 from tests.grading.memory_raft import core, walk_elections, walk_logs
 
 RIGHT = core()
 NO_NOOP = "        self.log.append([Entry(term)])\n", ""
 
 
-def rules_of(module):
-    return {rule for rule in vars(module).values() if isinstance(rule, Rule)}
+SEEDS = [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 8))]
 
 
 def untried(walk, rules):
-    return [rule.sentence for rule in rules if not walk.tried[rule]]
+    return [rule.sentence for rule in rules if not walk.has_tried(rule)]
 
 
 def findings(walk):
     return {rule.sentence: (it.expected, it.seen, it.steps) for rule, it in walk.broken.items()}
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", SEEDS)
 def test_a_right_server_keeps_every_rule_of_elections_and_each_is_tried(seed):
     walk = walk_elections(RIGHT, seed)
     assert not findings(walk)
-    assert not untried(walk, rules_of(elections) - {elections.PRINTS})  # The core prints nothing.
+    assert not untried(walk, elections.ALL - {elections.PRINTS})  # The core prints nothing.
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("kind", [RIGHT, core(NO_NOOP)], ids=["empty entry", "no empty entry"])
 def test_a_right_server_keeps_every_rule_of_the_log_and_each_is_tried(kind, seed):
     walk = walk_logs(kind, seed)
-    assert not findings(walk) and not untried(walk, rules_of(logs))
+    assert not findings(walk) and not untried(walk, logs.ALL)
 
 
 def test_a_walk_of_milestone_2_needs_no_repair_and_no_vote_by_the_log():
@@ -97,6 +102,7 @@ def test_a_bug_of_elections_is_charged_to_its_rule_alone(old, new, rule, is_harm
     assert isinstance(walk.broken[rule], Unsafe) == is_harmful
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "old, new, rule",
     [
@@ -131,9 +137,9 @@ def test_a_bug_of_elections_is_charged_to_its_rule_alone(old, new, rule, is_harm
         ),
     ],
 )
-def test_a_bug_of_the_log_is_charged_to_its_rule_first_and_shows_its_harm(old, new, rule):
+def test_a_bug_of_the_log_is_charged_to_its_rule_alone_and_shows_its_harm(old, new, rule):
     walk = walk_logs(core((old, new)), 1)
-    assert list(walk.broken)[:1] == [rule], findings(walk)
+    assert list(walk.broken) == [rule], findings(walk)
     assert isinstance(walk.broken[rule], Unsafe)
 
 
@@ -155,3 +161,35 @@ def test_a_failure_is_shrunk_to_the_steps_that_show_it():
     walk = walk_logs(core((old, "own = (self.log.last_term, 0)")), 3)
     *before, last = walk.broken[logs.UP_TO_DATE].steps
     assert len(before) <= 3 and last.startswith("RequestVote(") and last.endswith(", True)")
+
+
+def test_a_fault_that_closes_some_ways_to_a_leader_hides_no_rule():
+    stops_its_timer = (
+        "        self._become_follower(now)  # also",
+        "        if self.role is Role.CANDIDATE:\n"
+        "            self.timeout = 1e9\n"
+        "        self._become_follower(now)  # also",
+    )
+    needs_every_vote = "len(self.votes) < self.quorum", "len(self.votes) <= len(self.peers)"
+    walk = walk_logs(core(stops_its_timer, needs_every_vote), 0)
+    assert walk.broken and not walk.broken.keys() & logs.ALL and not untried(walk, logs.ALL)
+
+
+def test_the_fake_leaders_send_no_more_entries_at_once_than_the_server_does():
+    reads_one = "self.replica.copy(prev, prev_term, request.entries)"
+    kind = core((reads_one, reads_one.replace("entries", "entries[:1]")))
+    assert not findings(walk_logs(kind, 0, milestone=2, most=1))
+
+
+def test_a_server_that_never_leads_has_not_shown_that_it_needs_a_majority():
+    walk = walk_elections(core(("len(self.votes) < self.quorum", "True")), 0)
+    assert set(walk.broken) == {elections.LEADS, elections.BARE_MAJORITY}
+    assert not walk.has_tried(elections.MAJORITY) and not walk.has_tried(elections.LATE_VOTES)
+
+
+def test_the_two_specifications_are_short_and_import_only_the_standard_library():
+    texts = [inspect.getsource(module) for module in (election_spec, log_spec)]
+    imported = set(re.findall(r"(?m)^(?:from|import) ([\w.]+)", "".join(texts)))
+    own = {election_spec.__name__, election_spec.__package__}
+    assert {name.partition(".")[0] for name in imported - own} <= sys.stdlib_module_names
+    assert "".join(texts).count("\n") <= 200

@@ -2,7 +2,7 @@
 
 import pytest
 
-from labtools.grading.checks.lab06.steps import Entry
+from labtools.grading.checks.lab06b.spec import Entry
 from labtools.grading.checks.lab06b.wire import Template
 
 

@@ -259,6 +259,10 @@ class _Run:
                     raise Unobservable(wrong.seen) from None
                 wrong.case = cases[-1] if self._walk.tried[cases[0]] else cases[0]
                 wrong.fault = wrong.seen if wrong.fault == "" else wrong.fault
+            # A rule that is broken, or has never held, needs no earlier step to explain a failure.
+            rule = wrong.symptom and wrong.symptom.rule
+            if rule and (rule in self._walk.broken or not self._walk.tried[rule]):
+                wrong.case = wrong.symptom
             raise
 
     def _with_harm(self, found: _Found, rest: Iterator[Any]) -> _Found:
@@ -279,8 +283,6 @@ class _Run:
         """Report a failure and avoid its case, unless that is known, or the failure is in doubt."""
         walk, wrong = self._walk, found.wrong
         assert wrong.case
-        if wrong.symptom and wrong.symptom.rule in walk.broken:
-            wrong.case = wrong.symptom  # A known fault explains it, so no earlier step is blamed.
         failure, known = self._failure(found), walk.broken.get(wrong.case.rule)
         if self._ignores(wrong.case) or (known and _gravity(failure) <= _gravity(known)):
             walk.avoided.add(wrong.case)
@@ -333,14 +335,40 @@ class _Run:
         # Starts are dear, and a report explains only the first few failures.
         deadline = time.monotonic() + _SHRINK_TIME / (1 + len(self._walk.broken))
         shortest = shrink(found.history, on_paper, for_real, deadline) or found.history
+        if cleared := self._cleared(shortest, on_paper, for_real):
+            shortest, repeats[:] = cleared, repeats[-1:]
         if not repeats:
             return None
         # A miss that comes again on an idle machine needs no further try of the whole check.
         while not is_beyond_doubt() and len(repeats) < _MOST_REPEATS and for_real(shortest):
             pass
-        again, failure = min(repeats, key=lambda it: len(it[0].history))
+        least, failure = min(repeats, key=lambda it: len(it[0].history))
         failure.certain = is_beyond_doubt()
-        return again, failure
+        return least, failure
+
+    def _cleared(
+        self,
+        history: _History,
+        on_paper: Callable[[_History], str | None],
+        for_real: Callable[[_History], _History | None],
+    ) -> _History | None:
+        """Return a replay that fails without the earlier steps which get the blame, if one does."""
+        fewer = self._without_the_blamed(history)
+        again = for_real(fewer) if fewer and on_paper(fewer) else None
+        return again and (self._cleared(again, on_paper, for_real) or again)
+
+    def _without_the_blamed(self, history: _History) -> _History | None:
+        """Return a history without the steps of the rule that gets the blame for its last one."""
+        wrong = found.wrong if (found := self._judge(iter(history))) else None
+        if not wrong or not wrong.case or wrong.symptom in (None, wrong.case):
+            return None
+        state, kept = self._first, []
+        for step, seen in history[:-1]:
+            if all(it.rule != wrong.case.rule for it in self._model.cases(state, step)):
+                kept.append((step, seen))
+            with contextlib.suppress(Wrong):
+                state = self._after(state, step, seen)
+        return [*kept, history[-1]] if len(kept) < len(history) - 1 else None
 
     def _alone(self, play: _Play, found: _Found) -> _Found | None:
         """Return the same failure in a new program that has taken only this play, if it comes."""

@@ -11,11 +11,10 @@ from labtools.grading.checks.lab06.walks import commands_walk, judge
     milestone=4,
     name="A suspended follower or candidate starts no election",
     batch="commands",
-    excused_by=["suspended_server_is_silent", "candidate_asks_every_peer"],
 )
 def suspended_timer_stands_still(scene: Scene) -> None:
     """The timer does not run during the sleep, and is reset after it."""
-    scene.once(commands_walk).require(rules.TIMER_SLEEPS)
+    judge(scene, rules.TIMER_SLEEPS, by=commands_walk)
 
 
 @check(
@@ -27,7 +26,7 @@ def suspended_timer_stands_still(scene: Scene) -> None:
 )
 def suspended_server_is_silent(scene: Scene) -> None:
     """For the given seconds a server neither sends nor answers."""
-    scene.once(commands_walk).require(rules.SLEEPS)
+    judge(scene, rules.SLEEPS, by=commands_walk)
 
 
 @check(
@@ -48,7 +47,6 @@ def all_know_the_leader(scene: Scene) -> None:
     milestone=4,
     name="GetLeader names the vote while no leader is known",
     batch="walk",
-    excused_by="all_know_the_leader",
 )
 def getleader_during_an_election(scene: Scene) -> None:
     """Without a leader in its term, a server names the one that it voted for, or none."""
@@ -64,4 +62,4 @@ def getleader_during_an_election(scene: Scene) -> None:
 )
 def server_prints_the_required_lines(scene: Scene) -> None:
     """States, votes and commands are printed in the task's words."""
-    scene.once(commands_walk).require(rules.PRINTS)
+    judge(scene, rules.PRINTS, by=commands_walk)

@@ -1,10 +1,10 @@
 """Lab 6, milestone 2: the timer, and a candidate that asks for votes."""
 
 from labtools.author import Scene, check, require
-from labtools.grading.checks.lab06 import rules
+from labtools.grading.checks.lab06 import rules, trials
+from labtools.grading.checks.lab06.spec import FOLLOWER
 from labtools.grading.checks.lab06.timeouts import Stopwatch, in_ms
-from labtools.grading.checks.lab06.walks import Leg, judge, walked
-from labtools.grading.checks.lab06.world import World
+from labtools.grading.checks.lab06.walks import Leg, judge, verdict, walked
 
 _CLOCK = 0.02  # s by which a timeout may seem too short: some clocks tick only every 16 ms
 
@@ -17,8 +17,8 @@ _CLOCK = 0.02  # s by which a timeout may seem too short: some clocks tick only 
 )
 def heartbeats_reset_the_timer(scene: Scene) -> None:
     """Each heartbeat restarts the timer, whose timeout lies in the range that the task gives."""
-    leg = Leg(3, [World.stand, World.heartbeats_come])
-    walked(scene, leg).require(rules.HEARTBEAT_RESETS, rules.STANDS)
+    leg = Leg(3, [rules.HEARTBEAT_RESETS, rules.STANDS], [rules.PRINTS], (FOLLOWER,), chatter=5)
+    verdict(walked(scene, leg), [rules.HEARTBEAT_RESETS], trials.of_elections)
     watch, spans = Stopwatch(scene), []
     shortest, longest, _ = watch.driver.times
     watch.start()
@@ -58,7 +58,9 @@ def candidate_asks_every_peer(scene: Scene) -> None:
 
 @check(points=1, requirement="R7", milestone=2, name="Giving a vote resets the timer", batch="walk")
 def votes_reset_the_timer(scene: Scene) -> None:
-    """Each vote that a server gives restarts its timer, and so does stepping down."""
+    """Each vote that a server gives restarts its timer, and so does stepping down. A vote that
+    it refuses does not.
+    """
     judge(scene, rules.VOTE_RESETS)
 
 

@@ -9,21 +9,24 @@ import re
 import statistics
 from collections.abc import Callable
 from concurrent.futures import Future
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Protocol
 
 from labtools.grading.checks.lab06.settings import Times
+from labtools.grading.checks.lab06.spec import ME
 from labtools.grading.checks.lab06.state import State
 from labtools.grading.checks.lab06.steps import (
     PROBE,
     Answered,
     AppendEntries,
+    Asked,
     Called,
     GetLeader,
     Lines,
     Listen,
     Outdate,
     Pause,
+    Repeat,
     Reply,
     Request,
     RequestVote,
@@ -32,6 +35,7 @@ from labtools.grading.checks.lab06.steps import (
     Suspend,
     Timeout,
     Votes,
+    Woke,
 )
 from labtools.grading.checks.lab06.waits import FALLING_ASLEEP
 
@@ -66,6 +70,7 @@ class Link(Protocol):
     def start(self, size: int) -> None: ...
     def now(self) -> float: ...
     def has_ended(self) -> bool: ...
+    def is_unfinished(self) -> bool: ...
     def printed(self) -> str: ...
     def address(self, server: int) -> str: ...
 
@@ -98,8 +103,12 @@ class Driver:
         self.reset(())
 
     def start(self, state: State) -> None:
-        self.link.start(state.size)
-        self.reset(state.peers)
+        self.begin(state.size)
+
+    def begin(self, size: int) -> None:
+        """Start a server in a cluster of this size."""
+        self.link.start(size)
+        self.reset(tuple(i for i in range(size) if i != ME))
 
     def reset(self, peers: tuple[int, ...]) -> None:
         self.peers = peers
@@ -123,14 +132,18 @@ class Driver:
             pass
         seen = Seen(began, self.link.now(), tuple(self.events), reply)
         if self.link.has_ended():
-            return seen._replace(error="it has ended", has_crashed=True)
-        return seen._replace(error=str(failed), is_late=failed.is_late) if failed else seen
+            seen = seen._replace(error="it has ended", has_crashed=True)
+        elif failed:
+            seen = seen._replace(error=str(failed), is_late=failed.is_late)
+        return seen._replace(is_unfinished=self.link.is_unfinished()) if seen.error else seen
 
     def act(self, step: Any) -> Any:
         """Take a step; return its reply."""
         match step:
             case RequestVote() | AppendEntries():
                 return self._request(step)
+            case Repeat():
+                return self._repeat(step)
             case Timeout():
                 return self._timeout(step)
             case Votes():
@@ -184,13 +197,13 @@ class Driver:
         calls = (it for it in self.events if isinstance(it, Called) and it.time >= since)
         return [it for it in calls if isinstance(it.request, kind)]
 
-    def answer(self, call: OpenCall, result: bool | None) -> None:
-        """Reply to a call in its own term; with None it fails."""
+    def answer(self, call: OpenCall, result: bool | None, term: int = 0) -> None:
+        """Reply to a call, by default in its own term; with None it fails."""
         _, peer, request = call.called
         self.open.remove(call)
-        reply = None if result is None else Reply(request.term, result)
+        reply = None if result is None else Reply(term := term or request.term, result)
         if call.end(reply, self.lengths.get(peer)) and reply:
-            self.events.append(Answered(self.link.now(), peer, request, reply.result))
+            self.events.append(Answered(self.link.now(), peer, request, reply.result, term))
 
     def decide(self, call: OpenCall) -> bool | None:
         """Let a peer take an AppendEntries as a right follower does; None if it is stale."""
@@ -206,7 +219,7 @@ class Driver:
         if isinstance(call.called.request, AppendEntries) and call.result is None:
             self.answer(call, self.decide(call))
 
-    def _dismiss(self, call: OpenCall) -> None:
+    def dismiss(self, call: OpenCall) -> None:
         """Answer an AppendEntries, and refuse a RequestVote."""
         if isinstance(call.called.request, RequestVote):
             self.answer(call, False if self._refuses else None)
@@ -216,13 +229,24 @@ class Driver:
     # Steps
 
     def _request(self, request: Request) -> Reply:
-        self.term = known = max(self.term, request.term)
+        self.term, began = max(self.term, request.term), self.link.now()
         reply: Reply = self.link.call(request, CALL_TIME)
         if reply.term is not None and reply.term < request.term:
-            return reply._replace(again=self.link.call(request, CALL_TIME).term)
-        if (reply.term or 0) > known:  # Its timer may have run out just before.
-            self.serve(lambda: self.term >= (reply.term or 0), _IN_FLIGHT)
+            reply = reply._replace(again=self.link.call(request, CALL_TIME).term)
+        self.events.append(Asked(began, request, reply))
         return reply
+
+    def _repeat(self, step: Repeat) -> None:
+        request, ends = step.request, self.link.now() + step.seconds
+        self.serve(lambda: True, 0, self.dismiss)
+        term = max(self.term, request.term)
+        while self.term <= term and self.link.now() < ends:
+            term = max(term, request.term)
+            self._request(request)
+            self.serve(lambda: self.term > term, self.times.often, self.follow)  # noqa: B023
+            request = replace(request, term=request.term + step.rises)
+        if self.term <= term and not step.resets:
+            self._timeout(Timeout())
 
     def _timeout(self, step: Timeout) -> None:
         term, began = self.term, self.link.now()
@@ -231,7 +255,7 @@ class Driver:
             # Some stand again only when their calls have returned, so none is kept for ever.
             is_kept = step.keeps_calls and self.link.now() < began + self.times.soon
             if call.called.request.term <= term and not is_kept:
-                self._dismiss(call)
+                self.dismiss(call)
             else:
                 self.follow(call)
 
@@ -259,55 +283,60 @@ class Driver:
 
         term, is_whole = self.term, len(results) == len(self.peers)
         self.serve(is_over, self.times.soon if is_whole or votes.may_lead else _IN_FLIGHT, handle)
+        if is_whole:  # A leader that should be none shows in its first heartbeat.
+            self.serve(lambda: self.called(AppendEntries), self.times.often)
 
-    def _outdate(self, step: Outdate) -> int | None:
-        told: list[int | None] = []
-
+    def _outdate(self, step: Outdate) -> None:
         def handle(call: OpenCall) -> None:
             if call.called.request.term < step.term and call.result is None:
-                self.open.remove(call)
-                if call.end(Reply(step.term, False), None) and not told:
-                    told.append(None)
+                self.answer(call, False, step.term)
+            else:
+                self.follow(call)
 
-        def has_adopted() -> bool:
-            if told:
-                told[0] = self.link.call(PROBE, CALL_TIME).term
-            return bool(told) and (told[0] or 0) >= step.term
+        def told() -> float:
+            return min((it.time for it in self.events if isinstance(it, Answered)), default=0.0)
 
-        self.serve(has_adopted, self.times.soon, handle)
-        self.term = max(self.term, step.term)
-        return told[0] if told else None
+        def is_over() -> bool:
+            goes_on = self.called(AppendEntries, told() + self.times.soon)
+            stands = self.called(RequestVote, told() + self.times.often)
+            return self.term > step.term or bool(goes_on or stands)
+
+        self.serve(told, self.times.soon, handle)
+        if told():
+            self.serve(is_over, self.patience if step.waits else self.times.often, handle)
 
     def _listen(self, step: Listen) -> float:
-        began = self.link.now()
+        def handle(call: OpenCall) -> None:
+            if call.called.peer in step.lost:
+                self.answer(call, None)
+            elif call.called.peer not in step.silent:
+                self.dismiss(call)
 
-        def has_heard() -> bool:
-            peers = [it.peer for it in self.called(AppendEntries) if it.time > began]
-            return min(map(peers.count, self.peers)) >= step.beats
-
-        self.serve(
-            has_heard, self.times.soon + 2 * self.times.heartbeat * step.beats, self._dismiss
-        )
-        spans = []
-        for _ in range(step.beats // 2):
+        ends, spans = self.link.now() + step.seconds, []
+        while self.link.now() < ends and not self.link.has_ended():
+            if step.traffic:
+                self._request(step.traffic)
+            self.serve(lambda: False, self.times.heartbeat / 2, handle)
+        for _ in range(5 if step.is_timed else 0):
             before = self.link.now()
             with contextlib.suppress(NoAnswer):
                 self.link.call(PROBE, CALL_TIME)
             spans.append(self.link.now() - before)
-        return statistics.median(spans)
+        return statistics.median(spans or [0])
 
     def _suspend(self, step: Suspend) -> Slept:
         awake, answered, after = self.link.now() + step.seconds, "", None
-        self.serve(lambda: True, 0, self._dismiss)  # Some hold their lock during a call.
+        self.serve(lambda: True, 0, self.dismiss)  # Some hold their lock during a call.
         self.link.launch(step)
-        self.serve(lambda: False, FALLING_ASLEEP, self._dismiss)
+        self.serve(lambda: False, FALLING_ASLEEP, self.dismiss)
         for probe in (GetLeader(), PROBE, AppendEntries(0, 0), *step.probes):
             with contextlib.suppress(NoAnswer):
                 reply = self.link.call(probe, _IN_FLIGHT)
                 is_empty = reply is None or isinstance(reply, Reply) and (reply.term or 0) <= 0
                 if not is_empty and self.link.now() < awake:  # An empty reply is as good as none.
                     answered = answered or type(probe).__name__
-        self.serve(lambda: answered, awake - self.link.now(), self._dismiss)
+        self.serve(lambda: answered, awake - self.link.now(), self.dismiss)
+        self.events.append(Woke(awake))
         while not after and not answered and self.link.now() < awake + _WAKING:
             self.serve(lambda: False, 0.03, self.follow)
             with contextlib.suppress(NoAnswer):

@@ -158,13 +158,13 @@ def new_leader_after_a_suspension(scene: Scene) -> None:
     milestone=3,
     name="Clusters of one and of five elect a leader",
     batch="walk",
-    excused_by=["address_comes_from_the_config", "new_leader_after_a_death"],
+    excused_by=["address_comes_from_the_config", "minority_elects_no_leader"],
 )
 def clusters_of_one_and_five_elect(scene: Scene) -> None:
     """Three running servers of five elect a leader, and the only server of a cluster elects
     itself.
     """
-    judge(scene, rules.LEADS, rules.BARE_MAJORITY)
+    judge(scene, rules.BARE_MAJORITY)
     is_read = not scene.known(Habits).fixed_port
     require(is_read, "a cluster of any size", "its size is built in", certain=True)
     alone, longest = Cluster(scene, 1), times_of(scene).longest

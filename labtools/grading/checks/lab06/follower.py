@@ -6,7 +6,7 @@ from labtools.grading.checks.lab06 import rules
 from labtools.grading.checks.lab06.habits import Habits
 from labtools.grading.checks.lab06.invariants import OLD_TERM, TWO_LEADERS
 from labtools.grading.checks.lab06.server import VOTE, Server, choose_ports
-from labtools.grading.checks.lab06.steps import ME
+from labtools.grading.checks.lab06.spec import ME
 from labtools.grading.checks.lab06.walks import judge
 
 
@@ -20,7 +20,7 @@ from labtools.grading.checks.lab06.walks import judge
 )
 def one_vote_in_a_term(scene: Scene) -> None:
     """The first candidate of a term gets the vote, and no other does."""
-    judge(scene, rules.ONE_VOTE)
+    judge(scene, rules.FIRST_VOTE, rules.ONE_VOTE)
 
 
 @check(

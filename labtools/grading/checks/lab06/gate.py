@@ -9,9 +9,8 @@ from labtools.grading.checks.lab06.habits import SERVER, Habits
 from labtools.grading.checks.lab06.link import Peers
 from labtools.grading.checks.lab06.messages import numbers
 from labtools.grading.checks.lab06.server import times_of
-from labtools.grading.checks.lab06.state import State
+from labtools.grading.checks.lab06.spec import ME
 from labtools.grading.checks.lab06.steps import (
-    ME,
     PROBE,
     AppendEntries,
     RequestVote,
@@ -63,7 +62,7 @@ def _observe(scene: Scene) -> None:
 def _start(scene: Scene) -> Stopwatch:
     watch = Stopwatch(scene, Peers(scene))
     try:
-        watch.driver.start(State(3))
+        watch.driver.begin(3)
     except Failed as failed:
         # A server that keeps running has taken its arguments, so others would not help.
         failed.certain |= any(program.running for program in scene.programs)
@@ -73,7 +72,7 @@ def _start(scene: Scene) -> Stopwatch:
         watch.peers.stop()
         scene.known(Habits).fixed_port = min(ports) - ME
         watch = Stopwatch(scene, Peers(scene))
-        watch.driver.start(State(3))
+        watch.driver.begin(3)
     return watch
 
 
@@ -96,9 +95,9 @@ def _observe_elections(watch: Stopwatch, habits: Habits) -> None:
         seen = driver.take(Votes(driver.term, driver.peers, may_lead=True))
         habits.counts_only_refusals = not seen.calls(AppendEntries)
     elif driver.term == term:
-        habits.patience = min(
-            max(habits.patience, 8 * watch.measure() / driver.times.slowdown), 3 * latest
-        )
+        habits.timeout = watch.measure()
+        patience = 8 * habits.timeout / driver.times.slowdown
+        habits.patience = min(max(habits.patience, patience), 3 * latest)
 
 
 def _observe_empty_log(driver: Driver, habits: Habits) -> None:

@@ -31,7 +31,7 @@ def five_servers_need_three(scene: Scene) -> None:
 )
 def late_votes_do_not_count(scene: Scene) -> None:
     """An election ends when the timer runs out or a higher term arrives."""
-    judge(scene, rules.LATE_VOTES, rules.LEADS)
+    judge(scene, rules.LATE_VOTES)
 
 
 @check(
@@ -40,7 +40,6 @@ def late_votes_do_not_count(scene: Scene) -> None:
     milestone=3,
     name="A higher term in a reply is adopted",
     batch="walk",
-    excused_by=["replies_have_term_and_result", "leader_steps_down_for_a_higher_term"],
 )
 def higher_term_in_a_reply_is_adopted(scene: Scene) -> None:
     """A higher term in a reply makes a candidate or a leader a follower of that term."""

@@ -12,7 +12,7 @@ from typing import Any
 import grpc
 from google.protobuf.message import Message
 
-from labtools.author import HOST, Call, GrpcPeer, Scene, fill, status_of, wait
+from labtools.author import HOST, Call, GrpcPeer, Scene, failure, fill, status_of, wait
 from labtools.grading.checks.lab06.driver import CALL_TIME, Driver, NoAnswer, OpenCall
 from labtools.grading.checks.lab06.habits import Habits
 from labtools.grading.checks.lab06.messages import agrees, build, numbers, places, renumber
@@ -25,8 +25,8 @@ from labtools.grading.checks.lab06.server import (
     offered,
     times_of,
 )
+from labtools.grading.checks.lab06.spec import ME
 from labtools.grading.checks.lab06.steps import (
-    ME,
     AppendEntries,
     Called,
     GetLeader,
@@ -36,7 +36,6 @@ from labtools.grading.checks.lab06.steps import (
     Suspend,
 )
 
-LARGEST = 5  # servers in a cluster of the walk
 _FIELDS = "key", "value"  # of a client's step, which its request carries
 _BLOCKED = 0.1  # s without a reply, after which the server may be waiting for its own calls
 _OWN_ID = re.compile(
@@ -84,8 +83,7 @@ class Peers:
     def __init__(self, scene: Scene) -> None:
         self.scene, self.wire = scene, Wire(scene)
         self.habits, self._names = scene.known(Habits), offered(scene)
-        self.largest = 3 if self.habits.fixed_port else LARGEST  # Built-in addresses are of three.
-        self.ports = choose_ports(scene, self.largest)
+        self.ports = choose_ports(scene, self.habits.largest)
         self.calls: list[Call] = []  # of the present server
         self.inbox: queue.SimpleQueue[Any] = queue.SimpleQueue()
         self._peers: list[GrpcPeer] = []
@@ -124,6 +122,9 @@ class Peers:
 
     def has_ended(self) -> bool:
         return not self.server.program.running
+
+    def is_unfinished(self) -> bool:
+        return failure("", "", self.server.program).certain
 
     def printed(self) -> str:
         return self.server.program.out
@@ -192,14 +193,14 @@ class Peers:
                 reply = reply._replace(result=False)
             replies.append(message := reply and self.wire.reply(call, peer, reply, length))
             ended.set()
-            return replies[0] is message
+            return replies[0] is message and self.now() < call.deadline
 
         if stopped.is_set():
             return None
         self.calls.append(call)
         request = self.wire.read(name, call.requests[0])
         inbox.put(OpenCall(Called(call.began, peer, request), end))
-        while not ended.wait(_BLOCKED / 2) and not stopped.is_set():
+        while not ended.wait(_BLOCKED / 2) and not stopped.is_set() and self.now() < call.deadline:
             if self.now() > (self._calling_since or self.now()) + _BLOCKED:
                 break  # The server may hold its lock until this call ends.
         replies.append(None)  # Whichever thread comes first decides.

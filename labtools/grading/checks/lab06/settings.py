@@ -32,6 +32,11 @@ class Times(NamedTuple):
         return max(1.0, self.longest / LONGEST)
 
     @property
+    def often(self) -> float:
+        """Between two requests that keep a timer from running out."""
+        return self.shortest / 4
+
+    @property
     def soon(self) -> float:
         """For what a server does without a timer; some do it only when their timer runs out."""
         return 2 * self.slowdown * LONGEST + 0.2

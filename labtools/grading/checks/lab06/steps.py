@@ -1,26 +1,12 @@
 """Labs 6 and 6b: what the grader can do to a server, and what it can see. These are plain values.
 
-Times are in seconds. The server under test is ME, and all its peers are fake.
+Times are in seconds. The server under test has the id spec.ME, and all its peers are fake.
 """
 
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-ME = 1  # not 0, which a field also has when it was never set
-
-
-class Entry(NamedTuple):
-    """An entry of a log. One without a key changes no store, as a new leader's does (§8)."""
-
-    term: int
-    key: str = ""
-    value: str = ""
-
-    def __str__(self) -> str:
-        return f"{self.key}={self.value}" if self.key else "empty"
-
-
-Log = tuple[Entry, ...]
+Peers = tuple[int, ...]
 
 # Requests, which go either way. Lab 6 leaves the fields of the log at their defaults.
 
@@ -39,9 +25,11 @@ class AppendEntries:
     sender: int
     previous: int = 0
     previous_term: int = 0
-    entries: Log = ()
+    entries: tuple[Any, ...] = ()
     commit: int = 0
-    log: Log = field(default=(), repr=False)  # all that a fake leader has; it is not sent
+    log: tuple[Any, ...] = field(
+        default=(), repr=False
+    )  # all that a fake leader has; it is not sent
 
     @property
     def last(self) -> int:
@@ -79,7 +67,7 @@ class Timeout:
 
 @dataclass(frozen=True)
 class Votes:
-    """Answer the RequestVote of one election at these peers; a lost call fails.
+    """Answer the RequestVote of one election. A lost call fails; other peers stay silent.
 
     Args:
         may_lead: wait for a heartbeat afterwards.
@@ -87,25 +75,51 @@ class Votes:
     """
 
     term: int
-    granted: tuple[int, ...] = ()
-    refused: tuple[int, ...] = ()
-    lost: tuple[int, ...] = ()
+    granted: Peers = ()
+    refused: Peers = ()
+    lost: Peers = ()
     may_lead: bool = False
     lengths: tuple[int, ...] = ()
 
 
 @dataclass(frozen=True)
 class Outdate:
-    """Answer the server's calls with this higher term. The reply is the term that it then tells."""
+    """Answer the server's calls with this higher term; with `waits`, up to its next election."""
 
     term: int
+    waits: bool = True
 
 
 @dataclass(frozen=True)
 class Listen:
-    """Let each peer accept so many heartbeats. The reply is the time that one call takes."""
+    """Let the peers accept a leader's heartbeats.
 
-    beats: int
+    Args:
+        silent: peers that take its calls and do not answer. lost: peers to which its calls fail.
+        traffic: a request that comes again and again meanwhile.
+        is_timed: their pace is judged. The reply is then the time that one call takes.
+    """
+
+    seconds: float
+    silent: Peers = ()
+    lost: Peers = ()
+    traffic: Request | None = None
+    is_timed: bool = False
+
+
+@dataclass(frozen=True)
+class Repeat:
+    """Send a request again and again, until the server is a candidate or the time is over.
+
+    Args:
+        resets: whether it must reset the timer. If not, the step then waits for the election.
+        rises: by so much its term is higher each time.
+    """
+
+    request: Request
+    seconds: float
+    resets: bool = True
+    rises: int = 0
 
 
 @dataclass(frozen=True)
@@ -139,6 +153,20 @@ class Slept(NamedTuple):
     after: Reply | None  # to a stale request, as soon as one was answered after the sleep
 
 
+class Asked(NamedTuple):
+    """A peer has begun a call of the server at this time, and has got this reply."""
+
+    time: float
+    request: Request
+    reply: Reply
+
+
+class Woke(NamedTuple):
+    """The server's sleep has ended, or ends a moment later."""
+
+    time: float
+
+
 class Called(NamedTuple):
     """A request of the server has reached a peer."""
 
@@ -148,12 +176,13 @@ class Called(NamedTuple):
 
 
 class Answered(NamedTuple):
-    """A peer has replied to such a request, in its term. The reply may not have arrived."""
+    """A peer has replied to such a request. The reply may not have arrived."""
 
     time: float
     peer: int
     request: Request
     result: bool
+    term: int
 
 
 class Seen(NamedTuple):
@@ -170,6 +199,19 @@ class Seen(NamedTuple):
     error: str = ""
     is_late: bool = False
     has_crashed: bool = False
+    is_unfinished: bool = False  # It has reached an open gap of the starter.
+
+    def of(self, kind: type) -> list[Any]:
+        return [it for it in self.events if isinstance(it, kind)]
 
     def calls(self, kind: type[Request]) -> list[Called]:
-        return [it for it in self.events if isinstance(it, Called) and type(it.request) is kind]
+        return [it for it in self.of(Called) if type(it.request) is kind]
+
+
+def allowed(server: Any, step: Any) -> list[tuple[Any, Any, Any]]:
+    """Return what a state of the specification allows as the answer to a call."""
+    if isinstance(step, RequestVote):
+        return list(server.request_vote(step))
+    if isinstance(step, AppendEntries):
+        return list(server.append_entries(step))
+    return list(server.get_leader() if isinstance(step, GetLeader) else server.get_val(step.key))

@@ -4,7 +4,6 @@ from collections.abc import Callable
 
 from labtools.author import Scene, failure
 from labtools.grading.checks.lab06.link import Peers
-from labtools.grading.checks.lab06.state import State
 from labtools.grading.checks.lab06.steps import AppendEntries, Pause, RequestVote, Timeout, Votes
 
 _DRAWS = 9  # a right server draws as many that are not different in 1 run of 15,000
@@ -27,7 +26,7 @@ class Stopwatch:
     def start(self) -> None:
         """Start a new server, and wait until its timer runs."""
         self.scene.stop_programs()
-        self.driver.start(State(3))
+        self.driver.begin(3)
         self.scene.note_step("time its elections, each from a vote and a heartbeat on")
         with self.scene.essential():
             self._election()
@@ -42,6 +41,8 @@ class Stopwatch:
     def measure(self) -> float:
         """Return its timeout. Its election is still on afterwards."""
         term = self.driver.term + 2
+        # A server that waits for the replies to its calls would be late for that reason.
+        self.driver.serve(lambda: False, 0.01, self.driver.dismiss)
         self.driver.take(RequestVote(term, 0))
         began = self.driver.take(AppendEntries(term, 0)).began
         return self._election() - began

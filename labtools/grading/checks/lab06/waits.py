@@ -1,4 +1,4 @@
-"""Lab 6: what must happen, or must not, while the grader waits. It is a part of the model.
+"""Lab 6: what must happen, or must not, while the grader waits.
 
 These rules rest on time, which a busy machine can stretch, so no miss here is certain.
 """
@@ -6,129 +6,80 @@ These rules rest on time, which a busy machine can stretch, so no miss here is c
 import itertools
 import statistics
 from dataclasses import replace
+from typing import Any
 
 from labtools.author import Case, Wrong
 from labtools.grading.checks.lab06 import rules
 from labtools.grading.checks.lab06.runs import STRAY
 from labtools.grading.checks.lab06.settings import Times
-from labtools.grading.checks.lab06.state import CANDIDATE, FOLLOWER, LEADER, State
+from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER, ME
+from labtools.grading.checks.lab06.state import State
 from labtools.grading.checks.lab06.steps import (
-    ME,
     Answered,
     AppendEntries,
+    Asked,
     Listen,
+    Outdate,
+    Pause,
+    Repeat,
     RequestVote,
     Seen,
     Suspend,
+    Timeout,
     Votes,
 )
 
 FALLING_ASLEEP = 0.4  # s; some servers go to sleep at the next turn of their loop
-_IN_FLIGHT = 0.15  # s in which a heartbeat that was sent has arrived
-_ENOUGH_BEATS = 10  # to tell their pace
-EVERY_PEER = Case(rules.STANDS, "every peer")
+IN_FLIGHT = 0.15  # s in which a call that was made has arrived
 EXPIRED = Case(rules.LATE_VOTES, "after its timer has run out")
+MEETS_ITS_LEADER = Case(rules.FOLLOWS, "a heartbeat of its own term")
+HEARTBEAT = Case(rules.HEARTBEAT_RESETS, "each heartbeat")
+_AFTER_A_LEADER = Case(rules.STANDS, "after a leader")
+BLOCKS = "it waits for that reply: does it hold its lock, call in turn, or run out of threads?"
 
 
-def _miss(case: Case | None, expected: str, seen: str) -> Wrong:
-    return Wrong(case, expected, seen, certain=False)
+def _miss(case: Case | None, expected: str, seen: str, **more: Any) -> Wrong:
+    return Wrong(case, expected, seen, certain=False, **more)
 
 
 def timeout_case(state: State) -> Case:
-    if state.reset_by and state.reset_by.rule == rules.TIMER_SLEEPS:
-        return Case(rules.SLEEPS, f"goes on as a {state.role}")
-    if (state.voted_for, state.leader) == (ME, None):
-        return Case(rules.MINORITY, "stands again")
-    return Case(rules.STANDS, "without a leader" if state.leader is None else "after a leader")
+    """Return the case of a wait for its next election."""
+    if state.turned:
+        return Case(state.turned.rule, f"its timer after {state.turned.situation}")
+    if (state.server.voted_for, state.server.leader) == (ME, None):
+        return Case(rules.MINORITY, f"stands again after {len(state.answered)} replies")
+    if state.server.leader is not None:
+        return _AFTER_A_LEADER
+    return Case(
+        rules.STANDS, "without a vote" if state.server.voted_for is None else "after a vote"
+    )
 
 
-def after_timeout(times: Times, before: State, state: State, seen: Seen) -> State:
-    asked = [it for it in seen.calls(RequestVote) if it.request.term > before.term]
-    if not asked:
-        expected = f"its timer runs out, and it sends RequestVote for term {before.term + 1}"
-        stray = before.deposed if seen.calls(AppendEntries) else None
-        raise _miss(stray, expected, f"none in {seen.ended - seen.began:.1f} s")
-    first, next_term = asked[0], Case(rules.STANDS, "next term")
-    if first.request.term != before.term + 1 and state.judges(next_term):
-        expected = f"an election for the next term, {before.term + 1}"
-        raise _miss(next_term, expected, f"one for term {first.request.term}")
-    # A candidate needs two timeouts for its next election, and a follower one.
-    waited, follows = first.time - before.reset_at, Case(rules.FOLLOWS, f"as a {CANDIDATE}")
-    limit = max(times.longest, before.timeout + times.shortest * 0.75)
-    if before.met_leader and before.timeout and waited > limit and state.judges(follows):
-        expected = "a heartbeat of its term makes a candidate a follower"
-        seen_text = f"it starts an election after {waited * 1000:.0f} ms, as a candidate does"
-        seen_text += f"; as a follower it has taken {before.timeout * 1000:.0f} ms"
-        raise _miss(follows, expected, seen_text)
-    return state
+def listen_case(step: Listen) -> Case:
+    kinds = {"silence": step.silent, "lost calls": step.lost, "requests": step.traffic}
+    found = next((kind for kind, it in kinds.items() if it), "pace" if step.is_timed else "")
+    return Case(rules.HEARTBEATS, found)
 
 
-def after_pause(times: Times, state: State, seen: Seen) -> State:
-    waited, timeout = seen.ended - state.reset_at, max(times.longest, state.timeout)
-    if state.role == CANDIDATE and waited > timeout:
-        return replace(state, role=FOLLOWER, reset_at=seen.ended)  # Its election has failed.
-    if state.role == FOLLOWER and state.stale and state.timeout and waited > 3 * timeout:
-        expected = "a request with a stale term does not reset the timer"
-        seen_text = f"no election in {waited:.1f} s, in which only such requests have come"
-        raise _miss(state.stale_case, expected, seen_text)
-    return state
+def woke(state: State, now: float) -> None:
+    role = state.server.role
+    state.reset_at, state.timeout = now, 0.0
+    state.reset_by = Case(rules.TIMER_SLEEPS, f"the end of its sleep as a {role}")
+    state.turned = None if role == LEADER else Case(rules.SLEEPS, f"a sleep as a {role}")
 
 
-def votes_case(state: State, votes: Votes) -> Case:
-    if (state.role, state.term) != (CANDIDATE, votes.term):
-        return EXPIRED if state.term == votes.term else Case(rules.LATE_VOTES, state.role)
-    if len(votes.granted) == len(state.peers):
-        return Case(rules.LEADS)
-    if len(state.votes | {*votes.granted}) >= state.majority:
-        return Case(rules.BARE_MAJORITY, f"of {state.size}")
-    if votes.granted or votes.refused:
-        return Case(rules.MAJORITY, "too few" if votes.granted else "refusals")
-    return Case(rules.MINORITY, "lost calls")
-
-
-def after_votes(before: State, state: State, votes: Votes, seen: Seen) -> State:
-    case = votes_case(before, votes)
-    asked = {it.peer for it in seen.events if isinstance(it, Answered)}
-    if votes.refused == state.peers and asked and (left := set(state.peers) - asked):
-        raise _miss(EVERY_PEER, "RequestVote to every peer", f"none to server {min(left)}")
-    given = {it.peer for it in seen.events if isinstance(it, Answered) and it.result}
-    has_won = len(before.votes | given) >= state.majority
-    if has_won and case.rule != rules.LATE_VOTES and votes.term not in state.led:
-        expected = f"with {len(votes.granted) + 1} of {state.size} votes it leads"
-        raise _miss(case, expected, "it sends no AppendEntries")
-    return state
-
-
-def after_listen(times: Times, before: State, state: State, listen: Listen, seen: Seen) -> State:
-    case = Case(rules.HEARTBEATS, "pace")
-    for peer in state.peers if before.role == LEADER else ():
-        calls = [it for it in seen.calls(AppendEntries) if it.peer == peer]
-        beats = [it.time for it in calls if it.time > seen.began]
-        expected = f"a heartbeat to server {peer} every {times.heartbeat * 1000:g} ms"
-        if len(beats) < listen.beats:
-            seen_text = f"{len(beats)} in {seen.ended - seen.began:.1f} s"
-            raise _miss(case, expected, seen_text)
-        if listen.beats >= _ENOUGH_BEATS:
-            # Many sleep between two rounds of calls, which a busy machine makes slow.
-            slowest = 1.4 * times.heartbeat + min(4 * seen.reply, 0.025)
-            short, gap, _ = statistics.quantiles(b - a for a, b in itertools.pairwise(beats))
-            if gap < 0.8 * times.heartbeat or short > slowest:
-                raise _miss(case, expected, f"one every {gap * 1000:.0f} ms")
-    return state
-
-
-def check_silence(before: State, seen: Seen) -> None:
-    """Judge the heartbeats of a deposed leader by their time; some may be in flight."""
-    late = [it for it in seen.calls(AppendEntries) if it.time > before.reset_at + _IN_FLIGHT]
-    if before.deposed and len(late) > STRAY * len(before.peers) / 2:
-        seen_text = f"it goes on with heartbeats of term {late[-1].request.term}"
-        raise _miss(before.deposed, "it stops leading", seen_text)
+def outdated(state: State, was: Any, now: float) -> None:
+    """Note that a reply has made it a follower. Only a leader's timer was surely not running."""
+    state.turned, state.was_leader = Case(rules.ADOPTS_FROM_REPLY, was.role), was.role == LEADER
+    reset = Case(rules.VOTE_RESETS, "the end of its leadership")
+    state.reset_at, state.reset_by = now, reset if state.was_leader else None
 
 
 def check_sleep(state: State, step: Suspend, seen: Seen) -> None:
     """Judge a server that had this state when it fell asleep."""
     asleep, awake = seen.began + FALLING_ASLEEP, seen.began + step.seconds
-    sleeps, timer = Case(rules.SLEEPS, state.role), Case(rules.TIMER_SLEEPS, state.role)
+    role, term = state.server.role, state.server.term
+    sleeps, timer = Case(rules.SLEEPS, role), Case(rules.TIMER_SLEEPS, role)
     if seen.reply.answered:
         raise _miss(sleeps, f"no answer for {step.seconds} s", f"it answers {seen.reply.answered}")
     for case, kind in ((timer, RequestVote), (sleeps, AppendEntries)):
@@ -137,6 +88,148 @@ def check_sleep(state: State, step: Suspend, seen: Seen) -> None:
             raise _miss(case, f"no request for {step.seconds} s", sent)
     if not seen.reply.after:
         raise _miss(sleeps, f"it answers again after {step.seconds} s", "it does not")
-    elections = {it.request.term for it in seen.calls(RequestVote) if it.request.term > state.term}
-    if max([seen.reply.after.term or 0, *elections]) > state.term + len(elections):
-        raise _miss(timer, f"it keeps its term, {state.term}, in its sleep", "it has raised it")
+    elections = {it.request.term for it in seen.calls(RequestVote) if it.request.term > term}
+    if max([seen.reply.after.term or 0, *elections]) > term + len(elections):
+        raise _miss(timer, f"it keeps its term, {term}, in its sleep", "it has raised it")
+
+
+class Waits:
+    """Judges the steps that wait. One in which nothing could have gone wrong is no evidence."""
+
+    def __init__(self, times: Times, has_log: bool) -> None:
+        self.times, self._has_log = times, has_log
+
+    def stood(self, state: State, was: Any, now: float) -> None:
+        """Judge the time of a new election."""
+        waited, reset = now - state.reset_at, state.reset_by
+        # A request of lab 6b is blamed only if a plain heartbeat does reset the timer.
+        symptom = reset if reset and reset.rule in rules.ALL else HEARTBEAT
+        if (
+            reset
+            and state.judges(reset)
+            and state.judges(symptom)
+            and waited < self.times.shortest / 2
+        ):
+            seen = f"it starts an election only {max(waited, 0) * 1000:.0f} ms later"
+            raise _miss(reset, f"the timer is reset at {reset.situation}", seen, symptom=symptom)
+        is_measured = was.role == FOLLOWER and reset and (state.was_leader or not state.turned)
+        state.timeout = waited if is_measured else 0.0
+        state.reset_at, state.reset_by, state.turned, state.was_leader = now, None, None, False
+
+    def judge(self, before: State, state: State, step: Any, seen: Seen) -> None:
+        late = [it for it in seen.calls(AppendEntries) if it.time > before.reset_at + IN_FLIGHT]
+        if before.was_leader and len(late) > STRAY * len(before.peers) / 2:
+            seen_text = f"it goes on with heartbeats of term {late[-1].request.term}"
+            raise _miss(before.turned, "it stops leading", seen_text)
+        match step:
+            case Timeout():
+                self._timeout(before, state, seen)
+            case Pause():
+                self._pause(before, state, seen)
+            case Repeat():
+                self._repeat(before, state, step, seen)
+            case Votes():
+                self._votes(before, state, step, seen)
+            case Outdate():
+                self._outdate(state, step, seen)
+            case Listen():
+                self._listen(before, state, step, seen)
+
+    def _timeout(self, before: State, state: State, seen: Seen) -> None:
+        case, term, times = timeout_case(before), before.term, self.times
+        asked = [it for it in seen.calls(RequestVote) if it.request.term > term]
+        if before.server.role == LEADER or before.server.term < term:
+            state.shown = ()
+        elif not asked:
+            expected = f"its timer runs out, and it sends RequestVote for term {term + 1}"
+            seen_text = f"none in {seen.ended - seen.began:.1f} s"
+            raise _miss(case, expected, seen_text, symptom=before.turned and _AFTER_A_LEADER)
+        elif before.turned == MEETS_ITS_LEADER and before.timeout:
+            # A candidate needs two timeouts for its next election, and a follower one.
+            waited = asked[0].time - before.reset_at
+            if waited > max(times.longest, before.timeout + times.shortest * 0.75):
+                seen_text = f"it starts an election after {waited * 1000:.0f} ms, as a candidate"
+                seen_text += f" does; as a follower it has taken {before.timeout * 1000:.0f} ms"
+                raise _miss(case, "a heartbeat of its term makes a candidate a follower", seen_text)
+
+    def _pause(self, before: State, state: State, seen: Seen) -> None:
+        if state.doubt and before.doubt and seen.ended - seen.began >= IN_FLIGHT:
+            raise replace(state.doubt, certain=False)
+        waited = seen.ended - state.reset_at
+        if state.timeout and waited > max(self.times.longest, state.timeout):
+            # Its election has failed by now, if it was still on.
+            state.possible = tuple(
+                replace(it, role=FOLLOWER) if (it.role, it.term) == (CANDIDATE, state.term) else it
+                for it in state.possible
+            )
+
+    def _repeat(self, before: State, state: State, step: Repeat, seen: Seen) -> None:
+        last, asked = seen.of(Asked)[-1].time, seen.calls(RequestVote)
+        asked = [it for it in asked if it.request.term not in before.stood]
+        has_lasted = last > seen.began + step.seconds - 2 * self.times.often
+        if step.resets and not has_lasted or not step.resets and not asked:
+            state.shown = ()
+        elif not step.resets and has_lasted and asked[0].time - last < step.seconds / 2:
+            case = state.shown[-1]
+            seen_text = f"no election in {step.seconds:.1f} s of such requests, but one soon after"
+            raise _miss(case, f"{case.situation} does not reset the timer", seen_text)
+
+    def _votes(self, before: State, state: State, votes: Votes, seen: Seen) -> None:
+        case, server = state.shown[-1], before.server
+        replies = {it.peer: it.result for it in seen.of(Answered)}
+        given = {peer for peer, result in replies.items() if result}
+        if not votes.may_lead:
+            left = set(votes.refused) - replies.keys() - {it.peer for it in seen.calls(RequestVote)}
+            if votes.refused == state.peers and replies and left and state.term == before.term:
+                every = Case(rules.STANDS, "every peer")
+                if state.judges(every):
+                    raise _miss(every, "RequestVote to every peer", f"none to server {min(left)}")
+            state.shown *= given == set(votes.granted) and bool(replies or votes.lost)
+        elif case.rule == rules.LATE_VOTES or not replies and votes.granted == state.peers:
+            state.shown = ()
+        elif not any(it.request.term == votes.term for it in seen.calls(AppendEntries)):
+            expected = f"with {len(votes.granted) + 1} of {state.size} votes it leads"
+            silent = set(state.peers) - {
+                *votes.granted,
+                *votes.refused,
+                *votes.lost,
+                *before.answered,
+            }
+            if silent:
+                seen_text = f"it does not while server {min(silent)} is silent; {BLOCKS}"
+                raise _miss(case, expected, seen_text, fault=BLOCKS)
+            if len(server.votes | given) >= server.majority:
+                raise _miss(case, expected, "it sends no AppendEntries")
+            state.shown = ()
+
+    def _outdate(self, state: State, step: Outdate, seen: Seen) -> None:
+        if not any(it.term == step.term for it in seen.of(Answered)):
+            state.shown = ()
+        elif step.waits and not any(term > step.term for term in state.stood):
+            calls = seen.calls(RequestVote)[-1:] or seen.calls(AppendEntries)[-1:]
+            stays = f"it goes on in term {calls[0].request.term}" if calls else "it falls silent"
+            expected = f"after a reply with the term {step.term}, its next election is for the next"
+            raise _miss(state.shown[-1], expected, stays)
+
+    def _listen(self, before: State, state: State, step: Listen, seen: Seen) -> None:
+        if before.server.role != LEADER:
+            state.shown = ()
+            return
+        case, pace, ends = listen_case(step), self.times.heartbeat, seen.began + step.seconds
+        for peer in sorted(set(state.peers) - {*step.silent, *step.lost}):
+            beats = [it.time for it in seen.calls(AppendEntries) if it.peer == peer]
+            beats = [time for time in beats if time > seen.began]
+            expected = f"a heartbeat to server {peer} every {pace * 1000:g} ms"
+            pause = max(b - a for a, b in itertools.pairwise([seen.began, *beats, ends]))
+            if pause > self.times.longest and step.silent:
+                seen_text = f"none for {pause:.1f} s while server {step.silent[0]} is silent"
+                symptom = listen_case(Listen(0))
+                raise _miss(case, expected, f"{seen_text}; {BLOCKS}", fault=BLOCKS, symptom=symptom)
+            if pause > self.times.longest:
+                raise _miss(case, expected, f"none for {pause:.1f} s")
+            if step.is_timed and len(beats) > 2:
+                # Many sleep between two rounds of calls, which a busy machine makes slow.
+                slowest = 1.4 * pace + min(4 * seen.reply, 0.025)
+                short, gap, _ = statistics.quantiles(b - a for a, b in itertools.pairwise(beats))
+                if short > slowest or gap < 0.8 * pace and not self._has_log:
+                    raise _miss(case, expected, f"one every {gap * 1000:.0f} ms")

@@ -1,19 +1,20 @@
-"""Lab 6: the plays of each walk, in their order. Simple ones come first, and so get the blame."""
+"""Lab 6: its walks, and how a check gets its verdict from one."""
 
 import functools
 import random
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable
 from typing import Any, NamedTuple
 
-from labtools.author import Rule, Scene, Walk
-from labtools.grading.checks.lab06 import rules
+from labtools.author import Failed, Rule, Scene, Unobservable, Walk, Wording
+from labtools.grading.checks.lab06 import rules, trials
 from labtools.grading.checks.lab06.driver import Driver
+from labtools.grading.checks.lab06.explorer import Explorer
 from labtools.grading.checks.lab06.link import Peers
 from labtools.grading.checks.lab06.model import Elections
-from labtools.grading.checks.lab06.settings import Times
+from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER, Server
 from labtools.grading.checks.lab06.state import State
 from labtools.grading.checks.lab06.wording import ElectionWording
-from labtools.grading.checks.lab06.world import Play, World
+from labtools.grading.checks.lab06.world import World
 
 # A variation's task may lack these rules, so no step tries one unless its check is in the rubric.
 _OPTIONAL = {
@@ -24,44 +25,71 @@ _OPTIONAL = {
     rules.NAMES_VOTE: "getleader_during_an_election",
     rules.PRINTS: "server_prints_the_required_lines",
 }
+COMMANDS = frozenset({rules.SLEEPS, rules.TIMER_SLEEPS, rules.PRINTS})
+_BUILT_BY = {  # the rules that a milestone adds
+    2: {rules.STANDS, rules.HEARTBEAT_RESETS, rules.VOTE_RESETS},
+    3: {rules.LEADS, rules.BARE_MAJORITY, rules.LATE_VOTES, rules.ADOPTS_FROM_REPLY},
+    4: {rules.NAMES_LEADER, rules.NAMES_VOTE, *COMMANDS},
+}
+_HARMFUL = (
+    *(rules.ONE_VOTE, rules.STALE, rules.STEPS_DOWN),
+    *(rules.MAJORITY, rules.MINORITY, rules.LATE_VOTES),
+)
+ROLES = FOLLOWER, CANDIDATE, LEADER
 
 
 class Leg(NamedTuple):
-    """Plays for a new server, in a cluster of this size."""
+    """A part of a walk, with a new server in a cluster of this size; see Explorer for the rest."""
 
     size: int
-    plays: list[Play]
-    without: Iterable[Rule] = ()
+    about: Collection[Rule]
+    without: Collection[Rule] = ()
+    roles: tuple[str, ...] = ROLES
+    chatter: int = 0
+    script: Callable[[Any], Iterable[Any]] | None = None  # of a world, in place of exploring
 
 
-def legs(milestone: int = 4, chatter: int = 40) -> Iterator[Leg]:
-    """Yield the legs of the main walk, as far as a milestone has built the server."""
-    plays: list[Play] = [World.first_steps, *[World.chatter] * chatter]
-    if milestone >= 2:
-        plays += [World.peers_are_down, World.peers_refuse, World.meets_its_leader]
-        plays += [World.candidates_come, World.stale_requests_come]
-    if milestone >= 3:
-        plays += [World.too_few_vote, World.leads, World.rival_asks, World.leader_is_deposed]
-        plays += [World.candidate_is_outdated, World.votes_come_late, World.its_timer_runs_out]
-        plays += [World.chatter] * (chatter // 4)
-    without = [] if milestone >= 4 else [rules.NAMES_LEADER]
-    yield Leg(5, plays, without)
-    if milestone >= 3:  # With an even size, half of the votes are no majority.
-        yield Leg(4, [World.too_few_vote, World.rival_asks], without)
+class Lab(NamedTuple):
+    """What a walk needs of lab 6, or of 6b."""
+
+    model: Elections
+    first_state: Callable[[int, Any], State]  # from the size, and what is ignored
+    world: Callable[..., World]
+    wording: Wording
+    harmful: Collection[Rule] = _HARMFUL
 
 
-def take(walk: Walk, driver: Driver, some: Iterable[Leg], largest: int = 5) -> Walk:
-    """Walk these legs against the model of lab 6."""
-    for number, leg in enumerate(some):
-        dice = random.Random(f"{walk.seed} elections {number}")
-        new_world = functools.partial(_new_world, min(leg.size, largest), dice, driver.times)
-        model = Elections(driver.times)
-        walk.leg(model, driver, new_world, leg.plays, leg.without, ElectionWording())
+def elections(driver: Driver, has_log: bool = False) -> Lab:
+    def first_state(size: int, ignored: Any) -> State:
+        return State((Server(size),), ignored)
+
+    return Lab(Elections(driver.times, has_log), first_state, World, ElectionWording())
+
+
+def legs(milestone: int = 4, chatter: int = 150) -> list[Leg]:
+    """Return the legs of the main walk, as far as a milestone has built the server."""
+    later = {rule for each, added in _BUILT_BY.items() if each > milestone for rule in added}
+    later |= COMMANDS
+    main = Leg(5, rules.ALL, later, ROLES[:milestone], chatter)
+    # With an even size, half of the votes are no majority.
+    even = Leg(4, [rules.MAJORITY], later, (CANDIDATE,))
+    return [main, even] if milestone >= 3 else [main]
+
+
+def take(walk: Walk, driver: Driver, lab: Lab, some: Iterable[Leg], habits: Any = None) -> Walk:
+    """Walk these legs."""
+    rng = random.Random(f"{walk.seed} {len(walk.tried)}")
+    largest, timeout = (habits.largest, habits.timeout) if habits else (5, 0.0)
+
+    def new_world(size: int, explorer: Explorer, ignored: Any) -> World:
+        return lab.world(lab.first_state(size, ignored), lab.model, explorer, rng, timeout)
+
+    for leg in some:
+        explorer = Explorer(walk, rng, leg.about, lab.harmful, leg.roles, leg.chatter)
+        world = functools.partial(new_world, min(leg.size, largest), explorer)
+        plays, starts = [leg.script] if leg.script else explorer.plays(), rules.BARE_MAJORITY
+        walk.leg(lab.model, driver, world, plays, leg.without, lab.wording, starts)
     return walk
-
-
-def _new_world(size: int, dice: random.Random, times: Times, ignored: Any) -> World:
-    return World(State(size, ignored), dice, times)
 
 
 def walked(scene: Scene, *some: Leg) -> Walk:
@@ -69,7 +97,8 @@ def walked(scene: Scene, *some: Leg) -> Walk:
     peers = scene.once(Peers)
     unasked = [rule for rule, check in _OPTIONAL.items() if check not in scene.rubric]
     asked = [leg._replace(without=[*leg.without, *unasked]) for leg in some]
-    walk = take(Walk(scene), peers.driver(), asked, peers.largest)
+    driver = peers.driver()
+    walk = take(Walk(scene), driver, elections(driver), asked, peers.habits)
     peers.stop()
     return walk
 
@@ -79,10 +108,28 @@ def main_walk(scene: Scene) -> Walk:
 
 
 def commands_walk(scene: Scene) -> Walk:
-    """These plays take their time, so they run beside the main walk."""
-    return walked(scene, Leg(3, [World.prints, World.sleeps]))
+    """Sleeps take their time, so they run beside the main walk. The other steps print lines."""
+    return walked(scene, Leg(3, [*COMMANDS, rules.FOLLOWS, rules.FIRST_VOTE, rules.NAMES_LEADER]))
 
 
-def judge(scene: Scene, *which: Rule) -> None:
-    """End a check by what the main walk has found of its rules."""
-    scene.once(main_walk).require(*which)
+def judge(scene: Scene, *which: Rule, by: Callable[[Scene], Walk] = main_walk) -> None:
+    """End a check by what a walk has found of its rules."""
+    verdict(scene.once(by), which, trials.of_elections)
+
+
+def verdict(walk: Walk, which: Iterable[Rule], trial: Callable[[Scene, Rule], None]) -> None:
+    """Pass if all rules have held. No excuse takes back a wrong step of one.
+
+    If a fault has kept the walk from a rule, the submission's own cluster has a trial. The check
+    fails if that fails too, and else is not judged.
+    """
+    try:
+        with walk.scene.essential():
+            walk.require(*which)
+    except Unobservable as obstacle:
+        for rule in (rule for rule in which if obstacle.certain and not walk.has_tried(rule)):
+            try:
+                trial(walk.scene, rule)
+            except Failed as failed:
+                raise trials.instead(failed, obstacle) from None
+        raise

@@ -4,15 +4,16 @@ from collections.abc import Sequence
 from typing import Any
 
 from labtools.author import Wording
+from labtools.grading.checks.lab06.spec import ME
 from labtools.grading.checks.lab06.state import State
 from labtools.grading.checks.lab06.steps import (
-    ME,
     AppendEntries,
     GetLeader,
     Lines,
     Listen,
     Outdate,
     Pause,
+    Repeat,
     Request,
     RequestVote,
     Seen,
@@ -31,9 +32,10 @@ class ElectionWording(Wording):
     """The words of lab 6."""
 
     def describe(self, state: State) -> str:
-        vote = {None: "has not voted", ME: "has voted for itself"}.get(state.voted_for)
-        text = f"server {ME}, in a cluster of {state.size}, is a {state.role} of term {state.term}"
-        return f"{text}, and {vote or f'has voted for server {state.voted_for}'}"
+        it = state.doubted or state.server
+        vote = {None: "has not voted", ME: "has voted for itself"}.get(it.voted_for)
+        text = f"server {ME}, in a cluster of {it.size}, is a {it.role} of term {it.term}"
+        return f"{text}, and {vote or f'has voted for server {it.voted_for}'}"
 
     def request(self, request: Request) -> str:
         who = "candidate" if isinstance(request, RequestVote) else "leader"
@@ -47,19 +49,27 @@ class ElectionWording(Wording):
         match step:
             case RequestVote() | AppendEntries():
                 return self.request(step)
+            case Repeat():
+                again = "with a higher term each time" if step.rises else "again and again"
+                return f"{self.request(step.request)} comes {again}"
             case Votes():
                 kinds = {"True from": step.granted, "False from": step.refused}
-                kinds["no reply from"] = step.lost
+                kinds["an error from"] = step.lost
                 told = "; ".join(f"{what} {servers(ids)}" for what, ids in kinds.items() if ids)
                 return f"its RequestVote of term {step.term} gets {told}"
+            case Listen():
+                kinds = {"get no reply from": step.silent, "fail at": step.lost}
+                told = "".join(f"{what} {servers(ids)}" for what, ids in kinds.items() if ids)
+                traffic = f", while {self.request(step.traffic)} comes" if step.traffic else ""
+                return f"for {step.seconds:.1f} s its heartbeats {told or 'get True'}{traffic}"
             case Pause():
                 return f"nothing comes for {step.seconds * 1000:.0f} ms"
             case Outdate():
                 return f"its calls get the reply (term {step.term}, False)"
             case Suspend():
                 return f"Suspend({step.seconds})"
-        fixed = {Timeout: "nothing comes", Listen: "the peers accept its heartbeats"}
-        return (fixed | {GetLeader: "GetLeader()", Lines: "read what it has printed"})[type(step)]
+        fixed = {Timeout: "nothing comes", GetLeader: "GetLeader()", Lines: "read its output"}
+        return fixed[type(step)]
 
     def answer(self, step: Any, seen: Seen) -> str:
         if isinstance(step, Request):
@@ -67,7 +77,8 @@ class ElectionWording(Wording):
         if isinstance(step, GetLeader):
             return "no server" if seen.reply is None else f"server {seen.reply}"
         # Of its calls, only the kind matters that the step waits for, and a heartbeat in its place.
-        kind = RequestVote if isinstance(step, Timeout | Pause | Suspend) else AppendEntries
-        calls = seen.calls(kind) or ([] if isinstance(step, Pause) else seen.calls(AppendEntries))
+        waits = isinstance(step, Timeout | Pause | Suspend | Repeat | Outdate)
+        calls = seen.calls(RequestVote if waits else AppendEntries)
+        calls = calls or ([] if isinstance(step, Pause) else seen.calls(AppendEntries))
         calls = [it for it in calls if it.time > seen.began]
         return f"it sends {self.request(calls[-1].request)}" if calls else ""

@@ -1,15 +1,21 @@
-"""Lab 6: what correct peers could do next. A play yields steps, and reads `state` after each.
+"""Lab 6: all that correct peers could do next, in each role of the server.
 
 The other servers are a majority by themselves, so they elect their leaders without the server. A
-walk may skip any step, as if it were lost, so a play never counts on one.
+walk may skip any step, as if it were lost, so a move never counts on one.
 """
 
 import random
-from collections.abc import Callable, Iterator
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from itertools import chain
 from typing import Any
 
-from labtools.grading.checks.lab06.settings import Times
-from labtools.grading.checks.lab06.state import CANDIDATE, FOLLOWER, LEADER, State
+from labtools.author import Case
+from labtools.grading.checks.lab06 import rules, waits
+from labtools.grading.checks.lab06.explorer import Explorer, Move
+from labtools.grading.checks.lab06.model import Elections
+from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER
+from labtools.grading.checks.lab06.state import State
 from labtools.grading.checks.lab06.steps import (
     AppendEntries,
     GetLeader,
@@ -17,42 +23,79 @@ from labtools.grading.checks.lab06.steps import (
     Listen,
     Outdate,
     Pause,
+    Peers,
+    Repeat,
     Request,
     RequestVote,
     Suspend,
     Timeout,
     Votes,
 )
-from labtools.grading.checks.lab06.waits import FALLING_ASLEEP
 
 Steps = Iterator[Any]
-Play = Callable[[Any], Steps]
+Moves = Iterator[Move]
+_SILENCE = 2.5  # s in which two silent peers take 100 threads of a leader
 
 
 class World:
-    """The peers of one server, from its start on."""
+    """The peers of one server, from its start on.
 
-    def __init__(self, state: State, dice: random.Random, times: Times | None = None) -> None:
-        self.state, self.dice, self.times = state, dice, times or Times()
-        self._often = self.times.longest / 7.5  # s between requests that keep a timer running
-        self._sleep = int(self.times.longest + FALLING_ASLEEP) + 1  # s, longer than any timeout
+    Args:
+        timeout: of the server's election timer, if the gate has found it longer than the task's.
+    """
+
+    repeats_plays = False
+
+    def __init__(
+        self, state: State, model: Elections, explorer: Explorer, rng: random.Random, timeout: float
+    ) -> None:
+        self.state, self.model, self.explorer, self.rng = state, model, explorer, rng
+        self.times = model.waits.times
+        self.longest = max(self.times.longest, timeout)
         self.leaders: dict[int, int] = {}  # by term; the server is none of them
         self.won: set[int] = set()  # terms in which a majority has voted for the server
 
-    # Single requests
+    @property
+    def role(self) -> str:
+        return str(self.state.server.role)
 
-    def peer(self) -> int:
-        return self.dice.choice(self.state.peers)
+    def take(self, steps: Iterable[Any]) -> Steps:
+        """Yield steps, and remember what the peers have said in them."""
+        for step in steps:
+            self.note(getattr(step, "request", step))
+            yield step
+            if self.state.lines and self.state.judges(Case(rules.PRINTS)):
+                yield Lines(self.state.lines)
+            if self.state.doubt:
+                yield Pause(waits.IN_FLIGHT)
 
-    def some(self, count: int) -> tuple[int, ...]:
-        return tuple(sorted(self.dice.sample(self.state.peers, count)))
+    def note(self, step: Any) -> None:
+        if isinstance(step, AppendEntries):
+            self.leaders[step.term] = step.sender
+        elif isinstance(step, Votes) and len(step.granted) + 1 >= self.state.server.majority:
+            self.won.add(step.term)
 
-    def others(self, peers: tuple[int, ...]) -> tuple[int, ...]:
+    def move(
+        self, to: str, step: Any, *then: Any, is_plain: bool = False, aim: Case | None = None
+    ) -> Move:
+        cases = [*self.model.cases(self.state, step), *filter(None, [aim])]
+        return Move(cases, chain([step], self.probes(step), then), to, is_plain)
+
+    def probes(self, step: Any) -> Iterable[Any]:
+        """Return the steps that show what a step has done to a log, once that is taken."""
+        return ()
+
+    # What a peer can say
+
+    def some(self, count: int) -> Peers:
+        return tuple(sorted(self.rng.sample(self.state.peers, count)))
+
+    def others(self, peers: Iterable[int]) -> Peers:
         return tuple(peer for peer in self.state.peers if peer not in peers)
 
     def next_term(self) -> int:
         """Return a term just ahead of the server's, which has no leader yet."""
-        return max([self.state.term, *self.leaders]) + self.dice.choice((1, 2, 2, 3))
+        return max([self.state.term, *self.leaders]) + self.rng.choice((1, 2, 2, 3))
 
     def ballot(self, term: int, candidate: int) -> RequestVote:
         """Return the request of a candidate that may get the server's vote."""
@@ -60,231 +103,153 @@ class World:
 
     def heartbeat(self, term: int) -> AppendEntries | None:
         """Return a request of the leader of a term; None if no peer can have led that."""
-        if term in self.won or term < 1:
+        if term in self.won or term in self.state.led or term < 1:
             return None
-        return AppendEntries(term, self.leaders.setdefault(term, self.peer()))
+        return AppendEntries(term, self.leaders.get(term, self.some(1)[0]))
 
-    def stale(self, kind: type[Request]) -> Steps:
-        """Yield a request of a term just before the server's, if there can be one."""
-        terms = range(self.state.term - 1, max(self.state.term - 4, 0), -1)
-        found = (self.heartbeat(t) if kind is AppendEntries else self.ballot(t, 0) for t in terms)
-        if request := next(filter(None, found), None):
-            yield request
+    def requests(self, term: int) -> list[Request]:
+        """Return what the peers can ask in a term."""
+        ballots = [self.ballot(term, peer) for peer in self.state.peers] * (term > 0)
+        return [*ballots, *filter(None, [self.heartbeat(term)])]
 
-    # Parts of plays
+    def stale_requests(self) -> list[Request]:
+        return self.requests(self.state.term - self.rng.choice((1, 1, 2)))
 
-    def follow(self) -> Steps:
-        """Make the server the follower of a new leader."""
-        if beat := self.heartbeat(self.next_term()):
-            yield self.ballot(beat.term, beat.sender)
-            yield beat
+    # Moves
 
-    def stand(self) -> Steps:
-        """Make it a candidate."""
-        yield from self.follow()
-        if self.state.role == FOLLOWER:
-            yield Timeout()
-        if self.state.role == FOLLOWER:
-            yield self.ballot(self.next_term(), self.peer())
-            yield Timeout()
+    def moves(self) -> Moves:
+        """Yield all that is possible now."""
+        role, term = self.role, self.state.term
+        # What a request has changed shows in whom the server names, and in its next vote.
+        probes = GetLeader(), self.ballot(term, self.some(1)[0])
+        for request in self.stale_requests():
+            yield self.move(role, request, *probes * (role != CANDIDATE), is_plain=role == FOLLOWER)
+        for request in self.requests(self.next_term()):
+            if role == LEADER:  # That it has stopped leading shows only as time passes.
+                yield self.move(CANDIDATE, request, Timeout(), is_plain=True)
+            else:
+                yield self.move(FOLLOWER, request, GetLeader(), is_plain=True)
+        if role != CANDIDATE:
+            for step in (GetLeader(), *self.requests(term)):
+                yield self.move(role, step, is_plain=role == FOLLOWER)
+        if role != FOLLOWER:
+            later = self.next_term() + 10  # Its own elections do not reach that so soon.
+            yield self.move(CANDIDATE, Outdate(later), is_plain=role == LEADER)
+            steps = Outdate(later, waits=False), self.ballot(later, 0), GetLeader()
+            yield self.move(FOLLOWER, *steps)
+        yield from self._sleep()
+        yield from {FOLLOWER: self.follower, CANDIDATE: self.candidate, LEADER: self.leader}[role]()
 
-    def vote_for_it(self, voters: tuple[int, ...], lengths: tuple[int, ...] = ()) -> Steps:
-        """Give a candidate these votes, which are a majority. The other peers do not run."""
-        if self.state.role == CANDIDATE and (term := self.state.term) not in self.leaders:
-            self.won.add(term)
-            yield Votes(term, voters, lost=self.others(voters), may_lead=True, lengths=lengths)
+    def _sleep(self) -> Moves:
+        seconds = int(self.times.longest + waits.FALLING_ASLEEP) + 1  # longer than any timeout
+        if self.role == LEADER:
+            yield self.move(LEADER, Suspend(seconds + 2), GetLeader())
+        else:
+            yield self.move(CANDIDATE, Suspend(seconds), Timeout())
 
-    def elect(self) -> Steps:
-        """Make it the leader."""
-        yield from self.stand()
-        yield from self.vote_for_it(self.state.peers)
+    def follower(self) -> Moves:
+        """Yield the waits for its timer: in silence, and with each kind of traffic."""
+        yield self.move(CANDIDATE, Timeout(), is_plain=True)
+        term, vote = self.state.term, self.state.server.voted_for
+        if self.state.turned or not self.state.reset_by:
+            return
+        if beat := self.heartbeat(term):
+            yield self.move(FOLLOWER, Repeat(beat, 1.5 * self.longest))
+        rising = Repeat(self.ballot(self.next_term(), 0), 1.5 * self.longest, rises=2)
+        yield self.move(FOLLOWER, rising)
+        refused = [self.ballot(term, self.others([vote])[0])] * (vote is not None)
+        for request in self.stale_requests() + refused:
+            yield self.move(CANDIDATE, Repeat(request, 3 * self.longest, resets=False))
 
-    def falls_silent(self) -> Steps:
-        """See that a leader that has stepped down sends no further heartbeats."""
-        if self.state.role == FOLLOWER:
-            yield Timeout()
+    def candidate(self) -> Moves:
+        """Yield the ways in which an election goes on."""
+        term, peers, need = self.state.term, self.state.peers, self.state.server.majority - 1
+        if beat := self.heartbeat(term):
+            rival = self.ballot(term, self.others([beat.sender])[0])
+            yield self.move(FOLLOWER, beat, GetLeader(), rival, is_plain=True)
+            if self.state.timeout:
+                then = waits.timeout_case(replace(self.state, turned=waits.MEETS_ITS_LEADER))
+                yield self.move(CANDIDATE, beat, Timeout(), aim=then)
+        yield self.move(CANDIDATE, Timeout(), is_plain=True)
+        if term in self.leaders or self.state.answered:
+            return
+        yield from self.wins()
+        yield self.move(CANDIDATE, Votes(term, lost=peers), Timeout())
+        yield self.move(CANDIDATE, Votes(term, refused=peers), Timeout())
+        if need > 1:
+            yield self.script(Votes(term, peers[:1], lost=peers[1:]), self._too_few(need - 1))
+        yield self.script(self.ballot(term, 0), self._rival_asks(peers[1 : need + 1]))
+        yield self.script(GetLeader(), [Votes(term, refused=(0,)), Pause(0.02), GetLeader()])
+        for role in (FOLLOWER, CANDIDATE):
+            yield self.script(Case(rules.LATE_VOTES, role), self._late(role, self.some(need)))
+        if self.state.timeout:
+            yield self.script(waits.EXPIRED, self._expires(peers[1 : need + 1]))
 
-    # Plays of a follower
+    def wins(self) -> Moves:
+        """Yield the ways to a majority. The others vote too, refuse, are down, or stay silent."""
+        term, peers, need = self.state.term, self.state.peers, self.state.server.majority - 1
+        few, every = self.some(need), Votes(term, peers, may_lead=True, lengths=self.lengths())
+        bare = replace(every, granted=few)
+        for votes in (
+            every,
+            replace(bare, lost=self.others(few)),
+            replace(bare, refused=self.others(few)),
+        ):
+            yield self.move(LEADER, votes, is_plain=True)
+        yield self.move(LEADER, replace(every, granted=peers[-need:]))
 
-    def chatter(self) -> Steps:
-        """Send requests of terms around the server's own, as after elections that it has missed."""
-        for _ in range(12):
-            term = max(1, self.state.term + self.dice.choice((-2, -1, 0, 0, 0, 0, 0, 1, 1, 2)))
-            beat = self.heartbeat(term) if self.dice.random() < 0.4 else None
-            yield beat or self.ballot(term, self.peer())
-            if self.dice.random() < 0.6:
-                yield GetLeader()
+    def lengths(self) -> tuple[int, ...]:
+        """Return how much of the server's log each server has as it is elected."""
+        return ()
 
-    def first_steps(self) -> Steps:
-        """Begin with the simplest requests, so that a basic fault is not taken for a rare one."""
-        yield GetLeader()
-        yield self.ballot(term := self.next_term(), 0)
-        yield GetLeader()
-        yield self.ballot(term, 2)
-        yield from self.follow()
-        yield GetLeader()
-        yield self.heartbeat(self.next_term())
-        yield GetLeader()
-        yield from self.stale(RequestVote)
-        yield from self.stale(AppendEntries)
+    def leader(self) -> Moves:
+        """Yield what may hold a leader's heartbeats up."""
+        seconds, absent = self.longest + 2 * self.times.heartbeat, self.state.peers[:-2] or (0,)
+        yield self.move(LEADER, Listen(max(seconds, 10 * self.times.heartbeat), is_timed=True))
+        if not self.explorer.has_tried(rules.HEARTBEATS):
+            return
+        for request in self.stale_requests()[:1]:
+            yield self.move(LEADER, Listen(seconds, traffic=request))
+        yield self.move(LEADER, Listen(2 * self.times.heartbeat, lost=absent), Listen(seconds))
+        yield self.move(LEADER, Listen(max(_SILENCE, seconds), silent=absent))
 
-    def keep_resetting(self, request: Callable[[], Request | None]) -> Steps:
-        yield from self.follow()
-        for _ in range(int(2 * self.times.longest / self._often)):
-            yield from filter(None, [request()])
-            yield Pause(self._often)
+    # Scripts, for states that need several steps in the right order
 
-    def heartbeats_come(self) -> Steps:
-        yield from self.keep_resetting(lambda: self.heartbeat(self.state.term))
+    def script(self, aim: Any, steps: Iterable[Any]) -> Move:
+        cases = [aim] if isinstance(aim, Case) else self.model.cases(self.state, aim)
+        return Move(cases, steps, FOLLOWER)
 
-    def candidates_come(self) -> Steps:
-        yield from self.keep_resetting(lambda: self.ballot(self.next_term(), self.peer()))
-
-    def stale_requests_come(self) -> Steps:
-        """Send only requests with a stale term, until the server is a candidate."""
-        yield from self.stand()  # This measures its timeout.
-        for kind in (AppendEntries, RequestVote):
-            yield from self.follow()
-            for _ in range(int(4 * max(self.times.longest, self.state.timeout) / self._often)):
-                if self.state.role == FOLLOWER:
-                    yield from self.stale(kind)
-                    yield Pause(self._often)
-
-    # Plays of a candidate
-
-    def loses(self, votes: Callable[[int], Votes]) -> Steps:
-        """Let a candidate lose its election, and stand again."""
-        if self.state.role != CANDIDATE:
-            yield from self.stand()
-        if self.state.role == CANDIDATE:
-            yield votes(self.state.term)
-            yield Timeout()
-
-    def peers_are_down(self) -> Steps:
-        yield from self.stand()
-        yield from self.loses(lambda term: Votes(term, lost=self.state.peers))
-
-    def peers_refuse(self) -> Steps:
-        yield from self.stand()
-        yield from self.loses(lambda term: Votes(term, refused=self.state.peers))
-
-    def too_few_vote(self) -> Steps:
+    def _too_few(self, count: int) -> Steps:
         """Give it one vote less than it needs, from other peers in each of two elections."""
-        count, peers = self.state.majority - 2, self.state.peers
-        yield from self.stand()
-        for voters in (peers[:count], peers[-count:]) if count else ():
-            yield from self.loses(lambda t, ids=voters: Votes(t, ids, lost=self.others(ids)))  # type: ignore[misc]
-
-    def rival_asks(self) -> Steps:
-        """Ask a candidate for its own vote, and then let it win by that vote."""
-        yield from self.stand()
-        if self.state.role == CANDIDATE:
-            # Some ask themselves by a call, after their call to server 0 has returned.
-            yield Votes(self.state.term, refused=(0,))
-            yield Pause(0.02)
-            yield GetLeader()
-            yield from self.stale(self.dice.choice((RequestVote, AppendEntries)))
-            yield self.ballot(self.state.term, 0)
-            yield from self.vote_for_it(self.state.peers[1 : self.state.majority])
-        if self.state.role == LEADER:
-            yield self.ballot(self.state.term, 0)
-
-    def meets_its_leader(self) -> Steps:
-        yield from self.stand()
-        if self.state.role == CANDIDATE and (beat := self.heartbeat(self.state.term)):
-            yield beat
-            yield GetLeader()
-            yield Timeout()
-        if self.state.role == CANDIDATE and (beat := self.heartbeat(self.state.term)):
-            yield beat
-            yield self.ballot(beat.term, self.others((beat.sender,))[0])
-
-    def votes_come_late(self) -> Steps:
-        """Give it a majority after a higher term has come, and in its next election."""
-        for in_next_election in (False, True):
-            yield from self.stand()
-            term, voters = self.state.term, self.some(self.state.majority - 1)
-            if self.state.role == CANDIDATE and term not in self.leaders:
-                self.won.add(term)
-                yield self.ballot(self.next_term(), self.others(voters)[0])
-                if in_next_election:
-                    yield Timeout(keeps_calls=True)
-                if self.state.term > term:
-                    yield Votes(term, voters)
-                    yield Pause(0.1) if in_next_election else Timeout()
-
-    def its_timer_runs_out(self) -> Steps:
-        """Let an election fail; then give it a majority, and ask for its own vote."""
-        voters = self.state.peers[1 : self.state.majority]
-        for _ in range(4):  # Its next election may begin before the pause is over.
-            yield from self.stand()
-            if self.state.role != CANDIDATE or (term := self.state.term) in self.leaders:
-                return
-            self.won.add(term)
-            yield Pause(max(self.times.longest, self.state.timeout) + 0.03)
-            if self.state.term == term:
-                yield Votes(term, voters, refused=self.others(voters))
-                yield self.ballot(term, 0)
+        for voters in self.state.peers[:count], self.state.peers[-count:]:
+            if self.role == CANDIDATE:
+                yield Votes(self.state.term, voters, lost=self.others(voters))
                 yield Timeout()
-                return
 
-    def candidate_is_outdated(self) -> Steps:
-        yield from self.stand()
-        if self.state.role == CANDIDATE:
-            yield Outdate(self.next_term() + 10)  # Its own elections do not reach that so soon.
-            yield GetLeader()
-            yield self.ballot(self.state.term, self.peer())
+    def _rival_asks(self, voters: Peers) -> Steps:
+        """Ask a candidate for its own vote, and then let it win by that vote."""
+        term = self.state.term
+        yield Votes(term, refused=(0,))  # Some ask themselves by a call, after that to server 0.
+        yield Pause(0.02)
+        yield self.ballot(term, 0)
+        if (self.role, self.state.term) == (CANDIDATE, term):
+            yield Votes(term, voters, lost=self.others([0, *voters]), may_lead=True)
 
-    # Plays of a leader
+    def _late(self, role: str, voters: Peers) -> Steps:
+        """Give it a majority when it is a follower or a candidate of a later term."""
+        term = self.state.term
+        yield self.ballot(self.next_term(), self.others(voters)[0])
+        if role == CANDIDATE:
+            yield Timeout(keeps_calls=True)
+        if self.state.term > term:
+            yield Votes(term, voters)
+            yield Pause(0.1) if role == CANDIDATE else Timeout()
 
-    def leads(self) -> Steps:
-        """Listen to a leader for longer than its timeout, and then depose it by a reply."""
-        yield from self.elect()
-        if self.state.role == LEADER:
-            yield GetLeader()
-            yield Listen(10)
-            yield Outdate(self.next_term())
-            yield GetLeader()
-            yield from self.falls_silent()
-
-    def leader_is_deposed(self) -> Steps:
-        for kind in (AppendEntries, RequestVote):
-            yield from self.elect()
-            if self.state.role == LEADER:
-                yield from self.stale(kind)
-                yield Listen(2)
-                term = self.next_term()
-                yield self.heartbeat(term) if kind is AppendEntries else self.ballot(term, 0)
-                yield from self.falls_silent()
-
-    # Plays of the commands
-
-    def follower_sleeps(self) -> Steps:
-        yield from self.follow()
-        yield Suspend(self._sleep)
-        yield Timeout()
-
-    def sleeps(self) -> Steps:
-        """Suspend it in each role."""
-        for begin, longer in ((self.follow, 0), (self.stand, 0), (self.elect, 2)):
-            yield from begin()
-            yield Suspend(self._sleep + longer)
-            if self.state.role == LEADER:
-                yield GetLeader()
-                yield from self.follow()
+    def _expires(self, voters: Peers) -> Steps:
+        """Let an election fail; then give it a majority, and ask for its own vote."""
+        term = self.state.term
+        yield Pause(max(self.times.longest, self.state.timeout) + 0.03)
+        if self.state.term == term:  # Else its next election has begun.
+            yield Votes(term, voters, refused=self.others(voters))
+            yield self.ballot(term, 0)
             yield Timeout()
-
-    def prints(self) -> Steps:
-        """Go through every line, and wait for each before the next step."""
-
-        def plays() -> Steps:
-            yield from self.elect()
-            yield GetLeader()
-            yield from self.stand()
-            yield from filter(None, [self.heartbeat(self.state.term)])
-            yield Suspend(self.dice.randint(1, 2))
-
-        for step in plays():
-            yield step
-            if self.state.lines:
-                yield Lines(self.state.lines)

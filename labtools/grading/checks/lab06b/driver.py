@@ -6,12 +6,12 @@ from collections.abc import Callable
 from typing import Any
 
 from labtools.grading.checks.lab06.driver import Driver, NoAnswer, OpenCall
-from labtools.grading.checks.lab06.steps import AppendEntries
+from labtools.grading.checks.lab06.steps import AppendEntries, Peers
 from labtools.grading.checks.lab06b.steps import (
     Deliver,
     GetVal,
-    Peers,
     Release,
+    Restart,
     Returned,
     Settle,
     SetVal,
@@ -19,11 +19,14 @@ from labtools.grading.checks.lab06b.steps import (
 )
 
 APPLY_TIME = 3.0  # s
-_ROUND = 0.08  # s in which a leader sends each peer a request, unless one is in flight
+ROUND = 0.08  # s in which most leaders send each peer a request, unless one is in flight
+_MOST_WAITS = 5  # for a leader that repairs a log slowly, but gets on
 
 
 class LogDriver(Driver):
     """Takes the steps of lab 6b."""
+
+    round = ROUND  # of this server
 
     def reset(self, peers: Peers) -> None:
         super().reset(peers)
@@ -43,11 +46,14 @@ class LogDriver(Driver):
             case SetVal():
                 self._waiting.add(step)
                 self.link.launch(step)
-                self.serve(lambda: step in self._indexes or step not in self._waiting, _ROUND)
+                self.serve(lambda: step in self._indexes or step not in self._waiting, ROUND)
             case GetVal():
                 return self._get(step)
             case Deliver():
                 self._deliver(step)
+            case Restart():
+                self._deliver(Deliver(tuple(it for it in self.peers if it != step.peer)))
+                self.lengths[step.peer] = 0
             case Take():
                 self._take(step.peers)
             case Release():
@@ -59,13 +65,16 @@ class LogDriver(Driver):
                 return super().act(step)
         return None
 
-    def _only(self, peers: Peers) -> Callable[[OpenCall], None]:
+    def _only(
+        self, peers: Peers, is_silent: bool = False, up_to: int | None = None
+    ) -> Callable[[OpenCall], None]:
         """Return a handler by which these peers follow, and the calls to the others are lost."""
 
         def handle(call: OpenCall) -> None:
-            if call.called.peer in peers:
+            _, peer, request = call.called
+            if peer in peers and (up_to is None or getattr(request, "last", 0) <= up_to):
                 self.follow(call)
-            elif call.result is None:
+            elif call.result is None and not is_silent:
                 self.answer(call, None)
 
         return handle
@@ -85,29 +94,35 @@ class LogDriver(Driver):
 
     def _deliver(self, step: Deliver) -> None:
         def have_all() -> bool:
-            last = max((it.last for _, it in self._sent()), default=math.inf)
+            last = max((it.last for _, it in self._sent() if it.last), default=math.inf)
+            last = min(last, step.up_to or last)
             return all(self.lengths.get(peer, 0) >= last for peer in step.peers)
 
-        handle = self._only(step.peers)
+        def tells_commit() -> bool:  # A bare heartbeat has no index.
+            return any(it.last for _, it in self._sent(since))
+
+        handle = self._only(step.peers, up_to=step.up_to)
         self.serve(lambda: not self._waiting, step.seconds, handle)
-        self.serve(have_all, 4 * _ROUND, handle)
+        self.serve(have_all, 4 * self.round, handle)
         since = self.link.now() + 0.01  # Its next request tells what it has made of the replies.
-        self.serve(lambda: self._sent(since), 2 * _ROUND, handle)
+        self.serve(tells_commit, 2 * self.round, handle)
 
     def _take(self, peers: Peers) -> None:
         def handle(call: OpenCall) -> None:
             if call.called.peer not in peers or self.decide(call) is None:
                 self.answer(call, None)
 
-        def each_has_two() -> bool:
+        def each_has(count: int) -> bool:
             held: list[Any] = [it.called for it in self.open if it.result]
             loaded = [it.peer for it in held if it.request.entries]
-            return all(loaded.count(peer) >= 2 for peer in peers)
+            return all(loaded.count(peer) >= count for peer in peers)
 
-        self.serve(each_has_two, _ROUND, handle)
+        self.serve(lambda: each_has(1), self.round, handle)
+        self.serve(lambda: each_has(2), 1.3 * self.times.heartbeat, handle)
 
     def _settle(self, step: Settle) -> None:
-        began, term, handle = self.link.now(), self.term, self._only(step.peers)
+        began, term = self.link.now(), self.term
+        handle = self._only(step.peers, step.is_silent)
 
         def is_known() -> bool:
             index = self._indexes.get(step.write, math.inf)
@@ -117,14 +132,18 @@ class LogDriver(Driver):
         def has_given_up() -> bool:
             called = {peer for peer, _ in self._sent(began)}
             is_silent = self.link.now() > began + self.times.soon and not called >= {*step.peers}
-            return is_silent or self.term > term
+            return (is_silent and not step.is_silent) or self.term > term
 
         def has_returned() -> bool:
             return step.write not in self._waiting
 
-        self.serve(lambda: is_known() or has_given_up(), APPLY_TIME, handle)
-        self.serve(has_returned, _ROUND, handle)
+        for _ in range(_MOST_WAITS):
+            self.serve(lambda: is_known() or has_given_up(), APPLY_TIME, handle)
+            lately = {(it.previous, it.commit) for _, it in self._sent(self.link.now() - 1.5)}
+            if is_known() or has_given_up() or len(lately) < 3:
+                break
+        self.serve(has_returned, ROUND, handle)
         if is_known() and not has_returned():  # SetVal may wait for a store that lags.
             with contextlib.suppress(NoAnswer):
                 self._get(GetVal(step.write.key, step.write.value, step.peers))
-            self.serve(has_returned, self.times.soon + _ROUND * 4, handle)
+            self.serve(has_returned, self.times.soon + ROUND * 4, handle)

@@ -1,19 +1,10 @@
 """Lab 6b, milestone 1: the elections of lab 6."""
 
 from labtools.author import Scene, check
-from labtools.grading.checks.lab06 import rules
 from labtools.grading.checks.lab06.cluster import Cluster
 from labtools.grading.checks.lab06.elections import shake_elections
 from labtools.grading.checks.lab06.invariants import TWO_LEADERS, one_leader
-from labtools.grading.checks.lab06b.walks import judge
-
-_RULES = (
-    *(rules.ONE_VOTE, rules.FOLLOWS, rules.TELLS_TERM, rules.STALE),
-    *(rules.ADOPTS, rules.ADOPTS_FROM_REPLY, rules.STEPS_DOWN),
-    *(rules.STANDS, rules.HEARTBEAT_RESETS, rules.VOTE_RESETS, rules.HEARTBEATS),
-    *(rules.LEADS, rules.BARE_MAJORITY, rules.MAJORITY, rules.MINORITY, rules.LATE_VOTES),
-    *(rules.NAMES_LEADER, rules.NAMES_VOTE, rules.SLEEPS, rules.TIMER_SLEEPS),
-)
+from labtools.grading.checks.lab06b.walks import judge_elections
 
 
 @check(
@@ -22,11 +13,11 @@ _RULES = (
     milestone=1,
     name="Votes and terms keep the rules of lab 6",
     outcome=TWO_LEADERS,
-    batch="walk",
+    batch="elections",
 )
 def elections_keep_their_rules(scene: Scene) -> None:
     """Votes, terms, the timer's resets, heartbeats, GetLeader and Suspend are as in lab 6."""
-    judge(scene, *_RULES)
+    judge_elections(scene)
 
 
 @check(

@@ -2,7 +2,7 @@
 
 import contextlib
 import threading
-from typing import Any
+from typing import Any, NamedTuple
 
 from google.protobuf.message import Message
 
@@ -11,9 +11,9 @@ from labtools.grading.checks.lab06.driver import CALL_TIME, NoAnswer
 from labtools.grading.checks.lab06.link import Peers, Wire
 from labtools.grading.checks.lab06.messages import agrees, build, numbers, places
 from labtools.grading.checks.lab06.server import APPEND, described
-from labtools.grading.checks.lab06.state import State
-from labtools.grading.checks.lab06.steps import AppendEntries, Entry, RequestVote, Timeout, Votes
-from labtools.grading.checks.lab06b.driver import APPLY_TIME
+from labtools.grading.checks.lab06.steps import AppendEntries, RequestVote, Timeout, Votes
+from labtools.grading.checks.lab06b.driver import APPLY_TIME, ROUND
+from labtools.grading.checks.lab06b.spec import Entry
 from labtools.grading.checks.lab06b.steps import GetVal, Returned, SetVal
 from labtools.grading.checks.lab06b.store import value_in
 from labtools.grading.checks.lab06b.wire import Hints, LogWire, Template, items, numbers_in
@@ -21,7 +21,7 @@ from labtools.grading.checks.lab06b.wire import Hints, LogWire, Template, items,
 _WRITE_TIME = 60.0  # s; the task lets a write wait without a limit
 _ELECTIONS = 4  # for one leader, since a busy machine can make the votes late
 _TERM = 731  # in which the samples are written: no other number of an entry is that
-_SAMPLES = SetVal("x901", "5901"), SetVal("x902", "5902")
+_SAMPLES = SetVal("x901", "5901"), SetVal("x902", "5902"), SetVal("x903", "5903")
 
 
 class LogPeers(Peers):
@@ -52,38 +52,52 @@ class LogPeers(Peers):
         threading.Thread(target=write, daemon=True).start()
 
 
-def learn_entries(scene: Scene, peers: LogPeers) -> tuple[LogWire, int]:
-    """Return the wire of a submission, and how many entries one request can have."""
-    requests = _own_requests(scene, peers)
-    samples: dict[SetVal, tuple[int, str, Message]] = {}
-    for request in requests:
-        for index, text in enumerate(items(request), [*numbers(request), 0, 0, 0][2] + 1):
-            samples |= {it: (index, text, request) for it in _SAMPLES if it.key in text}
-    kind = described(scene, APPEND).input_type
-    if not samples:
+class Dialect(NamedTuple):
+    """How a submission's own leader talks. The fake leaders say nothing that it does not."""
+
+    wire: LogWire
+    most: int = 3  # entries in one request
+    round: float = ROUND  # s until it sends a new entry
+
+
+def learn(scene: Scene, peers: LogPeers) -> Dialect:
+    """Let a server lead and write some values, and return what its requests show."""
+    requests, delay = _own_requests(scene, peers)
+    loaded = [it for it in requests if items(it) and len(numbers(it)) >= 5]
+    if dialect := _from_samples(scene, peers, loaded):
+        most = min(max(len(items(it)) for it in loaded), 3)
+        dialect = dialect._replace(most=most, round=max(ROUND, 1.2 * delay))
+    else:
         has_key = any(_SAMPLES[0].key.encode() in it.SerializeToString() for it in requests)
-        return LogWire(scene, _guessed(kind, has_key)), 3
-    write, (index, text, request) = next(iter(samples.items()))
-    term, own = numbers(request)[0], numbers_in(text, write.key, write.value)
-    if term not in own or write.value not in text or len(numbers(request)) < 5:
+        dialect = Dialect(LogWire(scene, _guessed(described(scene, APPEND).input_type, has_key)))
+    dialect.wire.hints = _learn_hints(scene, peers, dialect.wire, dialect.most)
+    return dialect
+
+
+def _from_samples(scene: Scene, peers: LogPeers, requests: list[Message]) -> Dialect | None:
+    samples: dict[SetVal, tuple[int, str, int]] = {}  # the index, the entry, the term
+    for request in requests:
+        for index, text in enumerate(items(request), numbers(request)[2] + 1):
+            samples |= {it: (index, text, numbers(request)[0]) for it in _SAMPLES if it.key in text}
+    if not samples:
+        return None
+    (write, (index, text, term)), *later = sorted(samples.items(), key=lambda it: it[1])
+    if term not in numbers_in(text, write.key, write.value) or write.value not in text:
         raise Unobservable(f"the grader finds no term and value in the entry {text}")
-    first = [min(it) for it in zip(*(numbers(each)[2:5] for each in requests), strict=False)]
-    if first[1] <= 0:
-        peers.habits.empty_heartbeat = min(first[0], 0), first[1]
-    index -= peers.habits.empty_heartbeat[0]
+    previous, previous_term, commit = numbers(requests[0])[2:5]  # of an empty log
+    if previous_term <= 0:
+        peers.habits.empty_heartbeat = min(previous, 0), previous_term
     template = Template(text, term, write.key, write.value)
-    for other, (_, later, _) in list(samples.items())[1:]:
-        template.compare(index, later, other.key, other.value)
-    wire = LogWire(scene, template, min(first[2], 0))
-    two = AppendEntries(1, 0, entries=(Entry(1, "x001", "5001"), Entry(1, "x002", "5002")))
-    return wire, 3 if len(items(wire.write(two))) == 2 else 1
+    for other, (_, its_text, _) in later[:1]:
+        template.compare(index - peers.habits.empty_heartbeat[0], its_text, other.key, other.value)
+    return Dialect(LogWire(scene, template, min(commit, 0)))
 
 
-def _own_requests(scene: Scene, peers: LogPeers) -> list[Message]:
-    """Let a server lead, and write the samples; return its AppendEntries."""
-    peers.wire, driver, state = Wire(scene), peers.driver(), State(3)
-    driver.start(state)
-    append = described(scene, APPEND)
+def _own_requests(scene: Scene, peers: LogPeers) -> tuple[list[Message], float]:
+    """Return the AppendEntries of a leader for the samples, and the longest wait for one."""
+    peers.wire, driver = Wire(scene), peers.driver()
+    driver.begin(3)
+    append, delay = described(scene, APPEND), 0.0
 
     def requests() -> list[Message]:
         return [it.requests[0] for it in peers.calls if it.method is append]
@@ -92,17 +106,23 @@ def _own_requests(scene: Scene, peers: LogPeers) -> list[Message]:
         driver.take(RequestVote(max(driver.term + 1, _TERM), 0))
         if not driver.take(Timeout()).calls(RequestVote) and not requests():
             break
-        if driver.take(Votes(driver.term, state.peers, may_lead=True)).calls(AppendEntries):
+        if driver.take(Votes(driver.term, driver.peers, may_lead=True)).calls(AppendEntries):
             break
-    for write in _SAMPLES if requests() else ():
+    # Two writes come while the leader waits for replies, so one request can have both.
+    for writes in (_SAMPLES[:1], _SAMPLES[1:]) if requests() else ():
 
-        def is_sent(key: bytes = write.key.encode()) -> bool:
+        def are_sent(writes: tuple[SetVal, ...] = writes) -> bool:
             ends = (it for it in driver.events if isinstance(it, Returned) and it.error)
-            return any(key in it.SerializeToString() for it in requests()[-4:]) or any(ends)
+            sent = b"".join(it.SerializeToString() for it in requests()[-20:])
+            return all(it.key.encode() in sent for it in writes) or any(ends)
 
-        peers.launch(write)
-        driver.serve(is_sent, APPLY_TIME, driver.follow)
-    return requests()
+        began = peers.now()
+        for write in writes:
+            peers.launch(write)
+        driver.serve(lambda: False, driver.times.heartbeat * (len(writes) - 1))
+        driver.serve(are_sent, APPLY_TIME, driver.follow)
+        delay = max(delay, peers.now() - began if are_sent() else 0)
+    return requests(), delay
 
 
 def _guessed(kind: Any, has_key: bool) -> Template:
@@ -118,7 +138,7 @@ def _guessed(kind: Any, has_key: bool) -> Template:
     raise Failed("a leader's AppendEntries carries an entry for a write", "none does")
 
 
-def learn_hints(scene: Scene, peers: LogPeers, wire: LogWire, most: int) -> Hints:
+def _learn_hints(scene: Scene, peers: LogPeers, wire: LogWire, most: int) -> Hints:
     """Return how the server fills the further numbers of a reply, if it has any."""
     hints, empty = Hints(wire), places(build(described(scene, APPEND).output_type, 0))[1:]
     if not any(isinstance(getattr(holder, field.name), int) for holder, field in empty):

@@ -6,9 +6,6 @@ from labtools.grading.checks.lab06b.rules import DIVERGENCE, LOSS
 from labtools.grading.checks.lab06b.store import CAUSES, StoreCluster, pair
 from labtools.grading.checks.lab06b.walks import judge
 
-# A server that commits too early also applies entries that are later replaced.
-_COMMITS_EARLY = "no_commit_without_a_majority", "reply_counts_only_for_what_was_sent"
-
 
 @check(
     points=3,
@@ -30,7 +27,6 @@ def follower_refuses_a_gap(scene: Scene) -> None:
     name="A follower compares the term of the previous entry",
     outcome=DIVERGENCE,
     batch="walk",
-    excused_by=follower_refuses_a_gap,
 )
 def follower_compares_the_previous_term(scene: Scene) -> None:
     """AppendEntries fails when the previous entry has another term."""
@@ -58,7 +54,6 @@ def follower_commits_only_confirmed_entries(scene: Scene) -> None:
     name="A repeated request deletes no later entry",
     outcome=LOSS,
     batch="walk",
-    excused_by="followers_apply_in_order",
 )
 def repeated_request_deletes_nothing(scene: Scene) -> None:
     """A follower keeps entries that do not conflict, and appends none twice."""
@@ -72,7 +67,6 @@ def repeated_request_deletes_nothing(scene: Scene) -> None:
     name="Conflicting entries are replaced",
     outcome=LOSS,
     batch="walk",
-    excused_by=[*_COMMITS_EARLY, "followers_apply_in_order", repeated_request_deletes_nothing],
 )
 def conflicting_entries_are_replaced(scene: Scene) -> None:
     """An entry that conflicts with the leader's is deleted, with all after it."""
@@ -99,7 +93,7 @@ def no_vote_for_a_shorter_log(scene: Scene) -> None:
     name="Copies of an earlier term's entry commit nothing",
     outcome=LOSS,
     batch="walk",
-    excused_by=_COMMITS_EARLY,
+    excused_by="no_commit_without_a_majority",
 )
 def earlier_terms_are_not_counted(scene: Scene) -> None:
     """A leader commits only by copies of an entry of its own term, and by replies of that term."""
@@ -112,23 +106,10 @@ def earlier_terms_are_not_counted(scene: Scene) -> None:
     milestone=3,
     name="A restarted follower gets the whole log",
     batch="walk",
-    excused_by=[name for name in CAUSES if name != "lagging_log_is_repaired"],
 )
 def lagging_log_is_repaired(scene: Scene) -> None:
     """After a refusal the leader sends from an earlier index."""
     judge(scene, rules.REPAIRS)
-    store = StoreCluster(scene)
-    pairs = [store.begin(), *(store.set(*pair(scene)) for _ in range(3))]
-    late = store.followers[0]
-    store.spread(*pairs[-1])
-    store.cluster.kill(late)
-    store.bar(late)
-    store.cluster.start(late)
-    store.follow_the_leader()
-    pairs.append(store.set(*pair(scene)))
-    for key, value in pairs:
-        store.expect([late], key, value)
-    scene.stop_programs()
 
 
 @check(

@@ -27,7 +27,6 @@ def no_commit_without_a_majority(scene: Scene) -> None:
     name="SetVal does not return True early",
     outcome=LOSS,
     batch="walk",
-    excused_by=["no_commit_without_a_majority", "reply_counts_only_for_what_was_sent"],
 )
 def true_means_committed(scene: Scene) -> None:
     """SetVal returns True when its entry is committed, and not before."""
@@ -85,7 +84,7 @@ def missing_key_has_no_value(scene: Scene) -> None:
 )
 def followers_apply_in_order(scene: Scene) -> None:
     """Each server applies committed entries to its own store, in the order of the log."""
-    judge(scene, rules.APPLIES)
+    judge(scene, rules.TAKES, rules.APPLIES)
 
 
 @check(points=6, requirement="R4", milestone=2, name="A majority is enough to commit", batch="walk")

@@ -1,56 +1,57 @@
-"""Lab 6b: all that its model knows of a server."""
+"""Lab 6b: all that a walk knows of a server."""
 
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from labtools.author import Case
 from labtools.grading.checks.lab06 import state as elections
-from labtools.grading.checks.lab06.steps import (
-    ME,
-    Log,
-)
-from labtools.grading.checks.lab06b.steps import (
-    SetVal,
-)
+from labtools.grading.checks.lab06.spec import ME
+from labtools.grading.checks.lab06b.spec import Entry
+from labtools.grading.checks.lab06b.steps import SetVal
+
+Log = tuple[Entry, ...]
+Pairs = frozenset[tuple[int, int]]  # (peer, index)
 
 
-@dataclass(frozen=True)
+@dataclass
 class State(elections.State):
-    log: Log = ()
-    unseen: frozenset[int] = frozenset()  # terms of its own, of which it may have further entries
-    commit: int = 0  # it may have committed so many entries
-    due: int = 0  # it must commit so many
-    applied: int = 0  # its store has shown so many
-    confirmed: int = 0  # to the leader of this term
-    by_index: bool | None = None  # whether its votes compare the index first, once that has shown
-    # As the leader; pairs are (peer, index)
-    match: frozenset[tuple[int, int]] = frozenset()  # confirmed in this term
-    earlier: frozenset[tuple[int, int]] = frozenset()  # confirmed in its earlier terms
-    told: frozenset[tuple[int, int]] = frozenset()  # commit indexes that it has sent
-    heard: frozenset[int] = frozenset()  # peers that have returned True since the latest write
-    behind: frozenset[int] = frozenset()  # peers that lacked entries at its election
+    confirmed: int = 0  # so many entries, to the leader of this term
+    # As the leader
+    earlier: Pairs = frozenset()  # all that was ever confirmed to it
+    told: Pairs = frozenset()  # commit indexes that it has sent in this term
+    heard: Pairs = frozenset()  # the end of its log, at each True in this term
+    behind: frozenset[int] = frozenset()  # peers that lack entries which it has not sent them
+    is_cut_off: bool = False  # It no longer calls a peer whose call has failed.
     # Writes
     writes: frozenset[tuple[SetVal, int]] = frozenset()  # with the term that it led then, or 0
     results: frozenset[tuple[SetVal, bool]] = frozenset()
     waited: str = ""  # why the latest has had to wait for a majority
-    # Earlier steps, which get the blame for what shows only later
-    delicate: Case | None = None  # a request whose entries are easily stored wrongly
-    exposed: Case | None = None  # a request whose commit index covered entries of a dead leader
 
-    def term_at(self, index: int) -> int | None:
-        if index > len(self.log) or index < 0:
-            return None
-        return self.log[index - 1].term if index else 0
+    @property
+    def log(self) -> Log:
+        """The likeliest. It may also have entries of its own that no request has shown."""
+        return tuple(self.server.log)
 
-    def index_of(self, key: str, value: str | None) -> int | None:
-        found = (i for i, entry in enumerate(self.log, 1) if entry[1:] == (key, value))
-        return next(found, None)
+    @property
+    def commit(self) -> int:
+        """The highest commit index that it may have."""
+        return int(max(it.commit for it in self.possible))
 
-    def holders(self, index: int, pairs: frozenset[tuple[int, int]] | None = None) -> set[int]:
-        """Return the servers that the leader knows to have an entry, itself included."""
-        return {ME, *(peer for peer, last in pairs or self.match if last >= index)}
+    def index_of(self, key: str, value: str | None) -> int:
+        """Return the index of a write's entry; 0 if the log has none."""
+        entries = (it for server in self.possible for it in enumerate(server.log, 1))
+        return next((index for index, entry in entries if entry[1:] == (key, value)), 0)
 
 
-def shared(one: Log, other: Log) -> int:
+def holders(pairs: Iterable[tuple[int, int]], index: int) -> set[int]:
+    """Return the servers whose index is at least this one, and the leader."""
+    return {ME, *(peer for peer, last in pairs if last >= index)}
+
+
+def shared(one: Sequence[Entry], other: Sequence[Entry]) -> int:
     """Return how many entries two logs have in common."""
     differing = (i for i, pair in enumerate(zip(one, other, strict=False)) if pair[0] != pair[1])
     return next(differing, min(len(one), len(other)))
+
+
+def text_of(entry: Entry | SetVal) -> str:
+    return f"{entry.key}={entry.value}" if entry.key else "empty"

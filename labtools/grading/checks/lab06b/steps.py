@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import NamedTuple
 
-Peers = tuple[int, ...]
+from labtools.grading.checks.lab06.steps import Peers
 
 
 @dataclass(frozen=True)
@@ -34,10 +34,19 @@ class Deliver:
 
     Args:
         seconds: go on until every write has returned, at most so long.
+        up_to: also lose the requests that end after this index.
     """
 
     peers: Peers
     seconds: float = 0.0
+    up_to: int | None = None
+
+
+@dataclass(frozen=True)
+class Restart:
+    """Lose some of the leader's calls to a peer, which then comes back with an empty log."""
+
+    peer: int
 
 
 @dataclass(frozen=True)
@@ -54,10 +63,15 @@ class Release:
 
 @dataclass(frozen=True)
 class Settle:
-    """As Deliver, until a write has returned, and these peers know that it is committed."""
+    """As Deliver, until a write has returned, and these peers know that it is committed.
+
+    Args:
+        is_silent: the other peers take the leader's calls, and do not answer.
+    """
 
     peers: Peers
     write: SetVal
+    is_silent: bool = False
 
 
 class Returned(NamedTuple):

@@ -71,9 +71,9 @@ class StoreCluster:
         self.leader, self.term = self.cluster.settled_leader()
         self.followers = self.cluster.others(self.leader)
 
-    def _find_leader(self, among: list[int]) -> None:
+    def find_leader(self, among: list[int], above: int = -1) -> None:
         """Look again which of these servers leads: a stall of the machine can cause an election."""
-        self.leader, self.term = self.cluster.leader(among)
+        self.leader, self.term = self.cluster.leader(among, above)
         self.followers = [i for i in among if i != self.leader]
 
     def elect(self, candidate: int, voter: int) -> None:
@@ -103,7 +103,7 @@ class StoreCluster:
             key, value = self.set(*pair(self.scene))
             self.await_entry(key)
         self.spread(key, value)
-        self._find_leader(self.cluster.others())
+        self.find_leader(self.cluster.others())
         return key, value
 
     def set(self, key: str, value: int | str, at: int | None = None) -> Pair:
@@ -113,7 +113,7 @@ class StoreCluster:
             reply = server.call("SetVal", key, value, timeout=5)
             if agrees(reply) or all(term <= self.term for term, _ in self.cluster.elections()):
                 break
-            self._find_leader([self.leader, *self.followers])
+            self.find_leader([self.leader, *self.followers])
         require(agrees(reply), f"SetVal at {server.lane} returns True", show(reply) or "nothing")
         return key, value
 

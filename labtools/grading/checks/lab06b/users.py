@@ -2,7 +2,7 @@
 
 import re
 
-from labtools.author import Scene, check, require
+from labtools.author import Failed, Scene, check, require
 from labtools.grading.checks.lab06.client import Client, Played
 from labtools.grading.checks.lab06b import rules
 from labtools.grading.checks.lab06b.rules import LOSS
@@ -23,6 +23,14 @@ def follower_forwards_setval(scene: Scene) -> None:
     store = StoreCluster(scene)
     for follower in store.followers:
         store.set_and_read(*pair(scene), at=follower)
+    # Now the leader needs this follower's copy, which it must take while it waits for the result.
+    store.cluster.kill(store.followers.pop(0))
+    try:
+        store.set_and_read(*pair(scene), at=store.followers[0])
+    except Failed as failed:
+        failed.seen += "\nIt works with three servers, and not with two. Does a follower hold its"
+        failed.seen += " lock while it waits for the leader?"
+        raise
 
 
 @check(

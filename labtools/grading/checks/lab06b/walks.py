@@ -1,103 +1,131 @@
-"""Lab 6b: the plays of its walk, in their order.
-
-Each leg adds a kind of request that is easily stored wrongly. So a fault that needs none of them is
-found first, and a later one is blamed on the kind that is new.
-"""
+"""Lab 6b: its two walks, of the elections and of the log."""
 
 import functools
-import random
-from collections.abc import Iterable, Iterator
 from typing import Any
 
 from labtools.author import Failed, Rule, Scene, Unobservable, Walk
+from labtools.grading.checks.lab06 import rules as election_rules
 from labtools.grading.checks.lab06 import walks as elections
 from labtools.grading.checks.lab06.link import Wire
-from labtools.grading.checks.lab06.walks import Leg
-from labtools.grading.checks.lab06.world import Play
-from labtools.grading.checks.lab06b import rules
+from labtools.grading.checks.lab06.spec import FOLLOWER
+from labtools.grading.checks.lab06.trials import of_elections
+from labtools.grading.checks.lab06.walks import COMMANDS, Lab, Leg, take, verdict
+from labtools.grading.checks.lab06b import rules, trials
 from labtools.grading.checks.lab06b.driver import LogDriver
-from labtools.grading.checks.lab06b.link import LogPeers, learn_entries, learn_hints
+from labtools.grading.checks.lab06b.link import Dialect, LogPeers, learn
 from labtools.grading.checks.lab06b.model import Replication
+from labtools.grading.checks.lab06b.spec import Server
 from labtools.grading.checks.lab06b.state import State
 from labtools.grading.checks.lab06b.store import BY_INDEX
 from labtools.grading.checks.lab06b.wording import LogWording
-from labtools.grading.checks.lab06b.world import LogWorld as World
+from labtools.grading.checks.lab06b.world import LogWorld
 
-_STORING = [rules.KEEPS, rules.CONFLICTS]
-_REPAIR = [rules.NO_GAP, rules.PREVIOUS_TERM, rules.UP_TO_DATE, rules.CONFIRMED_ONLY, *_STORING]
-
-
-def election_legs() -> Iterator[Leg]:
-    first, *rest = elections.legs(chatter=8)
-    more: list[Play] = [elections.World.heartbeats_come, elections.World.follower_sleeps]
-    yield first._replace(plays=first.plays + more)
-    yield from rest
+_DIVERGING = {rules.PREVIOUS_TERM, rules.CONFLICTS, rules.CONFIRMED_ONLY}
+_REPAIR = {rules.NO_GAP, rules.KEEPS, rules.REPAIRS, rules.OWN_TERM, *_DIVERGING}
+_HARMFUL = rules.ALL - {rules.BARE_MAJORITY, rules.REPAIRS, rules.READS}
+# A refused request names its leader and resets the timer. That a plain one does must be seen first.
+_OF_REQUESTS = {election_rules.NAMES_LEADER, election_rules.HEARTBEAT_RESETS}
+_PLAIN = {rules.TAKES, rules.APPLIES, rules.SENDS}
 
 
-def legs(milestone: int = 4, leads: bool = True) -> Iterator[Leg]:
-    """Yield the legs with a log, as far as a milestone has built the server.
+def replication(driver: LogDriver, most: int = 3) -> Lab:
+    def first_state(size: int, ignored: Any) -> State:
+        return State((Server(size), Server(size, index_first=True)), ignored)
 
-    Args:
-        leads: whether the fake peers can answer the server as its followers.
+    world = functools.partial(LogWorld, most=most)
+    return Lab(Replication(driver.times, True), first_state, world, LogWording(), _HARMFUL)
+
+
+def legs(milestone: int = 4) -> list[Leg]:
+    """Return the legs with a log, as far as a milestone has built the server.
+
+    Each adds requests that are easily stored wrongly. So a fault that needs none of them is found
+    first, and a later one is blamed on the kind that is new.
     """
-
-    def as_leader(*plays: Play) -> list[Play]:
-        return [*plays] if leads else []
-
-    traffic: list[Play] = [World.traffic]
-    first = [World.entries_commit_together, *traffic * 2, World.sleeps_with_a_value]
-    first += as_leader(World.commits, World.too_few_confirm, World.a_majority_commits)
-    yield Leg(4, first + as_leader(World.replies_are_slow, World.peers_are_away), _REPAIR)
+    later = {election_rules.PRINTS, *[rules.ONLY_THE_LEADER] * (milestone < 4)}
     if milestone < 3:
-        return
-    clean = [*traffic * 4, World.refused_heartbeats_come, World.candidates_compare]
-    clean += as_leader(World.peers_lag, World.inherits_entries, World.too_few_confirm)
-    yield Leg(5, [*clean, World.a_dead_leader_left_entries], _STORING)
-    yield Leg(3, [*traffic * 6, World.a_dead_leader_left_entries], [rules.CONFLICTS])
-    last = [World.a_dead_leader_left_entries, *as_leader(World.is_replaced, World.leads_again)]
-    last += [*traffic * 3, World.catches_up] * 3 + [World.traffic, World.old_requests_come] * 3
-    last += [World.catches_up, *([World.clients_miss_the_leader] if milestone >= 4 else [])]
-    yield Leg(5, last)
+        return [Leg(4, rules.ALL, later | _REPAIR | {rules.UP_TO_DATE}, chatter=20)]
+    return [
+        Leg(4, rules.ALL | _OF_REQUESTS, later | _REPAIR, chatter=30),
+        Leg(5, rules.ALL, later | _DIVERGING, chatter=30),
+        Leg(5, rules.ALL, later | {rules.CONFIRMED_ONLY}, chatter=40),
+        Leg(3, [rules.CONFIRMED_ONLY], later, (FOLLOWER,), chatter=10),
+    ]
 
 
-def take(
-    walk: Walk, driver: LogDriver, some: Iterable[Leg], largest: int = 5, most: int = 3
-) -> list[World]:
-    """Walk these legs against the model of lab 6b; return the world of each server."""
-    worlds = []
-
-    def new_world(size: int, dice: random.Random, ignored: Any) -> World:
-        worlds.append(World(State(size, ignored), dice, most))
-        return worlds[-1]
-
-    for number, leg in enumerate(some):
-        dice = random.Random(f"{walk.seed} logs {number}")
-        world = functools.partial(new_world, min(leg.size, largest), dice)
-        walk.leg(Replication(), driver, world, leg.plays, leg.without, LogWording())
-    return worlds
+def election_legs(milestone: int = 4) -> list[Leg]:
+    """Return the legs without a log. Those of the later milestones leave out the longest waits."""
+    main, even = elections.legs(chatter=60)
+    if milestone in (2, 3):
+        return [main._replace(about=(), roles=elections.ROLES)]
+    return [main, even, Leg(3, COMMANDS, [election_rules.PRINTS], (FOLLOWER,))]
 
 
-def _walk(scene: Scene) -> Walk:
+def _driver(peers: LogPeers, dialect: Dialect) -> tuple[LogDriver, Lab]:
+    driver, peers.wire = peers.driver(LogDriver), dialect.wire
+    driver.round = dialect.round
+    return driver, replication(driver, dialect.most)
+
+
+def _elections_walk(scene: Scene) -> Walk:
     walk, peers, milestone = Walk(scene), LogPeers(scene), scene.milestone or 4
-    wire, leads, plain = None, False, Wire(scene)
-    try:
-        if milestone >= 2:
-            wire, most = learn_entries(scene, peers)
-            plain.hints = wire.hints = learn_hints(scene, peers, wire, most)
-            leads = True
-    except (Failed, Unobservable) as obstacle:
-        walk.note_obstacle(obstacle)
-    peers.wire = plain
-    elections.take(walk, peers.driver(), election_legs(), peers.largest)
-    if wire:
-        peers.wire = wire
-        worlds = take(walk, peers.driver(LogDriver), legs(milestone, leads), peers.largest, most)
-        if any(world.state.by_index for world in worlds):
-            scene.remark(BY_INDEX)
+    plain, dialect = Wire(scene), None
+    if milestone >= 3:
+        try:
+            dialect = learn(scene, peers)
+            plain.hints = dialect.wire.hints
+        except (Failed, Unobservable):
+            pass  # The walk of the log tells why.
+    peers.wire, driver = plain, peers.driver()
+    lab = elections.elections(driver, has_log=True)
+    take(walk, driver, lab, election_legs(milestone), peers.habits)
+    if dialect:  # The rules of terms also hold for a request that the log makes it refuse.
+        about = election_rules.ADOPTS, election_rules.STALE, election_rules.SLEEPS
+        leg = Leg(3, about, [election_rules.PRINTS, *_DIVERGING], (FOLLOWER,), chatter=60)
+        take(walk, *_driver(peers, dialect), [leg], peers.habits)
     peers.stop()
     return walk
 
 
+def _log_walk(scene: Scene) -> Walk:
+    walk, peers = Walk(scene), LogPeers(scene)
+    try:
+        driver, lab = _driver(peers, learn(scene, peers))
+        _pass_a_write(scene, driver, lab, peers)
+        take(walk, driver, lab, legs(scene.milestone or 4), peers.habits)
+        if lab.model.has_compared_the_index_first:  # type: ignore[attr-defined]
+            scene.remark(BY_INDEX)
+    except Failed as failed:
+        walk.broken[rules.SENDS] = failed
+    finally:
+        peers.stop()
+    return walk
+
+
+def _pass_a_write(scene: Scene, driver: LogDriver, lab: Lab, peers: LogPeers) -> None:
+    """Raise Unobservable if a write passes through its own cluster, and not the fake peers."""
+    without = {*_REPAIR, *COMMANDS, rules.NEEDS_MAJORITY, rules.TRUE_AFTER_COMMIT}
+    leg = Leg(3, (), without, script=LogWorld.plain_writes)
+    walk = take(Walk(scene), driver, lab, [leg], peers.habits)
+    for failure in (it for rule, it in walk.broken.items() if rule in _PLAIN and it.certain):
+        if trials.cluster_works(scene):
+            seen = failure.seen.partition("\n")[0]
+            raise Unobservable(f"its messages are not read rightly ({failure.expected}; {seen})")
+
+
+def judge_elections(scene: Scene) -> None:
+    """End a check by the rules of lab 6, but for its printed lines."""
+    walk = scene.once(_elections_walk)
+    which = sorted(election_rules.ALL - {election_rules.PRINTS}, key=lambda it: it.sentence)
+    if scene.milestone in (2, 3):
+        which = [it for it in which if it in walk.broken or walk.has_tried(it)] or which
+    verdict(walk, which, of_elections)
+
+
 def judge(scene: Scene, *which: Rule) -> None:
-    """End a check by what the walk has found of its rules."""
-    scene.once(_walk).require(*which)
+    """End a check by what the walk of the log has found of its rules."""
+    try:
+        walk = scene.once(_log_walk)
+    except Unobservable as obstacle:
+        return trials.decide(scene, which, obstacle)
+    verdict(walk, which, trials.of_log)

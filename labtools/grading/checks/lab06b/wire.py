@@ -17,7 +17,8 @@ from labtools.author import Call, Scene
 from labtools.grading.checks.lab06.link import Wire
 from labtools.grading.checks.lab06.messages import build, numbers, places, renumber
 from labtools.grading.checks.lab06.server import APPEND, VOTE, described
-from labtools.grading.checks.lab06.steps import AppendEntries, Entry, Request, RequestVote
+from labtools.grading.checks.lab06.steps import AppendEntries, Request, RequestVote
+from labtools.grading.checks.lab06b.spec import Entry
 
 _NUMBER = re.compile(r"(?<![\w\\])\d+\b")  # not in a name, and not the code of a byte
 _KEY = re.compile(r"x\d{3}")
@@ -146,6 +147,8 @@ class LogWire(Wire):
         last_term = 0 if not index and last_term == empty[1] else last_term
         if name == VOTE:
             return RequestVote(term, sender, index, last_term)
+        if index < 0 and not items(message):  # Some mark a heartbeat that says nothing of the log.
+            return AppendEntries(term, sender)
         entries = tuple(self._entry(i, text) for i, text in enumerate(items(message), index + 1))
         return AppendEntries(term, sender, index, last_term, entries, commit - self._no_commit)
 

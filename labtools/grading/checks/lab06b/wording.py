@@ -3,20 +3,15 @@
 from typing import Any
 
 from labtools.author import Box, RowsPicture
-from labtools.grading.checks.lab06.steps import (
-    ME,
-    Answered,
-    AppendEntries,
-    Log,
-    Request,
-    RequestVote,
-    Seen,
-)
+from labtools.grading.checks.lab06.spec import ME
+from labtools.grading.checks.lab06.steps import Answered, AppendEntries, Request, RequestVote, Seen
 from labtools.grading.checks.lab06.wording import ElectionWording, servers
+from labtools.grading.checks.lab06b.state import Log, text_of
 from labtools.grading.checks.lab06b.steps import (
     Deliver,
     GetVal,
     Release,
+    Restart,
     Returned,
     Settle,
     SetVal,
@@ -31,7 +26,7 @@ _CAPTION = (
 
 def _row(log: Log, commit: int, keys: set[str]) -> list[Box]:
     return [
-        Box(f"t{it.term} {it}", it.term, solid=index <= commit, marked=it.key in keys)
+        Box(f"t{it.term} {text_of(it)}", it.term, solid=index <= commit, marked=it.key in keys)
         for index, it in enumerate(log, 1)
     ]
 
@@ -40,7 +35,7 @@ class LogWording(ElectionWording):
     """The words of lab 6b."""
 
     def describe(self, state: Any) -> str:
-        end = f"index {len(state.log)}, term {state.term_at(len(state.log))}"
+        end = f"index {len(state.log)}, term {state.log[-1].term if state.log else 0}"
         log = f"its log ends at {end}, and is committed up to {state.commit}"
         return f"{super().describe(state)}; {log if state.log else 'its log is empty'}"
 
@@ -49,7 +44,7 @@ class LogWording(ElectionWording):
         # The wrong step itself may be the first to show an entry of the server's own.
         sent: list[Any] = [it.request for it in seen.calls(AppendEntries)]
         for it in sent:
-            if it.term in state.unseen and it.previous <= len(log) < it.last:
+            if it.term == state.server.term and it.previous <= len(log) < it.last:
                 log += it.entries[len(log) - it.previous :]
         logs = {f"server {ME}": (log, state.commit)}
         for it in [it for it, _ in history if isinstance(it, AppendEntries)][-1:]:
@@ -68,7 +63,7 @@ class LogWording(ElectionWording):
         if isinstance(request, RequestVote):
             log = f"last entry {request.last_index} of term {request.last_term}"
         else:
-            entries = ", ".join(f"t{entry.term} {entry}" for entry in request.entries)
+            entries = ", ".join(f"t{entry.term} {text_of(entry)}" for entry in request.entries)
             previous = f"{request.previous} of term {request.previous_term}"
             log = (
                 f"after {previous if request.previous else 0}, [{entries}], commit {request.commit}"
@@ -82,7 +77,12 @@ class LogWording(ElectionWording):
             case GetVal():
                 return f"GetVal({step.key})"
             case Deliver() | Settle():
-                return f"its calls reach {servers(step.peers) if step.peers else 'no peer'}"
+                text = f"its calls reach {servers(step.peers) if step.peers else 'no peer'}"
+                if isinstance(step, Deliver):
+                    return text + f", if they end by index {step.up_to}" * bool(step.up_to)
+                return text + "; the others are silent" * step.is_silent
+            case Restart():
+                return f"server {step.peer} is restarted, with an empty log"
             case Take():
                 return f"its calls reach {servers(step.peers)}, but the replies are slow"
             case Release():
@@ -93,14 +93,12 @@ class LogWording(ElectionWording):
         if isinstance(step, GetVal):
             return "False" if seen.reply is None else f"True, {seen.reply!r}"
         confirmed: dict[int, list[int]] = {}
-        last = {
-            it.peer: it.request.last
-            for it in seen.events
-            if isinstance(it, Answered) and isinstance(it.request, AppendEntries) and it.result
-        }
+        taken = (it for it in seen.of(Answered) if it.result)
+        last = dict(sorted((it.peer, getattr(it.request, "last", 0)) for it in taken))
         for peer, index in sorted(last.items()):
-            confirmed.setdefault(index, []).append(peer)
+            if index:
+                confirmed.setdefault(index, []).append(peer)
         parts = [f"True up to {index} from {servers(ids)}" for index, ids in confirmed.items()]
-        ends = (it for it in seen.events if isinstance(it, Returned))
+        ends = seen.of(Returned)
         results = [f"SetVal({it.write.key}={it.write.value}) returns {it.result}" for it in ends]
         return "; ".join(filter(None, [*parts, super().answer(step, seen), *results]))

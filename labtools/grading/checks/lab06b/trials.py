@@ -1,0 +1,188 @@
+"""Lab 6b: trials of a submission's own cluster, for rules that a walk has not reached.
+
+They read no message between the servers, so they also work where the grader misreads those.
+"""
+
+from collections.abc import Callable, Iterable
+
+from labtools.author import Failed, Rule, Scene, Unobservable, Unsafe, pass_time, require, wait
+from labtools.grading.checks.lab06.messages import agrees
+from labtools.grading.checks.lab06.server import APPEND, described
+from labtools.grading.checks.lab06.trials import instead
+from labtools.grading.checks.lab06b import rules
+from labtools.grading.checks.lab06b.rules import LOSS
+from labtools.grading.checks.lab06b.store import StoreCluster, pair, value_at, value_in
+
+_ALONE = 1.2  # s for a server without its peers to commit a write, if it is to do so
+
+
+def _write(store: StoreCluster) -> None:
+    store.expect(store.cluster.others(), *store.begin())
+
+
+def _overwrite(store: StoreCluster) -> None:
+    key, _ = store.begin()
+    _, value = store.set(key, pair(store.scene)[1])
+    store.expect(store.cluster.others(), key, value)
+
+
+def _unknown_key(store: StoreCluster) -> None:
+    store.begin()
+    for server in store.cluster.servers.values():
+        found = value_in(server.call("GetVal", pair(store.scene)[0]))
+        require(found is None, f"False for a key without a value at {server.lane}", found)
+
+
+def _alone(store: StoreCluster, i: int) -> tuple[bool, bool]:
+    """Write at a server that is cut off; return whether it says True, and whether it applies."""
+    store.cluster.isolate(i)
+    server, (key, value) = store.cluster.servers[i], pair(store.scene)
+    replies = server.launch("SetVal", key, value)
+    is_applied = wait(lambda: value_at(server, key), timeout=_ALONE, every=0.05)
+    return any(map(agrees, replies)), bool(is_applied)
+
+
+def _no_commit_alone(store: StoreCluster) -> None:
+    if _alone(store, store.leader)[1]:
+        seen = f"server {store.leader} has the value, though no peer has got the entry"
+        raise Unsafe("a write is not committed without a majority", seen, harm=LOSS)
+
+
+def _no_true_alone(store: StoreCluster, i: int | None = None) -> None:
+    if _alone(store, i := store.leader if i is None else i)[0]:
+        seen = f"server {i} returns True, though it is cut off from all peers"
+        raise Unsafe("SetVal returns True only for a committed write", seen, harm=LOSS)
+
+
+def _no_true_at_a_follower(store: StoreCluster) -> None:
+    _no_true_alone(store, store.followers[0])
+
+
+def _bare_majority(store: StoreCluster) -> None:
+    store.begin()
+    store.cluster.kill(store.followers.pop())
+    store.expect(store.cluster.others(), *store.set(*pair(store.scene)))
+
+
+def _replies_are_lost(store: StoreCluster) -> None:
+    store.begin()
+    append, write = described(store.scene, APPEND), pair(store.scene)
+    store.scene.network.lose(
+        lambda call: call.method is append, "the replies are lost", replies=True
+    )
+    store.cluster.servers[store.leader].launch("SetVal", *write)
+    store.await_entry(write[0])
+    pass_time(0.3)
+    store.cluster.heal()
+    store.follow_the_leader()
+    store.set(*pair(store.scene))
+    store.expect(store.cluster.others(), *write)
+
+
+def _restart(store: StoreCluster) -> None:
+    pairs = [store.begin(), *(store.set(*pair(store.scene)) for _ in range(3))]
+    late = store.followers[0]
+    store.spread(*pairs[-1])
+    store.cluster.kill(late)
+    store.bar(late)
+    store.cluster.start(late)
+    store.follow_the_leader()
+    for key, value in [*pairs, store.set(*pair(store.scene))]:
+        store.expect([late], key, value)
+
+
+def _duplicates(store: StoreCluster) -> None:
+    pairs, append = [store.begin()], described(store.scene, APPEND)
+    store.scene.network.disturb(duplicate=0.7, delay=0.03, when=lambda it: it.method is append)
+    pairs += [store.set(*pair(store.scene)) for _ in range(5)]
+    store.spread(*pairs[-1])
+    store.cluster.heal()
+    store.follow_the_leader()
+    store.audit(pairs)
+
+
+def _old_leader_returns(store: StoreCluster) -> None:
+    pairs, old, (key, value) = [store.begin()], store.leader, pair(store.scene)
+    store.cluster.isolate(old)
+    store.cluster.servers[old].launch("SetVal", key, value)
+    store.find_leader(store.followers, above=store.term)
+    pairs += [store.set(key, value + 1), store.set(*pair(store.scene))]
+    store.cluster.heal()
+    store.follow_the_leader()
+    store.audit(pairs)
+
+
+def _older_log_stands(store: StoreCluster) -> None:
+    store.begin()
+    lagging, other = store.followers
+    store.cluster.allow(lambda it: lagging not in it[:2], f"server {lagging} is cut off")
+    store.followers = [other]
+    store.expect([other], *store.set(*pair(store.scene)))
+    store.cluster.kill(store.leader)
+    if store.cluster.favour(lagging, [other]):
+        seen = f"server {lagging} is elected, though it lacks a committed entry"
+        raise Unsafe(f"server {other} gives no vote to an older log", seen, harm=LOSS)
+
+
+# The trials in which a rule can be broken.
+_OWN: dict[Rule, Callable[[StoreCluster], None]] = {
+    rules.SENDS: _write,
+    rules.TAKES: _write,
+    rules.APPLIES: _overwrite,
+    rules.READS: _unknown_key,
+    rules.NEEDS_MAJORITY: _no_commit_alone,
+    rules.TRUE_AFTER_COMMIT: _no_true_alone,
+    rules.ONLY_THE_LEADER: _no_true_at_a_follower,
+    rules.BARE_MAJORITY: _bare_majority,
+    rules.ENTRIES_WAIT: _replies_are_lost,
+    rules.REPAIRS: _restart,
+    rules.KEEPS: _duplicates,
+    rules.CONFLICTS: _old_leader_returns,
+    rules.UP_TO_DATE: _older_log_stands,
+}
+_OF_COMMITS = rules.OWN_REQUEST, rules.OWN_TERM, rules.CONFIRMED_ONLY
+
+
+def _run(scene: Scene, trial: Callable[[StoreCluster], None]) -> None:
+    scene.stop_programs()
+    trial(StoreCluster(scene))
+    scene.stop_programs()
+
+
+def _plain_write(scene: Scene) -> None:
+    with scene.essential():
+        _run(scene, _write)
+
+
+def cluster_works(scene: Scene) -> bool:
+    """Tell whether a write at the leader reaches every store."""
+    try:
+        scene.once(_plain_write)
+    except Failed:
+        return False
+    return True
+
+
+def of_log(scene: Scene, rule: Rule) -> None:
+    """Raise Failed if the cluster fails at what a rule is about."""
+    scene.once(_plain_write)
+    if rule in _OF_COMMITS:  # A server that needs no majority breaks these too, by that one fault.
+        try:
+            _run(scene, _no_commit_alone)
+        except Unsafe as unsafe:
+            raise Failed(unsafe.expected, unsafe.seen, certain=True) from None
+    elif _OWN.get(rule, _write) is not _write:
+        with scene.essential():
+            _run(scene, _OWN[rule])
+
+
+def decide(scene: Scene, which: Iterable[Rule], obstacle: Unobservable) -> None:
+    """End a check by the cluster alone. It passes only if each rule could have been broken."""
+    scene.review(f"Its log was judged only in its own cluster, since {obstacle}")
+    for rule in which:
+        try:
+            of_log(scene, rule)
+        except Failed as failed:
+            raise instead(failed, obstacle) from None
+        if rule not in _OWN:
+            raise obstacle
