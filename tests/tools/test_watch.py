@@ -60,6 +60,7 @@ def test_a_server_that_does_not_start_shows_its_exception(watch, tmp_path):
     broken = "server.py", "    server.start()", "    raise NotImplementedError('TODO')"
     run = watch("cluster", plain(tmp_path, "lab6", broken), count=1)
     run.shows("rows", r'Traceback .* File "server.py".* NotImplementedError: TODO')
+    run.shows("verdict", "Server 0 had an exception at .* NotImplementedError: TODO")
     run.shows("programs", "Restart")
 
 

@@ -35,6 +35,7 @@ class Call(Record):
     answered: float = 0.0  # just after the receiver's reply was there
     returned: float = 0.0  # just before the reply was passed to the sender, which may have given up
     is_copy: bool = False  # a duplicate that the network has made; the sender gets no reply to it
+    details: str = ""  # the text of a relayed error
     deadline: float = math.inf  # of a call to a GrpcPeer: when the sender gives up
 
     @property

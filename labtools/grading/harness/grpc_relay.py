@@ -220,10 +220,10 @@ class Relay:
 
     def _fail(self, call: Call, onward: grpc.Call, context: grpc.ServicerContext) -> None:
         """End a call with the receiver's error. This raises."""
-        call.error = onward.code().name
+        call.error, call.details = onward.code().name, onward.details() or ""
         call.draw_reply(self.scene.trace, lost=onward.code() in SILENCE or not context.is_active())
         _set_trailers(context, onward)
-        context.abort(onward.code(), onward.details() or "")
+        context.abort(onward.code(), call.details)
 
 
 def _time_left(context: grpc.ServicerContext) -> float | None:

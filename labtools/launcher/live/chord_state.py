@@ -65,7 +65,10 @@ class Ring:
         if self._route or not self.ids:
             return self._route
         return RingPicture(
-            "The nodes that have registered.", 1 << self._m, [*self.ids.values()], None
+            "Try some keys in your client, to see their routes.",
+            1 << self._m,
+            [*self.ids.values()],
+            None,
         )
 
     def read(self, batch: Batch, is_disturbed: bool) -> _Findings:

@@ -1,5 +1,6 @@
 """A watched Raft cluster: start its servers, and judge their calls."""
 
+import time
 from collections import Counter, defaultdict, deque
 from collections.abc import Iterator
 from pathlib import Path
@@ -44,7 +45,7 @@ class Raft:
         self._terms: dict[int, list[Call]] = defaultdict(list)
         self._counts: dict[int, Counter[object]] = defaultdict(Counter)
         self._floor = -1  # the last term that is no longer judged
-        self._has_restarted = False
+        self._restarted = 0.0  # when a server last was
         self._carriers: deque[Call] = deque(maxlen=_CARRIERS)
         self._writes: list[Call] = []  # that have returned True, and are not judged yet
         self.state = Servers()
@@ -55,7 +56,7 @@ class Raft:
     def _start(self, cluster: Cluster, number: int) -> Program:
         if number in self._folders:
             # It has forgotten its votes, so Raft promises nothing for the terms that it has seen.
-            self._floor, self._has_restarted = self.state.highest_term, True
+            self._floor, self._restarted = self.state.highest_term, time.perf_counter()
             self.state.forget(cluster.lanes[number])
         else:
             self._folders[number] = self._scene.copy_folder()
@@ -68,7 +69,7 @@ class Raft:
     def not_judged(self) -> str:
         if not self._is_relayed:
             return "Your servers ignore config.conf (R1), so their calls cannot be seen or cut."
-        if self._has_restarted:
+        if self._restarted:
             return (
                 "A restarted server has forgotten its vote and its log, which the task does not"
                 f" cover. So only the terms after {self._floor} are judged."
@@ -83,20 +84,28 @@ class Raft:
 
     def read(self, batch: Batch, has_faults: bool) -> Iterator[tuple[str, Unsafe]]:
         is_new = False
-        for call in batch.begun:
-            if self._names.get(call.method) == APPEND and call.request and items(call.request):
-                self._carriers.append(call)
+        for name, it in self._between_servers(batch.begun):
+            self.state.read(name, it)
+            if name == APPEND and items(it.call.request):
+                self._carriers.append(it.call)
+            if it.call.began < self._restarted:  # The server may have voted in this term.
+                self._floor = max(self._floor, it.term)
+        for name, it in self._between_servers(batch.ended):
+            self.state.read(name, it)
+            is_new |= self._keep(name, it)
         for call in batch.ended:
-            name = self._names.get(call.method)
-            if name in (VOTE, APPEND) and call.sender != CLIENT and call.request:
-                it = sent(number_of(call.sender), number_of(call.receiver), call)
-                self.state.read(name, it)
-                is_new |= self._keep(name, it)
-            elif name == "SetVal" and call.sender == CLIENT and stated_result(call.reply):
+            is_write = self._names.get(call.method) == "SetVal" and call.sender == CLIENT
+            if is_write and stated_result(call.reply):
                 self._writes.append(call)
         if is_new:
             yield from self._judge_elections()
         yield from self._judge_writes()
+
+    def _between_servers(self, calls: list[Call]) -> Iterator[tuple[str, Sent]]:
+        for call in calls:
+            name = self._names.get(call.method, "")
+            if name in (VOTE, APPEND) and call.sender != CLIENT and call.request:
+                yield name, sent(number_of(call.sender), number_of(call.receiver), call)
 
     def _keep(self, name: str, it: Sent) -> bool:
         """Keep a call for the invariants, unless it is one more of many that are alike."""

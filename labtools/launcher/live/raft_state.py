@@ -58,7 +58,7 @@ class Servers:
         self.by_lane[lane] = Server(time=time.perf_counter())
 
     def read(self, name: str, it: Sent) -> None:
-        """Take a RequestVote or AppendEntries that has ended."""
+        """Take a RequestVote or AppendEntries that has begun or ended."""
         call, is_append = it.call, name == APPEND
         self.highest_term = max(self.highest_term, it.term)
         role, why = ("leader", "sends heartbeats") if is_append else ("candidate", "asks for votes")

@@ -122,9 +122,8 @@ class _Session:
         button, lane = str(request.get("button")), self._lane(request.get("lane"))
         if button not in self.buttons(lane):
             raise ValueError(f"{self.programs.name(lane)} has no button {button!r} now")
-        (self.programs if button in self.programs.buttons(lane) else self.subject).press(
-            button, lane
-        )
+        owner = self.programs if button in self.programs.buttons(lane) else self.subject
+        owner.press(button, lane)
         return {}
 
     def disturb(self, kind: str, request: dict[str, Any]) -> dict[str, Any]:
@@ -180,7 +179,7 @@ def _refuse_batches(methods: list[MethodDescriptor]) -> None:
     names = {method.name for method in methods}
     for method in [it for it in methods if it.client_streaming and it.server_streaming]:
         inner = [field.message_type for field in method.input_type.fields if field.message_type]
-        if any(names & kind.fields_by_name.keys() for kind in inner):
+        if any(field.name in names for kind in inner for field in kind.fields):
             methods.remove(method)
 
 

@@ -24,8 +24,9 @@ _MAX_ALIKE, _MAX_RATE = 3, 24  # rows that differ only in numbers; rows of a lan
 _MAX_LINES, _MAX_FIELDS = 30, 1500  # lines that are printed at once; characters of a message
 _AT_ONCE = 0.01  # s within which printed lines are one row
 _FRACTION = re.compile(r"\d+\.\d+(e-\d+)?|\de-\d+")  # such as a time, which is never the same
+_ERROR = re.compile(r"(?m)^[\w.]+(?:: .*)?$")  # the line of a traceback that names the exception
 _RECENT = 12.0  # s; some nodes poll every 10 s
-_SHORT_FOLD = 0.5  # s; a shorter fold stays below the new rows, so that it does not part them
+_PAUSE = 0.5  # s without a new row that end a fold; until then it stays below the new rows
 
 
 @dataclass(eq=False)
@@ -90,6 +91,7 @@ class Timeline:
     def __init__(self, lanes: list[str], public: Callable[[str], str]) -> None:
         self.version = 0  # rises with each change
         self.dropped = 0  # old rows
+        self.exceptions: dict[int, tuple[float, str]] = {}  # by column: the last, with its time
         self._lanes, self._public = lanes, public
         self._items: list[_Item] = []
         self._repeats = _Repeats()
@@ -105,10 +107,13 @@ class Timeline:
             if event.marked:  # `mark` has been ahead of it.
                 continue
             row = self._row(event)
+            if row.kind == "exception":
+                error = _ERROR.findall(row.text)[-1:] or [""]
+                self.exceptions[row.start] = row.time, error[0]
             if self._repeats.is_repeat(row, call):
                 self._fold(row, call)
                 continue
-            if self._tally and row.time - self._items[-1].row.time > _SHORT_FOLD:
+            if self._tally and all(row.time - it.row.time > _PAUSE for it in self._items[-2:]):
                 self._tally = None
             row.more = self._fields(call)
             place = len(self._items) - bool(self._tally)
@@ -154,7 +159,7 @@ class Timeline:
         for title, messages in (("request", call.requests[-8:]), ("reply", call.replies[-8:])):
             lines += [title + _spelled(message) for message in messages]
         if call.error:
-            lines.append(f"failed: {call.error}")
+            lines.append(f"failed: {call.error} {call.details}")
         if call.returned:
             lines.append(f"took {(call.returned - call.began) * 1000:.1f} ms")
         return self._public("\n".join(lines)[: 2 * _MAX_FIELDS])
