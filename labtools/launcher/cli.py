@@ -173,9 +173,11 @@ def _watch(args: argparse.Namespace, spare: Path, port: int) -> int:
     folder = args.folder or Path(shutil.copytree(ROOT / full, spare / full))
     if args.what == "ring":
         trial = rehearsal.try_ring(folder, spare, port, args.n)
-        return session.serve(trial, functools.partial(chord.Chord, m=args.m), PAGES)
+        return session.serve(
+            trial, functools.partial(chord.Chord, m=args.m), 0 if args.port else PAGES
+        )
     trial = rehearsal.try_cluster(folder, spare, port, args.n, args.is_sized)
-    return session.serve(trial, raft.Raft, PAGES + 1)
+    return session.serve(trial, raft.Raft, 0 if args.port else PAGES + 1)
 
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:

@@ -53,6 +53,7 @@ def passages(sources):
 def test_a_kit_has_no_passage_of_a_solution(tmp_path):
     main(["kit", str(tmp_path), "--labs", "1,2,3,4,5,6,6b"])
     secret = passages(texts(ROOT, "lab0*/*.py"))
+    secret -= passages(texts(ROOT, "lab0*/web_server.py"))  # It is part of no task.
     for lab in (*REQUIRED, REPLICATION):
         secret |= passages(starter(lab, 9).values()) - passages(starter(lab).values())
     assert secret & passages(texts(PLAIN, "*/*.py"))
