@@ -32,6 +32,7 @@ class MemoryServer:
     def __init__(self, edits):
         kept = "    sessions: Sessions = {}\n", "    sessions = sock.sessions\n"
         self._code = compiled("server.py", [kept, *edits])
+        self.crashes = {}
 
     def start(self, state):
         self.now, self.sessions, self.disk, self.has_ended, self._cut = 0.0, {}, {}, False, {}

@@ -38,9 +38,9 @@ def test_the_right_programs_keep_every_rule_and_each_is_tried(seed):
     (of_server, one), (of_client, two) = verdicts(seed), verdicts(seed, role="client")
     assert not of_server and not of_client
     every = {rule for rule in vars(rules).values() if isinstance(rule, Rule)}
-    # These are tried by the plays with pauses, but no check has them as its own.
+    # These are tried by the plays that wait, but no check has them as its own.
     untried = {rule for rule in every if not (one + two)[rule.sentence]}
-    assert untried == {rules.STAYS, rules.RETURNS}
+    assert untried == {rules.STAYS, rules.RETURNS, rules.KEEPS_PACE}
 
 
 AWAITED = "int(seqno) == session.next_seqno"
@@ -122,12 +122,6 @@ def test_a_bug_of_the_server_costs_the_check_of_its_rule_alone(old, new, check, 
         ("{len(data)}", "{len(data) + 1}", "client_sends_start", False),
         ("seqno, sent = 1, 0", "seqno, sent = 2, 0", "client_sends_file", False),
         ("TIMEOUT = 0.5", "TIMEOUT = 1.0", "client_waits_half_a_second", False),
-        (
-            "return ack\n",
-            "return ack\n                deadline = time.monotonic() + TIMEOUT\n",
-            "client_waits_half_a_second",
-            False,
-        ),
         ("RETRIES = 5", "RETRIES = 0", "client_repeats_what_is_not_acked", False),
         ("RETRIES = 5", "RETRIES = 6", "client_gives_up", False),
         ('sys.exit("The server does not answer")', "", "client_gives_up_in_the_middle", False),
@@ -136,6 +130,15 @@ def test_a_bug_of_the_server_costs_the_check_of_its_rule_alone(old, new, check, 
 def test_a_bug_of_the_client_costs_the_check_of_its_rule_alone(old, new, check, is_harmful):
     failed, _ = verdicts(0, (old, new), role="client")
     assert {name: isinstance(it, Unsafe) for name, it in failed.items()} == {check: is_harmful}
+
+
+@pytest.mark.parametrize(
+    "restart, remarks", [("pass", 0), ("deadline = time.monotonic() + 0.5", 1)]
+)
+def test_a_timeout_that_old_acks_restart_gets_a_remark(restart, remarks):
+    scene = scene_with(0, ("return ack\n", f"return ack\n{' ' * 16}{restart}\n"), role="client")
+    CHECKS["client_waits_half_a_second"].function(scene)
+    assert scene.remark.call_count == remarks
 
 
 def test_a_second_bug_is_found_too():
@@ -188,9 +191,6 @@ def test_an_end_while_older_sessions_run_out_is_not_blamed_on_the_step():
     state = receiver_model.State(sessions=older)
     with pytest.raises(Unobservable):
         Receiver().after(state, Send(FILE, 0, 0), Seen(has_ended=True))
-    with pytest.raises(Wrong) as caught:
-        Receiver().after(state, Send(FILE, 0, 0), Seen(has_ended=True, has_raised=True))
-    assert caught.value.case.rule is rules.GOES_ON and caught.value.fault
 
 
 def test_the_ack_to_a_start_message_is_no_evidence_for_a_rule_about_data():

@@ -99,7 +99,10 @@ def client_repeats_what_is_not_acked(scene: Scene) -> None:
 @declare(2, "R14", 5, "The client's timeout is 0.5 s", _REPEATS, batch="retries")
 def client_waits_half_a_second(scene: Scene) -> None:
     """The client waits 0.5 s for the ack to a start or data message."""
-    judge(scene.once(_waits), rules.PACE, after=_BEFORE_RETRIES)
+    judge(walk := scene.once(_waits), rules.PACE, after=_BEFORE_RETRIES)
+    # The task's hint at settimeout leads to this, and it only delays a retry.
+    if rules.KEEPS_PACE in walk.broken:
+        scene.remark("Each old ack restarts the client's timeout. Count the 0.5 s from the send.")
 
 
 @declare(3, "R15", 4, "The client ends after 5 retries when no server answers", _REPEATS)

@@ -1,9 +1,10 @@
 """Lab 1: take the steps of a walk with the submission's server, as its clients."""
 
 import math
+import re
 import time
 
-from labtools.author import GRADER, Program, Scene, UdpPeer, wait
+from labtools.author import GRADER, Failed, Program, Scene, UdpPeer, wait
 from labtools.grading.checks.lab01.peers import Target, has_caught_up, has_raised, start_server
 from labtools.grading.checks.lab01.protocol import ACK, RETRIES, Habits, content, show
 from labtools.grading.checks.lab01.receiver_model import File, Look, Pause, Seen, Send
@@ -64,6 +65,7 @@ class ReceiverDriver:
     def __init__(self, scene: Scene) -> None:
         self._scene = scene
         self.clients: dict[File, _Client] = {}
+        self.crashes: dict[str, Failed] = {}  # by the line of the source that has raised
 
     def start(self, state: object = None) -> None:
         for client in self.clients.values():  # A replay must not find the files of the last run.
@@ -73,7 +75,12 @@ class ReceiverDriver:
 
     def take(self, step: Send | Look | Pause) -> Seen:
         known = len(self.server.err)
-        return self._take(step)._replace(has_raised=has_raised(self.server, known))
+        seen = self._take(step)._replace(has_raised=has_raised(self.server, known))
+        places = re.findall(r'[^/\\"]+", line \d+', self.server.err) if seen.has_raised else []
+        if places and seen.has_ended:
+            expected = "the server goes on after several files"
+            self.crashes[places[-1]] = Failed(expected, self.server.tail(), certain=True)
+        return seen
 
     def _take(self, step: Send | Look | Pause) -> Seen:
         if isinstance(step, Pause):

@@ -206,8 +206,6 @@ def _after(state: State, step: Send | Look | Pause, seen: Seen, case: Case) -> S
         return replace(state, sessions=sessions)
     finished = sum(each.is_finished for each in state.sessions.values())
     if seen.has_ended and finished > 1 and rules.GOES_ON not in _marks(state, step):
-        if seen.has_raised and rules.GOES_ON not in state.ignored:
-            raise Wrong(Case(rules.GOES_ON), "the server goes on after several files", answer(seen))
         raise Unobservable("the removal of an older session may have ended it; try a new one")
     session = state.sessions.get(step.file)
     if not session and (isinstance(step, Look) or (step.first and not step.listens)):

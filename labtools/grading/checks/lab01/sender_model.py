@@ -83,7 +83,7 @@ class Sender:
 
     def cases(self, state: State, step: Step) -> list[Case]:
         if step.kind == NOISE:
-            return [Case(rules.PACE, "old acks")]
+            return [Case(rules.KEEPS_PACE)]
         aside = {BEGIN: [rules.ANNOUNCES], ACK: [rules.IN_ORDER, rules.INTACT]}.get(step.kind, [])
         basic = {BEGIN: [rules.BEGINS], ACK: [rules.SENDS_ON], FINISH: [rules.ENDS]}
         marks = _marks(state, step)
@@ -194,7 +194,7 @@ def _noise(state: State, step: Step, seen: Seen, case: Case) -> State:
         raise Wrong(Case(rules.OWN_ACK), f"the client waits for the ack to {shown}", answer(seen))
     if not seen.messages:
         expected = f"a retry of {shown} after 0.5 s, also while old acks come"
-        raise Wrong(case, expected, f"none in {sum(seen.waits):.1f} s", certain=False)
+        raise Wrong(case, expected, f"none in {sum(seen.waits):.1f} s")  # It gives only a remark.
     return replace(state, sends=state.sends + len(seen.messages))
 
 
