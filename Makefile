@@ -42,12 +42,12 @@ SHORT := tests/lab0*/test_core.py \
 	$(addprefix tests/lab05/test_,registry.py registry_restarts.py place.py rules.py node.py) \
 	$(addprefix tests/lab06/test_,replication.py storage.py) \
 	tests/all_labs/test_folders.py::test_a_copy_of_the_folder_elsewhere_runs_from_anywhere \
-	tests/lab01/test_scripts.py::test_a_file_survives_a_network_that_loses_doubles_and_reorders \
-	tests/lab02/test_scripts.py::test_the_client_prints_every_answer_in_the_order_of_its_list \
-	tests/lab03/test_scripts.py::test_a_command_from_the_terminal_is_answered \
-	tests/lab04/test_scripts.py::test_a_session_of_the_assignment \
-	tests/lab05/test_scripts.py::test_the_example_of_the_assignment_holds_to_the_letter \
-	tests/lab06/test_scripts.py::test_every_server_names_the_same_leader_to_a_client
+	tests/lab01/test_assignment.py::test_a_file_survives_a_network_that_loses_doubles_and_reorders \
+	tests/lab02/test_assignment.py::test_the_client_prints_every_answer_in_the_order_of_its_list \
+	tests/lab03/test_assignment.py::test_a_command_from_the_terminal_is_answered \
+	tests/lab04/test_assignment.py::test_the_client_runs_commands_until_exit \
+	tests/lab05/test_assignment.py \
+	tests/lab06/test_assignment.py::test_every_server_names_the_same_leader_to_a_client
 test-short: $(VENV)/ready
 	$(RUN) -m pytest -q $(SHORT)
 

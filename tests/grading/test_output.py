@@ -27,7 +27,7 @@ def last_lines(*lines):
         "Error [ERR_MODULE_NOT_FOUND]: Cannot find package 'leftpad'",
         'Exception in thread "main" java.lang.StackOverflowError',
         "Caused by: java.net.BindException: Address already in use",
-        "panic: assignment to entry in nil map",
+        "panic: send on closed channel",
         "thread 'main' panicked at src/main.rs:2:5:",
     ],
 )

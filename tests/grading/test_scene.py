@@ -119,7 +119,7 @@ def test_the_trace_has_what_each_program_was_told_and_did(scene):
     ]
 
 
-def test_the_teacher_s_command_line_replaces_the_assignment_s(scene, job):
+def test_the_teacher_s_command_line_replaces_the_task_s(scene, job):
     job.arguments["server"] = ["--port", "{1}"]
     server = start(scene, "server", "import sys; print(*sys.argv[1:])", 80)
     assert server.ends(20) and server.out == "--port 80\n"

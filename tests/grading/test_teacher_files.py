@@ -143,7 +143,7 @@ def test_an_override_may_name_a_check_as_an_older_release_did(file, former, name
     assert by_former == by_function
 
 
-def test_a_command_gets_the_arguments_of_the_assignment(file):
+def test_a_command_gets_the_arguments_of_the_task(file):
     rows = "server,python3 main.py --at {host}:{port}", ",client.py {3} {2} {host} {port}"
     lines = read_overrides(file, "program,command", *rows).commands("s1", 1)
     assert commands.arguments(lines["server"], [80]) == ["main.py", "--at", "127.0.0.1:80"]

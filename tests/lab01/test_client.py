@@ -1,4 +1,4 @@
-"""Lab 1's client: what the assignment asks for, then what ours promises beyond it."""
+"""Lab 1's client: what it promises beyond the assignment."""
 
 import contextlib
 import os
@@ -14,42 +14,6 @@ from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time
 from tests.lab01.peers import CLIENT, SERVER, RawServer
 from tests.support.harness import LOSSY, load
-
-# --- The assignment ---
-
-
-def test_the_client_sends_start_and_then_data_one_by_one(raw_server, spawn, tmp_path):
-    (tmp_path / "local.bin").write_bytes(b"0123456789" * 3)
-    client = spawn(CLIENT, f"localhost:{raw_server.port}", "local.bin", "remote.bin", cwd=tmp_path)
-    assert raw_server.receive() == b"s | 0 | remote.bin | 30"
-    raw_server.answer(b"a | 1 | 28")
-    assert raw_server.receive() == b"d | 1 | 01234567890123456789"
-    raw_server.answer(b"a | 2")
-    assert raw_server.receive() == b"d | 2 | 0123456789"
-    raw_server.answer(b"a | 3")
-    assert raw_server.end(client) == 0
-
-
-def test_the_client_gives_up_after_six_datagrams_in_three_seconds(raw_server, spawn, tmp_path):
-    (tmp_path / "a").write_bytes(b"abc")
-    client = spawn(CLIENT, f"127.0.0.1:{raw_server.port}", "a", "a", cwd=tmp_path)
-    first = raw_server.receive()
-    begun = time.monotonic()
-    received = [first, *raw_server.collect(client)]
-    assert client.wait() != 0
-    assert 2.0 < time.monotonic() - begun < 5.0  # 3 s, if neither is late
-    assert received == [b"s | 0 | a | 3"] * (len(received) if LOSSY else 6)
-
-
-def test_a_lost_data_message_is_sent_again(raw_server, upload):
-    client = upload(b"abc")
-    raw_server.answer(b"a | 1 | 1024")
-    assert [raw_server.receive() for _ in range(3)] == [b"d | 1 | abc"] * 3
-    raw_server.answer(b"a | 2")
-    assert raw_server.end(client) == 0
-
-
-# --- Ours ---
 
 
 def test_the_client_understands_acks_without_blanks(raw_server, upload):

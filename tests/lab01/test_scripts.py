@@ -1,101 +1,15 @@
-"""Lab 1's server and complete uploads: the assignment first, then what ours promises beyond it."""
+"""Lab 1's complete uploads: sizes of files and datagrams, many clients, IPv6."""
 
-import contextlib
 import re
 import socket
-import time
 
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.common.ports import free_port
 from labtools.common.relay import UP, UdpRelay
-from labtools.common.waiting import pass_time, wait_until
-from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient, saved, unfinished
+from labtools.common.waiting import wait_until
+from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient
 from tests.support.harness import LOSSY, load
-
-
-@pytest.fixture
-def port(spawn, tmp_path):
-    """The port of a server that stores into tmp_path."""
-    port = free_port(socket.SOCK_DGRAM)
-    spawn(SERVER, port, cwd=tmp_path)
-    return port
-
-
-def test_a_file_arrives_in_the_servers_current_directory(port, tmp_path):
-    with RawClient(port) as client:
-        client.start(b"hello.txt", 11)
-        assert client.ask(b"d | 1 | hello ") == b"a | 2"
-        assert client.ask(b"d | 2 | world") == b"a | 3"
-    assert wait_until(lambda: saved(tmp_path / "hello.txt")) == b"hello world"
-
-
-def test_data_messages_are_numbered_from_seqno0(port, tmp_path):
-    with RawClient(port) as client:
-        client.start(b"a", 2, seqno0=41)
-        assert client.ask(b"d | 42 | x") == b"a | 43"
-        assert client.ask(b"d | 43 | y") == b"a | 44"
-    assert wait_until(lambda: saved(tmp_path / "a")) == b"xy"
-
-
-def test_duplicates_are_acked_and_not_appended(port, tmp_path):
-    with RawClient(port) as client:
-        buf_size = client.start(b"a", 4)
-        assert client.ask(b"s | 0 | a | 4") == b"a | 1 | %d" % buf_size
-        assert client.ask(b"d | 1 | ab") == b"a | 2"
-        assert client.ask(b"d | 1 | ab") == b"a | 2"
-        assert client.ask(b"s | 0 | a | 4").startswith(b"a | ")  # late; the session goes on
-        assert client.ask(b"d | 2 | cd") == b"a | 3"
-        assert client.ask(b"d | 2 | cd") == b"a | 3"  # within 1 s of the end
-    assert wait_until(lambda: saved(tmp_path / "a")) == b"abcd"
-
-
-def test_a_silent_session_is_abandoned_after_three_seconds(port, tmp_path):
-    with RawClient(port) as client:
-        client.start(b"a", 4)
-        begun = time.monotonic()
-        client.ask(b"d | 1 | ab")
-        assert unfinished(tmp_path)
-        wait_until(lambda: not unfinished(tmp_path))
-        assert time.monotonic() - begun > 3.0
-        client.ask(b"d | 2 | cd", timeout=0.5)
-    assert not (tmp_path / "a").exists()
-
-
-def test_a_session_that_pauses_for_less_than_three_seconds_goes_on(port):
-    with RawClient(port) as client:
-        client.start(b"a", 4)
-        client.ask(b"d | 1 | ab")
-        pass_time(2.2)
-        assert client.ask(b"d | 2 | cd") == b"a | 3"
-
-
-def test_clients_at_the_same_time_each_get_their_own_file(port, tmp_path):
-    with contextlib.ExitStack() as stack:
-        clients = [stack.enter_context(RawClient(port)) for _ in range(5)]
-        for k, client in enumerate(clients):
-            client.start(b"file%d" % k, 20)
-        for seqno in range(1, 11):
-            for k, client in enumerate(clients):
-                assert client.ask(b"d | %d | %d%d" % (seqno, k, seqno % 10)) == b"a | %d" % (
-                    seqno + 1
-                )
-    for k in range(5):
-        expected = b"".join(b"%d%d" % (k, seqno % 10) for seqno in range(1, 11))
-        assert wait_until(lambda k=k: saved(tmp_path / f"file{k}")) == expected
-
-
-def test_a_file_survives_a_network_that_loses_doubles_and_reorders(port, spawn, tmp_path):
-    (tmp_path / "source").write_bytes(CONTENT)
-    with (
-        RawClient(port) as probe,
-        UdpRelay(port, loss=0.02, duplicate=0.1, reorder=0.2, seed=7) as relay,
-    ):
-        probe.start(b"probe", 0)  # the server is up
-        client = spawn(CLIENT, f"127.0.0.1:{relay.port}", "source", "copy", cwd=tmp_path)
-        assert client.wait(60) == 0, client.transcript()
-    assert wait_until(lambda: saved(tmp_path / "copy")) == CONTENT
 
 
 def test_files_of_any_size_arrive(server, spawn, tmp_path):

@@ -1,4 +1,4 @@
-"""Lab 3's scripts as processes: the assignment's behaviour first, then how ours start and end."""
+"""Lab 3's scripts as processes: addresses, input of any kind, start and end."""
 
 import re
 import signal
@@ -10,62 +10,6 @@ import zmq
 from labtools.common.ports import free_port
 from labtools.common.waiting import PATIENCE, pass_time, wait_until
 from tests.lab03.parts import CLIENT, GCD, PRIME, RECOVERY, SERVER, Peer
-
-# --- The assignment ---
-
-
-def test_a_command_from_the_terminal_is_answered(shared_pipeline):
-    client = shared_pipeline.client()
-    for command, answer in (
-        ("isprime 7", "7 is prime"),
-        ("isprime 15492810", "15492810 is not prime"),
-        ("gcd 12 18", "gcd for 12 18 is 6"),
-        ("gcd 17 5", "gcd for 17 5 is 1"),
-    ):
-        client.send(command)
-        client.expect(f"^{answer}$")
-
-
-def test_two_clients_work_at_the_same_time(shared_pipeline):
-    first, second = shared_pipeline.client(), shared_pipeline.client()
-    first.send("isprime 101")
-    first.expect("^101 is prime$")
-    second.send("gcd 100 75")
-    second.expect("^gcd for 100 75 is 25$")
-    first.send("isprime 100")
-    first.expect("^100 is not prime$")
-
-
-def test_a_client_of_any_author_gets_its_answer(shared_pipeline):
-    with Peer() as peer:
-        outputs = peer.connect(zmq.SUB, shared_pipeline.ports[1])
-
-        def answered():
-            peer.ask(shared_pipeline.ports[0], b"isprime 13")
-            return outputs.poll(200) and outputs.recv() == b"13 is prime"
-
-        wait_until(answered, "an answer on client_outputs")
-
-
-def test_a_worker_of_any_author_gets_its_lines_and_its_answers_are_published(parts):
-    parts.server()
-    client = parts.client()
-    with Peer() as peer:
-        inputs = peer.connect(zmq.SUB, parts.ports[2], b"upper")
-        outputs = peer.connect(zmq.PUB, parts.ports[3])
-
-        def passed():
-            client.send("upper abc")
-            return inputs.poll(300)
-
-        wait_until(passed, "the line to reach the worker")
-        assert inputs.recv() == b"upper abc"
-
-        def printed():
-            outputs.send(b"upper for abc is ABC")
-            return "upper for abc is ABC" in client.out
-
-        wait_until(printed, "the answer to reach the client")
 
 
 def test_a_client_whose_output_has_no_reader_ends_with_an_answer_to_any_client(
@@ -82,9 +26,6 @@ def test_a_client_whose_output_has_no_reader_ends_with_an_answer_to_any_client(
     wait_until(ended, "the end of the client")
     assert client.wait() == 0
     assert client.err == ""
-
-
-# --- Ours: addresses and input of any kind ---
 
 
 def test_a_host_that_does_not_resolve_is_one_line_for_each_command(spawn):
@@ -148,7 +89,7 @@ def test_ctrl_c_ends_a_client_that_waits_for_an_answer(pipeline):
     assert "No answer" not in client.out and "Traceback" not in client.out
 
 
-# --- Ours: start and end ---
+# --- Start and end ---
 
 
 def test_port_0_picks_free_ports_and_the_ready_line_names_them(spawn):

@@ -1,4 +1,4 @@
-"""Lab 4's scripts as processes: the assignment's behaviour first, then what ours promise beyond."""
+"""Lab 4's scripts as processes: what they promise beyond the assignment."""
 
 import shutil
 import subprocess
@@ -7,55 +7,10 @@ import threading
 
 import pytest
 
-from labtools.common.ports import free_port, listens
-from labtools.common.waiting import wait_until
+from labtools.common.ports import free_port
 from tests.lab04.scripts import CLIENT, COMMANDS, SERVER
 
-
-@pytest.fixture(scope="module")
-def port(shared_spawn):
-    """The port of a server started as the assignment has it."""
-    port = free_port()
-    shared_spawn(SERVER, port)
-    wait_until(lambda: listens(port), "the server to listen")
-    return port
-
-
-# --- The assignment ---
-
-
-def test_a_session_of_the_assignment(port, spawn):
-    """The output has a blank line after `reverse` and `split` only."""
-    client = spawn(CLIENT, f"127.0.0.1:{port}")
-    client.write("reverse Hello there!\nsplit Hello there!\nisprime 2 5 9\nexit\n")
-    assert client.wait() == 0
-    assert client.out == (
-        'message: "!ereht olleH"\n\nnumber: 2\nparts: "Hello"\nparts: "there!"\n\n'
-        "2 is prime\n5 is prime\n9 is not prime\nShutting down\n"
-    )
-
-
-def test_clients_are_served_at_the_same_time(port, spawn):
-    clients = [spawn(CLIENT, f"127.0.0.1:{port}") for _ in range(3)]
-    for client in clients:
-        client.send("isprime 2 10 5555 14567")
-    for client in clients:
-        client.expect("2 is prime")
-        client.expect("10 is not prime")
-        client.expect("5555 is not prime")
-        client.expect("14567 is not prime")  # 7 * 2081
-
-
-def test_an_idle_client_does_not_stop_another(port, spawn):
-    idle = spawn(CLIENT, f"127.0.0.1:{port}")
-    idle.send("reverse abc")
-    idle.expect("cba")
-    other = spawn(CLIENT, f"127.0.0.1:{port}")
-    other.send("reverse xyz")
-    other.expect("zyx")
-
-
-# --- Ours: the session ---
+# --- The session ---
 
 
 OUTPUTS = [

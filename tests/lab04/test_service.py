@@ -20,15 +20,6 @@ def test_an_empty_delimiter_is_an_invalid_argument(shared_stub, proto):
     assert error.value.code() == grpc.StatusCode.INVALID_ARGUMENT
 
 
-@pytest.mark.parametrize(
-    "text, delim, parts",
-    [("a,b,,c", ",", ["a", "b", "", "c"]), ("a<>b", "<>", ["a", "b"]), ("", ",", [""])],
-)
-def test_split_divides_at_every_delimiter(shared_stub, proto, text, delim, parts):
-    reply = shared_stub.split(proto[0].SplitRequest(text=text, delim=delim), timeout=20)
-    assert (reply.number, list(reply.parts)) == (len(parts), parts)
-
-
 def test_a_reply_may_be_as_long_as_a_client_takes(shared_stub, proto):
     """Each part takes two bytes more than its text; a client takes 4 MiB."""
     longest = shared_stub.split(proto[0].SplitRequest(text="," * 2_000_000, delim=","), timeout=20)
@@ -48,21 +39,6 @@ def test_a_reply_that_a_client_could_not_take_is_not_sent(shared_stub, proto, te
         shared_stub.split(proto[0].SplitRequest(text=text, delim=","), timeout=20)
     assert reason in raised.value.details()
     assert raised.value.code() == grpc.StatusCode.RESOURCE_EXHAUSTED
-
-
-def test_isprime_answers_each_number_before_the_next_is_sent(shared_stub, proto):
-    step = threading.Semaphore(0)
-
-    def numbers():
-        for num in (2, 9, 2147483647):
-            yield proto[0].IsPrimeRequest(num=num)
-            step.acquire(timeout=20)
-
-    replies = shared_stub.isprime(numbers(), timeout=30)
-    for expected in ("2 is prime", "9 is not prime", "2147483647 is prime"):
-        assert next(replies).text == expected
-        step.release()
-    assert list(replies) == []
 
 
 @pytest.fixture

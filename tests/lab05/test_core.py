@@ -36,7 +36,7 @@ def test_the_id_of_a_key_is_its_adler32_checksum_modulo_the_ring(key, id):
 
 
 @pytest.mark.parametrize("id, fingers", FINGERS.items())
-def test_the_finger_tables_of_the_assignment(id, fingers):
+def test_the_finger_tables_of_the_example(id, fingers):
     assert ids(view_of(EXAMPLE).fingers(id)) == fingers
 
 

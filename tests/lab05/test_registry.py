@@ -14,7 +14,7 @@ from tests.lab05.parts import (
 )
 
 
-def test_ids_are_drawn_as_the_assignment_has_them(registry):
+def test_ids_are_drawn_as_in_the_example(registry):
     assert [admit(registry, port).id for port in range(1, 7)] == EXAMPLE
     assert registry.view.epoch == 6  # one change for each
 

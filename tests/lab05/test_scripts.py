@@ -1,4 +1,4 @@
-"""Lab 5, the real scripts: the assignment's example, then addresses, output and the end."""
+"""Lab 5, the real scripts: addresses, output and the end."""
 
 import functools
 import re
@@ -8,67 +8,9 @@ import pytest
 
 from labtools.common.ports import free_port, listens
 from labtools.common.waiting import pass_time, wait_until
-from tests.lab05.example import EXAMPLE, FINGERS
+from tests.lab05.example import EXAMPLE
 from tests.lab05.ring import Ring, assert_all_found, save_some
 from tests.support.relays import TcpRelay
-
-JOINS = [
-    "assigned node_id=24, successor_id=24, predecessor_id=24",
-    "assigned node_id=26, successor_id=24, predecessor_id=24",
-    "assigned node_id=2, successor_id=24, predecessor_id=26",
-    "assigned node_id=16, successor_id=24, predecessor_id=2",
-    "assigned node_id=31, successor_id=2, predecessor_id=26",
-    "assigned node_id=25, successor_id=26, predecessor_id=24",
-]
-
-
-@pytest.fixture(scope="module")
-def example(shared_spawn):
-    return Ring(shared_spawn, 6)
-
-
-# --- The assignment ---
-
-
-def test_the_example_of_the_assignment_holds_to_the_letter(example):
-    assert [node.id for node in example.nodes] == EXAMPLE
-    for node, line in zip(example.nodes, JOINS, strict=True):
-        assert line in node.lines
-        example.registry.expect(line)
-    addresses = {node.id: f"{node.id}: 127.0.0.1:{node.port}" for node in example.nodes}
-    assert example.ask("get_info") == list(addresses.values())
-    expected = {
-        id: [f"Node id: {id}", "Finger table:", *(addresses[finger] for finger in fingers)]
-        for id, fingers in FINGERS.items()
-    }
-    wait_until(lambda: example.fingers() == expected, "the finger tables of the assignment")
-
-
-def test_keys_are_saved_found_and_removed_through_any_node(example):
-    saved = example.ask(
-        "save Kazan a city on the Volga",
-        'save "Moscow" a text "with quotes"',
-        "save “Minsk” x",
-        "save Kazan again",
-        at=example.node(2),
-    )
-    assert saved == [
-        "True, Kazan is saved in node 24",
-        "True, Moscow is saved in node 25",
-        "True, Minsk is saved in node 16",
-        "False, Kazan is already exist in node 24",
-    ]
-    found = ["find Kazan", "find Minsk", "remove Moscow", "remove Moscow", "find Moscow"]
-    assert example.ask(*found, at=example.node(31)) == [
-        "True, Kazan is saved in node 24",
-        "True, Minsk is saved in node 16",
-        "True, Moscow is removed from node 25",
-        "False, Moscow does not exist in node 25",
-        "False, Moscow does not exist in node 25",
-    ]
-
-
-# --- Ours ---
 
 
 @pytest.mark.slow

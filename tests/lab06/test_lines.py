@@ -28,7 +28,7 @@ VICTORY = ["Votes received", "I am a leader. Term: 2"]
         ((FOLLOWER, 1, None), (LEADER, 2, 0), ELECTION + VICTORY),  # the only server
     ],
 )
-def test_a_change_is_announced_in_the_assignments_words(before, after, lines):
+def test_a_change_is_announced_in_the_prescribed_words(before, after, lines):
     found = server.announcements(core.Announced(*before), core.Announced(*after))
     assert list(found) == lines
 

@@ -1,4 +1,4 @@
-"""Lab 6 as the assignment has it: servers and client, by command line and printed lines."""
+"""Lab 6, the real scripts: lost servers, the client's connection, start and end."""
 
 import time
 
@@ -9,22 +9,6 @@ from labtools.common.waiting import wait_until
 from tests.lab06.cluster import CLIENT
 
 
-def test_a_cluster_elects_one_leader_that_all_others_follow(three):
-    three.roles()  # waits for it
-
-
-def test_a_server_prints_each_step_to_its_leadership(one):
-    assert one.servers[0].lines[:7] == [
-        f"The server starts at 127.0.0.1:{one.ports[0]}",
-        "I am a follower. Term: 0",
-        "The leader is dead",
-        "I am a candidate. Term: 1",
-        "Voted for node 0",
-        "Votes received",
-        "I am a leader. Term: 1",
-    ]
-
-
 def test_a_server_that_picks_its_port_names_it_to_clients(spawn, tmp_path):
     (tmp_path / "config.conf").write_text("0 127.0.0.1 0\n")
     server = spawn("lab06_raft/server.py", 0, cwd=tmp_path)
@@ -32,55 +16,6 @@ def test_a_server_that_picks_its_port_names_it_to_clients(spawn, tmp_path):
     server.expect("I am a leader")
     client = spawn(CLIENT, "-c", f"connect 127.0.0.1 {port}", "-c", "getleader")
     client.expect(f"^0 127.0.0.1:{port}$")
-
-
-def test_a_follower_prints_its_vote_and_its_new_term(three):
-
-    def check():
-        leader, (follower, *_) = three.roles()
-        term = three.states()[leader][1]
-        assert f"I am a follower. Term: {term}" in three.servers[follower].lines
-        vote = f"Voted for node {leader}"
-        assert sum(vote in server.out for server in three.servers) >= 2
-
-    three.settled(check)
-
-
-def test_every_server_names_the_same_leader_to_a_client(three):
-
-    def check():
-        leader = three.leader()
-        answer = f"{leader} 127.0.0.1:{three.ports[leader]}"
-        others = [(f"connect 127.0.0.1 {port}", "getleader") for port in three.ports[1:]]
-        assert three.ask(0, "getleader", *others[0], *others[1]) == [answer] * 3
-        for server in three.servers:
-            server.expect(f"^Command from client: getleader\n{answer}$")
-
-    three.settled(check)
-
-
-def test_a_leader_that_hangs_is_replaced_and_then_follows_the_new_one(start):
-    cluster = start(3)
-    cluster.followers()
-    old = cluster.leader()
-    cluster.servers[old].pause()
-    cluster.leader(other_than=old)
-    cluster.servers[old].resume()
-    cluster.followers()
-    cluster.servers[old].expect(r"I am a leader[^$]*I am a follower. Term: [2-9]")
-
-
-def test_a_suspended_leader_is_silent_until_its_time_is_over(start):
-    cluster = start(3)
-    cluster.followers()
-    old = cluster.leader()
-    unavailable = f"The server 127.0.0.1:{cluster.ports[old]} is unavailable"
-    assert cluster.ask(old, "suspend 3", "getleader") == [unavailable]
-    cluster.servers[old].expect("^Command from client: suspend 3\nSleeping for 3 seconds$")
-    before = cluster.servers[old].out
-    cluster.leader(other_than=old)
-    assert cluster.servers[old].out == before
-    cluster.roles()  # all three take part again
 
 
 def test_two_of_five_may_be_lost_and_not_three(start):

@@ -10,6 +10,7 @@ TESTS = [
     "tests/all_labs/test_terminal.py",
     "tests/all_labs/test_tracebacks.py",
     "tests/lab04/test_service.py",
+    "tests/lab04/test_assignment.py",
     "tests/lab04/test_scripts.py",
     "tests/lab04/test_failures.py",
     "tests/all_labs/test_rpc.py",

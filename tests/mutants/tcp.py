@@ -10,6 +10,7 @@ TESTS = [
     "tests/lab02/test_client.py",
     "tests/lab02/test_wire.py",
     "tests/all_labs/test_primes.py",
+    "tests/lab02/test_assignment.py",
     "tests/lab02/test_scripts.py",
     "tests/lab02/test_hostile.py",
     "tests/lab02/test_network.py",

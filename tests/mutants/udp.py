@@ -9,6 +9,7 @@ TESTS = [
     "tests/lab01/test_server.py",
     "tests/lab01/test_systems.py",
     "tests/lab01/test_wire.py",
+    "tests/lab01/test_assignment.py",
     "tests/lab01/test_client.py",
     "tests/lab01/test_progress.py",
     "tests/lab01/test_network.py",

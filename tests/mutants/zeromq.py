@@ -5,6 +5,7 @@ from tests.mutants import Mutant
 TESTS = [
     "tests/lab03/test_core.py",
     "tests/lab03/test_fuzz.py",
+    "tests/lab03/test_assignment.py",
     "tests/lab03/test_scripts.py",
     "tests/lab03/test_answers.py",
     "tests/lab03/test_keywords.py",

@@ -24,7 +24,7 @@ PROGRAMS = {
     " free_port, os",
     "all names of a module that lists them": "from labtools.grading.submissions import *;"
     " read_overrides, read_map",
-    "an assignment to a module that is gone": "from labtools.gone import other;"
+    "setting a name in a module that is gone": "from labtools.gone import other;"
     " from labtools import ports; other.free_port = 1; assert ports.free_port == 1",
     "the table's own earlier place": "from labtools import moved; moved.install()",
 }

@@ -56,7 +56,7 @@ def test_a_class_list_keeps_the_teacher_s_notes_and_earlier_marks(teacher):
     assert teacher.table()[1] == ["Ann Lee", "55", "Bob", "ill in May", "60", "lab1"]
 
 
-def test_a_foreign_mark_is_named_in_an_assignment_of_two_labs(teacher):
+def test_a_foreign_mark_is_named_in_a_column_of_two_labs(teacher):
     folder = "Ann Lee_11_assignsubmission_file"
     teacher.download("both.zip", work(f"{folder}/lab1/"), work(f"{folder}/lab2/", 2, 60))
 

@@ -35,13 +35,13 @@ def test_a_retake_has_marks_only_for_those_who_took_it(week1, points, grade):
     )
 
 
-def test_a_retake_s_mark_does_not_go_into_the_first_assignment(week1):
+def test_a_retake_s_mark_does_not_go_into_the_first_worksheet(week1):
     week1.grade(week1.download("retake.zip", moodle("Bob Roe_22", 1, 0)), *sheet(week1, 21))
     week1.grade("week1.zip", *sheet(week1, 11))
     assert grades(week1) == ["20", "", "0"]
 
 
-def test_an_appeal_belongs_to_the_assignment_of_the_work_that_it_replaces(week1):
+def test_an_appeal_belongs_to_the_worksheet_of_the_work_that_it_replaces(week1):
     week1.grade(put(week1.folder / "appeal", work("Bob Roe/")))
     week1.grade("week1.zip", *sheet(week1, 11))
     assert grades(week1) == ["20", "20", "0"]
@@ -57,7 +57,7 @@ def test_a_folder_s_mark_goes_only_into_the_worksheet_that_is_given_with_it(teac
     assert grades(teacher) == ["20", "", ""]
 
 
-def test_labs_of_two_assignments_are_not_added_up(week1):
+def test_labs_of_two_worksheets_are_not_added_up(week1):
     ann = "Ann Lee_21_assignsubmission_file"
     both = work(f"{ann}/lab1/", 1, 60), work(f"{ann}/lab2/", 2)
     week1.download("week2.zip", *both, moodle("Bob Roe_22", 2))

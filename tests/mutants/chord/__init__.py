@@ -17,6 +17,7 @@ TESTS = [
     "tests/lab05/test_watching.py",
     "tests/lab05/test_hostile.py",
     "tests/lab05/test_clients.py",
+    "tests/lab05/test_assignment.py",
     "tests/lab05/test_scripts.py",
     "tests/lab05/test_watch.py",
     "tests/lab05/test_leaving.py",

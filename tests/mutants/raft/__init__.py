@@ -29,6 +29,7 @@ TESTS = [
     "tests/lab06/test_faults.py",
     "tests/lab06/test_client.py",
     "tests/lab06/test_watch.py",
+    "tests/lab06/test_assignment.py",
     "tests/lab06/test_scripts.py",
     "tests/all_labs/test_verbose.py::test_lab_6_logs_elections_commands_and_peers",
 ]
