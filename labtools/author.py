@@ -1,4 +1,4 @@
-"""All that the checks of a lab need. docs/authoring.md teaches it."""
+"""All that the checks of a lab need: see docs/authoring.md and docs/authoring-reference.md."""
 
 from labtools.common.waiting import pass_time
 from labtools.grading.common.files import sources

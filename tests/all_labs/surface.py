@@ -52,8 +52,9 @@ def modules_in(folder):
 
 
 def shown_members(root):
-    """Return the members that the text of the page for authors names, as in `.heal()`."""
-    text = re.sub(r"(?s)```.*?```", "", (root / "docs/authoring.md").read_text("utf-8"))
+    """Return the members that the text of the pages for authors names, as in `.heal()`."""
+    pages = "".join(page.read_text("utf-8") for page in root.glob("docs/authoring*.md"))
+    text = re.sub(r"(?s)```.*?```", "", pages)
     code = " ".join(re.findall("`(.*?)`", text))
     found = re.findall(r"(?: |scene|scene\.\w+)\.([a-z_]+)(?=[( ])", f" {code} ")
     return sorted(set(found) - {"conf", "proto", "py"})  # These are the endings of files.

@@ -25,6 +25,7 @@ from tests.support.harness import load
 READMES = [path for pattern in ("*.md", "lab0*/*.md", "docs/*.md") for path in ROOT.glob(pattern)]
 ABOUT_USERS_FILES = {
     "authoring.md",
+    "authoring-reference.md",
     "grading.md",
     "platforms.md",
     "reports.md",

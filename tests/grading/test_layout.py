@@ -94,8 +94,8 @@ def test_our_labs_import_only_the_module_for_authors():
     assert {name for name in used if not name.startswith(CHECKS)} == {"labtools.author"}
 
 
-def test_the_page_for_authors_has_all_that_the_module_offers_and_that_our_labs_use_of_a_scene():
-    page = (PACKAGE.parent / "docs/authoring.md").read_text("utf-8")
+def test_the_pages_for_authors_have_all_that_the_module_offers_and_that_our_labs_use_of_a_scene():
+    page = "".join(path.read_text("utf-8") for path in PACKAGE.parent.glob("docs/authoring*.md"))
     code = "".join(path.read_text("utf-8") for path in (PACKAGE / "grading/checks").rglob("*.py"))
     names = {*author.__all__, *re.findall(r"\bscene\.[a-z]\w+", code)} - {"wait_for"}
     assert not {name for name in names if not re.search(rf"\b{name}\b", page)}

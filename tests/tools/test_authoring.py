@@ -39,6 +39,17 @@ def change(path, old, new):
     path.write_text(path.read_text().replace(old, new))
 
 
+def add_the_crash(counter):
+    """Apply the guide's diffs."""
+    for file, diff in re.findall(r"(?s)Change `(\S+)`.*?```diff\n(.*?)```", PAGE):
+        for hunk in diff.split("@@\n"):
+            old, new = (
+                "".join(line[1:] for line in hunk.splitlines(True) if line[0] != dropped)
+                for dropped in "+-"
+            )
+            change(counter / file, old, new)
+
+
 def solved(counter, folder):
     write_missing(starter(known.load(counter).id, 9), folder)
     return folder
@@ -50,6 +61,25 @@ def test_the_example_is_sound(tmp_path):
     assert known.load(tmp_path / "mylab").id == "mylab"
     done = labs("author", "check", tmp_path / "mylab")
     assert done.returncode == 0, done.stdout
+
+
+@pytest.mark.slow
+def test_the_lab_is_sound_after_all_steps_of_the_guide(counter):
+    add_the_crash(counter)
+    with (counter / "checks.py").open("a") as checks:
+        checks.writelines(re.findall(r"(?s)to `checks.py`:\n\n```python\n(.*?)```", PAGE))
+    done = labs("author", "check", counter)
+    assert done.returncode == 0 and "passes every check: 140" in done.stdout, done.stdout
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("flushes, points", [(True, 20), (False, 0)])
+def test_a_kill_shows_a_missing_flush_but_no_missing_fsync(counter, tmp_path, flushes, points):
+    add_the_crash(counter)
+    mine = solved(counter, tmp_path / "mine")
+    change(mine / "server.py", "os.fsync(self.file.fileno())", "pass")
+    change(mine / "server.py", "flush=True", f"flush={flushes}")
+    assert score(labs("check", counter, mine, "--only", "R4")) == (points, 20)
 
 
 @pytest.mark.slow
@@ -100,7 +130,7 @@ def test_a_program_cannot_read_the_solution_and_gets_the_given_files(counter, tm
 
 @pytest.mark.slow
 def test_a_class_is_graded_and_an_invariant_caps_the_mark(counter, tmp_path):
-    invariant = re.search(r"(?s)def totals_differ.*?\n(?=```)", PAGE)[0]
+    invariant = re.search(r"(?s)def totals_differ.*?\n(?=@check)", PAGE)[0]
     change(counter / "checks.py", "Lab, check, expect\n", f"*\n{invariant}")
     stated = 'points=5, invariants=[totals_differ], outcome="a lost update", '
     change(counter / "checks.py", "points=20, ", stated)
@@ -134,15 +164,15 @@ def test_an_invariant_that_has_seen_nothing_needs_review(counter, tmp_path, body
 
 @pytest.mark.slow
 def test_the_walk_of_the_page_finds_a_rare_bug_and_shrinks_it(counter, tmp_path):
+    add_the_crash(counter)  # A replay must not find the files of the run before.
     walk = re.search(r"(?s)ADDS = Rule.*?\n(?=```)", PAGE)[0]
     change(counter / "checks.py", "Lab, check, expect\n", f"*\n{walk}")
     mine = solved(counter, tmp_path / "mine")
     assert score(labs("check", counter, mine, "--only", "totals_add_up")) == (10, 10)
     change(mine / "server.py", SECRET, f"{SECRET} + (request.n > 90)")
     done = labs("check", counter, mine, "--only", "totals_add_up")
-    assert score(done) == (0, 10) and re.search(r"1\. 9\d -> \d+\n +Repeat", done.stdout), (
-        done.stdout
-    )
+    assert score(done) == (0, 10), done.stdout
+    assert re.search(r"1\. Add\(9\d\) -> \d+\n +Repeat", done.stdout), done.stdout
 
 
 @pytest.mark.slow
