@@ -120,7 +120,8 @@ _MOVED = {
     "grading.jobs": "grading.common.jobs",
     "grading.judge": "grading.runner.judge compat.single_names",
     "grading.known": "grading.loader.known",
-    "grading.machine": "grading.runner.machine TEST_TIME=grading.common.jobs:TEST_TIME",
+    "grading.machine": "grading.runner.machine TEST_TIME=grading.common.jobs:TEST_TIME"
+    " Warden=grading.runner.machine:Supervisor",
     "grading.output": "grading.harness.output",
     "grading.ports": "grading.harness.ports",
     "grading.program": "grading.harness.program",
@@ -146,7 +147,7 @@ _MOVED = {
     "grading.term.older": "grading.term.migration",
     "grading.trace": "grading.common.trace",
     "grading.verdicts": "grading.harness.verdicts check=grading.harness.verdicts:require",
-    "grading.warden": "grading.runner.warden",
+    "grading.warden": "grading.runner.supervisor",
     "lab_folder": "launcher.lab_folder script=compat.single_names:script",
     "launcher": "launcher.cli READY=launcher.children:READY",
     "launcher.__main__": "launcher.cli",

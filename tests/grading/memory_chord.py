@@ -19,7 +19,7 @@ class Ring:
     """The program under test."""
 
     def __init__(self, m, count):
-        self.m, self.dice, self.texts = m, random.Random(0), {}  # texts: by node, then by key
+        self.m, self.rng, self.texts = m, random.Random(0), {}  # texts: by node, then by key
         for _ in range(count):
             self.join()
 
@@ -60,7 +60,7 @@ class Ring:
         return True, node, texts.get(key, "")
 
     def join(self):
-        while (new := self.dice.randint(0, 2**self.m - 1)) in self.texts:
+        while (new := self.rng.randint(0, 2**self.m - 1)) in self.texts:
             pass
         self.texts[new] = {}
         old = self.texts[heir := self.successor(new + 1)]

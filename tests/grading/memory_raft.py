@@ -43,10 +43,10 @@ def core(*edits):
 
 class MemoryLink:
     def __init__(self, kind, seed, has_log):
-        self.kind, self.dice, self.has_log, self.time = kind, random.Random(seed), has_log, 1.0
+        self.kind, self.rng, self.has_log, self.time = kind, random.Random(seed), has_log, 1.0
 
     def start(self, size):
-        self.raft = self.kind(ME, range(size), lambda: self.dice.uniform(0.15, 0.3), self.time)
+        self.raft = self.kind(ME, range(size), lambda: self.rng.uniform(0.15, 0.3), self.time)
         self.inbox, self.writes, self.wakes = collections.deque(), {}, 0.0
 
     def now(self):

@@ -52,11 +52,11 @@ class World:
 
 
 def walked(counter, without=(), expects_failure=False):
-    dice, walk = random.Random(1), Walk(empty_scene())
+    rng, walk = random.Random(1), Walk(empty_scene())
     walk.scene.expects_failure = expects_failure
 
     def play(world):
-        return (dice.randint(-3, 9) for _ in range(100))
+        return (rng.randint(-3, 9) for _ in range(100))
 
     walk.leg(Model(), counter, lambda ignored: World(), [play] * 3, without)
     return walk

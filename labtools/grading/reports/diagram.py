@@ -89,9 +89,9 @@ class Diagram:
             known.add(shape)
         shown = sorted(new | context)
         if len(shown) > MAX_SHOWN:
-            vital = [i for i in sorted(new) if rows[i].kind in LANDMARKS]
-            effects = [i + 1 for i in vital if rows[i].kind == "fault"]
-            shown = shown[:HEAD] + effects + vital[-MAX_SHOWN:] + shown[-TAIL:]
+            landmarks = [i for i in sorted(new) if rows[i].kind in LANDMARKS]
+            effects = [i + 1 for i in landmarks if rows[i].kind == "fault"]
+            shown = shown[:HEAD] + effects + landmarks[-MAX_SHOWN:] + shown[-TAIL:]
         kept = set(shown)
         return [index in kept or row.blamed for index, row in enumerate(rows)]
 

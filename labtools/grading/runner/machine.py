@@ -25,7 +25,7 @@ SOLUTIONS = catalog.ROOT, catalog.PACKAGE, *(catalog.ROOT / lab for lab in catal
 
 def _start(*arguments: str, **streams: Any) -> subprocess.Popen[bytes]:
     return subprocess.Popen(
-        [sys.executable, "-m", "labtools.grading.runner.warden", *arguments],
+        [sys.executable, "-m", "labtools.grading.runner.supervisor", *arguments],
         cwd=catalog.PACKAGE.parent,
         env={"GRPC_VERBOSITY": "NONE", "GRPC_ENABLE_FORK_SUPPORT": "0", **os.environ},
         **streams,
@@ -33,18 +33,18 @@ def _start(*arguments: str, **streams: Any) -> subprocess.Popen[bytes]:
     )
 
 
-class _Nursery:
-    """The process that forks the wardens on Linux."""
+class _ForkServer:
+    """The process that forks the supervisors on Linux."""
 
     def __init__(self) -> None:
         self._socket, other = socket.socketpair()
         with other:
-            self._process = _start("--nursery", stdin=other, stdout=subprocess.DEVNULL)
+            self._process = _start("--fork-server", stdin=other, stdout=subprocess.DEVNULL)
 
     def fork(self) -> tuple[IO[bytes], IO[bytes]]:
-        """Return the pipes to and from a new warden."""
+        """Return the pipes to and from a new supervisor."""
         (its_input, requests), (answers, its_output) = os.pipe(), os.pipe()
-        with contextlib.suppress(OSError):  # then the pipes end, as if the warden had died
+        with contextlib.suppress(OSError):  # then the pipes end, as if the supervisor had died
             socket.send_fds(self._socket, [b"."], [its_input, its_output])
         os.close(its_input)
         os.close(its_output)
@@ -55,10 +55,14 @@ class _Nursery:
         self._process.wait()
 
 
-class Warden:
-    """A process of warden.py, which takes one job at a time."""
+class Supervisor:
+    """A process of supervisor.py, which takes one job at a time.
 
-    def __init__(self, nursery: _Nursery | None = None) -> None:
+    Args:
+        nursery: the fork server that starts it (default: start a new Python).
+    """
+
+    def __init__(self, nursery: _ForkServer | None = None) -> None:
         self._process = None if nursery else _start(stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         if nursery:
             self._requests, self._answers = nursery.fork()
@@ -111,11 +115,11 @@ class Machine(contextlib.ExitStack):
         self.stopped = ""  # why no more jobs are run
         self.obstacle = ""  # why it has no namespaces
         self._lock = threading.Lock()
-        self._idle: list[Warden] = []
-        self._busy: set[Warden] = set()
+        self._idle: list[Supervisor] = []
+        self._busy: set[Supervisor] = set()
         self._top = Path(self.enter_context(_temporary("grading-"))).resolve()
         self.budget = Budget(most or default_jobs())
-        self._nursery = _Nursery() if sys.platform == "linux" else None
+        self._fork_server = _ForkServer() if sys.platform == "linux" else None
         self.callback(self._close)
         self._choose_isolation()
 
@@ -144,26 +148,26 @@ class Machine(contextlib.ExitStack):
         """End the jobs that run; they and all later ones are unjudged for this reason."""
         with self._lock:
             self.stopped = self.stopped or why
-            for warden in self._busy:
-                warden.stop()
+            for supervisor in self._busy:
+                supervisor.stop()
 
     def _run(self, job: Job) -> Outcome:
         with self._lock:
             if self.stopped:
                 return Outcome("unjudged", seen=self.stopped, certain=True)
-            warden = self._idle.pop() if self._idle else Warden(self._nursery)
-            self._busy.add(warden)
+            supervisor = self._idle.pop() if self._idle else Supervisor(self._fork_server)
+            self._busy.add(supervisor)
         hidden = [*job.hidden, *map(str, SOLUTIONS), tempfile.gettempdir()]
         jail = str(self._top) if self.isolation == sandbox.JAIL else ""
         with _temporary("", self._top) as home:
             here = replace(job, hidden=hidden, isolation=self.isolation, home=home, jail=jail)
-            outcome = warden.run(here)
+            outcome = supervisor.run(here)
             with self._lock:
-                self._busy.remove(warden)
-                if is_kept := warden.reusable:
-                    self._idle.append(warden)
+                self._busy.remove(supervisor)
+                if is_kept := supervisor.reusable:
+                    self._idle.append(supervisor)
             if not is_kept:
-                warden.close()
+                supervisor.close()
         return Outcome("unjudged", seen=self.stopped, certain=True) if self.stopped else outcome
 
     def _choose_isolation(self) -> None:
@@ -187,10 +191,10 @@ class Machine(contextlib.ExitStack):
     def _close(self) -> None:
         self.stop("the grader has ended")
         self.budget.close()
-        for warden in self._idle:
-            warden.close()
-        if self._nursery:
-            self._nursery.close()
+        for supervisor in self._idle:
+            supervisor.close()
+        if self._fork_server:
+            self._fork_server.close()
 
 
 def _temporary(prefix: str, parent: Path | None = None) -> tempfile.TemporaryDirectory[str]:

@@ -4,8 +4,8 @@ On Linux it forks a judge for each job, which saves importing gRPC each time. Af
 all that the check has left, as it does when the grader closes stdin or dies. On other systems it
 judges one job itself, and the grader ends it with its descendants.
 
-With `--nursery` it takes no job, but forks a warden for each pair of pipes that it is sent. So all
-wardens of a machine share one import of the checks, and its memory.
+With `--fork-server` it takes no job, but forks a supervisor for each pair of pipes that it is sent.
+So all supervisors of a machine share one import of the checks, and its memory.
 """
 
 import contextlib
@@ -74,22 +74,22 @@ def serve(requests: BinaryIO, answers: BinaryIO) -> None:
         answers.flush()
 
 
-def _fork_wardens() -> None:
-    """Return only in a new warden, whose stdin and stdout are pipes that the grader has sent."""
+def _fork_supervisors() -> None:
+    """Return only in a new supervisor, whose stdin and stdout are pipes from the grader."""
     with contextlib.suppress(Exception):  # a judge meets the same error, and reports it
         known.every()
     gc.freeze()
-    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # no warden that ends becomes a zombie
+    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # no supervisor that ends becomes a zombie
     grader = socket.socket(fileno=os.dup(0))
     while pipes := socket.recv_fds(grader, 1, 2)[1]:
-        if is_warden := os.fork() == 0:
+        if is_supervisor := os.fork() == 0:
             signal.signal(signal.SIGCHLD, signal.SIG_DFL)
             grader.close()
             os.dup2(pipes[0], 0)
             os.dup2(pipes[1], 1)
         for pipe in pipes:
             os.close(pipe)
-        if is_warden:
+        if is_supervisor:
             return
     os._exit(0)
 
@@ -100,8 +100,8 @@ def main() -> None:
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     if sys.platform != "win32":
         signal.pthread_sigmask(signal.SIG_SETMASK, ())
-    if "--nursery" in sys.argv:
-        _fork_wardens()
+    if "--fork-server" in sys.argv:
+        _fork_supervisors()
     answers, sys.stdout = sys.stdout.buffer, sys.stderr
     serve(sys.stdin.buffer, answers)
     os._exit(0)
