@@ -22,7 +22,11 @@ from labtools.common.waiting import wait_until
 from tests.lab06.cluster import settled
 from tests.support.harness import load
 
-READMES = [path for pattern in ("*.md", "lab0*/*.md", "docs/*.md") for path in ROOT.glob(pattern)]
+READMES = [
+    path
+    for pattern in ("*.md", "lab0*/*.md", "docs/*.md", "tests/*.md")
+    for path in ROOT.glob(pattern)
+]
 ABOUT_USERS_FILES = {
     "authoring.md",
     "authoring-reference.md",
