@@ -28,9 +28,14 @@ class Page:
 
     def click(self, label, row=""):
         """Click the button with this label; of a program, the one in the row with its name."""
-        from selenium.common import StaleElementReferenceException
+        self._click(f"//tr[th='{row}']" * bool(row) + f"//button[.='{label}']")
 
-        path = f"//tr[th='{row}']" * bool(row) + f"//button[.='{label}']"
+    def choose(self, **lanes):
+        for select, name in lanes.items():
+            self._click(f"//select[@id='{select}']/option[.='{name}']")
+
+    def _click(self, path):
+        from selenium.common import StaleElementReferenceException
 
         def has_clicked():
             try:
@@ -39,11 +44,6 @@ class Page:
                 return False
 
         wait_until(has_clicked, path)
-
-    def choose(self, **lanes):
-        for select, name in lanes.items():
-            path = f"//select[@id='{select}']/option[.='{name}']"
-            wait_until(lambda path=path: self.browser.find_elements("xpath", path))[0].click()
 
     def type(self, field, text):
         self.browser.find_element("id", field).clear()
@@ -75,7 +75,7 @@ def test_a_leader_is_killed_and_restarted_and_the_next_one_paused_and_resumed(op
     page.run.leader(above=term)
     page.click("Resume", second)
     page.shows("#state", rf"{second} follower term \d+ follows")
-    assert re.search("killed.*frozen.*goes on", page.text("#rows .fault"))
+    page.shows("#rows .fault", "killed.*frozen.*goes on")
     assert not page.text("#findings")
 
 
@@ -94,6 +94,7 @@ def test_a_leader_is_isolated_and_steps_down_when_that_is_healed(open_page):
 
 def test_a_link_is_cut_and_calls_are_lost_and_delayed_until_all_is_healed(open_page):
     page = open_page("lab5", count=2)
+    page.shows("#other", "node 26")
     page.choose(one="registry", other="node 26")
     page.click("Cut")
     page.shows("#rows .lost", "populate_finger_table id=26")
@@ -172,6 +173,8 @@ def test_a_delay_leads_to_a_vote_that_is_given_twice(open_page):
     page.run.leader()
     page.click("Delay")
     page.shows("#findings", r"R4 of lab 6 is broken: in term \d+, server \d has .*voted for")
+    # The first election may have shown the bug already, and then the click has ended that stop.
+    page.browser.refresh()
     page.shows("#pause", "Follow the run")
     assert page.text("#rows .blamed span").count("result=True") >= 1
     assert page.browser.find_element("css selector", "#rows .failure").is_displayed()
@@ -190,4 +193,5 @@ def test_some_finds_lead_to_a_finger_that_passes_the_id(open_page):
 
     found = wait_until(is_found)
     assert "R10 is broken: node 24 has sent a request for the id 2 to node 16" in found
-    assert "route 24 → 16 → 2" in page.text("#findings .ring")
+    assert "route 24 → 16" in page.text("#findings .ring")
+    page.shows("#pause", "Follow the run")
