@@ -1,6 +1,7 @@
 """What the releases offer is still there: names, flags, RPCs, routes and make targets."""
 
 import contextlib
+import functools
 import http.client
 import json
 import re
@@ -48,9 +49,15 @@ def takes_every_call(old, new):
     )
 
 
+@functools.cache
+def offered_by(release, folder):
+    """Return the surface of a release's folder, as JSON."""
+    return python(SURFACE, unpacked(release) / folder)
+
+
 def lost_since(release, folder):
     """Return what a release's lab folder or labtools offered, and today's does not."""
-    offered = python(SURFACE, unpacked(release) / folder)
+    offered = offered_by(release, folder)
     old = json.loads(offered)
     new = json.loads(python(SURFACE, ROOT / folder, "--again", stdin=offered))
     assert old["flags"] and old["names"]
@@ -89,15 +96,17 @@ def test_the_page_gives_each_release_its_number():
     assert f"| {__version__} | this tree |" in PAGE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", list(RELEASES)[2:])  # the first two had no labtools
 def test_labtools_keeps_its_commands_flags_modules_and_names(release):
     lost = lost_since(release, "labtools")
     assert not lost, "\n".join(lost)
 
 
+@pytest.mark.slow
 def test_1_3_promises_just_what_authors_import_and_what_their_page_offers():
     root = unpacked("4223893")
-    names = json.loads(python(SURFACE, root / "labtools"))["names"]
+    names = json.loads(offered_by("4223893", "labtools"))["names"]
     exported = python("-c", "from labtools import author; print(*author.__all__)", cwd=root).split()
     own = {name for name in names if name.startswith("labtools.author:")}
     assert {re.match(r"[\w.]+:(\w+)", name)[1] for name in own} == set(exported)
@@ -107,8 +116,9 @@ def test_1_3_promises_just_what_authors_import_and_what_their_page_offers():
     assert set(shown_members(root)) <= {name.rpartition(".")[2] for name in names}
 
 
+@pytest.mark.slow
 def test_constants_and_the_attributes_of_instances_are_compared_too():
-    names = json.loads(python(SURFACE, unpacked("6aaaec8") / "labtools"))["names"]
+    names = json.loads(offered_by("6aaaec8", "labtools"))["names"]
     wanted = "launcher:PAGES", "author:Lab.name", "author:Scene.network"
     assert {f"labtools.{name}" for name in wanted} <= names.keys()
 

@@ -9,10 +9,18 @@ import re
 import pytest
 
 from labtools import author
-from labtools.catalog import PACKAGE
+from labtools.catalog import LABS, PACKAGE
 
 CHECKS = "labtools.grading.checks"
 COMPAT = "labtools.compat"
+
+
+def statements(node):
+    """Yield the statements at any depth. Unlike `ast.walk`, skip the many nodes of expressions."""
+    for child in ast.iter_child_nodes(node):
+        if not isinstance(child, ast.expr):
+            yield child
+            yield from statements(child)
 
 
 @functools.cache
@@ -33,7 +41,7 @@ def imports():
         return [alias.name for alias in node.names] if isinstance(node, ast.Import) else []
 
     return {
-        module: {name for node in ast.walk(tree) for name in named(node) if "labtools" in name}
+        module: {name for node in statements(tree) for name in named(node) if "labtools" in name}
         for module, tree in trees.items()
     }
 
@@ -72,7 +80,8 @@ def test_no_modules_import_each_other():
 
 
 def test_our_code_uses_no_module_by_an_earlier_name():
-    assert below("labtools") <= imports().keys()
+    in_a_wheel = {f"labtools.labs.{lab}" for lab in LABS}
+    assert below("labtools") - in_a_wheel <= imports().keys()
 
 
 def test_only_the_list_of_known_labs_and_the_launcher_import_a_lab():

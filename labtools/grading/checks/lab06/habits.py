@@ -25,7 +25,6 @@ class Habits:
     no_server: str = ""  # why none listens
     fixed_port: int = 0  # of server 0, if the servers ignore config.conf
     patience: float = ELECTION_TIME  # s to wait for an election
-    timeout: float = 0.0  # of its election timer, as measured once
     asks_for_votes: bool = False
     starts_late: bool = False  # it listens for some time before it answers
     counts_refusals: bool = False  # as votes
@@ -33,6 +32,7 @@ class Habits:
     # The index and the term that stand for an empty log, if the messages have such fields.
     empty_ballot: tuple[int, int] = (0, 0)
     empty_heartbeat: tuple[int, int] = (0, 0)
+    timeout: float = 0.0  # of its election timer, as measured once
 
     @property
     def largest(self) -> int:
