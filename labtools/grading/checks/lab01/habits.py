@@ -99,7 +99,8 @@ def learn(scene: Scene) -> None:
             habits.client_steps = Habits.client_steps
     is_usual = habits.saved_as and habits.client_sends_a_file
     # A fixed file lies among the server's files, and would pass for a saved one.
-    if SERVER.works(scene) and not (is_usual or habits.own_file or habits.takes_pictures):
+    can_copy = scene.milestone in (0, 5) and not (habits.own_file or habits.takes_pictures)
+    if SERVER.works(scene) and can_copy and not is_usual:
         habits.needs_own_peer = not attempt(scene, _copy_together)
 
 
@@ -109,7 +110,7 @@ def _copy_together(scene: Scene) -> None:
     target = Target(scene, server, file.name, file.data)
     client = start_client(scene, server.port, file.data, file.name)
     wait(lambda: not client.running, client, server)
-    wait(target.saved, server, idle=SAVE_TIME, expected="a saved file")
+    wait(target.saved, server, idle=0 if client.crashed else SAVE_TIME, expected="a saved file")
 
 
 def _transfer(scene: Scene) -> None:

@@ -42,17 +42,14 @@ def _judge(scene: Scene, rule: Rule, play: Play, like: str = "") -> None:
     """Judge a rule by one play. `like` is the check that a violation of it would fail too."""
     walk = timed_server_walk(scene, play)
     _require_running(walk)
-    if failed := walk.broken.get(rule):
-        if like:
-            raise as_effect(failed, like)
-    elif end := walk.broken.get(rules.NO_SESSION):
+    if like and rule in walk.broken:
+        raise as_effect(walk.broken[rule], like)
+    if end := walk.broken.get(rules.NO_SESSION):
         raise as_effect(end, _STRANGERS[0], _ABANDONS)
-    elif rule is rules.REMOVES and not walk.broken and not walk.has_tried(rule):
+    if rule is rules.REMOVES and not walk.broken and not walk.has_tried(rule):
         require_work(scene)
         if scene.known(Habits).has_one_session:
-            raise Failed(
-                "no ack once the session is removed", "it acknowledges data of any address"
-            )
+            raise Failed("no ack without a session", "it acknowledges data of any address")
     judge(walk, rule)
     require_work(scene)
     if refusal := walk.broken.get(rules.RETURNS):
@@ -83,10 +80,8 @@ def busy_server_abandons_sessions(scene: Scene) -> None:
 @_timed(2, "R7", 3, "Pauses of less than 3 s do not end a session", GOES_ON, AGAIN, _START_AGAIN)
 def short_silence_is_survived(scene: Scene) -> None:
     """An unfinished session lasts until its client has been silent for more than 3 s."""
-    habits, manners = (
-        scene.known(Habits),
-        {NEW_PIECE: "", SAME_PIECE: AGAIN, SAME_START: _START_AGAIN},
-    )
+    habits = scene.known(Habits)
+    manners = {NEW_PIECE: "", SAME_PIECE: AGAIN, SAME_START: _START_AGAIN}  # and their excuses
     if not (habits.is_slow or habits.has_one_session):
         # All clients at once save time, but a failure would not tell which rule is broken.
         walk = timed_server_walk(scene, partial(World.hesitates, manners=manners))

@@ -46,7 +46,7 @@ def server_walk(scene: Scene) -> Walk:
     is_spent = rules.GOES_ON in walk.broken or rules.SEVERAL in walk.broken
     for leg in [[play] for play in plays] if is_spent else [plays]:
         _server_leg(walk, leg)
-    # A crash that a new server has not repeated in the same play needs the files before it.
+    # A crash that a new server has not repeated depends on the files before it.
     for place, crash in scene.once(ReceiverDriver).crashes.items():
         if not any(place in failure.seen for failure in walk.broken.values()):
             walk.broken.setdefault(rules.GOES_ON, crash)

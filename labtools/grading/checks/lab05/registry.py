@@ -77,9 +77,8 @@ def full_ring_takes_no_node(scene: Scene) -> None:
     if scene.milestone in (0, 4, 5) and before and _has_deregistered(ring, port := min(before)):
         told = ids_in(seen := replied(call := ring.register(port)))
         is_back = before[port] in told and ring.listed() == before
-        require(
-            is_back, f"a node that comes back gets the free id {before[port]}", call.error or seen
-        )
+        expected = f"a node that comes back gets the free id {before[port]}"
+        require(is_back, expected, call.error or seen)
 
 
 def _has_deregistered(ring: Cluster, port: int) -> bool:

@@ -47,9 +47,9 @@ def take(walk: Walk, driver: Any, plan: Plan, read: str) -> Walk:
         return World(State(driver.ring(), ignored, is_example=plan is EXAMPLE), dice, read)
 
     walk.leg(Chord(), driver, new_world, plan.plays, plan.without, ChordWording())
-    for rule, harm in walk.broken.items():
-        if isinstance(harm, Unsafe) and harm.may_be_late and not harm.certain:
-            walk.broken[rule] = as_effect(harm)  # Only a try on an idle machine may cap the lab.
+    for rule, failed in walk.broken.items():
+        if isinstance(failed, Unsafe) and failed.may_be_late and not failed.certain:
+            walk.broken[rule] = as_effect(failed)  # Without a proof, only an idle machine caps.
     return walk
 
 
