@@ -104,7 +104,7 @@ class Walk:
         self._unpaid.clear()  # This check pays.
         for cause in [*gaps, *self._obstacles, *(self.broken[it] for it in broken if it.vital)]:
             return _as_obstacle(cause) if isinstance(cause, Failed) else cause
-        if broken:
+        if broken and not self._is_cut:
             return Unobservable(f"first fix what breaks this rule: {broken[0].sentence}")
         return _worth_a_retry(f"no step has tried this rule: {rule.sentence}")
 

@@ -155,10 +155,11 @@ class Blame:
         answers = allowed(server, request)
         why, (term, result), _ = answers[0]
         is_right = any(output[1] == reply.result for _, output, _ in answers)
-        case = self.call_case(server, request)
+        case, is_vote = self.call_case(server, request), isinstance(request, RequestVote)
         if reply.term != term and state.judges(tells):
             expected, seen = f"the server is in term {term}", f"its reply has the term {reply.term}"
-            if reply.again == term or not reply.term and (is_right or server.term):
+            is_unset = reply.term is None or not reply.term and server.term
+            if reply.again == term or is_unset or not reply.term and is_vote and is_right:
                 seen = "its reply has no term" if reply.term is None else seen
                 return Wrong(tells, f"the reply has the term after the request, {term}", seen)
             if request.term > server.term:

@@ -64,8 +64,8 @@ class Explorer:
         while self._goals() or self._chatter > 0:
             yield self._play
 
-    def has_tried(self, rule: Rule) -> bool:
-        return self._walk.has_tried(rule)
+    def has_held(self, case: Case | Rule) -> bool:
+        return bool(self._walk.tried[case])
 
     def _goals(self) -> list[str]:
         return [role for aim, role in self._left.items() if self._is_wanted(aim)]

@@ -124,7 +124,7 @@ class World:
         probes = GetLeader(), self.ballot(term, self.some(1)[0])
         for request in self.stale_requests():
             yield self.move(role, request, *probes * (role != CANDIDATE), is_plain=role == FOLLOWER)
-        for request in self.requests(self.next_term()):
+        for request in filter(self._is_telling, self.requests(self.next_term())):
             if role == LEADER:  # That it has stopped leading shows only as time passes.
                 yield self.move(CANDIDATE, request, Timeout(), is_plain=True)
             else:
@@ -139,6 +139,15 @@ class World:
             yield self.move(FOLLOWER, *steps)
         yield from self._sleep()
         yield from {FOLLOWER: self.follower, CANDIDATE: self.candidate, LEADER: self.leader}[role]()
+
+    def _is_telling(self, request: Request) -> bool:
+        """Tell whether a reply with the term 0 would show that it has kept that term.
+
+        It could also have left the field unset, until a reply in a later term has ruled that out.
+        """
+        case = self.model.blame.telling_case(request)
+        is_known = self.explorer.has_held(case) or not self.state.judges(case)
+        return is_known or self.state.term > 0 or isinstance(request, RequestVote)
 
     def _sleep(self) -> Moves:
         seconds = int(self.times.longest + waits.FALLING_ASLEEP) + 1  # longer than any timeout
@@ -206,7 +215,7 @@ class World:
         """Yield what may hold a leader's heartbeats up."""
         seconds, absent = self.longest + 2 * self.times.heartbeat, self.state.peers[:-2] or (0,)
         yield self.move(LEADER, Listen(max(seconds, 10 * self.times.heartbeat), is_timed=True))
-        if not self.explorer.has_tried(rules.HEARTBEATS):
+        if not self.explorer.has_held(rules.HEARTBEATS):
             return
         for request in self.stale_requests()[:1]:
             yield self.move(LEADER, Listen(seconds, traffic=request))

@@ -72,7 +72,9 @@ class LogDriver(Driver):
 
         def handle(call: OpenCall) -> None:
             _, peer, request = call.called
-            if peer in peers and (up_to is None or getattr(request, "last", 0) <= up_to):
+            is_beyond = up_to and isinstance(request, AppendEntries) and request.last > up_to
+            fits = getattr(request, "previous", 0) <= self.lengths.get(peer, 0)
+            if peer in peers and not (is_beyond and fits):
                 self.follow(call)
             elif call.result is None and not is_silent:
                 self.answer(call, None)

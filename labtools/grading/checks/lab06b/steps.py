@@ -34,7 +34,7 @@ class Deliver:
 
     Args:
         seconds: go on until every write has returned, at most so long.
-        up_to: also lose the requests that end after this index.
+        up_to: also lose the requests that would give them an entry after this index.
     """
 
     peers: Peers

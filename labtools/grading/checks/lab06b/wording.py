@@ -79,7 +79,7 @@ class LogWording(ElectionWording):
             case Deliver() | Settle():
                 text = f"its calls reach {servers(step.peers) if step.peers else 'no peer'}"
                 if isinstance(step, Deliver):
-                    return text + f", if they end by index {step.up_to}" * bool(step.up_to)
+                    return text + f", but no entry after {step.up_to}" * bool(step.up_to)
                 return text + "; the others are silent" * step.is_silent
             case Restart():
                 return f"server {step.peer} is restarted, with an empty log"

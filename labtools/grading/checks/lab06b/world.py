@@ -205,8 +205,8 @@ class LogWorld(World):
         if self._can_win(self.state.log):
             yield from super().follower()
         else:
-            steps = itertools.chain(self._catches_up(), [Timeout()])
-            yield Move([Case(rules.TAKES)], steps, CANDIDATE, is_plain=True)
+            way = itertools.chain(self._catches_up(), [Timeout()])
+            yield Move([Case(rules.TAKES)], way, CANDIDATE, is_plain=True)
         yield self.move(FOLLOWER, GetVal(UNKNOWN_KEY))
         yield self.script(Case(rules.APPLIES, "together"), self._commit_together())
         if len(self.state.server.writes) < 2:
@@ -254,7 +254,7 @@ class LogWorld(World):
             Case(rules.REPAIRS, "a restart"): self._restarts(bare[0]),
         }
         for aim, steps in moves.items():
-            if aim.rule == rules.SENDS or self.explorer.has_tried(rules.SENDS):
+            if aim.rule == rules.SENDS or self.explorer.has_held(rules.SENDS):
                 yield Move([aim], steps, LEADER)
         if self.state.judges(Case(rules.CONFLICTS)):
             yield self.script(Case(rules.CONFLICTS, "its own entry"), self._is_replaced(few))
