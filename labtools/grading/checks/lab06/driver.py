@@ -298,10 +298,12 @@ class Driver:
 
         def is_over() -> bool:
             goes_on = self.called(AppendEntries, told() + self.times.soon)
-            stands = self.called(RequestVote, told() + self.times.often)
-            return self.term > step.term or bool(goes_on or stands)
+            asked = self.called(RequestVote, told() + self.times.often)
+            stands = any(it.request.term > term for it in asked)
+            return self.term > step.term or bool(goes_on) or stands
 
         self.serve(told, self.times.soon, handle)
+        term = self.term
         if told():
             self.serve(is_over, self.patience if step.waits else self.times.often, handle)
 

@@ -67,6 +67,9 @@ class Explorer:
     def has_held(self, case: Case | Rule) -> bool:
         return bool(self._walk.tried[case])
 
+    def is_broken(self, rule: Rule) -> bool:
+        return rule in self._walk.broken
+
     def _goals(self) -> list[str]:
         return [role for aim, role in self._left.items() if self._is_wanted(aim)]
 
@@ -97,8 +100,14 @@ class Explorer:
             yield from self.reach(world, FOLLOWER)
         else:
             goal = self._rng.choice(self._goals())
-            self._tries.update(aim for aim, its in self._left.items() if its == goal)
+            self._miss(role)
             yield from self.reach(world, goal)
+            if world.role != goal:
+                self._miss(goal)
+
+    def _miss(self, role: str) -> None:
+        """Count a try for all that is left in a role, since none of it was possible."""
+        self._tries.update(aim for aim, its in self._left.items() if its == role)
 
     def _draw(self, moves: list[Move]) -> Move:
         tried, broken = self._walk.tried, self._walk.broken

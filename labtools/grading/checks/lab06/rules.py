@@ -24,7 +24,7 @@ HEARTBEATS = Rule("A leader sends its term and its id to every peer, at a steady
 NAMES_LEADER = Rule("GetLeader returns the leader of the server's term.")
 NAMES_VOTE = Rule("Without a leader, GetLeader returns the server's vote, or nothing.")
 SLEEPS = Rule("A suspended server is silent for the given time, and then goes on.")
-TIMER_SLEEPS = Rule("The timer does not run during the sleep, and is reset after it.")
+TIMER_SLEEPS = Rule("The timer does not run during the sleep, and is reset after it.", needs=STANDS)
 PRINTS = Rule("A server prints the lines of the task.")
 
 ALL = frozenset(rule for rule in list(globals().values()) if isinstance(rule, Rule))

@@ -109,7 +109,8 @@ def main_walk(scene: Scene) -> Walk:
 
 def commands_walk(scene: Scene) -> Walk:
     """Sleeps take their time, so they run beside the main walk. The other steps print lines."""
-    return walked(scene, Leg(3, [*COMMANDS, rules.FOLLOWS, rules.FIRST_VOTE, rules.NAMES_LEADER]))
+    printing = rules.FOLLOWS, rules.FIRST_VOTE, rules.NAMES_LEADER
+    return walked(scene, Leg(3, [*COMMANDS, *printing], chatter=1))
 
 
 def judge(scene: Scene, *which: Rule, by: Callable[[Scene], Walk] = main_walk) -> None:

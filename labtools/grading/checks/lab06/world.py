@@ -153,8 +153,10 @@ class World:
         seconds = int(self.times.longest + waits.FALLING_ASLEEP) + 1  # longer than any timeout
         if self.role == LEADER:
             yield self.move(LEADER, Suspend(seconds + 2), GetLeader())
-        else:
+        elif self.explorer.has_held(rules.STANDS):
             yield self.move(CANDIDATE, Suspend(seconds), Timeout())
+        elif self.explorer.is_broken(rules.STANDS):
+            yield self.move(FOLLOWER, Suspend(seconds))
 
     def follower(self) -> Moves:
         """Yield the waits for its timer: in silence, and with each kind of traffic."""

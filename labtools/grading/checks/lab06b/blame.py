@@ -6,7 +6,7 @@ from typing import Any
 from labtools.author import Case, Wrong
 from labtools.grading.checks.lab06 import rules as elections
 from labtools.grading.checks.lab06.blame import Blame
-from labtools.grading.checks.lab06.spec import LEADER
+from labtools.grading.checks.lab06.spec import FOLLOWER, LEADER
 from labtools.grading.checks.lab06.steps import (
     Answered,
     AppendEntries,
@@ -80,6 +80,7 @@ class LogBlame(Blame):
                     return cases
                 # The role narrows what is avoided, but need not be tried with each kind of log.
                 aim = Case(cases[-1].rule, self._of_log(server, step))
+                aim = aim if server.role == FOLLOWER else Case(rules.TAKES, server.role)
                 return [*cases, *self._exposure(server, step), aim]
             case SetVal():
                 return [self.write_case(state)] * (server.role != LEADER)

@@ -3,7 +3,7 @@
 from labtools.author import Scene, check
 from labtools.grading.checks.lab06b import rules
 from labtools.grading.checks.lab06b.rules import DIVERGENCE, LOSS
-from labtools.grading.checks.lab06b.store import CAUSES, StoreCluster, pair
+from labtools.grading.checks.lab06b.store import CAUSES, OF_TRIALS, StoreCluster, pair
 from labtools.grading.checks.lab06b.walks import judge
 
 
@@ -54,6 +54,7 @@ def follower_commits_only_confirmed_entries(scene: Scene) -> None:
     name="A repeated request deletes no later entry",
     outcome=LOSS,
     batch="walk",
+    excused_by=OF_TRIALS,
 )
 def repeated_request_deletes_nothing(scene: Scene) -> None:
     """A follower keeps entries that do not conflict, and appends none twice."""
@@ -67,6 +68,7 @@ def repeated_request_deletes_nothing(scene: Scene) -> None:
     name="Conflicting entries are replaced",
     outcome=LOSS,
     batch="walk",
+    excused_by=OF_TRIALS,
 )
 def conflicting_entries_are_replaced(scene: Scene) -> None:
     """An entry that conflicts with the leader's is deleted, with all after it."""
@@ -106,6 +108,7 @@ def earlier_terms_are_not_counted(scene: Scene) -> None:
     milestone=3,
     name="A restarted follower gets the whole log",
     batch="walk",
+    excused_by=OF_TRIALS,
 )
 def lagging_log_is_repaired(scene: Scene) -> None:
     """After a refusal the leader sends from an earlier index."""

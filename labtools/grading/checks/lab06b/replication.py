@@ -3,7 +3,7 @@
 from labtools.author import Scene, check
 from labtools.grading.checks.lab06b import rules
 from labtools.grading.checks.lab06b.rules import DIVERGENCE, LOSS
-from labtools.grading.checks.lab06b.store import CAUSES, StoreCluster, pair
+from labtools.grading.checks.lab06b.store import CAUSES, OF_TRIALS, StoreCluster, pair
 from labtools.grading.checks.lab06b.walks import judge
 
 
@@ -100,6 +100,7 @@ def majority_is_enough(scene: Scene) -> None:
     name="Entries are committed when a majority answers again",
     batch="walk",
     outcome=LOSS,
+    excused_by=OF_TRIALS,
 )
 def waiting_entries_are_committed_later(scene: Scene) -> None:
     """An entry without a majority stays in the leader's log until it has one."""

@@ -28,6 +28,8 @@ CAUSES = (
     *("repeated_request_deletes_nothing", "conflicting_entries_are_replaced"),
     *("follower_commits_only_confirmed_entries", "leader_is_elected_and_replaced"),
 )
+# These can make a cluster fail in the trial of another rule. A wrong step of a walk has no excuse.
+OF_TRIALS = "elections_keep_their_rules", "no_commit_without_a_majority", "true_means_committed"
 Pair = tuple[str, int | str]
 
 

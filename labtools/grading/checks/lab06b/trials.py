@@ -43,19 +43,21 @@ def _alone(store: StoreCluster, i: int) -> tuple[bool, bool]:
 
 
 def _no_commit_alone(store: StoreCluster) -> None:
+    store.begin()
     if _alone(store, store.leader)[1]:
         seen = f"server {store.leader} has the value, though no peer has got the entry"
         raise Unsafe("a write is not committed without a majority", seen, harm=LOSS)
 
 
-def _no_true_alone(store: StoreCluster, i: int | None = None) -> None:
-    if _alone(store, i := store.leader if i is None else i)[0]:
+def _no_true_alone(store: StoreCluster, at_a_follower: bool = False) -> None:
+    store.begin()
+    if _alone(store, i := store.followers[0] if at_a_follower else store.leader)[0]:
         seen = f"server {i} returns True, though it is cut off from all peers"
         raise Unsafe("SetVal returns True only for a committed write", seen, harm=LOSS)
 
 
 def _no_true_at_a_follower(store: StoreCluster) -> None:
-    _no_true_alone(store, store.followers[0])
+    _no_true_alone(store, at_a_follower=True)
 
 
 def _bare_majority(store: StoreCluster) -> None:
@@ -149,31 +151,30 @@ def _run(scene: Scene, trial: Callable[[StoreCluster], None]) -> None:
     scene.stop_programs()
 
 
-def _plain_write(scene: Scene) -> None:
-    with scene.essential():
-        _run(scene, _write)
-
-
 def cluster_works(scene: Scene) -> bool:
     """Tell whether a write at the leader reaches every store."""
     try:
-        scene.once(_plain_write)
+        _run(scene, _write)
     except Failed:
         return False
     return True
 
 
+def _needs_a_majority(scene: Scene) -> None:
+    _run(scene, _no_commit_alone)
+
+
 def of_log(scene: Scene, rule: Rule) -> None:
     """Raise Failed if the cluster fails at what a rule is about."""
-    scene.once(_plain_write)
-    if rule in _OF_COMMITS:  # A server that needs no majority breaks these too, by that one fault.
-        try:
-            _run(scene, _no_commit_alone)
-        except Unsafe as unsafe:
-            raise Failed(unsafe.expected, unsafe.seen, certain=True) from None
-    elif _OWN.get(rule, _write) is not _write:
-        with scene.essential():
-            _run(scene, _OWN[rule])
+    if rule != rules.NEEDS_MAJORITY and rule not in _OF_COMMITS:
+        return _run(scene, _OWN.get(rule, _write))
+    try:
+        scene.once(_needs_a_majority)
+    except Unsafe as unsafe:
+        if rule == rules.NEEDS_MAJORITY:
+            raise
+        # A server that needs no majority breaks the finer rules of commits by that one fault.
+        raise Failed(unsafe.expected, unsafe.seen, certain=True) from None
 
 
 def decide(scene: Scene, which: Iterable[Rule], obstacle: Unobservable) -> None:

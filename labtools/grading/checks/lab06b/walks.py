@@ -110,7 +110,9 @@ def _pass_a_write(scene: Scene, driver: LogDriver, lab: Lab, peers: LogPeers) ->
     for failure in (it for rule, it in walk.broken.items() if rule in _PLAIN and it.certain):
         if trials.cluster_works(scene):
             seen = failure.seen.partition("\n")[0]
-            raise Unobservable(f"its messages are not read rightly ({failure.expected}; {seen})")
+            raise Unobservable(
+                f"the grader cannot follow its messages ({failure.expected}; {seen})"
+            )
 
 
 def judge_elections(scene: Scene) -> None:
