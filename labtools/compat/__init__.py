@@ -1,4 +1,6 @@
-"""What only programs written against an earlier release need. Today's code uses none of it.
+"""What only programs written against an earlier release need.
+
+Today's code needs only `redirects`: a kit's Gradescope command names a module that has moved.
 
 redirects           the table of old module paths and names, and the import hook that follows it
 chord, raft, udp    the scripts and invariants that the models of labs 5, 6 and 1 have replaced

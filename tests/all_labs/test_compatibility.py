@@ -72,7 +72,7 @@ def lost_since(release, folder):
 def withdrawn(release, lab):
     """Return the names of a release's lab that the page lists as not kept."""
     section = PAGE.partition(f"### Parts of {RELEASES[release]} ")[2].partition("\n#")[0]
-    rows = re.findall(rf"(?m)^\| [\d, ]*{lab[4]}[\d, ]* \|(.*?)\|", section)
+    rows = re.findall(rf"(?ms)^- Labs? [\d, ]*{lab[4]}[\d, ]*:(.*?)Instead:", section)
     return re.findall("`(.*?)`", "".join(rows))
 
 
