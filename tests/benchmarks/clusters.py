@@ -62,6 +62,7 @@ class Etcd:
             *("--listen-client-urls", client, "--advertise-client-urls", client),
             *("--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer),
             *("--initial-cluster", ",".join(cluster)),
+            # So etcd draws a timeout of 150 to 270 ms, anew for each election.
             *("--heartbeat-interval", 30, "--election-timeout", 150),
             *("--logger", "zap", "--log-outputs", "stderr", *self.options),
         ]
