@@ -4,6 +4,7 @@ A walk leaves some rules to other walks. A step of such a rule only prepares lat
 wrong, the model forgets its key.
 """
 
+import itertools
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -116,9 +117,9 @@ def _could_break(case: Case, state: State, step: Any, seen: Seen) -> bool:
     """Tell whether a step that has gone right says anything about one of its cases."""
     if case.rule is rules.ROUTES:
         (answer,), ring = seen.answers, state.ring
-        # A hop shows the use of fingers only where the successor is the wrong choice.
-        choices = ((it, ring.next_hops(it, step.key.id)) for it, _ in _judged_hops(state, answer))
-        return any(right and ring.successor(it + 1) not in right for it, right in choices)
+        # Only a hop past the successor shows the use of fingers.
+        hops = itertools.pairwise(answer.route if _has_arrived(state, answer) else ())
+        return any(receiver != ring.successor(sender + 1) for sender, receiver in hops)
     if case.rule is rules.SHARES:
         others = (it for key, it in state.keys.items() if key.id == step.key.id and key != step.key)
         return any(it and it.text for it in others)
@@ -244,11 +245,10 @@ def _is_local(state: State, step: Ask) -> bool:
     return step.node == state.ring.successor(step.key.id)
 
 
-def _judged_hops(state: State, answer: Answer) -> tuple[tuple[int, int], ...]:
-    """Return a request's hops if it has arrived, and the nodes agree with the task on its owner."""
+def _has_arrived(state: State, answer: Answer) -> bool:
+    """Tell whether a request was passed on to its owner, in a ring that agrees on the owners."""
     owner = state.ring.successor(answer.step.key.id)
-    is_arrived = len(answer.route) > 1 and answer.route[-1] == owner
-    return answer.hops if is_arrived and state.judges(NAMES_OWNER) else ()
+    return len(answer.route) > 1 and answer.route[-1] == owner and state.judges(NAMES_OWNER)
 
 
 def _route(state: State, answer: Answer) -> None:
@@ -256,7 +256,7 @@ def _route(state: State, answer: Answer) -> None:
     ring, k, case = state.ring, answer.step.key.id, Case(rules.ROUTES)
     if rules.ROUTES in state.ignored or state.broken(rules.ROUTES):
         return
-    for sender, receiver in _judged_hops(state, answer):
+    for sender, receiver in answer.hops if _has_arrived(state, answer) else ():
         if (right := ring.next_hops(sender, k)) and receiver not in right:
             best = k if k in right else right[0]
             expected = f"node {sender} passes a request for the id {k} to its finger {best}"
