@@ -28,6 +28,7 @@ TESTS = [
     "tests/lab06/test_hostile.py",
     "tests/lab06/test_faults.py",
     "tests/lab06/test_client.py",
+    "tests/lab06/test_library.py",
     "tests/lab06/test_watch.py",
     "tests/lab06/test_assignment.py",
     "tests/lab06/test_scripts.py",
