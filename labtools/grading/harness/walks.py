@@ -128,8 +128,8 @@ class Walk:
             new_world: returns the world of a program that has just started. It is told the cases
                 and rules that are left out, so that the model need not judge those on the side.
             without: rules that no step may try, such as those of a later milestone.
-            starts: the rule that is broken if the program has worked before, and now does not
-                start (default: the first that a check requires).
+            starts: the rule that is broken if the program does not start. Without one, the rules
+                that are never tried fail, or else the first check that asks.
         """
         left_out, run, self._delays = frozenset(without), None, Delays()
         most = max(_MOST_RESTARTS, self._restarts + _MOST_PLAYS)  # Each leg gets its chance.
@@ -164,10 +164,10 @@ class Walk:
 
     def _not_started(self, obstacle: Failed | Unobservable, rule: Rule | None) -> None:
         self.note_obstacle(obstacle)
-        if not self.tried:
+        if isinstance(obstacle, Failed) and rule:
+            self.broken.setdefault(rule, self._obstacles.pop())  # type: ignore[arg-type]
+        elif not self.tried:
             self._deadline = 0  # It has never worked, so a further start is not worth the wait.
-        elif isinstance(obstacle, Failed) and rule:
-            self.broken.setdefault(rule, obstacle)
         elif isinstance(obstacle, Failed):
             self._unpaid = [obstacle]
 

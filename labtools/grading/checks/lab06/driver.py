@@ -282,7 +282,8 @@ class Driver:
             return leads or self.term > term or not (left or votes.may_lead)
 
         term, is_whole = self.term, len(results) == len(self.peers)
-        self.serve(is_over, self.times.soon if is_whole or votes.may_lead else _IN_FLIGHT, handle)
+        is_due = votes.may_lead or (is_whole and votes.term == term)
+        self.serve(is_over, self.times.soon if is_due else _IN_FLIGHT, handle)
         if is_whole:  # A leader that should be none shows in its first heartbeat.
             self.serve(lambda: self.called(AppendEntries), self.times.often)
 

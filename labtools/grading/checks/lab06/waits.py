@@ -184,7 +184,7 @@ class Waits:
                 every = Case(rules.STANDS, "every peer")
                 if state.judges(every):
                     raise _miss(every, "RequestVote to every peer", f"none to server {min(left)}")
-            state.shown *= given == set(votes.granted) and bool(replies or votes.lost)
+            state.shown *= bool(given if votes.granted else replies or votes.lost)
         elif case.rule == rules.LATE_VOTES or not replies and votes.granted == state.peers:
             state.shown = ()
         elif not any(it.request.term == votes.term for it in seen.calls(AppendEntries)):

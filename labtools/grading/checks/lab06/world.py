@@ -192,7 +192,7 @@ class World:
         yield self.script(self.ballot(term, 0), self._rival_asks(peers[1 : need + 1]))
         yield self.script(GetLeader(), [Votes(term, refused=(0,)), Pause(0.02), GetLeader()])
         for role in (FOLLOWER, CANDIDATE):
-            yield self.script(Case(rules.LATE_VOTES, role), self._late(role, self.some(need)))
+            yield self.script(Case(rules.LATE_VOTES, role), self._late(role, peers[:need]))
         if self.state.timeout:
             yield self.script(waits.EXPIRED, self._expires(peers[1 : need + 1]))
 
@@ -253,7 +253,7 @@ class World:
         if role == CANDIDATE:
             yield Timeout(keeps_calls=True)
         if self.state.term > term:
-            yield Votes(term, voters)
+            yield Votes(term, voters, refused=self.others(voters))
             yield Pause(0.1) if role == CANDIDATE else Timeout()
 
     def _expires(self, voters: Peers) -> Steps:
