@@ -9,6 +9,7 @@ from labtools.grading.checks.lab05.steps import Answer, Ask, Join, Key, Seen
 from labtools.grading.checks.lab05.topology import Topology
 from labtools.grading.checks.lab05.walks import JOINS, KEYS, LEAVES
 from tests.grading.memory_chord import Ring, changed, walk
+from tests.support.marks import seeds
 
 EXAMPLE = Topology(5, (24, 26, 2, 16, 31, 25))
 KEY = Key(9, 0)
@@ -20,7 +21,7 @@ def test_the_example_of_the_task_has_its_fingers_and_its_route():
     assert EXAMPLE.arc(2) == [0, 1, 2] and len(Topology(5, (24,)).arc(24)) == 32
 
 
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", seeds(10))
 @pytest.mark.parametrize("read", ["get", "find"])
 def test_a_right_ring_keeps_every_rule_and_each_is_tried(read, seed):
     plans = KEYS, JOINS, LEAVES, walks.FULL, walks.ALONE, walks.REFUSED_TEXT
@@ -35,7 +36,7 @@ def test_the_small_rings_have_a_node_at_each_end(plan):
     assert {0, 2**plan.m - 1} <= {*Ring(plan.m, plan.nodes).texts}
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 @pytest.mark.parametrize(
     "plan, old, new, rule, is_harmful",
     [

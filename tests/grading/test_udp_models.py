@@ -10,6 +10,7 @@ from labtools.grading.checks.lab01.protocol import Disk
 from labtools.grading.checks.lab01.receiver_model import File, Look, Receiver, Seen, Send, Session
 from labtools.grading.loader import known
 from tests.grading.memory_udp import scene_with
+from tests.support.marks import seeds
 
 CHECKS = known.get(1).checks
 NEED_PROCESSES = "command_lines", "own_programs_survive_a_bad_network"
@@ -33,7 +34,7 @@ def is_excused(name, failed):
     return failed[name].excusable and not isinstance(failed[name], Unsafe) and causes & {*failed}
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", seeds(8))
 def test_the_right_programs_keep_every_rule_and_each_is_tried(seed):
     (of_server, one), (of_client, two) = verdicts(seed), verdicts(seed, role="client")
     assert not of_server and not of_client

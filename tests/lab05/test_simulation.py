@@ -12,8 +12,9 @@ from tests.lab05.sim.faults import hang, join, leave, nothing
 from tests.lab05.sim.processes import start
 from tests.lab05.sim.ring import Ring
 from tests.lab05.sim.scenarios import QUIET, play, scenario
+from tests.support.marks import seeds
 
-SEEDS = [0, 1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 8))]
+SEEDS = seeds(8)
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -124,7 +125,7 @@ def longest_find(ring, entries, gone):
     return max(times)
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", seeds(5))
 def test_a_hung_node_is_gone_around_after_a_third_of_a_second_and_remembered(seed):
     ring = settled_ring(seed, 8)
     gone, *entries = ring.nodes()
@@ -135,7 +136,7 @@ def test_a_hung_node_is_gone_around_after_a_third_of_a_second_and_remembered(see
     ring.close()
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", seeds(5))
 def test_a_node_that_is_heard_again_is_asked_again(seed):
     ring = settled_ring(seed, 8)
     gone, *entries = ring.nodes()
@@ -149,7 +150,7 @@ def test_a_node_that_is_heard_again_is_asked_again(seed):
 
 
 @pytest.mark.parametrize("end", ["kill", "leave"])
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_without_a_registry_the_keys_behind_a_dead_node_are_found(seed, end):
     ring = settled_ring(seed, 6)
     gone, *entries = ring.nodes()
@@ -172,7 +173,7 @@ def time_to_find_all(ring, entry):
     return ring.sim.now - begun
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_all_keys_are_found_soon_after_two_neighbours_have_died(seed):
     ring = settled_ring(seed, 6)
     entry, *_, one, other = sorted(ring.nodes(), key=lambda node: node.rules.place.id)
@@ -200,7 +201,7 @@ def assert_all_are(ring, text, entry):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("newcomers", [1, 5, 9])  # with 9 the new ring has the higher epoch
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_two_rings_of_one_registry_stay_apart_until_one_of_them_has_left(seed, newcomers):
     """It was started again while it was cut off from all nodes, and has admitted others since."""
     ring = settled_ring(seed, 6)

@@ -11,6 +11,7 @@ from tests.lab06.sim_servers import clients
 from tests.lab06.sim_servers.cluster import Cluster
 from tests.lab06.sim_servers.faults import run, violation
 from tests.lab06.sim_servers.network import messages
+from tests.support.marks import seeds
 
 
 def history(seed: int) -> list:
@@ -83,7 +84,7 @@ def test_election_timeouts_are_spread_from_150_to_300_ms():
     assert 0.15 <= min(timeouts) < 0.17 and 0.28 < max(timeouts) <= 0.3
 
 
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", seeds(10))
 def test_a_follower_that_stood_still_starts_no_election(seed):
     with led(seed) as (cluster, leader):
         for _ in range(4):
@@ -95,7 +96,7 @@ def test_a_follower_that_stood_still_starts_no_election(seed):
         assert list(cluster.leaders.values()) == [leader]
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", seeds(5))
 def test_a_follower_that_stood_still_for_long_waits_for_the_leaders_new_connection(seed):
     with led(seed) as (cluster, leader):
         follower = cluster.pick(*followers(cluster, leader))
@@ -106,7 +107,7 @@ def test_a_follower_that_stood_still_for_long_waits_for_the_leaders_new_connecti
         assert list(cluster.leaders.values()) == [leader]
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", seeds(5))
 def test_a_follower_that_stood_still_briefly_replaces_a_dead_leader_soon(seed):
     with led(seed) as (cluster, leader):
         cluster.kill(leader)
@@ -123,7 +124,7 @@ def test_a_follower_that_stood_still_briefly_replaces_a_dead_leader_soon(seed):
         assert follower.raft.role.value == "candidate"
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", seeds(5))
 def test_a_leader_that_stood_still_sends_its_heartbeats_at_once(seed):
     with led(seed) as (cluster, leader):
         cluster.processes[leader].loop.pause()
@@ -136,7 +137,7 @@ def test_a_leader_that_stood_still_sends_its_heartbeats_at_once(seed):
         assert list(cluster.leaders.values()) == [leader]
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", seeds(5))
 def test_a_leader_whose_disk_is_slow_goes_on_leading(seed):
     with led(seed) as (cluster, leader):
         cluster.disks[leader].slowest = 0.5
@@ -146,7 +147,7 @@ def test_a_leader_whose_disk_is_slow_goes_on_leading(seed):
         assert list(cluster.leaders.values()) == [leader]
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", seeds(5))
 def test_a_leader_whose_disk_hangs_makes_way_for_another(seed):
     with led(seed) as (cluster, leader):
         cluster.disks[leader].duration = lambda: 1e6
@@ -185,7 +186,7 @@ def test_servers_whose_disks_are_all_slow_elect_a_leader(seed):
         assert cluster.leaders != before
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", seeds(5))
 def test_commands_at_a_leader_without_followers_are_done_when_a_majority_is_back(seed):
     with led(seed) as (cluster, leader):
         for follower in followers(cluster, leader):
@@ -199,7 +200,7 @@ def test_commands_at_a_leader_without_followers_are_done_when_a_majority_is_back
         cluster.wait(everywhere, 0.3, "a command is lost")
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", seeds(5))
 def test_a_command_passed_on_to_a_leader_that_hangs_goes_to_the_next_one(seed, monkeypatch):
     monkeypatch.setattr(clients, "TRIES", 1)  # the server repeats it, not the client
     with led(seed) as (cluster, leader):
@@ -212,7 +213,7 @@ def test_a_command_passed_on_to_a_leader_that_hangs_goes_to_the_next_one(seed, m
         assert cluster.world.now - begun < 1.5
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", seeds(5))
 def test_a_command_whose_connection_to_the_leader_breaks_is_passed_on_again(seed, monkeypatch):
     monkeypatch.setattr(clients, "TRIES", 1)  # the server repeats it, not the client
     with led(seed) as (cluster, leader):
@@ -229,7 +230,7 @@ def test_a_command_whose_connection_to_the_leader_breaks_is_passed_on_again(seed
         assert list(cluster.leaders.values()) == [leader]
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", seeds(5))
 def test_a_command_is_passed_on_to_a_dead_leader_only_now_and_then(seed):
     with led(seed) as (cluster, leader):
         calls, carry = [], cluster.network.carry
@@ -240,7 +241,7 @@ def test_a_command_is_passed_on_to_a_dead_leader_only_now_and_then(seed):
         assert calls.count("/raft.Raft/SetVal") < 20
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", seeds(5))
 def test_a_command_is_answered_in_time_by_a_server_that_becomes_leader_meanwhile(seed):
     """A majority hangs, but for the moment in which one of its servers votes."""
     with led(seed) as (cluster, leader):
@@ -256,7 +257,7 @@ def test_a_command_is_answered_in_time_by_a_server_that_becomes_leader_meanwhile
         cluster.advance(4.0)  # the simulation measures how long the answer takes
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", seeds(5))
 def test_reads_are_confirmed_while_others_write_all_the_time(seed):
     async def write(client):
         while True:
@@ -277,7 +278,7 @@ def test_reads_are_confirmed_while_others_write_all_the_time(seed):
         assert all(reply.confirmed for reply in reads.result())
 
 
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", seeds(10))
 def test_a_follower_drops_an_incomplete_snapshot_when_its_leader_dies(seed):
     with led(seed, batch_size=1, snapshot_after=3) as (cluster, leader):  # each piece is one value
         member = followers(cluster, leader)[0].member
@@ -314,7 +315,7 @@ def lose(cluster: Cluster, member: int, fault: str) -> None:
 
 
 @pytest.mark.parametrize("fault", ["kill", "stop", "suspend"])
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_a_lost_follower_delays_no_command(seed, fault):
     with led(seed) as (cluster, leader):
         lose(cluster, followers(cluster, leader)[0].member, fault)
@@ -326,14 +327,14 @@ def test_a_lost_follower_delays_no_command(seed, fault):
 
 
 @pytest.mark.parametrize("fault", ["kill", "stop", "suspend"])
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_another_server_leads_within_a_second_when_the_leader_is_lost(seed, fault):
     with led(seed) as (cluster, leader):
         lose(cluster, leader, fault)
         cluster.wait(lambda: set(cluster.leaders.values()) > {leader}, 1.0, "no new leader")
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_a_command_passed_on_to_a_hung_leader_is_answered_in_time_without_a_session(seed):
     with led(seed) as (cluster, leader):
         cluster.processes[leader].loop.pause()
