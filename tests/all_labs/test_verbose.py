@@ -152,6 +152,7 @@ def test_a_stderr_that_is_full_or_gone_stops_no_server(spawn, options):
     assert server.wait() == 0
 
 
+@pytest.mark.slow
 def test_lab_5_logs_nodes_and_commands(spawn):
     registry = spawn("lab05_chord/Registry.py", "127.0.0.1:0", 5, "--verbose")
     address = f"127.0.0.1:{registry.port()}"

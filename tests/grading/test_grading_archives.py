@@ -41,6 +41,7 @@ def test_a_folder_and_an_archive_of_one_name_are_two_submissions(tmp_path):
     assert set(collect(tmp_path, tmp_path / ".scratch").submissions) == {"ida", "ida.zip", "joe"}
 
 
+@pytest.mark.slow
 def test_what_cannot_be_read_is_named_and_not_judged(tmp_path):
     subs, out = tmp_path / "subs", tmp_path / "out"
     whole = shutil.make_archive(str(tmp_path / "whole"), "gztar", PLAIN)

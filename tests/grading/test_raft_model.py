@@ -12,12 +12,13 @@ from labtools.grading.checks.lab06 import spec as election_spec
 from labtools.grading.checks.lab06b import rules as logs
 from labtools.grading.checks.lab06b import spec as log_spec
 from tests.grading.memory_raft import core, walk_elections, walk_logs
+from tests.support.marks import seeds
 
 RIGHT = core()
 NO_NOOP = "        self.log.append([Entry(term)])\n", ""
 
 
-SEEDS = [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 8))]
+SEEDS = seeds(8)
 
 
 def untried(walk, rules):
@@ -35,6 +36,7 @@ def test_a_right_server_keeps_every_rule_of_elections_and_each_is_tried(seed):
     assert not untried(walk, elections.ALL - {elections.PRINTS})  # The core prints nothing.
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("kind", [RIGHT, core(NO_NOOP)], ids=["empty entry", "no empty entry"])
 def test_a_right_server_keeps_every_rule_of_the_log_and_each_is_tried(kind, seed):
@@ -143,6 +145,7 @@ def test_a_bug_of_the_log_is_charged_to_its_rule_alone_and_shows_its_harm(old, n
     assert isinstance(walk.broken[rule], Unsafe)
 
 
+@pytest.mark.slow
 def test_copies_of_an_earlier_term_must_not_count_unless_every_server_has_one():
     rule = "return self.log.term(index) == self.term"
     assert list(walk_logs(core(NO_NOOP, (rule, "return True")), 1).broken) == [logs.OWN_TERM]
@@ -150,12 +153,14 @@ def test_copies_of_an_earlier_term_must_not_count_unless_every_server_has_one():
     assert not findings(walk_logs(core(NO_NOOP, (rule, everywhere)), 1))
 
 
+@pytest.mark.slow
 def test_a_crash_does_harm_once_it_takes_confirmed_entries_with_it():
     line = "last_new_index = request.prev_log_index + len(request.entries)"
     walk = walk_logs(core((line, f"{line}; self.has_crashed = self.commit_index > 2")), 1)
     assert logs.CRASH in [failure.harm for failure in walk.broken.values()]
 
 
+@pytest.mark.slow
 def test_a_failure_is_shrunk_to_the_steps_that_show_it():
     old = "own = (self.log.last_term, self.log.last_index)"
     walk = walk_logs(core((old, "own = (self.log.last_term, 0)")), 3)
@@ -163,6 +168,7 @@ def test_a_failure_is_shrunk_to_the_steps_that_show_it():
     assert len(before) <= 3 and last.startswith("RequestVote(") and last.endswith(", True)")
 
 
+@pytest.mark.slow
 def test_a_fault_that_closes_some_ways_to_a_leader_hides_no_rule():
     stops_its_timer = (
         "        self._become_follower(now)  # also",

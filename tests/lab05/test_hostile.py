@@ -150,6 +150,7 @@ def test_any_argument_is_taken_or_named(text):
             parse(text)
 
 
+@pytest.mark.slow
 def test_no_call_of_a_stranger_stops_a_ring(spawn, rpc):
     ring = Ring(spawn, 3)
     node, registry = rpc.node(ring.nodes[0]), rpc.registry(ring)

@@ -95,6 +95,7 @@ def test_a_node_that_announces_the_address_of_another_is_refused(spawn, lone_rin
     assert lone_ring.ask("get_info") == [f"{lone_ring.nodes[0].id}: {taken}"]
 
 
+@pytest.mark.slow
 def test_a_node_that_others_cannot_reach_is_refused(spawn):
     ring = Ring(spawn, 1)
     nothing = f"127.0.0.1:{free_port()}"
@@ -139,6 +140,7 @@ def test_a_node_waits_for_a_registry_that_starts_a_little_later(spawn):
         node.expect("assigned node_id=24, .*")
 
 
+@pytest.mark.slow
 def test_ctrl_c_ends_everything_soon(spawn):
     ring = Ring(spawn, 3)
     client = spawn("lab05_chord/Client.py", tty=True)

@@ -60,6 +60,7 @@ def test_a_kit_has_no_passage_of_a_solution(tmp_path):
     assert not secret & passages(texts(tmp_path))
 
 
+@pytest.mark.slow
 def test_a_kit_has_no_hidden_row(kit):
     assert not [text for text in texts(kit) if "Secret" in text]
     task = (kit / "lab4/TASK.md").read_text()

@@ -202,6 +202,7 @@ def test_work_is_preferred_to_an_untouched_starter(lab, tmp_path):
     assert find(tmp_path / "ann")["twice"].folder.name == "final"
 
 
+@pytest.mark.slow
 def test_similarity_sees_through_new_names_and_comments_in_c():
     pytest.importorskip("copydetect")
     copy = C.replace("listener", "fd").replace("double it", "mine")

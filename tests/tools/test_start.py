@@ -61,6 +61,7 @@ def test_a_ring_shows_each_line_with_its_name_and_ctrl_c_leaves_nothing_behind(s
     assert "no registry answers" not in ring.out and "exit status" not in ring.out
 
 
+@pytest.mark.slow
 def test_a_cluster_elects_a_leader_that_a_client_finds(spawn, start):
     cluster = start("cluster", 3)
     cluster.expect(r"^ *server \d \| I am a leader\. Term: \d")

@@ -69,6 +69,7 @@ def test_a_cluster_has_the_folder_s_configuration_unless_options_ask(start, tmp_
     assert (tmp_path / "config.conf").read_text() == f"7 127.0.0.1 {own}\n"
 
 
+@pytest.mark.slow
 def test_a_crash_at_the_start_is_shown_and_ends_all(start, tmp_path):
     write_missing({"Registry.py": LISTENS, "Node.py": "1 / 0"}, tmp_path)
     port = free_port(count=7)
