@@ -161,12 +161,12 @@ def empty_scene(seed=0):
 
 
 def walk_elections(kind, seed):
-    legs = [*walks.legs(), walks.Leg(3, walks.COMMANDS, [rules.PRINTS])]
+    phases = [*walks.phases(), walks.Phase(3, walks.COMMANDS, [rules.PRINTS])]
     driver = Driver(MemoryLink(kind, seed, has_log=False), patience=4)
-    return walks.take(Walk(empty_scene(seed)), driver, walks.elections(driver), legs)
+    return walks.take(Walk(empty_scene(seed)), driver, walks.elections(driver), phases)
 
 
 def walk_logs(kind, seed, milestone=4, most=3):
     walk, driver = Walk(empty_scene(seed)), LogDriver(MemoryLink(kind, seed, has_log=True), 4)
     lab = log_walks.replication(driver, most)
-    return walks.take(walk, driver, lab, log_walks.legs(milestone))
+    return walks.take(walk, driver, lab, log_walks.phases(milestone))

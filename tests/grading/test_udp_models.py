@@ -39,7 +39,7 @@ def test_the_right_programs_keep_every_rule_and_each_is_tried(seed):
     (of_server, one), (of_client, two) = verdicts(seed), verdicts(seed, role="client")
     assert not of_server and not of_client
     every = {rule for rule in vars(rules).values() if isinstance(rule, Rule)}
-    # These are tried by the plays that wait, but no check has them as its own.
+    # These are tried by the scenarios that wait, but no check has them as its own.
     untried = {rule for rule in every if not (one + two)[rule.sentence]}
     assert untried == {rules.STAYS, rules.RETURNS, rules.KEEPS_PACE}
 

@@ -55,10 +55,10 @@ def walked(counter, without=(), expects_failure=False):
     rng, walk = random.Random(1), Walk(empty_scene())
     walk.scene.expects_failure = expects_failure
 
-    def play(world):
+    def scenario(world):
         return (rng.randint(-3, 9) for _ in range(100))
 
-    walk.leg(Model(), counter, lambda ignored: World(), [play] * 3, without)
+    walk.leg(Model(), counter, lambda ignored: World(), [scenario] * 3, without)
     return walk
 
 

@@ -1,7 +1,7 @@
 """What a lab brings to a walk: its rules, a model of its task, a world and a driver.
 
 model    pure: the state, and for each step the answers that the task allows
-world    seeded plays, which yield the steps that correct peers could take next
+world    seeded scenarios, which yield the steps that correct peers could take next
 driver   takes a step with the real program, and returns what it has seen
 """
 
@@ -44,7 +44,7 @@ class Wrong(Exception):
             or its first if that has never gone right.
         certain: False if a busy machine could be the cause. It then counts only if it comes again.
         harm: what this answer permits or shows, such as a lost write. The lab is then capped.
-        then: the state after this answer, if the rest of the play may yet show its harm.
+        then: the state after this answer, if the rest of the scenario may yet show its harm.
         symptom: the case in which it showed, if the blame goes to an earlier step.
         fault: a name for its cause, if that can break several rules. It then costs once. A step
             without a case gets its name from the program's exception, unless this is None.
@@ -105,10 +105,10 @@ class Driver(Protocol):
 
 
 class World(Protocol):
-    """What the plays know. The walk keeps `state` up to date.
+    """What the scenarios know. The walk keeps `state` up to date.
 
-    After a long history, the walk tries the play that failed by itself. A world whose plays never
-    take the same steps twice prevents that with `repeats_plays = False`.
+    After a long history, the walk tries the scenario that failed by itself. A world whose scenarios
+    never take the same steps twice prevents that with `repeats_scenarios = False`.
     """
 
     state: Any

@@ -63,7 +63,7 @@ class Fault:
 class _Rule:
     fault: Fault
     when: _Match
-    legs: tuple[bool, ...]  # whether it applies to requests (False) and to replies (True)
+    directions: tuple[bool, ...]  # whether it applies to requests (False) and to replies (True)
     times: float
     apply: Callable[[Fault, Fate, random.Random], None]
 
@@ -81,8 +81,8 @@ class Network:
         self._rules: list[_Rule] = []
         self.lanes: set[str] = set()  # that faults have named
         self.reaches_streams = False  # In a check, only unary calls meet faults.
-        # Each direction of a link has its own dice, so traffic on the others does not shift them.
-        self._dice = functools.cache(lambda *link: random.Random(f"{seed} {link}"))
+        # Each direction of a link has its own random numbers, which no other traffic shifts.
+        self._rng = functools.cache(lambda *link: random.Random(f"{seed} {link}"))
 
     def lose(
         self, when: _Match, what: str = "", *, replies: bool = False, times: float = math.inf
@@ -132,12 +132,12 @@ class Network:
         if not (0 <= loss <= 1 and 0 <= duplicate <= 1):
             raise ValueError("loss and duplicate are probabilities, from 0 to 1")
 
-        def by_chance(fault: Fault, fate: Fate, dice: random.Random) -> None:
-            fate.lost |= dice.random() < loss
+        def by_chance(fault: Fault, fate: Fate, rng: random.Random) -> None:
+            fate.lost |= rng.random() < loss
             # Most delays are short, so that a run gets on, and a few let others overtake.
-            fate.delay += delay * dice.random() ** 4
-            if dice.random() < duplicate:
-                fate.copies.append(dice.uniform(0, delay))
+            fate.delay += delay * rng.random() ** 4
+            if rng.random() < duplicate:
+                fate.copies.append(rng.uniform(0, delay))
 
         what = f"{loss:.0%} loss, {duplicate:.0%} duplicates, delays up to {delay * 1000:g} ms"
         return self._add(what, when, _BOTH, math.inf, by_chance)
@@ -163,33 +163,33 @@ class Network:
         """Return what becomes of a request, or of its reply."""
         fate = Fate()
         with self._lock:
-            dice = self._dice(message.sender, message.receiver, is_reply)
+            rng = self._rng(message.sender, message.receiver, is_reply)
             for rule in list(self._rules):
                 fault = rule.fault
                 is_due = not fault.lifted.is_set() and len(fault.caught) < rule.times
-                if is_due and is_reply in rule.legs and rule.when(message):
+                if is_due and is_reply in rule.directions and rule.when(message):
                     fault.caught.append(message)
-                    rule.apply(fault, fate, dice)
+                    rule.apply(fault, fate, rng)
         return fate
 
     def _add(
         self,
         what: str,
         when: _Match,
-        legs: tuple[bool, ...],
+        directions: tuple[bool, ...],
         times: float,
         apply: Callable[[Fault, Fate, random.Random], None],
     ) -> Fault:
         fault = Fault(what, self._tell)
         self._tell(what)
         with self._lock:
-            self._rules.append(_Rule(fault, when, legs, times, apply))
+            self._rules.append(_Rule(fault, when, directions, times, apply))
         return fault
 
 
-def _lose(fault: Fault, fate: Fate, dice: random.Random) -> None:
+def _lose(fault: Fault, fate: Fate, rng: random.Random) -> None:
     fate.lost = True
 
 
-def _hold(fault: Fault, fate: Fate, dice: random.Random) -> None:
+def _hold(fault: Fault, fate: Fate, rng: random.Random) -> None:
     fate.gates.append(fault.lifted)

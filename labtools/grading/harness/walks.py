@@ -24,12 +24,12 @@ from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe
 _SHRINK_TIME = 4.0  # s after which no further replay of the first failure begins
 _MOST_RESTARTS = 80
 _MOST_REPEATS = 4  # of a miss, while the machine is busy
-_MOST_PLAYS = 4  # tries of one play
+_MOST_SCENARIOS = 4  # tries of one scenario
 _SHOWN = 12  # steps of a failure that could not be shrunk
 
 
 _History = list[tuple[Any, Any]]  # steps, each with what was seen
-_Play = Callable[[Any], Iterable[Any]]  # of a world
+_Scenario = Callable[[Any], Iterable[Any]]  # of a world
 
 
 class _Found(NamedTuple):
@@ -46,10 +46,10 @@ class _Found(NamedTuple):
 
 
 class Walk:
-    """The verdicts of all rules, from one or more legs of plays. A leg starts the program anew.
+    """The verdicts of all rules, from one or more phases. Each call of `leg` is one.
 
     Args:
-        shrinks: False for plays of a few long waits, which a replay would only take again.
+        shrinks: False for scenarios of a few long waits, which a replay would only take again.
     """
 
     def __init__(self, scene: Scene, shrinks: bool = True) -> None:
@@ -58,13 +58,13 @@ class Walk:
         self.tried: Counter[Case | Rule] = Counter()  # in steps that went right
         self.broken: dict[Rule, Failed] = {}
         self.avoided: set[Case] = set()
-        self._doubted: set[Case | _Play] = set()  # that went wrong once, perhaps through load
+        self._doubted: set[Case | _Scenario] = set()  # that went wrong once, perhaps through load
         self._obstacles: list[Failed | Unobservable] = []
         self._unpaid: list[Failed] = []  # failed starts that no rule has been charged with
         self._blockers: dict[Rule, Rule] = {}  # for a rule, the one for which its step was skipped
         self._restarts = 0
         self._is_cut = False  # by its limits, while the machine was busy
-        self._deadline = time.monotonic() + scene.time_limit / 2  # No play begins after it.
+        self._deadline = time.monotonic() + scene.time_limit / 2  # No scenario begins after it.
 
     def require(self, *rules: Rule) -> None:
         """End a check by the verdicts of its rules: return only if all were tried, and held."""
@@ -117,12 +117,12 @@ class Walk:
         model: Model,
         driver: Driver,
         new_world: Callable[[frozenset[Case | Rule]], World],
-        plays: Iterable[_Play],
+        plays: Iterable[_Scenario],
         without: Iterable[Rule] = (),
         wording: Wording | None = None,
         starts: Rule | None = None,
     ) -> None:
-        """Start the program, and take the steps of these plays.
+        """Start the program, and take the steps of these `plays`, one scenario after the other.
 
         Args:
             new_world: returns the world of a program that has just started. It is told the cases
@@ -132,11 +132,11 @@ class Walk:
                 that are never tried fail, or else the first check that asks.
         """
         left_out, run, self._delays = frozenset(without), None, Delays()
-        most = max(_MOST_RESTARTS, self._restarts + _MOST_PLAYS)  # Each leg gets its chance.
+        most = max(_MOST_RESTARTS, self._restarts + _MOST_SCENARIOS)  # Each phase gets its chance.
         try:
-            for play in plays:
-                # A play comes again if it has ended in doubt, or at a step that is now avoided.
-                for _ in range(_MOST_PLAYS):
+            for scenario in plays:
+                # A scenario comes again if it has ended in doubt, or at a step that is now avoided.
+                for _ in range(_MOST_SCENARIOS):
                     if self._has_enough():
                         return
                     if self._restarts > most or time.monotonic() > self._deadline:
@@ -145,7 +145,7 @@ class Walk:
                     ignored = left_out | self.avoided
                     run = run or _Run(self, model, driver, new_world, ignored, wording)
                     known = len(self.avoided) + len(self._doubted)
-                    if run.play(play):
+                    if run.follow(scenario):
                         break
                     run, self._restarts = None, self._restarts + 1
                     if known == len(self.avoided) + len(self._doubted):
@@ -154,7 +154,7 @@ class Walk:
             self._not_started(obstacle, starts)
         finally:
             self._delays.stop()
-            # What went wrong under a rule that this leg left out is for a later leg to judge.
+            # What went wrong under a rule that this phase left out is for a later phase to judge.
             self.avoided = {
                 it for it in self.avoided if it.rule in self.broken or it.rule not in left_out
             }
@@ -207,16 +207,16 @@ class _Run:
     def _pids(self) -> list[int]:
         return [program.pid for program in self._walk.scene.programs if program.running]
 
-    def play(self, play: _Play) -> bool:
-        """Take the steps of a play; return whether the program can go on with the next."""
-        steps = iter(play(self._world))
-        can_repeat = self._history and getattr(self._world, "repeats_plays", True)
+    def follow(self, scenario: _Scenario) -> bool:
+        """Take the steps of a scenario; return whether the program can go on with the next."""
+        steps = iter(scenario(self._world))
+        can_repeat = self._history and getattr(self._world, "repeats_scenarios", True)
         try:
             if not (found := self._take(steps)):
                 return True
-            self._charge(self._with_harm(found, steps), play if can_repeat else None)
+            self._charge(self._with_harm(found, steps), scenario if can_repeat else None)
         except Unobservable:
-            self._walk._doubted.add(play)
+            self._walk._doubted.add(scenario)
         return False
 
     def _take(self, steps: Iterator[Any]) -> _Found | None:
@@ -266,7 +266,7 @@ class _Run:
             raise
 
     def _with_harm(self, found: _Found, rest: Iterator[Any]) -> _Found:
-        """Finish the play after a wrong step; the blame stays, but a harm that follows is added."""
+        """Go on after a wrong step; the blame stays, but a harm that follows is added."""
         first, tried = found.wrong, self._walk.tried.copy()
         if first.then is None:
             return found
@@ -279,7 +279,7 @@ class _Run:
             self._walk.tried = tried
         return _joined(found, later) if later else found
 
-    def _charge(self, found: _Found, play: _Play | None) -> None:
+    def _charge(self, found: _Found, scenario: _Scenario | None) -> None:
         """Report a failure and avoid its case, unless that is known, or the failure is in doubt."""
         walk, wrong = self._walk, found.wrong
         assert wrong.case
@@ -293,7 +293,7 @@ class _Run:
             is_repeated = True  # If it is in doubt, the engine tries the whole check again.
         elif is_repeated:
             failure.certain = not failure.may_be_late
-        elif shortest := self._shrunk(found, play):
+        elif shortest := self._shrunk(found, scenario):
             (found, failure), is_repeated = shortest, True
         if not (wrong.certain or is_repeated or wrong.case in walk._doubted):
             walk._doubted.add(wrong.case)
@@ -303,14 +303,14 @@ class _Run:
         walk.avoided.add(case)
         walk.broken[case.rule] = max(walk.broken.get(case.rule, failure), failure, key=_gravity)
 
-    def _shrunk(self, found: _Found, play: _Play | None) -> tuple[_Found, Failed] | None:
+    def _shrunk(self, found: _Found, scenario: _Scenario | None) -> tuple[_Found, Failed] | None:
         """Return the shortest replay in which the program has failed in the same way, if any.
 
         Args:
-            play: in which it has failed, if others came before. It is first tried by itself.
+            scenario: in which it has failed, if others came before. It is first tried by itself.
         """
         repeats: list[tuple[_Found, Failed]] = []
-        if play and len(found.history) > _SHOWN and (alone := self._alone(play, found)):
+        if scenario and len(found.history) > _SHOWN and (alone := self._alone(scenario, found)):
             repeats.append((found := alone, self._failure(alone)))
 
         def on_paper(history: _History) -> str | None:
@@ -370,11 +370,11 @@ class _Run:
                 state = self._after(state, step, seen)
         return [*kept, history[-1]] if len(kept) < len(history) - 1 else None
 
-    def _alone(self, play: _Play, found: _Found) -> _Found | None:
-        """Return the same failure in a new program that has taken only this play, if it comes."""
+    def _alone(self, scenario: _Scenario, found: _Found) -> _Found | None:
+        """Return the same failure in a new program with only this scenario, if it comes."""
         first = self._first
         self._begin()
-        steps = iter(play(self._world))
+        steps = iter(scenario(self._world))
         with contextlib.suppress(Unobservable):
             if (again := self._take(steps)) and (again := self._with_harm(again, steps)).is_like(
                 found

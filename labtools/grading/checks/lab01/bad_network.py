@@ -25,8 +25,8 @@ _CAUSES = {
 
 def _carry(scene: Scene, front: UdpPeer, client: Program, server: Program, left: int) -> str:
     """Carry the datagrams of a file of this size; return the sentence that they break, if any."""
-    habits, dice, back = scene.known(Habits), scene.random, UdpPeer(scene, server, show=show)
-    first, second = dice.sample(range(2, 8), 2)
+    habits, rng, back = scene.known(Habits), scene.random, UdpPeer(scene, server, show=show)
+    first, second = rng.sample(range(2, 8), 2)
     plan = {0: ["lose ack"], first: ["lose", "lose ack"], second: ["late", "lose ack"]}
     sent, acks, faults = [b""], list[bytes](), list[str]()
     passed = 1  # acks to the latest message that have reached the client
@@ -41,8 +41,8 @@ def _carry(scene: Scene, front: UdpPeer, client: Program, server: Program, left:
             faults = plan.get(len(sent) - 1, []) if left > 0 else ["lose ack"]
             sent.append(message)
         if (fault := faults.pop(0) if faults else "") == "late":
-            back.post(dice.choice(sent[1:-1]))
-            front.post(dice.choice(acks))
+            back.post(rng.choice(sent[1:-1]))
+            front.post(rng.choice(acks))
         back.post(message, lost=fault in ("lose", "late"))
         if fault in ("", "lose ack"):
             due = int(message.split(b"|")[1]) + habits.dialect.step(is_start=not data)

@@ -10,7 +10,7 @@ from labtools.grading.checks.lab01.peers import CLIENT, SERVER, start_server
 from labtools.grading.checks.lab01.protocol import Habits
 from labtools.grading.checks.lab01.walks import (
     as_effect,
-    client_leg,
+    client_phase,
     client_walk,
     declare,
     judge,
@@ -40,9 +40,9 @@ def command_lines(scene: Scene) -> None:
 def _waits(scene: Scene, *plans: sender_world.Plan) -> Walk:
     walk = Walk(scene, shrinks=False)
     if scene.known(Habits).needs_own_peer and plans != (sender_world.SILENCE,):
-        client_leg(walk, {2: []}, finishes=False)  # If plain acks fail, no loss gets the blame.
+        client_phase(walk, {2: []}, finishes=False)  # If plain acks fail, no loss gets the blame.
     for plan in plans or sender_world.LOST_ACKS:
-        client_leg(walk, plan, finishes=False)
+        client_phase(walk, plan, finishes=False)
     return walk
 
 
@@ -144,5 +144,5 @@ def client_survives_a_bad_network(scene: Scene) -> None:
     walk = scene.once(client_walk)
     causes = rules.OWN_ACK, *_BEFORE_RETRIES
     if walk.broken.keys().isdisjoint(causes):
-        client_leg(walk, sender_world.anything(scene.random))
+        client_phase(walk, sender_world.anything(scene.random))
     judge(walk, rules.SENDS_ANYHOW, after=causes)

@@ -253,7 +253,7 @@ def _send(state: State, step: Send, seen: Seen, case: Case) -> State:
             said = f"{answer(seen)}; 5 retries get no ack either, well within the session's 3 s"
             raise Wrong(case, expected, said, harm=rules.STALLED)
         certain = seen.has_ended or bool(seen.reply and not old.awaited)
-        if is_needed and then:  # It may have saved a wrong file early, so the play looks for that.
+        if is_needed and then:  # It may have saved a wrong file early, so the rest looks for that.
             then = state.having(file, replace(new, awaited=new.count, is_suspect=True))
         raise Wrong(case, expected, answer(seen), certain, then=then if old.awaited else None)
     is_start_again = awaited == 1 and old.awaited == 1 and not step.first

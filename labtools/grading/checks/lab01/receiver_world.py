@@ -1,4 +1,4 @@
-"""Lab 1: what correct clients and a bad network can send to a server. Each play yields steps."""
+"""Lab 1: what correct clients and a bad network can send to a server."""
 
 import random
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -9,7 +9,7 @@ from labtools.grading.checks.lab01.protocol import ABANDON_AFTER, ALL, KEEP_FINI
 from labtools.grading.checks.lab01.receiver_model import SWEEP_TIME, File, Look, Pause, Send, State
 
 Steps = Iterator[Send | Look | Pause]
-Play = Callable[["World"], Iterable[Send | Look | Pause]]
+Scenario = Callable[["World"], Iterable[Send | Look | Pause]]
 # For the awaited number, those of the messages that a fault of the network can bring instead.
 _Fault = Callable[[int], Sequence[int]]
 FAULTS: dict[str, _Fault] = {
@@ -27,8 +27,8 @@ _IDLE_TIME = 5.3  # s; more than a socket's timeout of 5 s
 class World:
     """The clients of one server."""
 
-    def __init__(self, state: State, dice: random.Random, habits: Habits) -> None:
-        self.state, self.random, self._habits = state, dice, habits
+    def __init__(self, state: State, rng: random.Random, habits: Habits) -> None:
+        self.state, self.random, self._habits = state, rng, habits
 
     def file(self, size: int | None = None, **more: Any) -> File:
         data = protocol.content(self, self.random.randint(1300, 1500) if size is None else size)
@@ -84,10 +84,10 @@ class World:
 
     def anything(self) -> Steps:
         """Mix all faults, for up to three clients whose numbers gain a digit."""
-        ignored, dice = self.state.ignored, self.random
-        count = 1 if ignored & {rules.SEVERAL, rules.GOES_ON} else dice.randint(2, 3)
-        firsts = [0] if rules.ANY_SEQNO0 in ignored else [0, 7, dice.randint(92, 98)]
-        files = [self.file(2500, seqno0=dice.choice(firsts), client=k + 1) for k in range(count)]
+        ignored, rng = self.state.ignored, self.random
+        count = 1 if ignored & {rules.SEVERAL, rules.GOES_ON} else rng.randint(2, 3)
+        firsts = [0] if rules.ANY_SEQNO0 in ignored else [0, 7, rng.randint(92, 98)]
+        files = [self.file(2500, seqno0=rng.choice(firsts), client=k + 1) for k in range(count)]
         return self._at_once(files, *FAULTS.values())
 
     def serves_on(self, idles: bool) -> Steps:
@@ -100,7 +100,7 @@ class World:
 
     def falls_silent(self, is_busy: bool) -> Steps:
         yield Send(file := self.file(), 0, 0)
-        if not is_busy:  # The other play leaves a session without any data.
+        if not is_busy:  # The other scenario leaves a session without any data.
             yield Send(file, 1, 2)
         yield Pause(ABANDON_AFTER + SWEEP_TIME, is_busy, wakes=True)
         yield from (Look(file), Send(file, self.state.sessions[file].awaited, ALL, 0.4), Look(file))

@@ -13,7 +13,7 @@ from labtools.grading.checks.lab01 import rules
 from labtools.grading.checks.lab01.protocol import ALL, DATA, START, show
 
 SENDS = 5, 6  # of one message; "5 retries" is read with and without the first
-BUF_SIZE = 1024  # unless a play is about it
+BUF_SIZE = 1024  # unless a scenario is about it
 TIMED = 3  # retries, which tell their pace
 
 
@@ -57,7 +57,7 @@ class State:
     done: int = 0  # bytes in them
     sends: int = 1  # of the message in flight
     marks: tuple[Rule, ...] = ()
-    has_skipped: bool = False  # the message in flight; the rest of the play is to show the harm
+    has_skipped: bool = False  # the message in flight; the rest of the scenario is to show the harm
     evidence: tuple[Case, ...] = ()  # that the last step could have broken
 
     @property

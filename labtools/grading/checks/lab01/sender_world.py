@@ -32,8 +32,8 @@ LOST_ACKS = (
 SILENCE, LATER_SILENCE = {0: [Step(LOSE, ALL)]}, {1: [Step(LOSE, 2)], 2: [Step(LOSE, ALL)]}
 
 
-def anything(dice: random.Random) -> Plan:
-    first, second = sorted(dice.sample(range(2, 10), 2))
+def anything(rng: random.Random) -> Plan:
+    first, second = sorted(rng.sample(range(2, 10), 2))
     lose, old = Step(LOSE, 1), Step(OLD_ACK, 1)
     return {first: [lose, old, Step(OLD_ACK, first)], second: [old, lose], ALL: [old, lose]}
 
@@ -42,7 +42,7 @@ def anything(dice: random.Random) -> Plan:
 class World:
     state: State
 
-    def play(self, plan: Plan, finishes: bool) -> Iterator[Step]:
+    def scenario(self, plan: Plan, finishes: bool) -> Iterator[Step]:
         """Follow a plan; with `finishes`, then take the rest of the file."""
         yield Step(model.BEGIN)
         for number in sorted({*plan, ALL} if finishes else plan):

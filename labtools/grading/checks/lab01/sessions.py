@@ -9,7 +9,7 @@ from labtools.grading.checks.lab01.receiver_world import (
     NEW_PIECE,
     SAME_PIECE,
     SAME_START,
-    Play,
+    Scenario,
     World,
 )
 from labtools.grading.checks.lab01.server import AGAIN, GOES_ON, require_work
@@ -38,9 +38,9 @@ def _require_running(walk: Walk) -> None:
         raise end
 
 
-def _judge(scene: Scene, rule: Rule, play: Play, like: str = "") -> None:
-    """Judge a rule by one play. `like` is the check that a violation of it would fail too."""
-    walk = timed_server_walk(scene, play)
+def _judge(scene: Scene, rule: Rule, scenario: Scenario, like: str = "") -> None:
+    """Judge a rule by one scenario. `like` is the check that a violation of it would fail too."""
+    walk = timed_server_walk(scene, scenario)
     _require_running(walk)
     if like and rule in walk.broken:
         raise as_effect(walk.broken[rule], like)

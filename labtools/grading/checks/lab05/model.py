@@ -174,7 +174,7 @@ def _ask(state: State, step: Ask, seen: Seen) -> State:
     if answer.success and owner not in answer.ids and not state.misnames:
         after, expected = replace(after, misnames=True), f"{command(answer)}: True and node {owner}"
         if step.command == "save" and state.judges(NAMES_OWNER):
-            # The rest of the play shows whether the key can be found.
+            # The rest of the scenario shows whether the key can be found.
             raise Wrong(NAMES_OWNER, expected, outcome(answer), answer.is_proof, then=after)
         if step.command != "save" and not state.is_example and {*judged} - {rules.STORES}:
             raise Wrong(None, expected, outcome(answer), answer.is_proof)

@@ -1,4 +1,4 @@
-"""The walks: the ring of each, its plays in their order, and the rules that it leaves to others."""
+"""The walks: the ring of each, its scenarios, and the rules that it leaves to others."""
 
 import contextlib
 import random
@@ -11,25 +11,33 @@ from labtools.grading.checks.lab05.driver import Driver
 from labtools.grading.checks.lab05.model import NAMES_OWNER, Chord, State
 from labtools.grading.checks.lab05.programs import Habits
 from labtools.grading.checks.lab05.wording import ChordWording
-from labtools.grading.checks.lab05.world import Play, World
+from labtools.grading.checks.lab05.world import Scenario, World
 
 
 class Plan(NamedTuple):
     m: int
     nodes: int
-    plays: list[Play]
+    scenarios: list[Scenario]
     without: Iterable[Any] = ()
 
 
 _OF_KEYS = rules.REMOVES, rules.MISSES, rules.REFUSES, rules.SHARES, rules.ROUTES
 _OF_EXAMPLE = rules.SAVES, rules.FINDS, rules.REMOVES, rules.MISSES
 _PREPARING = *_OF_KEYS, rules.SAVES, rules.FINDS, rules.ONCE, rules.PREDECESSOR
-# A play is repeated only a few times after a wrong step, and `basics` has many cases.
-_PLAYS: list[Play] = [World.basics, World.basics, World.keys_of_one_id, World.routes, World.edges]
+# A scenario is repeated only a few times after a wrong step, and `basics` has many cases.
+_SCENARIOS: list[Scenario] = [
+    World.basics,
+    World.basics,
+    World.keys_of_one_id,
+    World.routes,
+    World.edges,
+]
 
 # A wrong predecessor mostly shows as a wrong owner, so only a check that this excuses looks at it.
 TABLES = Plan(5, 6, [World.tables], [rules.PREDECESSOR])
-KEYS = TABLES._replace(plays=[World.tables, *_PLAYS, World.example, World.chatter, World.clients])
+KEYS = TABLES._replace(
+    scenarios=[World.tables, *_SCENARIOS, World.example, World.chatter, World.clients]
+)
 EXAMPLE = Plan(5, 6, [World.example], [rules.ROUTES, NAMES_OWNER])
 ALONE = Plan(5, 1, [World.edges], [*_OF_KEYS, NAMES_OWNER])
 # With the ids of R2, the rings of m=2 and m=3 have the nodes 0 and 2^m - 1. The first is full.
@@ -41,12 +49,12 @@ REFUSED_TEXT = Plan(5, 2, [World.refused_text_moves], {*JOINS.without} - {rules.
 
 def take(walk: Walk, driver: Any, plan: Plan, read: str) -> Walk:
     """Walk a plan against the model."""
-    dice = random.Random(walk.seed)
+    rng = random.Random(walk.seed)
 
     def new_world(ignored: frozenset[Case | Rule]) -> World:
-        return World(State(driver.ring(), ignored, is_example=plan is EXAMPLE), dice, read)
+        return World(State(driver.ring(), ignored, is_example=plan is EXAMPLE), rng, read)
 
-    walk.leg(Chord(), driver, new_world, plan.plays, plan.without, ChordWording())
+    walk.leg(Chord(), driver, new_world, plan.scenarios, plan.without, ChordWording())
     for rule, failed in walk.broken.items():
         if isinstance(failed, Unsafe) and failed.may_be_late and not failed.certain:
             walk.broken[rule] = as_effect(failed)  # Without a proof, only an idle machine caps.

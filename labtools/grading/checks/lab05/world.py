@@ -1,4 +1,4 @@
-"""The seeded world: plays that yield the steps of users, and of nodes that come and go."""
+"""The seeded world: scenarios that yield the steps of users, and of nodes that come and go."""
 
 import itertools
 import random
@@ -10,14 +10,14 @@ from labtools.grading.checks.lab05.model import State
 from labtools.grading.checks.lab05.steps import Ask, Join, Key, Leave, Table, Together
 
 Steps = Iterator[Any]
-Play = Callable[["World"], Steps]
+Scenario = Callable[["World"], Steps]
 
 
 class World:
     """One run of a ring. `read` is the command that tells most about a key."""
 
-    def __init__(self, state: State, dice: random.Random, read: str) -> None:
-        self.state, self.dice, self.read = state, dice, read
+    def __init__(self, state: State, rng: random.Random, read: str) -> None:
+        self.state, self.rng, self.read = state, rng, read
         self._numbers = itertools.count()
 
     def _key(self, k: int | None = None) -> Key:
@@ -64,7 +64,7 @@ class World:
     def routes(self) -> Steps:
         ring = self.state.ring
         for node, owner in itertools.permutations(ring.nodes, 2):
-            yield Ask("save", self._key(self.dice.choice(ring.arc(owner))), node, is_traced=True)
+            yield Ask("save", self._key(self.rng.choice(ring.arc(owner))), node, is_traced=True)
 
     def edges(self) -> Steps:
         """Save a key of each edge at each node, and look for it at its owner or anywhere."""
@@ -75,20 +75,20 @@ class World:
                 if node == ring.nodes[-1] or self.state.misnames:
                     yield Ask("find", key, self._owner(key))
             if not self.state.broken(rules.SAVES):
-                yield Ask("find", key, self.dice.choice(ring.nodes))
+                yield Ask("find", key, self.rng.choice(ring.nodes))
 
     def chatter(self) -> Steps:
         """Give random commands for a few keys. Once routing is known to be wrong, keep near."""
-        ring, pick = self.state.ring, self.dice.choice
+        ring, pick = self.state.ring, self.rng.choice
         is_safe = not self.state.broken(rules.SAVES)
         keys = [self._key(k) if is_safe else self._unused() for k in ring.edges()]
-        for key in self.dice.sample(keys, 3):
+        for key in self.rng.sample(keys, 3):
             for _ in range(8):
                 node = pick(ring.nodes if is_safe else self._near(key))
                 yield Ask(pick(["save", "save", "remove", "find", self.read]), key, node)
 
     def clients(self) -> Steps:
-        ring, pick = self.state.ring, self.dice.choice
+        ring, pick = self.state.ring, self.rng.choice
         ahead = {node: self._key(ring.middle(ring.successor(node + 1))) for node in ring.nodes}
         rounds = [[Ask(it, ahead[node], node) for node in ahead] for it in ("save", "remove")]
         yield Together(steps.CROSSING, rounds)
@@ -139,7 +139,7 @@ class World:
 
     def joins(self) -> Steps:
         """With the ids of the example, three arcs wrap at zero, and some keys move twice."""
-        # Once moved keys are known to be lost, no later step of this play could be judged.
+        # Once moved keys are known to be lost, no later step of this scenario could be judged.
         for number in range(0 if self.state.broken(rules.JOINS, rules.FETCHES) else 4):
             yield from self._fill()
             yield from self._change(Join(self.state.changes))

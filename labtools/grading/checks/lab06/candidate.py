@@ -4,7 +4,7 @@ from labtools.author import Scene, check, require
 from labtools.grading.checks.lab06 import rules, trials
 from labtools.grading.checks.lab06.spec import FOLLOWER
 from labtools.grading.checks.lab06.timeouts import Stopwatch, in_ms
-from labtools.grading.checks.lab06.walks import Leg, judge, verdict, walked
+from labtools.grading.checks.lab06.walks import Phase, judge, verdict, walked
 
 _CLOCK = 0.02  # s by which a timeout may seem too short: some clocks tick only every 16 ms
 
@@ -17,8 +17,8 @@ _CLOCK = 0.02  # s by which a timeout may seem too short: some clocks tick only 
 )
 def heartbeats_reset_the_timer(scene: Scene) -> None:
     """Each heartbeat restarts the timer, whose timeout lies in the range that the task gives."""
-    leg = Leg(3, [rules.HEARTBEAT_RESETS, rules.STANDS], [rules.PRINTS], (FOLLOWER,), chatter=5)
-    verdict(walked(scene, leg), [rules.HEARTBEAT_RESETS], trials.of_elections)
+    phase = Phase(3, [rules.HEARTBEAT_RESETS, rules.STANDS], [rules.PRINTS], (FOLLOWER,), chatter=5)
+    verdict(walked(scene, phase), [rules.HEARTBEAT_RESETS], trials.of_elections)
     watch, spans = Stopwatch(scene), []
     shortest, longest, _ = watch.driver.times
     watch.start()

@@ -36,7 +36,7 @@ class Move(NamedTuple):
 
 
 class Explorer:
-    """Explores one leg of a walk.
+    """Explores one phase of a walk.
 
     Args:
         about: the rules for whose sake it takes steps. harmful: those that can cap the lab.
@@ -59,10 +59,10 @@ class Explorer:
         # What is left to try, with the role in which it was possible. At first, the roles.
         self._left: dict[Case | str, str] = {role: role for role in roles}
 
-    def plays(self) -> Iterator[Any]:
-        """Yield a play for each move, until nothing is left to try."""
+    def scenarios(self) -> Iterator[Any]:
+        """Yield a scenario for each move, until nothing is left to try."""
         while self._goals() or self._chatter > 0:
-            yield self._play
+            yield self._scenario
 
     def has_held(self, case: Case | Rule) -> bool:
         return bool(self._walk.tried[case])
@@ -84,7 +84,7 @@ class Explorer:
         is_final = isinstance(known, Unsafe) or aim.rule not in self._harmful
         return not known or bool(known.fault) or not is_final
 
-    def _play(self, world: Any) -> Iterator[Any]:
+    def _scenario(self, world: Any) -> Iterator[Any]:
         role, moves = world.role, _open_moves(world)
         self._left.pop(role, None)
         wanted = [move for move in moves if self._is_wanted(move.cases[-1])]

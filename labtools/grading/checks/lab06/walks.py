@@ -38,7 +38,7 @@ _HARMFUL = (
 ROLES = FOLLOWER, CANDIDATE, LEADER
 
 
-class Leg(NamedTuple):
+class Phase(NamedTuple):
     """A part of a walk, with a new server in a cluster of this size; see Explorer for the rest."""
 
     size: int
@@ -66,37 +66,40 @@ def elections(driver: Driver, has_log: bool = False) -> Lab:
     return Lab(Elections(driver.times, has_log), first_state, World, ElectionWording())
 
 
-def legs(milestone: int = 4, chatter: int = 150) -> list[Leg]:
-    """Return the legs of the main walk, as far as a milestone has built the server."""
+def phases(milestone: int = 4, chatter: int = 150) -> list[Phase]:
+    """Return the phases of the main walk, as far as a milestone has built the server."""
     later = {rule for each, added in _BUILT_BY.items() if each > milestone for rule in added}
     later |= COMMANDS
-    main = Leg(5, rules.ALL, later, ROLES[:milestone], chatter)
+    main = Phase(5, rules.ALL, later, ROLES[:milestone], chatter)
     # With an even size, half of the votes are no majority.
-    even = Leg(4, [rules.MAJORITY], later, (CANDIDATE,))
+    even = Phase(4, [rules.MAJORITY], later, (CANDIDATE,))
     return [main, even] if milestone >= 3 else [main]
 
 
-def take(walk: Walk, driver: Driver, lab: Lab, some: Iterable[Leg], habits: Any = None) -> Walk:
-    """Walk these legs."""
+def take(walk: Walk, driver: Driver, lab: Lab, some: Iterable[Phase], habits: Any = None) -> Walk:
+    """Walk these phases."""
     rng = random.Random(f"{walk.seed} {len(walk.tried)}")
     largest, timeout = (habits.largest, habits.timeout) if habits else (5, 0.0)
 
     def new_world(size: int, explorer: Explorer, ignored: Any) -> World:
         return lab.world(lab.first_state(size, ignored), lab.model, explorer, rng, timeout)
 
-    for leg in some:
-        explorer = Explorer(walk, rng, leg.about, lab.harmful, leg.roles, leg.chatter)
-        world = functools.partial(new_world, min(leg.size, largest), explorer)
-        plays, starts = [leg.script] if leg.script else explorer.plays(), rules.BARE_MAJORITY
-        walk.leg(lab.model, driver, world, plays, leg.without, lab.wording, starts)
+    for phase in some:
+        explorer = Explorer(walk, rng, phase.about, lab.harmful, phase.roles, phase.chatter)
+        world = functools.partial(new_world, min(phase.size, largest), explorer)
+        scenarios, starts = (
+            [phase.script] if phase.script else explorer.scenarios(),
+            rules.BARE_MAJORITY,
+        )
+        walk.leg(lab.model, driver, world, scenarios, phase.without, lab.wording, starts)
     return walk
 
 
-def walked(scene: Scene, *some: Leg) -> Walk:
-    """Return a new walk of these legs with the submission's server."""
+def walked(scene: Scene, *some: Phase) -> Walk:
+    """Return a new walk of these phases with the submission's server."""
     peers = scene.once(Peers)
     unasked = [rule for rule, check in _OPTIONAL.items() if check not in scene.rubric]
-    asked = [leg._replace(without=[*leg.without, *unasked]) for leg in some]
+    asked = [phase._replace(without=[*phase.without, *unasked]) for phase in some]
     driver = peers.driver()
     walk = take(Walk(scene), driver, elections(driver), asked, peers.habits)
     peers.stop()
@@ -104,13 +107,13 @@ def walked(scene: Scene, *some: Leg) -> Walk:
 
 
 def main_walk(scene: Scene) -> Walk:
-    return walked(scene, *legs(scene.milestone or 4))
+    return walked(scene, *phases(scene.milestone or 4))
 
 
 def commands_walk(scene: Scene) -> Walk:
     """Sleeps take their time, so they run beside the main walk. The other steps print lines."""
     printing = rules.FOLLOWS, rules.FIRST_VOTE, rules.NAMES_LEADER
-    return walked(scene, Leg(3, [*COMMANDS, *printing], chatter=1))
+    return walked(scene, Phase(3, [*COMMANDS, *printing], chatter=1))
 
 
 def judge(scene: Scene, *which: Rule, by: Callable[[Scene], Walk] = main_walk) -> None:

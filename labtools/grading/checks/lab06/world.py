@@ -44,7 +44,7 @@ class World:
         timeout: of the server's election timer, if the gate has found it longer than the task's.
     """
 
-    repeats_plays = False
+    repeats_scenarios = False
 
     def __init__(
         self, state: State, model: Elections, explorer: Explorer, rng: random.Random, timeout: float
@@ -194,7 +194,9 @@ class World:
         for role in (FOLLOWER, CANDIDATE):
             yield self.script(Case(rules.LATE_VOTES, role), self._late(role, peers[:need]))
         if self.state.timeout:
-            yield self.script(waits.EXPIRED, self._expires(peers[1 : need + 1]))
+            yield self.script(waits.EXPIRED, self._expires(peers[:need]))
+            lost = Votes(term, lost=peers), Pause(self.state.timeout), self.ballot(term, 0)
+            yield self.script(Case(rules.ONE_VOTE, "after it has lost"), lost)
 
     def wins(self) -> Moves:
         """Yield the ways to a majority. The others vote too, refuse, are down, or stay silent."""
@@ -257,10 +259,9 @@ class World:
             yield Pause(0.1) if role == CANDIDATE else Timeout()
 
     def _expires(self, voters: Peers) -> Steps:
-        """Let an election fail; then give it a majority, and ask for its own vote."""
+        """Let an election fail; then give it a majority."""
         term = self.state.term
         yield Pause(max(self.times.longest, self.state.timeout) + 0.03)
         if self.state.term == term:  # Else its next election has begun.
             yield Votes(term, voters, refused=self.others(voters))
-            yield self.ballot(term, 0)
             yield Timeout()

@@ -37,9 +37,9 @@ def stores_agree_after_faults(scene: Scene) -> None:
         for move in scene.random.sample(moves, len(moves)):
             store.leader, store.term = cluster.leader()
             scene.note_step("three clients write and read, at any server")
-            dice = random.Random(scene.random.random())
+            rng = random.Random(scene.random.random())
             plans = [client.plan(shared) for client in clients]
-            scene.concurrently(functools.partial(move, store, dice), *plans)
+            scene.concurrently(functools.partial(move, store, rng), *plans)
             cluster.allow_all()
         cluster.heal()
         store.follow_the_leader()
@@ -75,24 +75,24 @@ class _Client:
             server.attempt("GetVal", key, timeout=_CLIENT_TIME)
 
 
-def _cut_off_the_leader(store: StoreCluster, dice: random.Random) -> None:
-    pass_time(dice.uniform(0, 2 * HEARTBEAT))
+def _cut_off_the_leader(store: StoreCluster, rng: random.Random) -> None:
+    pass_time(rng.uniform(0, 2 * HEARTBEAT))
     store.cluster.allow(lambda it: store.leader not in it[:2], f"server {store.leader} is cut off")
     store.cluster.elects(above=store.term)
 
 
-def _elect_any(store: StoreCluster, dice: random.Random) -> None:
+def _elect_any(store: StoreCluster, rng: random.Random) -> None:
     """Give any server the first chance in a new election, also the leader."""
-    pass_time(dice.uniform(0, 2 * HEARTBEAT))
-    candidate = dice.choice(store.cluster.others())
+    pass_time(rng.uniform(0, 2 * HEARTBEAT))
+    candidate = rng.choice(store.cluster.others())
     store.cluster.favour(candidate, store.cluster.others(candidate))
 
 
-def _suspend_the_leader(store: StoreCluster, dice: random.Random) -> None:
-    pass_time(dice.uniform(0, 2 * HEARTBEAT))
+def _suspend_the_leader(store: StoreCluster, rng: random.Random) -> None:
+    pass_time(rng.uniform(0, 2 * HEARTBEAT))
     store.cluster.servers[store.leader].suspend(1)
     wait(lambda: max(store.cluster.reigns())[0] > store.term, timeout=1, every=0.02)
 
 
-def _suspend_a_follower(store: StoreCluster, dice: random.Random) -> None:
-    store.cluster.servers[dice.choice(store.cluster.others(store.leader))].suspend(1)
+def _suspend_a_follower(store: StoreCluster, rng: random.Random) -> None:
+    store.cluster.servers[rng.choice(store.cluster.others(store.leader))].suspend(1)

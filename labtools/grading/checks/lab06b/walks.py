@@ -9,7 +9,7 @@ from labtools.grading.checks.lab06 import walks as elections
 from labtools.grading.checks.lab06.link import Wire
 from labtools.grading.checks.lab06.spec import FOLLOWER
 from labtools.grading.checks.lab06.trials import of_elections
-from labtools.grading.checks.lab06.walks import COMMANDS, Lab, Leg, take, verdict
+from labtools.grading.checks.lab06.walks import COMMANDS, Lab, Phase, take, verdict
 from labtools.grading.checks.lab06b import rules, trials
 from labtools.grading.checks.lab06b.driver import LogDriver
 from labtools.grading.checks.lab06b.link import Dialect, LogPeers, learn
@@ -36,29 +36,29 @@ def replication(driver: LogDriver, most: int = 3) -> Lab:
     return Lab(Replication(driver.times, True), first_state, world, LogWording(), _HARMFUL)
 
 
-def legs(milestone: int = 4) -> list[Leg]:
-    """Return the legs with a log, as far as a milestone has built the server.
+def phases(milestone: int = 4) -> list[Phase]:
+    """Return the phases with a log, as far as a milestone has built the server.
 
     Each adds requests that are easily stored wrongly. So a fault that needs none of them is found
     first, and a later one is blamed on the kind that is new.
     """
     later = {election_rules.PRINTS, *[rules.ONLY_THE_LEADER] * (milestone < 4)}
     if milestone < 3:
-        return [Leg(4, rules.ALL, later | _REPAIR | {rules.UP_TO_DATE}, chatter=20)]
+        return [Phase(4, rules.ALL, later | _REPAIR | {rules.UP_TO_DATE}, chatter=20)]
     return [
-        Leg(4, rules.ALL | _OF_REQUESTS, later | _REPAIR, chatter=30),
-        Leg(5, rules.ALL, later | _DIVERGING, chatter=30),
-        Leg(5, rules.ALL, later | {rules.CONFIRMED_ONLY}, chatter=40),
-        Leg(3, [rules.CONFIRMED_ONLY], later, (FOLLOWER,), chatter=10),
+        Phase(4, rules.ALL | _OF_REQUESTS, later | _REPAIR, chatter=30),
+        Phase(5, rules.ALL, later | _DIVERGING, chatter=30),
+        Phase(5, rules.ALL, later | {rules.CONFIRMED_ONLY}, chatter=40),
+        Phase(3, [rules.CONFIRMED_ONLY], later, (FOLLOWER,), chatter=10),
     ]
 
 
-def election_legs(milestone: int = 4) -> list[Leg]:
-    """Return the legs without a log. Those of the later milestones leave out the longest waits."""
-    main, even = elections.legs(chatter=60)
+def election_phases(milestone: int = 4) -> list[Phase]:
+    """Return the phases without a log. Milestones 2 and 3 take only one election."""
+    main, even = elections.phases(chatter=60)
     if milestone in (2, 3):
         return [main._replace(about=(), roles=elections.ROLES)]
-    return [main, even, Leg(3, COMMANDS, [election_rules.PRINTS], (FOLLOWER,))]
+    return [main, even, Phase(3, COMMANDS, [election_rules.PRINTS], (FOLLOWER,))]
 
 
 def _driver(peers: LogPeers, dialect: Dialect) -> tuple[LogDriver, Lab]:
@@ -78,11 +78,11 @@ def _elections_walk(scene: Scene) -> Walk:
             pass  # The walk of the log tells why.
     peers.wire, driver = plain, peers.driver()
     lab = elections.elections(driver, has_log=True)
-    take(walk, driver, lab, election_legs(milestone), peers.habits)
+    take(walk, driver, lab, election_phases(milestone), peers.habits)
     if dialect:  # The rules of terms also hold for a request that the log makes it refuse.
         about = election_rules.ADOPTS, election_rules.STALE, election_rules.SLEEPS
-        leg = Leg(3, about, [election_rules.PRINTS, *_DIVERGING], (FOLLOWER,), chatter=60)
-        take(walk, *_driver(peers, dialect), [leg], peers.habits)
+        phase = Phase(3, about, [election_rules.PRINTS, *_DIVERGING], (FOLLOWER,), chatter=60)
+        take(walk, *_driver(peers, dialect), [phase], peers.habits)
     peers.stop()
     return walk
 
@@ -92,7 +92,7 @@ def _log_walk(scene: Scene) -> Walk:
     try:
         driver, lab = _driver(peers, learn(scene, peers))
         _pass_a_write(scene, driver, lab, peers)
-        take(walk, driver, lab, legs(scene.milestone or 4), peers.habits)
+        take(walk, driver, lab, phases(scene.milestone or 4), peers.habits)
         if lab.model.has_compared_the_index_first:  # type: ignore[attr-defined]
             scene.remark(BY_INDEX)
     except Failed as failed:
@@ -105,8 +105,8 @@ def _log_walk(scene: Scene) -> Walk:
 def _pass_a_write(scene: Scene, driver: LogDriver, lab: Lab, peers: LogPeers) -> None:
     """Raise Unobservable if a write passes through its own cluster, and not the fake peers."""
     without = {*_REPAIR, *COMMANDS, rules.NEEDS_MAJORITY, rules.TRUE_AFTER_COMMIT}
-    leg = Leg(3, (), without, script=LogWorld.plain_writes)
-    walk = take(Walk(scene), driver, lab, [leg], peers.habits)
+    phase = Phase(3, (), without, script=LogWorld.plain_writes)
+    walk = take(Walk(scene), driver, lab, [phase], peers.habits)
     for failure in (it for rule, it in walk.broken.items() if rule in _PLAIN and it.certain):
         if trials.cluster_works(scene):
             seen = failure.seen.partition("\n")[0]
