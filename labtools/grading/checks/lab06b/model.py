@@ -94,7 +94,8 @@ class Replication(Elections):
             self._settled(before, state, step, seen)
         elif isinstance(step, Deliver | Release):
             # A leader could have committed too early only if it has something left to commit.
-            is_open = state.server.role == LEADER and state.commit < len(state.log)
+            is_left = state.commit < len(state.log) or state.server.writes
+            is_open = state.server.role == LEADER and is_left
             has_replies = seen.of(Answered) or isinstance(step, Deliver)
             state.shown *= bool(is_open and has_replies)
             pending = {it for it, term in state.writes if term == state.term}
