@@ -25,6 +25,7 @@ def test_commands_go_on_without_a_follower_which_then_catches_up(start):
         wait_until(lambda n=follower, key=fault: cluster.value(n, key) == "19", "the value there")
 
 
+@pytest.mark.slow
 def test_a_majority_goes_on_and_a_cut_off_leader_commits_nothing(start, relay):
     cluster = start(3, relay=relay)
     cluster.write("k", "before")
@@ -56,6 +57,7 @@ def test_a_minority_elects_no_leader_while_the_majority_goes_on(start, relay):
     wait_until(lambda: cluster.value(one, "k") == "1", "the value in the former minority")
 
 
+@pytest.mark.slow
 def test_a_line_that_comes_back_with_its_old_connections_dead_is_used_again(start, relay):
     cluster = start(3, relay=relay)
     leader, (follower, other) = cluster.roles()
@@ -181,6 +183,7 @@ def test_an_idle_connection_for_heartbeats_that_has_died_is_given_up_soon(relay)
         assert time.monotonic() - begin < 3
 
 
+@pytest.mark.slow
 def test_a_leader_with_a_slow_disk_goes_on_leading(start):
     cluster = start(3, "--data-dir", "data", script=TROUBLED)
     cluster.write("k", "0")

@@ -18,6 +18,7 @@ def test_a_server_that_picks_its_port_names_it_to_clients(spawn, tmp_path):
     client.expect(f"^0 127.0.0.1:{port}$")
 
 
+@pytest.mark.slow
 def test_two_of_five_may_be_lost_and_not_three(start):
     cluster = start(5)
     cluster.followers()

@@ -29,6 +29,7 @@ def test_a_client_reads_what_it_wrote_at_any_server(spawn, three):
     three.settled(scene)
 
 
+@pytest.mark.slow
 def test_a_read_that_a_leader_cannot_confirm_is_printed_with_a_warning_and_exit_1(spawn, start):
     cluster = start(2)
     cluster.write("k", "old")

@@ -106,6 +106,7 @@ def test_a_server_that_is_killed_stopped_or_suspended_is_shown_so_until_it_is_ba
     events.until(has_status(leader, ""))
 
 
+@pytest.mark.slow
 def test_a_server_that_no_longer_reaches_the_others_is_shown_as_cut_off(
     spawn, tmp_path, listening, relay
 ):
