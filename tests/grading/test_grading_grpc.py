@@ -1,6 +1,8 @@
 """The checks of labs 5 and 6 read students' messages and answers, and relay their calls."""
 
 import contextlib
+import gc
+import weakref
 
 import grpc
 import pytest
@@ -104,6 +106,21 @@ def test_ids_and_addresses_may_be_two_lists(services):
     )
     call = Call(services.methods[0], replies=[table])
     assert peers_in(replied(call)) == [(2, 5003), (16, 5004)]
+
+
+def test_no_message_class_is_ever_collected_since_a_relay_s_thread_would_crash(tmp_path):
+    nested = "message Outer { message Inner {} map<string, Inner> pairs = 1; }"
+    (tmp_path / "raft.proto").write_text(PROTO + nested)
+    outer = described(Services(tmp_path), "Outer")
+    classes = [weakref.ref(GetMessageClass(it)) for it in (outer, *outer.nested_types)]
+    del outer
+    gc.collect()
+    assert len(classes) == 3 and all(it() for it in classes)
+
+
+def test_a_value_that_is_cut_short_ends_with_dots(services):
+    table = GetMessageClass(described(services, "Table"))(ids=range(100), addresses=["a"])
+    assert show(table).endswith("... addresses=['a']")
 
 
 def test_a_mistake_in_a_proto_is_reported_with_its_line(tmp_path):

@@ -6,16 +6,17 @@ type.
 
 import base64
 import contextlib
+import functools
 import re
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import grpc
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
-from google.protobuf.descriptor import FieldDescriptor, MethodDescriptor
+from google.protobuf.descriptor import Descriptor, FieldDescriptor, MethodDescriptor
 
 from labtools.grading.common.files import is_library, sources
 from labtools.grading.harness.verdicts import require
@@ -102,12 +103,8 @@ class Services:
         self.methods: list[MethodDescriptor] = []
         self.complaint = compiled["complaint"]  # the compiler's messages
         for described in compiled["described"]:
-            files = descriptor_pb2.FileDescriptorSet.FromString(base64.b64decode(described)).file
-            pool = descriptor_pool.DescriptorPool()
-            for file in files:
-                pool.Add(file)
-            for service in pool.FindFileByName(files[-1].name).services_by_name.values():
-                self.methods += service.methods
+            methods, _classes = _load(described)
+            self.methods += methods
 
     def find(self, word: str, expected: str) -> MethodDescriptor:
         """Return the method with this word in its name, of several the one with the shortest name.
@@ -118,6 +115,28 @@ class Services:
         seen = f"the methods {[m.name for m in self.methods]} {self.complaint}"
         require(named, f"{expected} in the .proto", seen, certain=True)
         return min(named, key=lambda method: len(method.name))
+
+
+@functools.cache
+def _load(described: str) -> tuple[list[MethodDescriptor], list[type]]:
+    """Return the methods of a compiled .proto file, and the classes of all its messages.
+
+    The cache keeps the classes alive, as a generated module does. Otherwise protobuf can hand a
+    class to one thread while the garbage collector clears it in another, and the process crashes.
+    """
+    files = descriptor_pb2.FileDescriptorSet.FromString(base64.b64decode(described)).file
+    pool, classes = descriptor_pool.DescriptorPool(), list[type]()
+    for file in files:
+        pool.Add(file)
+        classes += _classes_of(pool.FindFileByName(file.name).message_types_by_name.values())
+    services = pool.FindFileByName(files[-1].name).services_by_name.values()
+    return [method for service in services for method in service.methods], classes
+
+
+def _classes_of(descriptors: Iterable[Descriptor]) -> Iterator[type]:
+    for descriptor in descriptors:
+        yield message_factory.GetMessageClass(descriptor)
+        yield from _classes_of(descriptor.nested_types)
 
 
 def _own_import(path: Path, stem: str) -> re.Match | None:
@@ -194,10 +213,14 @@ def show(message) -> str:
     """Return a message in one line, with the submission's own names: term=3 result=False."""
     fields = sorted(message.DESCRIPTOR.fields, key=lambda field: field.number)
     return " ".join(
-        f"{field.name}={value!r:.80}"
+        f"{field.name}={_shortened(repr(value))}"
         for field, value in zip(fields, unfold(message), strict=True)
         if not field.has_presence or message.HasField(field.name)
     )
+
+
+def _shortened(text: str) -> str:
+    return text if len(text) <= 80 else f"{text[:77]}..."
 
 
 def path_of(method: MethodDescriptor) -> str:
