@@ -3,6 +3,7 @@
 They read no message between the servers, so they also work where the grader misreads those.
 """
 
+import contextlib
 from collections.abc import Callable, Iterable
 
 from labtools.author import Failed, Rule, Scene, Unobservable, Unsafe, pass_time, require, wait
@@ -13,6 +14,7 @@ from labtools.grading.checks.lab06b import rules
 from labtools.grading.checks.lab06b.rules import LOSS
 from labtools.grading.checks.lab06b.store import StoreCluster, pair, value_at, value_in
 
+_TRIES = 2  # of a plain write, since an election at the wrong time can fail one
 _ALONE = 1.2  # s for a server without its peers to commit a write, if it is to do so
 
 
@@ -153,11 +155,11 @@ def _run(scene: Scene, trial: Callable[[StoreCluster], None]) -> None:
 
 def cluster_works(scene: Scene) -> bool:
     """Tell whether a write at the leader reaches every store."""
-    try:
-        _run(scene, _write)
-    except Failed:
-        return False
-    return True
+    for _ in range(_TRIES):
+        with contextlib.suppress(Failed):
+            _run(scene, _write)
+            return True
+    return False
 
 
 def _needs_a_majority(scene: Scene) -> None:

@@ -107,12 +107,12 @@ def _pass_a_write(scene: Scene, driver: LogDriver, lab: Lab, peers: LogPeers) ->
     without = {*_REPAIR, *COMMANDS, rules.NEEDS_MAJORITY, rules.TRUE_AFTER_COMMIT}
     phase = Phase(3, (), without, script=LogWorld.plain_writes)
     walk = take(Walk(scene), driver, lab, [phase], peers.habits)
-    for failure in (it for rule, it in walk.broken.items() if rule in _PLAIN and it.certain):
-        if trials.cluster_works(scene):
-            seen = failure.seen.partition("\n")[0]
-            raise Unobservable(
-                f"the grader cannot follow its messages ({failure.expected}; {seen})"
-            )
+    failure = next((it for rule, it in walk.broken.items() if rule in _PLAIN), None)
+    if failure and trials.cluster_works(scene):
+        seen = failure.seen.partition("\n")[0]
+        why = Unobservable(f"the grader cannot follow its messages ({failure.expected}; {seen})")
+        why.certain = failure.certain
+        raise why
 
 
 def judge_elections(scene: Scene) -> None:
