@@ -175,6 +175,7 @@ def test_control_characters_in_an_answer_do_not_reach_the_terminal(shared_pipeli
     assert "\x1b" not in client.out
 
 
+@pytest.mark.slow
 def test_many_clients_get_every_answer_they_asked_for(shared_pipeline):
     clients = [shared_pipeline.client() for _ in range(6)]
     for k, client in enumerate(clients):

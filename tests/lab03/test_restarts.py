@@ -190,6 +190,7 @@ def test_a_restarted_server_is_found_again_by_all(parts):
     client.expect("13 is prime")
 
 
+@pytest.mark.slow
 def test_a_worker_killed_under_load_loses_no_command_silently(pipeline):
     client = pipeline.client()
     client.write("".join(f"isprime {n}\n" for n in range(1000, 1030)))
