@@ -51,6 +51,8 @@ _MOVED = {
     "grading.checks.lab03_systems": "grading.checks.lab03.systems",
     "grading.checks.lab04": "grading.checks.lab04.client grading.checks.lab04.server"
     " grading.checks.lab04.several_clients grading.checks.lab04.habits",
+    "grading.checks.lab04.watched_client": "play_server=grading.checks.lab04.watched_client"
+    ":scenario_server",
     "grading.checks.lab04_peers": "grading.checks.lab04.peers grading.checks.lab04.messages"
     " grading.checks.lab04.watched_client",
     "grading.checks.lab05": "grading.checks.lab05.commands grading.checks.lab05.fingers"
