@@ -52,7 +52,7 @@ _MOVED = {
     "grading.checks.lab04": "grading.checks.lab04.client grading.checks.lab04.server"
     " grading.checks.lab04.several_clients grading.checks.lab04.habits",
     "grading.checks.lab04.watched_client": "play_server=grading.checks.lab04.watched_client"
-    ":scenario_server",
+    ":fake_server",
     "grading.checks.lab04_peers": "grading.checks.lab04.peers grading.checks.lab04.messages"
     " grading.checks.lab04.watched_client",
     "grading.checks.lab05": "grading.checks.lab05.commands grading.checks.lab05.fingers"
@@ -79,6 +79,7 @@ _MOVED = {
     "grading.checks.lab06.asking": "grading.checks.lab06.elections"
     " FALLING_ASLEEP=grading.checks.lab06.waits:FALLING_ASLEEP",
     "grading.checks.lab06.candidate": "grading.checks.lab06.follower",
+    "grading.checks.lab06.client": "Played=grading.checks.lab06.client:FakeServer",
     "grading.checks.lab06.invariants": "launcher.live.elections",
     "grading.checks.lab06.peers": "compat.raft.peers",
     "grading.checks.lab06.runs": "invariant=launcher.live.elections:invariant",

@@ -53,7 +53,7 @@ def _answer(
                 yield build(method.output_type, [line, number, primes.is_prime(number)], [line])
 
 
-def scenario_server(scene: Scene) -> int:
+def fake_server(scene: Scene) -> int:
     """Serve the submission's .proto in place of its server; return the port."""
 
     def handle(function: str, requests: Iterator[bytes], _context: object) -> Iterator[bytes]:
@@ -84,7 +84,7 @@ class Client:
             target, lane, others = server.port, server.program.lane, [server.program]
             scene.note_step(f"relay port {port} to {target}, to see the calls")
         else:
-            target, lane, others = scenario_server(scene), f"{GRADER} as server", []
+            target, lane, others = fake_server(scene), f"{GRADER} as server", []
             scene.note_step(f"serve the .proto's functions on port {port}")
         self.relay = GrpcRelay(scene, port, target, "client", lane)
         self.program = CLIENT.start(scene, port)

@@ -28,7 +28,7 @@ def start_client(scene: Scene, ports: Sequence[int]) -> Program:
     return scene.start_client()
 
 
-class Played:
+class FakeServer:
     """A server that gives fixed replies: `replies` has their values by the RPC's name."""
 
     def __init__(self, scene: Scene, replies: dict[str, list[object]]) -> None:

@@ -195,7 +195,7 @@ class LogBlame(Blame):
         if value and not state.index_of(step.key, value):
             why = "no committed entry has another value"
             case = EARLY_FOLLOWER if exposure(state.suspects) else case
-        is_harmless = value == "" or (value is None and state.server.role == LEADER)
+        is_harmless = value is None and state.server.role == LEADER
         expected = f"{' or '.join(values)} for {step.key}: {why}"
         return Wrong(case, expected, said, harm="" if is_harmless else DIVERGENCE)
 

@@ -179,6 +179,10 @@ class Replication(Elections):
             return [it for _, found, it in server.get_val(step.key) if found == value][:1]
 
         said = f"GetVal({step.key}) returns {'False' if value is None else value or 'True'}"
+        if value == "":
+            case, expected = Case(rules.READS, "True"), "False for a key without a value"
+            accuse(state, Wrong(case, expected, said))
+            value, state.shown = None, ()
         pair = step.key, value
         if narrow(state, having):
             is_due = 0 < state.index_of(step.key, step.until) <= state.server.commit

@@ -27,6 +27,7 @@ CAUSES = (
     *("follower_refuses_a_gap", "follower_compares_the_previous_term"),
     *("repeated_request_deletes_nothing", "conflicting_entries_are_replaced"),
     *("follower_commits_only_confirmed_entries", "leader_is_elected_and_replaced"),
+    "setval_fails_without_a_leader",
 )
 # These can make a cluster fail in the trial of another rule. A wrong step of a walk has no excuse.
 OF_TRIALS = "elections_keep_their_rules", "no_commit_without_a_majority", "true_means_committed"

@@ -3,7 +3,7 @@
 import re
 
 from labtools.author import Failed, Scene, check, require
-from labtools.grading.checks.lab06.client import Client, Played
+from labtools.grading.checks.lab06.client import Client, FakeServer
 from labtools.grading.checks.lab06b import rules
 from labtools.grading.checks.lab06b.rules import LOSS
 from labtools.grading.checks.lab06b.store import CAUSES, StoreCluster, pair
@@ -52,7 +52,7 @@ def setval_fails_without_a_leader(scene: Scene) -> None:
 def client_sets_and_gets(scene: Scene) -> None:
     """setval and getval call the connected server; getval prints the value or None."""
     (key, value), (_, other) = pair(scene), pair(scene)
-    server = Played(scene, {"SetVal": [True], "GetVal": [other, True]})
+    server = FakeServer(scene, {"SetVal": [True], "GetVal": [other, True]})
     client = Client(scene, server.port, server.calls, f"getval {key}")
     client.run(f"setval {key} {value}", "SetVal", key, value)
     text = client.run(f"getval {key}", "GetVal", key)
