@@ -9,7 +9,7 @@ from labtools.__main__ import main
 from labtools.common.ports import free_port, listens
 from labtools.common.waiting import pass_time, wait_until
 from tests.support.live_page import do
-from tests.tools.watched import plain, watching
+from tests.tools.watched import PASSES_THE_ID, plain, watching
 
 pytestmark = pytest.mark.slow
 
@@ -131,6 +131,21 @@ def test_a_node_that_saves_every_key_itself_breaks_r9(watch, tmp_path):
         return run.text("findings")
 
     assert "no call has gone to node 24" in wait_until(is_found)
+
+
+def test_a_request_that_loops_is_ended_and_its_first_wrong_hop_is_marked(watch, tmp_path):
+    run = watch("ring", plain(tmp_path, "lab5", PASSES_THE_ID), count=6)
+    run.shows("heads", "node 25")
+    client = run.client(1)
+
+    def is_found():
+        client.send("find x")  # Its id is 25.
+        pass_time(1)
+        return run.text("findings")
+
+    assert "route 24 → 26 Thick red: hop 1 is wrong" in wait_until(is_found)
+    run.shows("rows", "node 24 cannot reach the owner")
+    assert psutil.Process(run.script.pid).num_threads() < 400
 
 
 def test_a_cut_also_ends_polls_that_are_streams(watch, tmp_path):

@@ -65,6 +65,7 @@ def test_a_leader_is_killed_and_restarted_and_the_next_one_paused_and_resumed(op
     page = open_page("lab6")
     first, term = page.run.leader()
     page.click("Kill", first)
+    page.shows("#state", f"{first} ended")
     second, term = page.run.leader(above=term)
     page.shows("#state", f"{second} leader")
     page.click("Restart", first)
@@ -75,7 +76,7 @@ def test_a_leader_is_killed_and_restarted_and_the_next_one_paused_and_resumed(op
     page.run.leader(above=term)
     page.click("Resume", second)
     page.shows("#state", rf"{second} follower term \d+ follows")
-    page.shows("#rows .fault", "killed.*frozen.*goes on")
+    page.shows("#rows .fault", "killed.*paused.*goes on")
     assert not page.text("#findings")
 
 
@@ -163,9 +164,13 @@ def test_the_saved_file_needs_nothing_and_a_program_s_text_stays_text(open_page,
     wait_until((saved := tmp_path / "lab6b-run.html").exists)
     page.run.script.interrupt()
     wait_until(lambda: page.browser.find_element("id", "lost").is_displayed())
-    page.browser.get(saved.as_uri())
-    assert HOSTILE in page.text("#rows") and "leader" in page.text("#state")
-    assert not page.value("document.querySelector('img, script, link, button')")
+    before = saved.rename(tmp_path / "before the end.html")
+    page.click("Save")
+    wait_until(saved.exists)
+    for file in (before, saved):
+        page.browser.get(file.as_uri())
+        assert HOSTILE in page.text("#rows") and "server 0" in page.text("#state")
+        assert not page.value("document.querySelector('img, script, link, button')")
 
 
 def test_a_delay_leads_to_a_vote_that_is_given_twice(open_page):
@@ -176,8 +181,10 @@ def test_a_delay_leads_to_a_vote_that_is_given_twice(open_page):
     # The first election may have shown the bug already, and then the click has ended that stop.
     page.browser.refresh()
     page.shows("#pause", "Follow the run")
+    assert page.browser.find_element("id", "stopped").is_displayed()
     assert page.text("#rows .blamed span").count("result=True") >= 1
     assert page.browser.find_element("css selector", "#rows .failure").is_displayed()
+    page.shows("#findings summary", r"R4 of lab 6 is broken: [^:]* \(and \d+ more")
 
 
 def test_some_finds_lead_to_a_finger_that_passes_the_id(open_page):
@@ -193,5 +200,5 @@ def test_some_finds_lead_to_a_finger_that_passes_the_id(open_page):
 
     found = wait_until(is_found)
     assert "R10 is broken: node 24 has sent a request for the id 2 to node 16" in found
-    assert "route 24 → 16" in page.text("#findings .ring")
+    assert "route 24 → 16 Thick red: hop 1 is wrong" in page.text("#findings .ring")
     page.shows("#pause", "Follow the run")

@@ -2,7 +2,11 @@
 
 import itertools
 import string
+from types import SimpleNamespace
 
+import pytest
+
+from labtools.author import Call
 from labtools.grading.common.trace import Event
 from labtools.launcher.live.timeline import MAX_ROWS, Timeline
 
@@ -39,6 +43,18 @@ def test_a_change_and_the_first_call_after_a_fault_are_shown():
         "fault",
         "message",
     ]
+
+
+@pytest.mark.parametrize(
+    ("outcome", "loss"),
+    [({}, "lost"), ({"error": "DEADLINE_EXCEEDED"}, "failed"), ({"returned": 1.0}, "too late")],
+)
+def test_only_what_a_link_has_dropped_is_called_lost(outcome, loss):
+    method = SimpleNamespace(name="beat", server_streaming=False, client_streaming=False)
+    timeline = timeline_of([])
+    timeline.add([(beat(time, lost=True), Call(method, **outcome)) for time in range(3)])
+    first, fold = timeline.since(0)[1]
+    assert first.loss == loss and fold.text.endswith(f"2 {loss}")
 
 
 def test_endless_elections_are_folded_after_the_first_ones():

@@ -13,6 +13,7 @@ class RingPicture:
     nodes: list[int]
     key: int | None
     hops: list[int] = field(default_factory=list)
+    wrong: int = 0  # the number of a hop that breaks a rule; the first is 1
 
 
 @dataclass

@@ -249,7 +249,7 @@ class Program:
 
     def pause(self) -> None:
         """Freeze it, as if its machine hung."""
-        self._tell_fault("freeze", "frozen")
+        self._tell_fault("freeze", "paused")
         for process in self.processes():
             with contextlib.suppress(psutil.Error):
                 process.suspend()

@@ -37,6 +37,7 @@ class Row:
     blamed: bool = False  # the check has marked it as evidence
     folded: list["Row"] = field(default_factory=list)
     more: str = ""  # of a message, its fields, which a click shows; of a failure, what was seen
+    loss: str = "lost"  # what has become of a lost message; or "failed" or "too late"
 
 
 class Diagram:
@@ -129,20 +130,21 @@ class Tally:
 
     def __init__(self, rows: Iterable[Row]) -> None:
         self._counts: Counter[str] = Counter()
-        self._lost, self._first, self._last = 0, math.inf, 0.0
+        self._losses: Counter[str] = Counter()
+        self._first, self._last = math.inf, 0.0
         for row in rows:
             self.add(row)
 
     def add(self, row: Row) -> None:
         if row.kind != "silence":
             self._counts[_subject(row)] += 1
-        self._lost += row.lost
+        if row.lost:
+            self._losses[row.loss] += 1
         self._first, self._last = min(self._first, row.time), row.time
 
     def __str__(self) -> str:
         most = [f"{n} \N{MULTIPLICATION SIGN} {name}" for name, n in self._counts.most_common(3)]
-        if self._lost:
-            most.append(f"{self._lost} lost")
+        most += [f"{n} {loss}" for loss, n in self._losses.items()]
         text = f"{self._counts.total()} more events in {self._last - self._first:.2f} s"
         return f"{text}: {', '.join(most)}"
 

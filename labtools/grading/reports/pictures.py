@@ -25,6 +25,7 @@ class _Arrow:
     label: str
     place: complex  # of the label
     returns: bool  # its first hop leads to a node that the request had passed before
+    is_wrong: bool
 
 
 class _Ring:
@@ -35,6 +36,7 @@ class _Ring:
     def __init__(self, picture: RingPicture) -> None:
         self.caption, self.size, self.key = picture.caption, picture.size, picture.key
         self.nodes, self.hops = sorted({*picture.nodes, *picture.hops}), picture.hops
+        self.wrong = picture.wrong
         self.radius, self.node_radius = _RADIUS, _NODE
         ids = self.nodes if self.key is None else sorted({*self.nodes, self.key})
         self._turns, is_to_scale = _spread(ids, self.size)
@@ -56,7 +58,8 @@ class _Ring:
             if len(own) > 2:
                 label += ", \N{HORIZONTAL ELLIPSIS}"
             place = _free_place(curve, [arrow.place for arrow in arrows])
-            arrows.append(_Arrow(curve, label, place, receiver in self.hops[: own[0]]))
+            returns = receiver in self.hops[: own[0]]
+            arrows.append(_Arrow(curve, label, place, returns, self.wrong in own))
         return arrows
 
     def lines(self) -> list[str]:

@@ -24,7 +24,9 @@ class Chord:
         self._started_at = time.monotonic()
         self._has_restarted = False
         self.not_judged = ""
-        self.programs = Programs(trial.scene, "node", [], self._start, swaps_ports=True)
+        self.programs = Programs(
+            trial.scene, "node", [], self._start, swaps_ports=True, forwards=True
+        )
         self.state = Ring(m, self.programs.names)
         self.programs.join("registry", trial.ports[0])
 

@@ -8,7 +8,7 @@ import re
 import time
 from collections import Counter, defaultdict
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from labtools.author import Call, RingPicture, Unsafe
 from labtools.grading.checks.lab05 import answers
@@ -38,8 +38,19 @@ class _Request:
 
     @property
     def hops(self) -> list[Call]:
-        word = self.key.split()[0]
-        return [it for it in self.calls if it.request and answers.is_about(it.request, word)]
+        """Its calls for the key, from nodes that it has reached: an earlier one may still loop."""
+        word, reached, hops = self.key.split()[0], {self.call.receiver}, []
+        for it in self.calls:
+            if it.sender in reached and it.request and answers.is_about(it.request, word):
+                reached.add(it.receiver)
+                hops.append(it)
+        return hops
+
+    def way_to(self, hop: Call) -> list[Call]:
+        """Return the hops that have brought it to the sender of a hop, and then that hop."""
+        if hop.sender == self.call.receiver:
+            return [hop]
+        return [*self.way_to(next(it for it in self.hops if it.receiver == hop.sender)), hop]
 
 
 class Ring:
@@ -144,11 +155,11 @@ class Ring:
         caption += f", and its owner is node {owner}."
         self._route = RingPicture(caption, request.ring.size, [*request.ring.nodes], k, route)
         if request.is_judged:
-            yield from self._judge_hops(request, hops)
+            yield from self._judge_hops(request, hops, self._route)
             if is_over:
                 yield from self._judge_owner(request, owner)
 
-    def _judge_hops(self, request: _Request, hops: list[Call]) -> _Findings:
+    def _judge_hops(self, request: _Request, hops: list[Call], route: RingPicture) -> _Findings:
         """R10, as the checks read it: a hop may also go straight to the owner."""
         ring, k = request.ring, request.id
         for count, hop in enumerate(hops, 1):
@@ -163,8 +174,12 @@ class Ring:
                 seen += ", which passes that id" if passes else ""
                 expected = f"node {sender} sends it to node {k if k in right else right[0]}"
                 expected += f", of its fingers {ring.fingers(sender)}"
-                evidence = [request.call, *hops[:count]]
-                yield "R10", Unsafe(expected, seen, evidence=evidence, picture=self._route)
+                evidence = [request.call, *request.way_to(hop)]
+                way = [self.ids[it.receiver] for it in evidence]
+                picture = replace(route, hops=way, wrong=len(way) - 1)
+                if route.hops[: len(way)] == way:
+                    route.wrong = picture.wrong
+                yield "R10", Unsafe(expected, seen, evidence=evidence, picture=picture)
                 return
 
     def _judge_owner(self, request: _Request, owner: int) -> _Findings:

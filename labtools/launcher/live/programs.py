@@ -15,11 +15,26 @@ from labtools.grading.runner.judge import without_folders
 from labtools.launcher.live.timeline import CLIENT
 
 _OUTPUT = 50_000  # bytes a second that are taken from a program
+_ROUNDS = 10  # of a request that goes round in circles; each holds a thread in every relay
 
 
 class _Cluster(Cluster):
     def await_port(self, program: Program) -> None:
         """Do not wait: the page shows what becomes of a program that does not start."""
+
+
+class _LoopFreeCluster(_Cluster):
+    """Its links lose a request of which they carry many already."""
+
+    def _new_relay(self, port: int, lane: str, number: int) -> GrpcRelay:
+        relay: GrpcRelay = super()._new_relay(port, lane, number)
+
+        def loops(call: Call) -> bool:
+            in_flight = [it for it in relay.calls if it.method == call.method and not it.done]
+            return sum(it.requests == call.requests for it in in_flight) > _ROUNDS
+
+        relay.loses_request = loops
+        return relay
 
 
 class _Front(GrpcRelay):
@@ -39,6 +54,7 @@ class Programs:
     Args:
         start, swaps_ports: see Cluster.
         is_relayed: False for programs that have chosen these ports themselves.
+        forwards: they pass requests on, so that one may loop.
     """
 
     def __init__(
@@ -50,6 +66,7 @@ class Programs:
         *,
         swaps_ports: bool = False,
         is_relayed: bool = True,
+        forwards: bool = False,
     ) -> None:
         self.is_relayed = is_relayed
         self.lanes = [CLIENT]
@@ -59,7 +76,7 @@ class Programs:
         self._fronts: dict[str, _Front] = {}
         self._paused: set[Program] = set()
         own = () if is_relayed else ports
-        self._all = _Cluster(
+        self._all = (_LoopFreeCluster if forwards else _Cluster)(
             scene, role, len(ports), start=start, ports=own, swaps_ports=swaps_ports
         )
         for program, port in zip(self._all, ports, strict=True):
@@ -119,12 +136,13 @@ class Programs:
             self._paused.remove(program)
 
     def forget(self, calls: list[Call]) -> None:
-        """Let the relays of these calls drop their own records."""
+        """Let the relays of these calls drop their own records of calls that have ended."""
         for sender, receiver in {(call.sender, call.receiver) for call in calls}:
             if sender == CLIENT:
-                self._fronts[receiver].calls.clear()
+                relay = self._fronts[receiver]
             else:
-                self._all.relay(sender, self._all.lanes.index(receiver)).calls.clear()
+                relay = self._all.relay(sender, self._all.lanes.index(receiver))
+            relay.calls = [it for it in relay.calls if not it.done]
 
     def renew_output(self) -> None:
         """Call this once a second: it bounds what a program that floods its output can cost."""

@@ -45,9 +45,11 @@ class Raft:
         self._terms: dict[int, list[Call]] = defaultdict(list)
         self._counts: dict[int, Counter[object]] = defaultdict(Counter)
         self._floor = -1  # the last term that is no longer judged
+        self._broken: dict[object, int] = {}  # by invariant: the last term that has violated it
         self._restarted = 0.0  # when a server last was
         self._carriers: deque[Call] = deque(maxlen=_CARRIERS)
         self._writes: list[Call] = []  # that have returned True, and are not judged yet
+        self.has_log = "SetVal" in self._names.values()
         self.state = Servers()
         self.programs = Programs(
             trial.scene, "server", ports, self._start, is_relayed=self._is_relayed
@@ -121,10 +123,13 @@ class Raft:
         self._floor = max([self._floor, *sorted(self._terms)[:-_TERMS]])
         for term in [term for term in self._terms if term <= self._floor]:
             del self._terms[term], self._counts[term]
-        calls = sorted((it for kept in self._terms.values() for it in kept), key=lambda c: c.began)
-        history = History([self._formed, *calls])
         for invariant, requirement in _INVARIANTS.items():
-            if isinstance(found := invariant(history), Unsafe):
+            # An invariant tells only of its first violation, so it gets the terms after that one.
+            terms = {t: it for t, it in self._terms.items() if t > self._broken.get(invariant, -1)}
+            calls = sorted((it for kept in terms.values() for it in kept), key=lambda c: c.began)
+            if isinstance(found := invariant(History([self._formed, *calls])), Unsafe):
+                shown = (t for t, kept in terms.items() if any(it in kept for it in found.evidence))
+                self._broken[invariant] = max(shown, default=self.state.highest_term)
                 yield f"{requirement} of lab 6", found
 
     def _judge_writes(self) -> Iterator[tuple[str, Unsafe]]:

@@ -33,6 +33,7 @@ from labtools.launcher.live.timeline import Timeline
 from labtools.launcher.rehearsal import Trial
 
 _FOLDER = Path(__file__).with_name("page")
+_MAX_LATER = 99  # violations of a requirement that are listed after its first
 _INTERVAL = 0.125  # s between two readings of the run
 _SWITCH_INTERVAL = 0.001  # s that a relay waits at most while the page is drawn; Python's is 0.005
 
@@ -59,6 +60,7 @@ class Subject(Protocol):
 class _Finding(NamedTuple):
     failure: Unsafe
     rows: list[Row]  # of its evidence
+    later: list[str]  # what was seen in other violations of that requirement
 
 
 class _Session:
@@ -66,6 +68,7 @@ class _Session:
 
     def __init__(self, trial: Trial, start: Callable[[Trial], Subject]) -> None:
         self.title = trial.found.folder.resolve().name
+        self.file_name = f"{self.title}-run.html"
         self._recording = Recording(trial.scene)
         self.subject = start(trial)
         self.programs = self.subject.programs
@@ -85,7 +88,10 @@ class _Session:
         for requirement, failure in self.subject.read(batch, bool(self.faults.active)):
             if requirement not in self.findings:
                 rows = self.timeline.mark(failure, f"{failure.expected} ({requirement})")
-                self.findings[requirement] = _Finding(failure, rows)
+                self.findings[requirement] = _Finding(failure, rows, [])
+            first, _, later = self.findings[requirement]
+            if failure.seen not in (first.seen, *later) and len(later) < _MAX_LATER:
+                later.append(failure.seen)
         self.programs.forget(batch.ended)
         self.faults.forget()
         if time.monotonic() > self._renewed + 1:
@@ -138,7 +144,7 @@ class _Session:
         return {}
 
     def save(self, request: dict[str, Any]) -> dict[str, Any]:
-        return {"name": f"{self.title}-run.html", "html": self.html(is_live=False)}
+        return {"html": self.html(is_live=False)}
 
     def _lane(self, lane: object) -> str:
         if str(lane) not in self.programs.ports:
@@ -162,13 +168,20 @@ def serve(trial: Trial, start: Callable[[Trial], Subject], port: int) -> int:
         in_turn = {name: functools.partial(_in_turn, worker, it) for name, it in actions.items()}
         with _server(port, run.html(is_live=True), in_turn) as server:
             threading.Thread(target=server.serve_forever, args=[0.1], daemon=True).start()
-            show("all", f"ports for your client: {', '.join(map(str, trial.ports.values()))}")
+            show("all", f"ports for your client: {_ports(run.subject.kind, trial)}")
             print(f"Open http://{HOST}:{server.port}", flush=True)
             while not stops:
                 worker.submit(run.read).result()
                 time.sleep(_INTERVAL)
             server.shutdown()
     return 0
+
+
+def _ports(kind: str, trial: Trial) -> str:
+    ports = list(map(str, trial.ports.values()))
+    if kind == "chord":
+        return f"registry {ports[0]}, nodes {', '.join(ports[1:])}"
+    return ", ".join(ports)
 
 
 def _refuse_batches(methods: list[MethodDescriptor]) -> None:

@@ -106,7 +106,7 @@ class Timeline:
         for event, call in _joined(events):
             if event.marked:  # `mark` has been ahead of it.
                 continue
-            row = self._row(event)
+            row = self._row(event, call)
             if row.kind == "exception":
                 error = _ERROR.findall(row.text)[-1:] or [""]
                 self.exceptions[row.start] = row.time, error[0]
@@ -132,7 +132,7 @@ class Timeline:
             event.marked = True
             item = next((it for it in self._items if it.event is event), None)
             if not item:  # It is folded, or no longer kept, or still to come.
-                item = _Item(self._row(event), event)
+                item = _Item(self._row(event, call), event)
                 later = [it.row.time > event.time for it in self._items]
                 self._items.insert([*later, True].index(True), item)
             item.row.blamed, item.row.more = True, self._fields(call)
@@ -144,13 +144,14 @@ class Timeline:
         self._touch(places[0])
         return rows
 
-    def _row(self, event: Event) -> Row:
+    def _row(self, event: Event, call: Call | None) -> Row:
         """Return the row of an event. One of no lane, such as a fault of the network, spans all."""
         start, end = 0, len(self._lanes) - 1
         if event.lane in self._lanes:
             start, end = map(self._lanes.index, (event.lane, event.receiver or event.lane))
         kind = "exception" if event.kind == "printed" and TRACEBACK in event.text else event.kind
-        return Row(kind, event.time, self._public(event.text), start, end, event.lost)
+        text = self._public(event.text)
+        return Row(kind, event.time, text, start, end, event.lost, loss=_loss(call))
 
     def _fields(self, call: Call | None) -> str:
         if not call:
@@ -181,6 +182,13 @@ class Timeline:
         self.version += 1
         for item in self._items[place:]:
             item.version = self.version
+
+
+def _loss(call: Call | None) -> str:
+    """Return why a call's sender has got no reply. Only what a link has dropped is "lost"."""
+    if call and call.error:
+        return "failed"
+    return "too late" if call and call.returned and not call.method.server_streaming else "lost"
 
 
 def _joined(events: list[tuple[Event, Call | None]]) -> list[tuple[Event, Call | None]]:

@@ -26,6 +26,7 @@ async function ask(action, request) {
 function setPaused(value) {
   isPaused = value;
   lastTop = 0;
+  if (!value) $("stopped").hidden = true;
   document.body.classList.toggle("is-paused", value);
   $("pause").textContent = value ? "Follow the run" : "Pause the page";
 }
@@ -58,28 +59,34 @@ async function refresh() {
   drawRows(view);
   if (view.findings > findings) {
     setPaused(true);
+    $("stopped").hidden = false;
     [...rows.querySelectorAll(".failure")].slice(findings - view.findings)[0]?.scrollIntoView(false);
     findings = view.findings;
   }
 }
 
 async function follow() {
-  try {
-    await refresh();
-    $("lost").hidden = true;
-  } catch {
-    $("lost").hidden = false;
-  }
+  const isOver = await refresh().then(() => false, () => true);
+  $("lost").hidden = !isOver;
+  document.body.classList.toggle("is-over", isOver);
   setTimeout(follow, INTERVAL);
 }
 
 async function act(action, request) {
   try {
     $("status").textContent = "";
-    return await ask(action, request);
+    await ask(action, request);
   } catch (error) {
     $("status").textContent = error.message;
   }
+}
+
+// Return the page as a file, for a run that can no longer be asked for one.
+function copyOfPage() {
+  const copy = document.documentElement.cloneNode(true);
+  const live = "script, button, #lost, #status, #stopped, #ends, #network";
+  for (const element of copy.querySelectorAll(live)) element.remove();
+  return `<!DOCTYPE html>\n${copy.outerHTML}`;
 }
 
 function setZoom(factor) {
@@ -96,10 +103,9 @@ document.querySelector("aside").onclick = ({ target }) => {
   setPaused(false);
 };
 $("save").onclick = async () => {
-  const file = await act("save", {});
-  if (!file) return;
-  const href = URL.createObjectURL(new Blob([file.html], { type: "text/html" }));
-  Object.assign(document.createElement("a"), { href, download: file.name }).click();
+  const html = await ask("save", {}).then((file) => file.html, copyOfPage);
+  const href = URL.createObjectURL(new Blob([html], { type: "text/html" }));
+  Object.assign(document.createElement("a"), { href, download: $("save").dataset.name }).click();
 };
 $("pause").onclick = () => setPaused(!isPaused);
 $("smaller").onclick = () => setZoom(1 / ZOOM_STEP);
