@@ -238,12 +238,15 @@ class Driver:
 
     def _repeat(self, step: Repeat) -> None:
         request, ends = step.request, self.link.now() + step.seconds
-        self.serve(lambda: True, 0, self.dismiss)
         term = max(self.term, request.term)
+
+        def handle(call: OpenCall) -> None:  # Some look at their timer only between two calls.
+            (self.dismiss if call.called.request.term <= term else self.follow)(call)
+
         while self.term <= term and self.link.now() < ends:
             term = max(term, request.term)
             self._request(request)
-            self.serve(lambda: self.term > term, self.times.often, self.follow)  # noqa: B023
+            self.serve(lambda: self.term > term, self.times.often, handle)  # noqa: B023
             request = replace(request, term=request.term + step.rises)
         if self.term <= term and not step.resets:
             self._timeout(Timeout())
