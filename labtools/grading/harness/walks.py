@@ -72,9 +72,10 @@ class Walk:
             self.scene.counts[rule.sentence] += self.tried[rule]
             if rule in self.broken:
                 self.scene.counts[rule.sentence] += 1
-        if failures := [failure for rule, failure in self.broken.items() if rule in rules]:
-            failure = max(failures, key=_gravity)
-            failure.has_held = len(failures) == 1 and all(map(self.has_tried, rules))
+        if broken := {rule: it for rule, it in self.broken.items() if rule in rules}:
+            failure = max(broken.values(), key=_gravity)
+            is_one = all(it.fault == failure.fault for it in broken.values())
+            failure.has_held = is_one and all(map(self.has_tried, broken))
             raise failure
         if self._has_enough():
             raise _worth_a_retry("the walk has ended at the failure of another check")

@@ -220,6 +220,8 @@ class LogWorld(World):
             steps = self._dead_leaders_entries(commit=rule == rules.CONFIRMED_ONLY)
             yield self.script(Case(rule, "from both sides"), steps)
         yield self.script(Case(rules.PREVIOUS_TERM, "only"), self._dead_leaders_entries(False, 3))
+        for count in (0, 1):
+            yield self.script(Case(rules.KEEPS, f"{count} come late"), self._is_overtaken(count))
         for lacks in (0, 1):
             yield self.script(Case(rules.OWN_TERM, f"peers lack {lacks}"), self._inherits(lacks))
         yield self.script(Case(rules.REPAIRS, "at its election"), self._peers_lag())
@@ -296,6 +298,15 @@ class LogWorld(World):
         yield from self._replicate(leader := self._new_leader([key, key, key, ""], commit=False))
         yield GetVal(key)
         yield from self._replicate(self._grown(leader, [], commit=True))
+        yield from self._audit()
+
+    def _is_overtaken(self, count: int) -> Steps:
+        """Deliver a request after those with later entries, and see that all stay as they are."""
+        leader = self._new_leader([""] * 3, commit=False)
+        yield from self._replicate(leader)
+        yield self._slice(leader, len(leader.log) - 3, count)
+        yield self._slice(leader, shared(self.state.log, leader.log))
+        yield from self._replicate(self._grown(leader, [""], commit=True))
         yield from self._audit()
 
     def _dead_leaders_entries(self, commit: bool, most: int = 6) -> Steps:
