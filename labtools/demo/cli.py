@@ -223,13 +223,13 @@ LABS = {
 
 def run(number: int) -> tuple[bool, str]:
     """Run one lab; return whether it held and a line about it."""
-    lab, play = LABS[number]
-    print(f"\n=== Lab {number}: {play.__doc__}")
+    lab, scenario = LABS[number]
+    print(f"\n=== Lab {number}: {scenario.__doc__}")
     begun = time.monotonic()
     with tempfile.TemporaryDirectory() as folder, spawning() as spawn:
         stage = Stage(lab, spawn, Path(folder))
         try:
-            result = play(stage)
+            result = scenario(stage)
         except Failure as failure:
             stage.show()
             print(f"    FAILED: {failure}")

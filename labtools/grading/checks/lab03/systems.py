@@ -43,13 +43,11 @@ def some_command(scene: Scene, worker: Role) -> str:
 
 def any_pairs(scene: Scene) -> list[str]:
     """Return commands for gcd with every combination of signs, with numbers of any length."""
-    dice, commands = scene.random, []
+    rng, commands = scene.random, []
     for signs in itertools.product((1, -1, 0), repeat=2):
-        length = dice.randint(1, primes.DIGITS - 1)
-        common = dice.randrange(2, 10**length)
-        a, b = (
-            sign * common * primes.of_any_length(dice, primes.DIGITS - length) for sign in signs
-        )
+        length = rng.randint(1, primes.DIGITS - 1)
+        common = rng.randrange(2, 10**length)
+        a, b = (sign * common * primes.of_any_length(rng, primes.DIGITS - length) for sign in signs)
         commands.append(f"gcd {a} {b}")
     return commands
 

@@ -2,7 +2,7 @@
 
 Starting a ring takes seconds, so a run takes over the ring of the run before, unless nodes have
 joined, left or hung in it. Only a node's second poll proves that it has read the reply to the
-first. The first run does not wait for that, and so can only acquit; all later runs do.
+first. The first run does not wait for that, so only a pass counts in it; all later runs do.
 """
 
 import contextlib
@@ -39,7 +39,7 @@ class Driver:
     def __init__(self, scene: Scene, m: int, count: int) -> None:
         self._scene, self._m, self._count = scene, m, count
         self._deadline = time.monotonic() + _LIFETIME
-        self._runs = 1 if scene.expects_failure else 0  # Then a run that can only acquit is no use.
+        self._runs = 1 if scene.expects_failure else 0  # Then a run that can only pass is no use.
         self._readings: list[bool] = []  # for each handoff, whether its texts could be read
         self._build()
 

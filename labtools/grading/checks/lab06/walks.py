@@ -87,10 +87,8 @@ def take(walk: Walk, driver: Driver, lab: Lab, some: Iterable[Phase], habits: An
     for phase in some:
         explorer = Explorer(walk, rng, phase.about, lab.harmful, phase.roles, phase.chatter)
         world = functools.partial(new_world, min(phase.size, largest), explorer)
-        scenarios, starts = (
-            [phase.script] if phase.script else explorer.scenarios(),
-            rules.BARE_MAJORITY,
-        )
+        scenarios = [phase.script] if phase.script else explorer.scenarios()
+        starts = rules.BARE_MAJORITY  # It is about clusters of any size.
         walk.leg(lab.model, driver, world, scenarios, phase.without, lab.wording, starts)
     return walk
 
