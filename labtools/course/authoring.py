@@ -150,7 +150,9 @@ def _claims(
 
     whole, start = results[_WHOLE], results[_STARTER]
     yield f"the solution passes every check: {points(whole)}", is_green(whole), whole
-    yield f"the starter does not: {points(start)}", start.score < start.most, start
+    easy = [result.test.test for result in start.results if result.status == "passed"]
+    earned = points(start) + (f", and it passes {', '.join(easy)}" if easy else "")
+    yield f"the starter does not: {earned}", start.score < start.most, start
     if has_build:
         broken = [lab for lab in results.values() if lab.fault.startswith(NO_BUILD)]
         yield "the starter builds, and so does each milestone", not broken, [*broken, whole][0]

@@ -116,6 +116,15 @@ def test_a_rule_that_a_broken_vital_rule_hides_fails_with_it_but_caps_nothing():
     assert type(failure) is Failed and not failure.excusable
 
 
+def test_a_failure_in_a_step_without_a_case_is_the_reason_for_an_untried_rule(monkeypatch):
+    def dies(total, amount):
+        raise Failed("an answer", "it has ended with a KeyError")
+
+    monkeypatch.setattr(Model, "cases", lambda self, total, amount: [])
+    ended = verdict(walked(Counter(dies)), ADDS)
+    assert isinstance(ended, Unobservable) and "KeyError" in str(ended)
+
+
 def test_a_program_that_does_not_start_fails_every_rule():
     class Broken(Counter):
         def start(self, state):

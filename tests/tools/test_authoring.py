@@ -93,6 +93,14 @@ def test_author_check_names_a_milestone_that_tests_nothing(counter):
 
 
 @pytest.mark.slow
+def test_author_check_names_a_check_that_the_starter_passes(counter):
+    refused = '.status("Add", -1), "INVALID_ARGUMENT"'
+    change(counter / "checks.py", refused, '.attempt("Add", -1)[1], None')
+    done = labs("author", "check", counter)
+    assert "20 of 100 points, and it passes negative_amount_is_refused" in done.stdout
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("at_the_second_call, points", [("pass", 10), ("os._exit(0)", 0)])
 def test_the_walk_of_the_page_fails_a_server_that_ends(
     counter, tmp_path, at_the_second_call, points

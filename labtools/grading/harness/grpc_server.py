@@ -43,11 +43,14 @@ class GrpcServer:
 
     def status(self, name: str, /, *values: object, **fields: object) -> str:
         """Make a unary call; return the name of its status code, such as "OK" or "NOT_FOUND"."""
+        return self.attempt(name, *values, **fields)[0]
+
+    def attempt(self, name: str, /, *values: object, **fields: object) -> tuple[str, Any]:
+        """Make a unary call; return the name of its status code, and the reply or None."""
         try:
-            self._send(name, values, fields)
+            return "OK", self._send(name, values, fields)
         except grpc.RpcError as error:
-            return error.code().name
-        return "OK"
+            return error.code().name, None
 
     def stream(self, name: str, requests: Iterable[object]) -> Iterator[Any]:
         """Make a call with a stream on either side; return its replies as they come.

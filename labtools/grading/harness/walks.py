@@ -62,6 +62,7 @@ class Walk:
         self._obstacles: list[Failed | Unobservable] = []
         self._unpaid: list[Failed] = []  # failed starts that no rule has been charged with
         self._blockers: dict[Rule, Rule] = {}  # for a rule, the one for which its step was skipped
+        self._last_loss = ""  # why the model last lost track of the program
         self._restarts = 0
         self._is_cut = False  # by its limits, while the machine was busy
         self._deadline = time.monotonic() + scene.time_limit / 2  # No scenario begins after it.
@@ -107,7 +108,7 @@ class Walk:
             return _as_obstacle(cause) if isinstance(cause, Failed) else cause
         if broken and not self._is_cut:
             return Unobservable(f"first fix what breaks this rule: {broken[0].sentence}")
-        return _worth_a_retry(f"no step has tried this rule: {rule.sentence}")
+        return _worth_a_retry(f"no step has tried this rule: {rule.sentence}{self._last_loss}")
 
     def _has_enough(self) -> bool:
         """Tell whether it has found a failure, and was to see only whether one is still there."""
@@ -216,8 +217,9 @@ class _Run:
             if not (found := self._take(steps)):
                 return True
             self._charge(self._with_harm(found, steps), scenario if can_repeat else None)
-        except Unobservable:
+        except Unobservable as loss:
             self._walk._doubted.add(scenario)
+            self._walk._last_loss = f"\nA run ended early: {loss}"
         return False
 
     def _take(self, steps: Iterator[Any]) -> _Found | None:
