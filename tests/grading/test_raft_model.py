@@ -6,11 +6,16 @@ import sys
 
 import pytest
 
-from labtools.author import Unsafe
+from labtools.author import Unobservable, Unsafe, Wrong
 from labtools.grading.checks.lab06 import rules as elections
 from labtools.grading.checks.lab06 import spec as election_spec
+from labtools.grading.checks.lab06.model import Elections
+from labtools.grading.checks.lab06.state import State
+from labtools.grading.checks.lab06.steps import Answered, Asked, Reply, RequestVote, Seen, Votes
 from labtools.grading.checks.lab06b import rules as logs
 from labtools.grading.checks.lab06b import spec as log_spec
+from labtools.grading.checks.lab06b import state as log_state
+from labtools.grading.checks.lab06b.model import Replication
 from tests.grading.memory_raft import core, walk_elections, walk_logs
 from tests.support.marks import seeds
 
@@ -165,7 +170,7 @@ def test_a_failure_is_shrunk_to_the_steps_that_show_it():
     old = "own = (self.log.last_term, self.log.last_index)"
     walk = walk_logs(core((old, "own = (self.log.last_term, 0)")), 3)
     *before, last = walk.broken[logs.UP_TO_DATE].steps
-    assert len(before) <= 3 and last.startswith("RequestVote(") and last.endswith(", True)")
+    assert len(before) <= 4 and last.startswith("RequestVote(") and last.endswith(", True)")
 
 
 @pytest.mark.slow
@@ -191,6 +196,25 @@ def test_a_server_that_never_leads_has_not_shown_that_it_needs_a_majority():
     walk = walk_elections(core(("len(self.votes) < self.quorum", "True")), 0)
     assert set(walk.broken) == {elections.LEADS, elections.BARE_MAJORITY}
     assert not walk.has_tried(elections.MAJORITY) and not walk.has_tried(elections.LATE_VOTES)
+
+
+@pytest.mark.parametrize("time, verdict", [(0.01, Wrong), (0.2, Unobservable)])
+def test_a_majority_must_make_a_leader_only_before_its_timer_can_run_out(time, verdict):
+    _, _, candidate = next(election_spec.Server(3).by_itself())
+    votes = Votes(1, granted=(0,), refused=(2,), may_lead=True)
+    seen = Seen(time, 1, (Answered(time, 0, RequestVote(1, 1), True, 1),))
+    with pytest.raises(verdict):
+        Elections().after(State((candidate,), term=1), votes, seen)
+
+
+@pytest.mark.parametrize("index_first, last", [(True, (2, 1)), (False, (1, 2))])
+def test_a_refusal_counts_at_once_unless_the_way_of_comparing_is_a_guess(index_first, last):
+    server = log_spec.Server(3, term=2, index_first=index_first, log=(log_spec.Entry(2),))
+    ballot = RequestVote(9, 0, *last)
+    seen = Seen(0, 0, (Asked(0, ballot, Reply(9, False)),))
+    with pytest.raises(Wrong) as wrong:
+        Replication().after(log_state.State((server,), term=2), ballot, seen)
+    assert wrong.value.certain != index_first
 
 
 def test_the_two_specifications_are_short_and_import_only_the_standard_library():

@@ -109,4 +109,5 @@ def test_the_varied_raft_finds_a_double_vote(raft):
     node = raft / "solution/node.py"
     node.write_text(node.read_text().replace("self.term and is_free", "self.term"))
     done = labs("check", raft, raft / "solution", "--only", "R2", "--milestone", 1)
-    assert score(done) == (0, 15) and "it has voted for server" in done.stdout, done.stdout
+    words = " ".join(done.stdout.split())
+    assert score(done) == (0, 15) and "False: it has voted for" in words, done.stdout

@@ -98,7 +98,7 @@ class Tally:
         if not outcome:
             return None
         result = scored(test, outcome)
-        if outcome.fault and len(self._outcomes) < len(self._tests):
+        if outcome.fault and outcome.has_held and len(self._outcomes) < len(self._tests):
             return None
         causes = [self._settle(name) for name in self._payers(test, outcome)]
         if cause := next((it for it in causes if it and self._excuses(it, outcome)), None):

@@ -8,7 +8,7 @@ import statistics
 from dataclasses import replace
 from typing import Any
 
-from labtools.author import Case, Wrong
+from labtools.author import Case, Unobservable, Wrong
 from labtools.grading.checks.lab06 import rules
 from labtools.grading.checks.lab06.runs import STRAY
 from labtools.grading.checks.lab06.settings import Times
@@ -188,6 +188,8 @@ class Waits:
         elif case.rule == rules.LATE_VOTES or not replies and votes.granted == state.peers:
             state.shown = ()
         elif not any(it.request.term == votes.term for it in seen.calls(AppendEntries)):
+            if seen.began + self.times.often > before.reset_at + self.times.shortest:
+                raise Unobservable("its timer may have ended the election before the votes came")
             expected = f"with {len(votes.granted) + 1} of {state.size} votes it leads"
             silent = set(state.peers) - {
                 *votes.granted,

@@ -15,6 +15,7 @@ from labtools.grading.checks.lab06.steps import (
     AppendEntries,
     Asked,
     Called,
+    RequestVote,
     Seen,
     Votes,
     allowed,
@@ -105,7 +106,13 @@ class Replication(Elections):
     def asked(self, state: Any, event: Asked) -> None:
         _, request, reply = event
         confirmed = state.confirmed if request.term <= state.term else 0
-        super().asked(state, event)
+        is_by_index = all(it.index_first for it in state.possible)
+        try:
+            super().asked(state, event)
+        except Wrong as wrong:
+            # Two unseen elections can make a right refusal look like a vote by index.
+            wrong.certain &= not (is_by_index and isinstance(request, RequestVote))
+            raise
         self.has_compared_the_index_first |= all(it.index_first for it in state.possible)
         is_taken = isinstance(request, AppendEntries) and reply.result
         # Only a read shows what it has committed.
