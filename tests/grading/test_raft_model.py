@@ -11,7 +11,18 @@ from labtools.grading.checks.lab06 import rules as elections
 from labtools.grading.checks.lab06 import spec as election_spec
 from labtools.grading.checks.lab06.model import Elections
 from labtools.grading.checks.lab06.state import State
-from labtools.grading.checks.lab06.steps import Answered, Asked, Reply, RequestVote, Seen, Votes
+from labtools.grading.checks.lab06.steps import (
+    Answered,
+    AppendEntries,
+    Asked,
+    Called,
+    Listen,
+    Reply,
+    RequestVote,
+    Seen,
+    Votes,
+)
+from labtools.grading.checks.lab06.waits import SLOW_PACE
 from labtools.grading.checks.lab06b import rules as logs
 from labtools.grading.checks.lab06b import spec as log_spec
 from labtools.grading.checks.lab06b import state as log_state
@@ -205,6 +216,29 @@ def test_a_majority_must_make_a_leader_only_before_its_timer_can_run_out(time, v
     seen = Seen(time, 1, (Answered(time, 0, RequestVote(1, 1), True, 1),))
     with pytest.raises(verdict):
         Elections().after(State((candidate,), term=1), votes, seen)
+
+
+@pytest.mark.parametrize(
+    "times, call, verdict",
+    [
+        (range(10, 500, 50), 0.001, "right"),
+        ([10, 60, 110, 400, 401, 402, 403, 404, 405, 460], 0.001, "right"),
+        (range(10, 500, 30), 0.001, "wrong"),
+        (range(10, 500, 90), 0.001, "wrong"),
+        (range(10, 500, 90), 0.010, "in doubt"),
+    ],
+    ids=["steady", "a stall", "fast", "slow", "slow on a busy machine"],
+)
+def test_the_pace_of_heartbeats_is_judged_with_the_load_in_mind(times, call, verdict):
+    leader = election_spec.Server(2, term=1, voted_for=1).lead()
+    beats = tuple(Called(time / 1000, 0, AppendEntries(1, 1)) for time in times)
+    try:
+        step, seen = Listen(0.5, is_timed=True), Seen(0, 0.5, beats, reply=call)
+        shown = Elections().after(State((leader,), term=1), step, seen).shown
+    except Wrong:
+        assert verdict == "wrong"
+    else:
+        assert verdict == ("in doubt" if SLOW_PACE in shown else "right")
 
 
 @pytest.mark.parametrize("index_first, last", [(True, (2, 1)), (False, (1, 2))])

@@ -173,6 +173,12 @@ def test_one_crash_costs_the_dearest_check_and_those_whose_rules_never_held(save
     assert [result.test.test for result in lab.results if not result.score] == lost
 
 
+def test_a_crash_that_an_earlier_milestone_shows_is_paid_there():
+    rows = {"save": row("save", milestone=1), "find": row("find", points=30, milestone=2)}
+    lab = tallied({"save": crash(), "find": replace(crash(), excusable=False)}, **rows)
+    assert [result.status for result in lab.results] == ["failed", "excused"]
+
+
 @pytest.mark.parametrize("has_held", [False, True])
 def test_a_crash_that_a_declared_cause_has_paid_for_is_excused(has_held):
     outcomes = {"save": crash(has_held=has_held), "find": crash(has_held=False)}

@@ -69,13 +69,14 @@ class Tally:
     def _payers(self, test: Test, outcome: Outcome) -> list[str]:
         """Return the checks that may pay for an outcome in place of this one.
 
-        Of those that fail by one fault, one pays, whichever has met it first: a check whose rule
-        has never held, or else the one with the most points. One that has another excuse does not.
+        Of those that fail by one fault, one pays: a check whose rule has never held, or else the
+        dearest of the earliest milestone. Other bugs can hide the fault from a later milestone, and
+        must not change who pays. A check that has another excuse does not pay.
         """
 
-        def rank(name: str) -> tuple[bool, bool, float]:
-            outcome = self._outcomes[name]
-            return not outcome.has_held, outcome.status == "unsafe", self._tests[name].points
+        def rank(name: str) -> tuple[bool, bool, int, float]:
+            outcome, own = self._outcomes[name], self._tests[name]
+            return not outcome.has_held, outcome.status == "unsafe", -own.milestone, own.points
 
         def can_pay(name: str) -> bool:
             own = self._outcomes[name]

@@ -34,6 +34,7 @@ IN_FLIGHT = 0.15  # s in which a call that was made has arrived
 EXPIRED = Case(rules.LATE_VOTES, "after its timer has run out")
 MEETS_ITS_LEADER = Case(rules.FOLLOWS, "a heartbeat of its own term")
 HEARTBEAT = Case(rules.HEARTBEAT_RESETS, "each heartbeat")
+SLOW_PACE = Case(rules.HEARTBEATS, "a pace that only a busy machine excuses")
 _AFTER_A_LEADER = Case(rules.STANDS, "after a leader")
 BLOCKS = "it waits for that reply: does it hold its lock, call in turn, or run out of threads?"
 
@@ -233,5 +234,8 @@ class Waits:
                 # Many sleep between two rounds of calls, which a busy machine makes slow.
                 slowest = 1.4 * pace + min(4 * seen.reply, 0.025)
                 short, gap, _ = statistics.quantiles(b - a for a, b in itertools.pairwise(beats))
+                # After a stall, calls arrive in a bunch; the count over the whole span stays right.
+                gap = max(gap, (seen.ended - seen.began) / len(beats))
                 if short > slowest or gap < 0.8 * pace and not self._has_log:
                     raise _miss(case, expected, f"one every {gap * 1000:.0f} ms")
+                state.shown += (SLOW_PACE,) * (short > 1.6 * pace)

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterable
 from typing import Any, NamedTuple
 
 from labtools.author import Failed, Rule, Scene, Unobservable, Walk, Wording
-from labtools.grading.checks.lab06 import rules, trials
+from labtools.grading.checks.lab06 import rules, trials, waits
 from labtools.grading.checks.lab06.driver import Driver
 from labtools.grading.checks.lab06.explorer import Explorer
 from labtools.grading.checks.lab06.link import Peers
@@ -119,12 +119,13 @@ def judge(scene: Scene, *which: Rule, by: Callable[[Scene], Walk] = main_walk) -
     verdict(scene.once(by), which, trials.of_elections)
 
 
-def verdict(walk: Walk, which: Iterable[Rule], trial: Callable[[Scene, Rule], None]) -> None:
+def verdict(walk: Walk, which: Collection[Rule], trial: Callable[[Scene, Rule], None]) -> None:
     """Pass if all rules have held. No excuse takes back a wrong step of one.
 
     If a fault has kept the walk from a rule, the submission's own cluster has a trial. The check
     fails if that fails too, and else is not judged.
     """
+    walk.scene.is_in_doubt |= waits.SLOW_PACE.rule in which and waits.SLOW_PACE in walk.tried
     try:
         with walk.scene.essential():
             walk.require(*which)
