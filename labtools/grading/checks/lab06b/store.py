@@ -132,10 +132,14 @@ class StoreCluster:
 
     def await_entry(self, *keys: str) -> None:
         """Wait until an entry for one of these keys is seen on its way to a follower."""
-        last = self.cluster.servers[self.followers[-1]]
-        is_seen = self.carriers if self.cluster.relayed else lambda key: value_at(last, key)
         expected = f"AppendEntries carries an entry for {keys[0]}"
-        self.cluster.until(lambda: any(is_seen(key) for key in keys), expected, APPLY_TIME)
+        self.cluster.until(lambda: any(map(self.is_sent, keys)), expected, APPLY_TIME)
+
+    def is_sent(self, key: str) -> bool:
+        """Tell whether AppendEntries has carried a key; if no call shows it, ask a follower."""
+        if any(carries(it, key) for link in self.cluster.links.values() for it in link.calls):
+            return bool(self.carriers(key))
+        return bool(value_at(self.cluster.servers[self.followers[-1]], key))
 
     # Reads
 

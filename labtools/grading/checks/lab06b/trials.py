@@ -5,6 +5,7 @@ They read no message between the servers, so they also work where the grader mis
 
 import contextlib
 from collections.abc import Callable, Iterable
+from typing import Any
 
 from labtools.author import Failed, Rule, Scene, Unobservable, Unsafe, pass_time, require, wait
 from labtools.grading.checks.lab06.messages import agrees
@@ -13,9 +14,9 @@ from labtools.grading.checks.lab06.trials import instead
 from labtools.grading.checks.lab06b import rules
 from labtools.grading.checks.lab06b.rules import LOSS
 from labtools.grading.checks.lab06b.store import StoreCluster, pair, value_at, value_in
+from labtools.grading.checks.lab06b.world import OUTAGE
 
 _TRIES = 2  # of a plain write, since an election at the wrong time can fail one
-_ALONE = 1.2  # s for a server without its peers to commit a write, if it is to do so
 
 
 def _write(store: StoreCluster) -> None:
@@ -35,25 +36,25 @@ def _unknown_key(store: StoreCluster) -> None:
         require(found is None, f"False for a key without a value at {server.lane}", found)
 
 
-def _alone(store: StoreCluster, i: int) -> tuple[bool, bool]:
-    """Write at a server that is cut off; return whether it says True, and whether it applies."""
+def _write_alone(store: StoreCluster, i: int) -> tuple[str, list[Any]]:
+    """Write at a server that is cut off; return the key, and a list that gets the reply."""
     store.cluster.isolate(i)
-    server, (key, value) = store.cluster.servers[i], pair(store.scene)
-    replies = server.launch("SetVal", key, value)
-    is_applied = wait(lambda: value_at(server, key), timeout=_ALONE, every=0.05)
-    return any(map(agrees, replies)), bool(is_applied)
+    key, value = pair(store.scene)
+    return key, store.cluster.servers[i].launch("SetVal", key, value)
 
 
 def _no_commit_alone(store: StoreCluster) -> None:
     store.begin()
-    if _alone(store, store.leader)[1]:
+    key, _ = _write_alone(store, store.leader)
+    if wait(lambda: value_at(store.cluster.servers[store.leader], key), timeout=OUTAGE, every=0.05):
         seen = f"server {store.leader} has the value, though no peer has got the entry"
         raise Unsafe("a write is not committed without a majority", seen, harm=LOSS)
 
 
 def _no_true_alone(store: StoreCluster, at_a_follower: bool = False) -> None:
     store.begin()
-    if _alone(store, i := store.followers[0] if at_a_follower else store.leader)[0]:
+    _, replies = _write_alone(store, i := store.followers[0] if at_a_follower else store.leader)
+    if wait(lambda: replies, timeout=OUTAGE) and agrees(replies[0]):
         seen = f"server {i} returns True, though it is cut off from all peers"
         raise Unsafe("SetVal returns True only for a committed write", seen, harm=LOSS)
 
@@ -75,7 +76,7 @@ def _replies_are_lost(store: StoreCluster) -> None:
         lambda call: call.method is append, "the replies are lost", replies=True
     )
     store.cluster.servers[store.leader].launch("SetVal", *write)
-    store.await_entry(write[0])
+    wait(lambda: store.is_sent(write[0]), timeout=1, every=0.02)
     pass_time(0.3)
     store.cluster.heal()
     store.follow_the_leader()
@@ -149,6 +150,7 @@ _OF_COMMITS = rules.OWN_REQUEST, rules.OWN_TERM, rules.CONFIRMED_ONLY
 
 def _run(scene: Scene, trial: Callable[[StoreCluster], None]) -> None:
     scene.stop_programs()
+    scene.tried.clear()  # A report has the steps of this cluster alone.
     trial(StoreCluster(scene))
     scene.stop_programs()
 

@@ -96,6 +96,7 @@ def _log_walk(scene: Scene) -> Walk:
         if lab.model.has_compared_the_index_first:  # type: ignore[attr-defined]
             scene.remark(BY_INDEX)
     except Failed as failed:
+        _rule_out_a_misreading(scene, failed)
         walk.broken[rules.SENDS] = failed
     finally:
         peers.stop()
@@ -103,12 +104,16 @@ def _log_walk(scene: Scene) -> Walk:
 
 
 def _pass_a_write(scene: Scene, driver: LogDriver, lab: Lab, peers: LogPeers) -> None:
-    """Raise Unobservable if a write passes through its own cluster, and not the fake peers."""
     without = {*_REPAIR, *COMMANDS, rules.NEEDS_MAJORITY, rules.TRUE_AFTER_COMMIT}
     phase = Phase(3, (), without, script=LogWorld.plain_writes)
     walk = take(Walk(scene), driver, lab, [phase], peers.habits)
-    failure = next((it for rule, it in walk.broken.items() if rule in _PLAIN), None)
-    if failure and trials.cluster_works(scene):
+    if failure := next((it for rule, it in walk.broken.items() if rule in _PLAIN), None):
+        _rule_out_a_misreading(scene, failure)
+
+
+def _rule_out_a_misreading(scene: Scene, failure: Failed) -> None:
+    """Raise Unobservable if a write that has failed with fake peers passes in its own cluster."""
+    if trials.cluster_works(scene):
         seen = failure.seen.partition("\n")[0]
         why = Unobservable(f"the grader cannot follow its messages ({failure.expected}; {seen})")
         why.certain = failure.certain

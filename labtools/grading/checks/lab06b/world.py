@@ -41,7 +41,7 @@ from labtools.grading.checks.lab06b.steps import (
 
 UNKNOWN_KEY = "x000"
 _FIRST_VALUE = 5000  # Each write has the next value, so no two are the same.
-_OUTAGE = 2.6  # s; most servers let a write wait for less
+OUTAGE = 2.6  # s; most servers let a write wait for less
 
 
 def _last_number(log: Log) -> int:
@@ -248,7 +248,7 @@ class LogWorld(World):
             Case(rules.APPLIES, "at a leader"): self._set(every, first=2),
             Case(rules.NEEDS_MAJORITY, f"of {self.state.size}"): self._set(every, Deliver(few)),
             Case(rules.ENTRIES_WAIT, "slow replies"): self._set(every, Take(every), Release()),
-            Case(rules.ENTRIES_WAIT, "an outage"): self._set(every, Deliver((), _OUTAGE)),
+            Case(rules.ENTRIES_WAIT, "an outage"): self._set(every, Deliver((), OUTAGE)),
             Case(rules.OWN_REQUEST, "overtaken"): self._overtakes(),
             Case(rules.BARE_MAJORITY, "down"): self._set(bare),
             Case(rules.BARE_MAJORITY, "silent"): self._set(bare, is_silent=True),
