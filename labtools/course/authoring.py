@@ -83,8 +83,8 @@ def _check(args: argparse.Namespace) -> int:
                 print("     A later gap is in the way: end it with `# End. Starter: pass`.\n")
         is_sound = is_sound and holds
     for cause, points in _excusable(lab).items():
-        excuse = f"can excuse {reports.number(points)} points"
-        print(f"note {cause} {excuse}: see that a program that does nothing gets none")
+        print(f"note if {cause} fails, it can excuse {reports.number(points)} points.", end=" ")
+        print("Grade a program with only empty replies, to see that it gets none of them.")
     if lab.recipe:
         print(f"note students get: {', '.join(abridged(files))}")
     return 0 if is_sound else 1

@@ -158,6 +158,16 @@ def test_a_long_trace_keeps_its_start_and_its_end():
     assert (texts[0], texts[trace.FIRST], texts[-1]) == ("0", "7 events left out", str(count - 1))
 
 
+@pytest.mark.parametrize("later", [[], ["of the next run"]])
+def test_evidence_from_before_a_walk_s_restart_is_still_shown(later):
+    recorded = trace.Trace()
+    evidence = [recorded.message("a", "b", "proof")]
+    recorded.clear()
+    for text in later:
+        recorded.message("a", "b", text)
+    assert [event.text for event in recorded.events(evidence)] == ["proof", *later]
+
+
 @pytest.mark.parametrize("late, waited, matter", [(0, 0.1, False), (0.1, 0, True), (0, 2, True)])
 def test_stalls_and_long_waits_for_a_processor_count_as_load(late, waited, matter):
     assert delays.too_much(late, waited, seconds=5) == matter

@@ -2,6 +2,7 @@
 
 import random
 from dataclasses import dataclass
+from unittest import mock
 
 import pytest
 
@@ -155,13 +156,25 @@ class Fragile(Counter):
 def test_a_program_that_ends_after_right_steps_breaks_the_rule_of_its_last_step():
     walk = walked(Fragile(ends=lambda total, amount: total and amount > 0))
     failure = verdict(walk, ADDS)
-    assert isinstance(failure, Failed) and failure.steps[-1].endswith("-> no answer")
+    assert isinstance(failure, Failed) and failure.steps[-1].endswith("-> fails")
 
 
 def test_one_crash_has_one_name_under_all_rules_that_it_breaks():
     walk = walked(Fragile(ends=lambda total, amount: total > 50 and amount in (-1, 0)))
     one, other = verdict(walk, ADDS), verdict(walk, REFUSES)
     assert one.fault and one.fault == other.fault and one.has_held and other.has_held
+
+
+def test_the_end_of_a_server_has_one_name_also_where_it_shows_as_a_wrong_answer():
+    server = mock.Mock(port=5555, running=False, stopped=False)
+    walk = Walk(empty_scene())
+    walk.scene.programs.append(server)
+    scenarios = [lambda world: [1, -1, 60, -1], lambda world: [60, 0]]
+    counter = Fragile(
+        lambda total, n: total + max(n, 0) + (total > 50), ends=lambda *it: it[1] == 0
+    )
+    walk.leg(Model(), counter, lambda ignored: World(), scenarios)
+    assert verdict(walk, ADDS).fault == verdict(walk, REFUSES).fault == "it has ended"
 
 
 def test_a_wrong_answer_without_a_case_may_decline_a_name_for_its_cause():

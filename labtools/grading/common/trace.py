@@ -79,7 +79,9 @@ class Trace:
             first, last, count = list(self._first), list(self._last), self._count
         kept = set(map(id, first + last))
         middle = sorted((e for key, e in marked.items() if key not in kept), key=lambda e: e.time)
-        if left_out := count - len(kept) - len(middle):
+        if count == len(kept):  # Nothing is left out, so that evidence is from before a `clear`.
+            first, middle = middle + first, []
+        elif (left_out := count - len(kept) - len(middle)) > 0:
             middle.insert(0, Event(first[-1].time, "gap", GRADER, f"{left_out} events left out"))
         if failure:
             last.append(Event(self._now(), "failure", failure[0], failure[1][:MAX_TEXT]))

@@ -11,7 +11,7 @@ from google.protobuf.message import Message
 from labtools.grading.common.trace import GRADER
 from labtools.grading.harness.calls import Caller
 from labtools.grading.harness.patience import failure
-from labtools.grading.harness.program import ANSWER_TIME, HOST, Program, Stage
+from labtools.grading.harness.program import ANSWER_TIME, GRACE_TIME, HOST, Program, Stage
 from labtools.grading.harness.protos import Services, fill, show, status_of
 from labtools.grading.harness.verdicts import Failed
 
@@ -39,7 +39,7 @@ class GrpcServer:
         try:
             return self._send(name, values, fields)
         except grpc.RpcError as error:
-            raise failure(f"a reply to {name}", status_of(error), self.program) from None
+            raise self._failure(f"a reply to {name}", error) from None
 
     def status(self, name: str, /, *values: object, **fields: object) -> str:
         """Make a unary call; return the name of its status code, such as "OK" or "NOT_FOUND"."""
@@ -69,7 +69,12 @@ class GrpcServer:
         try:
             yield from replies
         except grpc.RpcError as error:
-            raise failure(f"replies to {name}", status_of(error), self.program) from None
+            raise self._failure(f"replies to {name}", error) from None
+
+    def _failure(self, expected: str, error: grpc.RpcError) -> Failed:
+        if error.code() == grpc.StatusCode.UNAVAILABLE:
+            self.program.ends(GRACE_TIME)  # Its connections break a moment before it has ended.
+        return failure(expected, status_of(error), self.program)
 
     def _send(self, name: str, values: Iterable[object], fields: dict[str, object]) -> Any:
         method = self._method(name)

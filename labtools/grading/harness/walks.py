@@ -25,6 +25,7 @@ _SHRINK_TIME = 4.0  # s after which no further replay of the first failure begin
 _MOST_RESTARTS = 80
 _MOST_REPEATS = 4  # of a miss, while the machine is busy
 _MOST_SCENARIOS = 4  # tries of one scenario
+_DYING = 0.03  # s between the end of a program's connections and its own
 _SHOWN = 12  # steps of a failure that could not be shrunk
 
 
@@ -407,14 +408,15 @@ class _Run:
         """Return the report of a failure that the program has just shown."""
         scene, wrong = self._walk.scene, found.wrong
         for program in scene.programs[-1:]:
+            program.ends(_DYING)
             program.out_stream.catch_up()
         steps = [
-            f"{step} -> no answer" if isinstance(seen, Failed) else self._wording.line(step, seen)
+            f"{step} -> fails" if isinstance(seen, Failed) else self._wording.line(step, seen)
             for step, seen in found.history[-_SHOWN:]
         ]
         is_answered = not isinstance(found.history[-1][1], Failed)
         if left_out := len(found.history) - len(steps):
-            steps.insert(0, f"({left_out} earlier steps: see the whole run)")
+            steps.insert(0, f"({left_out} earlier steps: `--report report.html` has the whole run)")
         seen = f"{wrong.seen}\nBefore the wrong step: {self._wording.describe(found.state)}."
         failure = (Unsafe if wrong.harm else Failed)(
             wrong.expected,
@@ -424,8 +426,11 @@ class _Run:
             steps=steps,
             harm=wrong.harm,
         )
-        if wrong.fault and not GAP.search(failure.seen):
-            failure.fault = _fault(wrong.fault, failure.seen)
+        # The end of a server is one fault, whatever its clients make of it.
+        is_down = any(it.port and not (it.running or it.stopped) for it in scene.programs[-1:])
+        fault = "it has ended" if is_down and wrong.fault is not None else wrong.fault
+        if fault and not GAP.search(failure.seen):
+            failure.fault = _fault(fault, failure.seen)
         failure.may_be_late = not wrong.certain and self._walk._delays.matter(self._pids())
         failure.trace = scene.trace.events(failure=(GRADER, wrong.expected))
         return failure
