@@ -17,6 +17,7 @@ from labtools.grading.checks.lab06.steps import (
     Asked,
     Called,
     Listen,
+    Repeat,
     Reply,
     RequestVote,
     Seen,
@@ -239,6 +240,15 @@ def test_the_pace_of_heartbeats_is_judged_with_the_load_in_mind(times, call, ver
         assert verdict == "wrong"
     else:
         assert verdict == ("in doubt" if SLOW_PACE in shown else "right")
+
+
+def test_an_election_shows_a_missing_reset_also_if_the_next_request_has_overtaken_it():
+    votes = [Asked(k * 0.04, RequestVote(2 * k + 1, 0), Reply(2 * k + 1, True)) for k in range(3)]
+    seen = Seen(0, 0.1, (*votes, Called(0.09, 0, RequestVote(4, 1))))
+    step = Repeat(votes[0].request, 0.1, rises=2)
+    with pytest.raises(Wrong) as wrong:
+        Elections().after(State((election_spec.Server(3),)), step, seen)
+    assert wrong.value.case.rule == elections.VOTE_RESETS
 
 
 @pytest.mark.parametrize("index_first, last", [(True, (2, 1)), (False, (1, 2))])

@@ -4,6 +4,7 @@ These rules rest on time, which a busy machine can stretch, so no miss here is c
 """
 
 import itertools
+import math
 import statistics
 from dataclasses import replace
 from typing import Any
@@ -103,19 +104,19 @@ class Waits:
     def stood(self, state: State, was: Any, now: float) -> None:
         """Judge the time of a new election."""
         waited, reset = now - state.reset_at, state.reset_by
-        # A request of lab 6b is blamed only if a plain heartbeat does reset the timer.
-        symptom = reset if reset and reset.rule in rules.ALL else HEARTBEAT
-        if (
-            reset
-            and state.judges(reset)
-            and state.judges(symptom)
-            and waited < self.times.shortest / 2
-        ):
-            seen = f"it starts an election only {max(waited, 0) * 1000:.0f} ms later"
-            raise _miss(reset, f"the timer is reset at {reset.situation}", seen, symptom=symptom)
+        if reset:
+            self._check_reset(state, reset, waited)
         is_measured = was.role == FOLLOWER and reset and (state.was_leader or not state.turned)
         state.timeout = waited if is_measured else 0.0
         state.reset_at, state.reset_by, state.turned, state.was_leader = now, None, None, False
+
+    def _check_reset(self, state: State, reset: Case, waited: float) -> None:
+        """Judge an election that has come so long after a step that had to reset the timer."""
+        # A request of lab 6b is blamed only if a plain heartbeat does reset the timer.
+        symptom = reset if reset.rule in rules.ALL else HEARTBEAT
+        if waited < self.times.shortest / 2 and state.judges(reset) and state.judges(symptom):
+            seen = f"it starts an election only {max(waited, 0) * 1000:.0f} ms later"
+            raise _miss(reset, f"the timer is reset at {reset.situation}", seen, symptom=symptom)
 
     def judge(self, before: State, state: State, step: Any, seen: Seen) -> None:
         late = [it for it in seen.calls(AppendEntries) if it.time > before.reset_at + IN_FLIGHT]
@@ -168,7 +169,11 @@ class Waits:
         last, asked = seen.of(Asked)[-1].time, seen.calls(RequestVote)
         asked = [it for it in asked if it.request.term not in before.stood]
         has_lasted = last > seen.began + step.seconds - 2 * self.times.often
-        if step.resets and not has_lasted or not step.resets and not asked:
+        if step.resets and asked and state.reset_by:
+            # The next request has overtaken its RequestVote, and so has hidden the election.
+            resets = [it.time for it in seen.of(Asked) if it.request.term < asked[0].request.term]
+            self._check_reset(state, state.reset_by, asked[0].time - max(resets, default=-math.inf))
+        if (asked or not has_lasted) if step.resets else not asked:
             state.shown = ()
         elif not step.resets and has_lasted and asked[0].time - last < step.seconds / 2:
             case = state.shown[-1]
