@@ -179,6 +179,22 @@ def test_a_crash_that_an_earlier_milestone_shows_is_paid_there():
     assert [result.status for result in lab.results] == ["failed", "excused"]
 
 
+def test_another_bug_in_the_check_that_pays_for_a_crash_moves_the_crash_to_no_other():
+    rows = {"save": row("save", milestone=1), "find": row("find", milestone=2)}
+    both = replace(FAILED, faults=[crash().fault])
+    lab = tallied({"save": both, "find": replace(crash(), excusable=False)}, **rows)
+    assert [result.status for result in lab.results] == ["failed", "excused"]
+
+
+@pytest.mark.parametrize("second, status", [("line 9", "excused"), ("line 11", "failed")])
+def test_a_check_that_meets_two_crashes_is_excused_only_if_both_are_paid_for(second, status):
+    both = replace(crash(), faults=[second], excusable=False)
+    lab = tallied(
+        {"save": crash(), "find": replace(crash("line 9"), excusable=False), "list": both}
+    )
+    assert [result.status for result in lab.results] == ["failed", "failed", status]
+
+
 @pytest.mark.parametrize("has_held", [False, True])
 def test_a_crash_that_a_declared_cause_has_paid_for_is_excused(has_held):
     outcomes = {"save": crash(has_held=has_held), "find": crash(has_held=False)}

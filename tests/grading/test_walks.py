@@ -165,6 +165,12 @@ def test_one_crash_has_one_name_under_all_rules_that_it_breaks():
     assert one.fault and one.fault == other.fault and one.has_held and other.has_held
 
 
+def test_a_check_names_a_crash_that_it_has_met_beside_a_wrong_answer():
+    counter = Fragile(lambda total, n: total + abs(n), ends=lambda total, n: total > 50 and n == 0)
+    failure = verdict(walked(counter), ADDS, REFUSES)
+    assert (failure.fault, failure.faults, failure.has_held) == ("", ("it has ended at ",), False)
+
+
 def test_the_end_of_a_server_has_one_name_also_where_it_shows_as_a_wrong_answer():
     server = mock.Mock(port=5555, running=False, stopped=False)
     walk = Walk(empty_scene())

@@ -82,6 +82,7 @@ class Outcome:
     batch: dict[str, "Outcome"] = field(default_factory=dict)  # of a batch: that of each check
     causes: list[str] = field(default_factory=list)  # if any: only these checks may excuse it
     fault: str = ""  # see Failed
+    faults: list[str] = field(default_factory=list)
     has_held: bool = False
     lacked_port: bool = False  # of a failure: a fixed port of the lab had no listener
     decided: list[str] = field(default_factory=list)  # invariants that have given a verdict

@@ -67,25 +67,31 @@ class Tally:
         return [name for name in names if is_open and name in (outcome.causes or names)]
 
     def _payers(self, test: Test, outcome: Outcome) -> list[str]:
-        """Return the checks that may pay for an outcome in place of this one.
+        """Return the checks that may pay for an outcome in place of this one."""
+        faults = [outcome.fault, *outcome.faults] if outcome.fault and outcome.has_held else []
+        payers = [self._payer(fault) or test.test for fault in faults]
+        return [*self._causes(test, outcome), *([] if test.test in payers else payers[:1])]
 
-        Of those that fail by one fault, one pays: a check whose rule has never held, or else the
-        dearest of the earliest milestone. Other bugs can hide the fault from a later milestone, and
-        must not change who pays. A check that has another excuse does not pay.
+    def _payer(self, fault: str) -> str | None:
+        """Return the one check that pays for a fault, of those that have met it.
+
+        That is a check whose rule has never held, or else the dearest of the earliest milestone.
+        Other bugs must not change who pays, so it may be one that has also failed for another
+        reason. A check that has an excuse does not pay.
         """
 
         def rank(name: str) -> tuple[bool, bool, int, float]:
-            outcome, own = self._outcomes[name], self._tests[name]
-            return not outcome.has_held, outcome.status == "unsafe", -own.milestone, own.points
+            own, test = self._outcomes[name], self._tests[name]
+            is_main = own.fault == fault
+            is_unsafe = is_main and own.status == "unsafe"
+            return is_main and not own.has_held, is_unsafe, -test.milestone, test.points
 
         def can_pay(name: str) -> bool:
             own = self._outcomes[name]
             causes = (self._outcomes[it] for it in self._causes(self._tests[name], own))
-            return own.fault == outcome.fault and not any(it.status in LOST for it in causes)
+            return fault in (own.fault, *own.faults) and not any(it.status in LOST for it in causes)
 
-        alike = filter(can_pay, self._tests if outcome.fault and outcome.has_held else ())
-        payer = max(alike, key=rank, default=test.test)
-        return [it for it in (*self._causes(test, outcome), payer) if it != test.test]
+        return max(filter(can_pay, self._tests), key=rank, default=None)
 
     def _settle(self, name: str) -> Result | None:
         if name not in self.results and (result := self._final(self._tests[name])):

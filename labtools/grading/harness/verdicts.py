@@ -21,7 +21,8 @@ class Failed(Exception):
     excusable = True  # see Scene.essential
     causes: tuple[str, ...] = ()  # if any: only these checks of `excused_by` explain what was seen
     fault = ""  # names its cause; of the checks that fail by the same one, only one pays
-    has_held = False  # its rule has also held in other steps, so another check may be that one
+    faults: tuple[str, ...] = ()  # all such names that the check has met, also beside this failure
+    has_held = False  # it fails by those alone, and its rules have held in other steps
     may_be_late = True  # a busy machine could be the cause
     trace: list[Event] | None = None  # of the run that showed it, if the scene has gone on since
 

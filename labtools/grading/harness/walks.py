@@ -60,6 +60,7 @@ class Walk:
         self.broken: dict[Rule, Failed] = {}
         self.avoided: set[Case] = set()
         self._doubted: set[Case | _Scenario] = set()  # that went wrong once, perhaps through load
+        self._faults: set[tuple[Rule, str]] = set()  # also those that a graver failure hides
         self._obstacles: list[Failed | Unobservable] = []
         self._unpaid: list[Failed] = []  # failed starts that no rule has been charged with
         self._blockers: dict[Rule, Rule] = {}  # for a rule, the one for which its step was skipped
@@ -76,8 +77,8 @@ class Walk:
                 self.scene.counts[rule.sentence] += 1
         if broken := {rule: it for rule, it in self.broken.items() if rule in rules}:
             failure = max(broken.values(), key=_gravity)
-            is_one = all(it.fault == failure.fault for it in broken.values())
-            failure.has_held = is_one and all(map(self.has_tried, broken))
+            failure.faults = tuple(sorted({name for rule, name in self._faults if rule in broken}))
+            failure.has_held = all(it.fault and self.has_tried(rule) for rule, it in broken.items())
             raise failure
         if self._has_enough():
             raise _worth_a_retry("the walk has ended at the failure of another check")
@@ -288,6 +289,8 @@ class _Run:
         walk, wrong = self._walk, found.wrong
         assert wrong.case
         failure, known = self._failure(found), walk.broken.get(wrong.case.rule)
+        if failure.fault and wrong.certain:
+            walk._faults.add((wrong.case.rule, failure.fault))
         if self._ignores(wrong.case) or (known and _gravity(failure) <= _gravity(known)):
             walk.avoided.add(wrong.case)
             return
@@ -305,6 +308,8 @@ class _Run:
         # The shortest history tells best whether an earlier step or the last one is to blame.
         case = found.wrong.case or wrong.case
         walk.avoided.add(case)
+        if failure.fault:
+            walk._faults.add((case.rule, failure.fault))
         walk.broken[case.rule] = max(walk.broken.get(case.rule, failure), failure, key=_gravity)
 
     def _shrunk(self, found: _Found, scenario: _Scenario | None) -> tuple[_Found, Failed] | None:
@@ -465,7 +470,7 @@ def _joined(first: _Found, later: _Found) -> _Found:
 def _as_obstacle(failure: Failed) -> Failed:
     """Return a failure as that of a check that it has blocked, where it caps nothing."""
     copy = Failed(failure.expected, failure.seen)
-    vars(copy).update(vars(failure), harm="", fault="", excusable=False)
+    vars(copy).update(vars(failure), harm="", fault="", faults=(), excusable=False)
     first, _, rest = failure.seen.partition("\n")
     copy.seen = "\n".join(filter(None, [first, BLOCKED, rest]))
     return copy

@@ -217,6 +217,7 @@ def _outcome_of(scene: Scene, failure: Failed) -> Outcome:
         harm=failure.harm,
         # With a name for its fault, a failure has no result until all other checks have ended.
         fault="" if scene.expects_failure else failure.fault,
+        faults=list(failure.faults),
         has_held=failure.has_held,
     )
 

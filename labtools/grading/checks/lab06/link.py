@@ -58,7 +58,7 @@ class Wire:
             return build(kind, step.term, step.sender, *self.habits.empty_heartbeat)
         if isinstance(step, RequestVote):
             # A server with a log may have added an entry as the leader, which a candidate needs.
-            end = (1000, min(self.led, step.term)) if self.led else self.habits.empty_ballot
+            end = (1000, self.led) if 0 < self.led <= step.term else self.habits.empty_ballot
             return build(kind, step.term, step.sender, *end)
         message: Message = fill(kind, [getattr(step, it) for it in _FIELDS if hasattr(step, it)])
         return message
