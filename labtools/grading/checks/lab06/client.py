@@ -1,6 +1,7 @@
 """Labs 6 and 6b: the client under test, with a fake server or a relayed one."""
 
 from collections.abc import Sequence
+from typing import Any
 
 from google.protobuf.message import Message
 
@@ -29,17 +30,16 @@ def start_client(scene: Scene, ports: Sequence[int]) -> Program:
 
 
 class FakeServer:
-    """A server that gives fixed replies: `replies` has their values by the RPC's name."""
+    """A server that gives fixed replies: `replies` has each, or its values, by the RPC's name."""
 
-    def __init__(self, scene: Scene, replies: dict[str, list[object]]) -> None:
+    def __init__(self, scene: Scene, replies: dict[str, Any]) -> None:
         self.scene, self.replies, self.port = scene, replies, scene.new_port()
         self._names = {described(scene, name): name for name in replies}
         self.calls = GrpcPeer(scene, self.port, self._answer, lane=f"grader on {self.port}").calls
 
     def _answer(self, call: Call) -> Message:
         values = self.replies.get(self._names.get(call.method, ""), [])
-        reply: Message = fill(call.method.output_type, values)
-        return reply
+        return values if isinstance(values, Message) else fill(call.method.output_type, values)
 
 
 class Client:

@@ -335,7 +335,8 @@ class Driver:
         self.serve(lambda: True, 0, self.dismiss)  # Some hold their lock during a call.
         self.link.launch(step)
         self.serve(lambda: False, FALLING_ASLEEP, self.dismiss)
-        for probe in (GetLeader(), PROBE, AppendEntries(0, 0), *step.probes):
+        probes = PROBE, AppendEntries(0, 0), GetLeader()
+        for probe in (*probes, *step.probes):
             with contextlib.suppress(NoAnswer):
                 reply = self.link.call(probe, _IN_FLIGHT)
                 is_empty = reply is None or isinstance(reply, Reply) and (reply.term or 0) <= 0
@@ -345,10 +346,21 @@ class Driver:
         self.events.append(Woke(awake))
         while not after and not answered and self.link.now() < awake + _WAKING:
             self.serve(lambda: False, 0.03, self.follow)
-            with contextlib.suppress(NoAnswer):
-                after = self.link.call(PROBE, _WAKING / 2)
+            after = self._first_answer(probes)
         self.serve(lambda: not after or self.term >= (after.term or 0), _IN_FLIGHT, self.follow)
         return Slept(answered, after)
+
+    def _first_answer(self, probes: tuple[Any, ...]) -> Reply | None:
+        """Try one call after the other, since a fault in one handler does not mean sleep."""
+        for probe in probes:
+            try:
+                reply = self.link.call(probe, _WAKING / 2)
+            except NoAnswer as error:
+                if error.is_late:
+                    break
+            else:
+                return reply if isinstance(reply, Reply) else Reply(None, False)
+        return None
 
     def _lines(self, step: Lines) -> list[str]:
         lines = [

@@ -1,12 +1,14 @@
 """Lab 6b, milestone 4: forwarding, and the client."""
 
+import contextlib
 import re
 
 from labtools.author import Failed, Scene, check, require
 from labtools.grading.checks.lab06.client import Client, FakeServer
+from labtools.grading.checks.lab06.server import Server, choose_ports
 from labtools.grading.checks.lab06b import rules
 from labtools.grading.checks.lab06b.rules import LOSS
-from labtools.grading.checks.lab06b.store import CAUSES, StoreCluster, pair
+from labtools.grading.checks.lab06b.store import CAUSES, StoreCluster, pair, value_in
 from labtools.grading.checks.lab06b.walks import judge
 
 
@@ -59,6 +61,18 @@ def client_sets_and_gets(scene: Scene) -> None:
     require(
         str(other) in text, f"the value that the server returns, {other}", client.program.tail()
     )
-    server.replies["GetVal"] = ["None", False]
+    server.replies["GetVal"] = _not_found(scene, key)
     text = client.run(f"getval {key}", "GetVal", key)
     require(re.search("None|False", text), "None for a key without a value", client.program.tail())
+
+
+def _not_found(scene: Scene, key: str) -> object:
+    """Return its own server's reply for an unknown key. Some put the word None into that."""
+    with contextlib.suppress(Failed):
+        own = Server(scene, 0, choose_ports(scene, 3))
+        own.wait()
+        reply = own.attempt("GetVal", key, timeout=1)
+        own.program.stop()
+        if reply is not None and value_in(reply) is None:
+            return reply
+    return ["None", False]
