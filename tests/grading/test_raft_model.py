@@ -163,6 +163,21 @@ def test_a_bug_of_the_log_is_charged_to_its_rule_alone_and_shows_its_harm(old, n
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("seed", range(12))
+def test_a_former_leader_that_names_itself_has_still_stepped_down(seed):
+    keeps = "self.voted_for = self.leader_id = self._incoming", "self.voted_for = self._incoming"
+    assert list(walk_elections(core(keeps), seed).broken) == [elections.NAMES_VOTE]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(12))
+def test_a_wrong_vote_is_not_blamed_on_the_requests_that_have_built_the_log(seed):
+    own = "own = (self.log.last_term, self.log.last_index)"
+    walk = walk_logs(core((own, "own = (self.log.term(c := self.commit_index), c)")), seed)
+    assert list(walk.broken) == [logs.UP_TO_DATE], findings(walk)
+
+
+@pytest.mark.slow
 def test_copies_of_an_earlier_term_must_not_count_unless_every_server_has_one():
     rule = "return self.log.term(index) == self.term"
     assert list(walk_logs(core(NO_NOOP, (rule, "return True")), 1).broken) == [logs.OWN_TERM]
@@ -249,6 +264,15 @@ def test_an_election_shows_a_missing_reset_also_if_the_next_request_has_overtake
     with pytest.raises(Wrong) as wrong:
         Elections().after(State((election_spec.Server(3),)), step, seen)
     assert wrong.value.case.rule == elections.VOTE_RESETS
+
+
+@pytest.mark.parametrize("calls, verdict", [(0, Wrong), (1, Unobservable)])
+def test_an_error_is_blamed_on_no_rule_if_an_election_may_have_made_its_call_stale(calls, verdict):
+    seen = Seen(0, 0.1, (Called(0.05, 0, RequestVote(2, 1)),) * calls, error="UNKNOWN")
+    with pytest.raises(verdict):
+        Elections().after(
+            State((election_spec.Server(3, term=1),), term=1), RequestVote(1, 0), seen
+        )
 
 
 @pytest.mark.parametrize("index_first, last", [(True, (2, 1)), (False, (1, 2))])

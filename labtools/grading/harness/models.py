@@ -109,6 +109,9 @@ class World(Protocol):
 
     After a long history, the walk tries the scenario that failed by itself. A world whose scenarios
     never take the same steps twice prevents that with `repeats_scenarios = False`.
+
+    A method `shortcut(state)` may return plain steps that lead a new program to a state. If a wrong
+    step is wrong after those too, no earlier step gets its blame.
     """
 
     state: Any

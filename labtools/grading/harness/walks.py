@@ -362,22 +362,25 @@ class _Run:
         for_real: Callable[[_History], _History | None],
     ) -> _History | None:
         """Return a replay that fails without the earlier steps which get the blame, if one does."""
-        fewer = self._without_the_blamed(history)
-        again = for_real(fewer) if fewer and on_paper(fewer) else None
+        wrong = found.wrong if (found := self._judge(iter(history))) else None
+        if not found or not wrong or not wrong.case or wrong.symptom in (None, wrong.case):
+            return None
+        fewer = self._without(wrong.case.rule, history)
+        again = for_real(fewer) if len(fewer) < len(history) and on_paper(fewer) else None
+        shortcut = getattr(self._world, "shortcut", None)
+        if not again and shortcut and (way := shortcut(found.state)):
+            return for_real([*((step, None) for step in way), history[-1]])
         return again and (self._cleared(again, on_paper, for_real) or again)
 
-    def _without_the_blamed(self, history: _History) -> _History | None:
-        """Return a history without the steps of the rule that gets the blame for its last one."""
-        wrong = found.wrong if (found := self._judge(iter(history))) else None
-        if not wrong or not wrong.case or wrong.symptom in (None, wrong.case):
-            return None
+    def _without(self, rule: Rule, history: _History) -> _History:
+        """Return a history without the earlier steps of a rule."""
         state, kept = self._first, []
         for step, seen in history[:-1]:
-            if all(it.rule != wrong.case.rule for it in self._model.cases(state, step)):
+            if all(it.rule != rule for it in self._model.cases(state, step)):
                 kept.append((step, seen))
             with contextlib.suppress(Wrong):
                 state = self._after(state, step, seen)
-        return [*kept, history[-1]] if len(kept) < len(history) - 1 else None
+        return [*kept, history[-1]]
 
     def _alone(self, scenario: _Scenario, found: _Found) -> _Found | None:
         """Return the same failure in a new program with only this scenario, if it comes."""

@@ -6,7 +6,7 @@ A case is a rule in one narrow situation. After a wrong step, the walk avoids on
 from dataclasses import replace
 from typing import Any
 
-from labtools.author import Case, Rule, Wrong
+from labtools.author import Case, Rule, Unobservable, Wrong
 from labtools.grading.checks.lab06 import rules, waits
 from labtools.grading.checks.lab06.invariants import OLD_TERM, TWO_LEADERS
 from labtools.grading.checks.lab06.spec import CANDIDATE, LEADER, ME, Why
@@ -95,7 +95,9 @@ class Blame:
         text = f"{name_of(step)} at a {server.role}"
         if not isinstance(step, GetLeader) and step.term > server.term:
             return f"{text} in a later term" + ", with a leader" * (server.leader is not None)
-        vote = {None: "no vote", ME: "its own vote"}.get(server.voted_for, "a vote")
+        # In Python and in protobuf, the id 0 is easily taken for no id.
+        votes = {None: "no vote", ME: "its own vote", 0: "a vote for server 0"}
+        vote = votes.get(server.voted_for, "a vote")
         return f"{text} with {vote}" + " and a leader" * (server.leader is not None)
 
     def adoption(self, server: Any, request: Request) -> Case:
@@ -139,13 +141,17 @@ class Blame:
 
     def no_answer(self, state: State, step: Any, seen: Seen) -> Wrong:
         """Return the failure of a step in which the server has crashed, or a call has failed."""
+        step = getattr(step, "request", None) or getattr(step, "traffic", None) or step
         expected = (
             "the server keeps running" if seen.has_crashed else f"an answer to {name_of(step)}"
         )
-        cases = self.cases(state, step := getattr(step, "request", step)) or [
-            waits.timeout_case(state)
-        ]
-        case = self.call_case(state.server, step) if isinstance(step, Request) else cases[-1]
+        cases = self.cases(state, step) or [waits.timeout_case(state)]
+        case = cases[-1]
+        if isinstance(step, Request):
+            case = self.call_case(state.server, step)
+            has_stood = any(it.request.term > state.term for it in seen.calls(RequestVote))
+            if has_stood and case.rule != rules.STALE and not (seen.is_late or seen.is_unfinished):
+                raise Unobservable(f"it may have begun an election before this error: {seen.error}")
         case = cases[0] if seen.is_unfinished else case
         return Wrong(case, expected, seen.error, certain=not seen.is_late, fault=seen.error)
 
@@ -187,9 +193,8 @@ class Blame:
         case = self.call_case(state.server, GetLeader())
         whom = "no server" if known is None else f"the id and the address of server {known}"
         seen = "it names no server" if named is None else f"it names server {named}"
-        blamed = state.turned if named == ME and state.was_leader else case
         expected = f"GetLeader returns {whom}: {why.value[1]}"
-        return Wrong(blamed, expected, seen, certain=ME not in (known, named), symptom=case)
+        return Wrong(case, expected, seen, certain=ME not in (known, named))
 
     def wrong_election(self, state: State, term: int) -> Wrong:
         expected = f"an election for the next term, {state.term + 1}"

@@ -156,7 +156,10 @@ class Waits:
 
     def _pause(self, before: State, state: State, seen: Seen) -> None:
         if state.doubt and before.doubt and seen.ended - seen.began >= IN_FLIGHT:
-            raise replace(state.doubt, certain=False)
+            # Only heartbeats tell whether a former leader that names itself still leads.
+            beats = [it for it in seen.calls(AppendEntries) if it.time > seen.began + IN_FLIGHT / 2]
+            case = before.turned if before.was_leader and beats else state.doubt.case
+            raise replace(state.doubt, case=case, certain=False)
         waited = seen.ended - state.reset_at
         if state.timeout and waited > max(self.times.longest, state.timeout):
             # Its election has failed by now, if it was still on.

@@ -190,7 +190,7 @@ class World:
         if need > 1:
             yield self.script(Votes(term, peers[:1], lost=peers[1:]), self._too_few(need - 1))
         yield self.script(self.ballot(term, 0), self._rival_asks(peers[1 : need + 1]))
-        yield self.script(GetLeader(), [Votes(term, refused=(0,)), Pause(0.02), GetLeader()])
+        yield self.script(GetLeader(), self._forgets_its_leader())
         for role in (FOLLOWER, CANDIDATE):
             yield self.script(Case(rules.LATE_VOTES, role), self._late(role, peers[:need]))
         if self.state.timeout:
@@ -238,6 +238,12 @@ class World:
             if self.role == CANDIDATE:
                 yield Votes(self.state.term, voters, lost=self.others(voters))
                 yield Timeout()
+
+    def _forgets_its_leader(self) -> Steps:
+        """Ask a candidate for the leader, when it has had one in the term before."""
+        yield self.heartbeat(self.next_term())
+        yield Timeout()
+        yield from (Votes(self.state.term, refused=(0,)), Pause(0.02), GetLeader())
 
     def _rival_asks(self, voters: Peers) -> Steps:
         """Ask a candidate for its own vote, and then let it win by that vote."""

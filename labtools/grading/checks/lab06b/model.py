@@ -113,7 +113,9 @@ class Replication(Elections):
             # Two unseen elections can make a right refusal look like a vote by index.
             wrong.certain &= not (is_by_index and isinstance(request, RequestVote))
             raise
-        self.has_compared_the_index_first |= all(it.index_first for it in state.possible)
+        if isinstance(request, RequestVote) and reply.result:
+            ends = (it.term_at(len(it.log)) for it in state.possible)
+            self.has_compared_the_index_first |= request.last_term < min(ends)
         is_taken = isinstance(request, AppendEntries) and reply.result
         # Only a read shows what it has committed.
         state.shown = tuple(it for it in state.shown if it.rule != rules.CONFIRMED_ONLY)
