@@ -293,7 +293,8 @@ class Driver:
     def _outdate(self, step: Outdate) -> None:
         def handle(call: OpenCall) -> None:
             if call.called.request.term < step.term and call.result is None:
-                self.answer(call, False, step.term)
+                is_lost = step.leads and isinstance(call.called.request, RequestVote)
+                self.answer(call, None if is_lost else False, step.term)
             else:
                 self.follow(call)
 
@@ -335,7 +336,7 @@ class Driver:
         self.serve(lambda: True, 0, self.dismiss)  # Some hold their lock during a call.
         self.link.launch(step)
         self.serve(lambda: False, FALLING_ASLEEP, self.dismiss)
-        probes = PROBE, AppendEntries(0, 0), GetLeader()
+        probes = PROBE, GetLeader(), AppendEntries(0, 0)
         for probe in (*probes, *step.probes):
             with contextlib.suppress(NoAnswer):
                 reply = self.link.call(probe, _IN_FLIGHT)

@@ -5,7 +5,7 @@ open way to a role that has. So a step that goes wrong closes one way, and seldo
 """
 
 import random
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
@@ -13,6 +13,7 @@ from labtools.author import Case, Rule, Unobservable, Unsafe, Walk
 from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER
 
 _TRIES = 3  # of a case in which nothing shows, or which is not possible again
+_CHEAP = 0.1  # of a try: a follower gets another state by one call, without an election
 _WAYS = {  # by the role that it has and the one that it is to have: the next roles, the best first
     (FOLLOWER, FOLLOWER): [FOLLOWER],
     (CANDIDATE, CANDIDATE): [FOLLOWER],
@@ -27,12 +28,14 @@ class Move(NamedTuple):
         cases: that it tries. It is taken for the sake of the last.
         to: the role in which it leaves the server.
         is_plain: it may be taken again and again, as a way to that role.
+        only_looks: it changes nothing, so it comes first: the state may never come again.
     """
 
     cases: Sequence[Case]
     steps: Iterable[Any]
     to: str
     is_plain: bool = False
+    only_looks: bool = False
 
 
 class Explorer:
@@ -55,7 +58,7 @@ class Explorer:
     ) -> None:
         self._walk, self._rng, self._about, self._harmful = walk, rng, about, harmful
         self._chatter = chatter
-        self._tries: Counter[Case | str] = Counter()
+        self._tries: dict[Case | str, float] = defaultdict(float)
         # What is left to try, with the role in which it was possible. At first, the roles.
         self._left: dict[Case | str, str] = {role: role for role in roles}
 
@@ -90,24 +93,27 @@ class Explorer:
         wanted = [move for move in moves if self._is_wanted(move.cases[-1])]
         self._left |= {move.cases[-1]: role for move in wanted}
         if wanted:
-            move = self._draw([move for move in wanted if move.to == role] or wanted)
+            stay = [move for move in wanted if move.to == role]
+            move = self._draw([move for move in stay if move.only_looks] or stay or wanted)
             aim, tried = move.cases[-1], self._walk.tried
             self._tries[aim], before = self._tries[aim] + 1, tried[aim.rule]
             yield from world.take(move.steps)
             tried[aim] |= tried[aim.rule] > before
-        elif not self._goals():
-            self._chatter -= 1
-            yield from self.reach(world, FOLLOWER)
-        else:
-            goal = self._rng.choice(self._goals())
-            self._miss(role)
-            yield from self.reach(world, goal)
-            if world.role != goal:
-                self._miss(goal)
+            return
+        goals = self._goals()
+        self._chatter -= not goals
+        is_near = not goals or role == FOLLOWER and role in goals
+        goal = FOLLOWER if is_near else self._rng.choice(goals)
+        self._miss(role)
+        yield from self.reach(world, goal)
+        if world.role != goal:
+            self._miss(goal)
+            raise Unobservable(f"no step has made it a {goal}")  # A new server may do better.
 
     def _miss(self, role: str) -> None:
         """Count a try for all that is left in a role, since none of it was possible."""
-        self._tries.update(aim for aim, its in self._left.items() if its == role)
+        for aim in (aim for aim, its in self._left.items() if its == role):
+            self._tries[aim] += _CHEAP if role == FOLLOWER else 1
 
     def _draw(self, moves: list[Move]) -> Move:
         tried, broken = self._walk.tried, self._walk.broken

@@ -84,10 +84,15 @@ class Votes:
 
 @dataclass(frozen=True)
 class Outdate:
-    """Answer the server's calls with this higher term; with `waits`, up to its next election."""
+    """Answer the server's calls with this higher term; with `waits`, up to its next election.
+
+    Args:
+        leads: its calls for votes are lost, so that only the reply to a heartbeat tells it.
+    """
 
     term: int
     waits: bool = True
+    leads: bool = False
 
 
 @dataclass(frozen=True)

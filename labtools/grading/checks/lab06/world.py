@@ -79,7 +79,8 @@ class World:
         self, to: str, step: Any, *then: Any, is_plain: bool = False, aim: Case | None = None
     ) -> Move:
         cases = [*self.model.cases(self.state, step), *filter(None, [aim])]
-        return Move(cases, chain([step], self.probes(step), then), to, is_plain)
+        steps = chain([step], self.probes(step), then)
+        return Move(cases, steps, to, is_plain, only_looks=isinstance(step, GetLeader))
 
     def probes(self, step: Any) -> Iterable[Any]:
         """Return the steps that show what a step has done to a log, once that is taken."""
@@ -133,9 +134,10 @@ class World:
             for step in (GetLeader(), *self.requests(term)):
                 yield self.move(role, step, is_plain=role == FOLLOWER)
         if role != FOLLOWER:
-            later = self.next_term() + 10  # Its own elections do not reach that so soon.
-            yield self.move(CANDIDATE, Outdate(later), is_plain=role == LEADER)
-            steps = Outdate(later, waits=False), self.ballot(later, 0), GetLeader()
+            # Its own elections do not reach that term so soon.
+            later = Outdate(self.next_term() + 10, leads=role == LEADER)
+            yield self.move(CANDIDATE, later, is_plain=role == LEADER)
+            steps = replace(later, waits=False), self.ballot(later.term, 0), GetLeader()
             yield self.move(FOLLOWER, *steps)
         yield from self._sleep()
         yield from {FOLLOWER: self.follower, CANDIDATE: self.candidate, LEADER: self.leader}[role]()
