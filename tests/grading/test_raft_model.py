@@ -61,6 +61,32 @@ def test_a_right_server_keeps_every_rule_of_the_log_and_each_is_tried(kind, seed
     assert not findings(walk) and not untried(walk, logs.ALL)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize(
+    "edits, broken",
+    [
+        (
+            [
+                (" and self.voted_for is None", ""),
+                ("request.leader_id\n        self.restart_timer(now)", "request.leader_id"),
+            ],
+            {elections.ONE_VOTE, elections.HEARTBEAT_RESETS},
+        ),
+        ([("self.votes = {self.node_id}", "self.votes.add(self.node_id)")], {elections.MAJORITY}),
+        (
+            [('(§5.3)."""\n        self.observe(reply.term, now)', '(§5.3)."""')],
+            {elections.ADOPTS_FROM_REPLY},
+        ),
+    ],
+    ids=["a second vote, and no reset", "old votes stay", "only replies to votes tell a term"],
+)
+def test_a_fault_keeps_the_walk_from_no_other_rule(edits, broken, seed):
+    walk = walk_elections(core(*edits), seed)
+    assert set(walk.broken) == broken, findings(walk)
+    assert not untried(walk, elections.ALL - broken - {elections.PRINTS})
+
+
 def test_a_walk_of_milestone_2_needs_no_repair_and_no_vote_by_the_log():
     careless = core((" and self._is_up_to_date(request)", ""))
     walk = walk_logs(careless, 0, milestone=2)
@@ -178,6 +204,17 @@ def test_a_wrong_vote_is_not_blamed_on_the_requests_that_have_built_the_log(seed
 
 
 @pytest.mark.slow
+def test_two_faults_of_commits_break_no_rule_of_the_log_s_order():
+    matches = "request.prev_log_index + len(request.entries))\n        elif"
+    edits = (
+        (matches, "self.log.last_index)\n        elif"),
+        ("[self.quorum - 1]", "[self.quorum - 2]"),
+    )
+    walk = walk_logs(core(*edits), 42)
+    assert set(walk.broken) == {logs.NEEDS_MAJORITY, logs.OWN_REQUEST}, findings(walk)
+
+
+@pytest.mark.slow
 def test_copies_of_an_earlier_term_must_not_count_unless_every_server_has_one():
     rule = "return self.log.term(index) == self.term"
     assert list(walk_logs(core(NO_NOOP, (rule, "return True")), 1).broken) == [logs.OWN_TERM]
@@ -193,11 +230,12 @@ def test_a_crash_does_harm_once_it_takes_confirmed_entries_with_it():
 
 
 @pytest.mark.slow
-def test_a_failure_is_shrunk_to_the_steps_that_show_it():
-    old = "own = (self.log.last_term, self.log.last_index)"
-    walk = walk_logs(core((old, "own = (self.log.last_term, 0)")), 3)
-    *before, last = walk.broken[logs.UP_TO_DATE].steps
-    assert len(before) <= 4 and last.startswith("RequestVote(") and last.endswith(", True)")
+@pytest.mark.parametrize("seed", range(4))
+def test_a_failure_is_shrunk_to_the_steps_that_show_it(seed):
+    old = "min(request.leader_commit, last_new_index)"
+    walk = walk_logs(core((old, "min(request.leader_commit, self.log.last_index)")), seed)
+    steps = walk.broken[logs.CONFIRMED_ONLY].steps
+    assert [step.partition("(")[0] for step in steps] == ["AppendEntries"] * 2 + ["GetVal"]
 
 
 @pytest.mark.slow

@@ -277,6 +277,8 @@ class LogBlame(Blame):
         elif not holders(state.told, index) >= {*step.peers}:
             expected = f"{name} is committed: {len(have)} of {state.size} servers have it"
             found = "the commit index that it sends stays below it"
+            if case.rule == rules.REPAIRS and len(step.peers) < len(state.peers):
+                case = Case(rules.BARE_MAJORITY, "after a repair")  # The repair has worked.
         elif result is False and not (ends and replies and replies[0] < ends[0]) or fault:
             expected = f"SetVal({name}) waits for a majority, and for no more"
             found = "it still waits" if result is None else "it returns False"

@@ -41,6 +41,11 @@ from labtools.grading.checks.lab06b.steps import (
 )
 
 
+def _committing(server: Any, least: int) -> list[Any]:
+    ends = range(least, len(server.log) + 1) if server.role == LEADER else ()
+    return [replace(server, commit=end) for end in ends]
+
+
 class Replication(Elections):
     """The model of lab 6b."""
 
@@ -157,11 +162,8 @@ class Replication(Elections):
         """Take a sign that the server has committed an entry."""
         if not narrow(state, lambda s: [s] * (s.commit >= index)):
             accuse(state, self.blame.early_commit(state, index, how, is_exact))
-            # The peers then keep what the leader takes for committed.
-            narrow(
-                state,
-                lambda s: [replace(s, commit=index)] * (s.role == LEADER and index <= len(s.log)),
-            )
+            # The peers then keep what the leader takes for committed, which may be yet more.
+            narrow(state, lambda s: _committing(s, index))
 
     def _returned(self, state: State, event: Returned) -> None:
         write, term = event.write, dict(state.writes).get(event.write)
