@@ -179,6 +179,15 @@ def test_a_crash_that_an_earlier_milestone_shows_is_paid_there():
     assert [result.status for result in lab.results] == ["failed", "excused"]
 
 
+@pytest.mark.parametrize(
+    "save, points", [(crash(), 0), (replace(IN_A_GAP, faults=[crash().fault]), 25)]
+)
+def test_a_crash_costs_once_also_if_the_earliest_check_cannot_pay(save, points):
+    own = replace(crash(), excusable=False)
+    lab = tallied({"save": save, "find": own, "list": own}, save=row("save", points))
+    assert [result.status for result in lab.results[1:]] == ["failed", "excused"]
+
+
 def test_another_bug_in_the_check_that_pays_for_a_crash_moves_the_crash_to_no_other():
     rows = {"save": row("save", milestone=1), "find": row("find", milestone=2)}
     both = replace(FAILED, faults=[crash().fault])

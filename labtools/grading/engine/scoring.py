@@ -77,7 +77,7 @@ class Tally:
 
         That is a check whose rule has never held, or else the dearest of the earliest milestone.
         Other bugs must not change who pays, so it may be one that has also failed for another
-        reason. A check that has an excuse does not pay.
+        reason. One with an excuse, an open gap or no points does not pay.
         """
 
         def rank(name: str) -> tuple[bool, bool, int, float]:
@@ -87,9 +87,10 @@ class Tally:
             return is_main and not own.has_held, is_unsafe, -test.milestone, test.points
 
         def can_pay(name: str) -> bool:
-            own = self._outcomes[name]
-            causes = (self._outcomes[it] for it in self._causes(self._tests[name], own))
-            return fault in (own.fault, *own.faults) and not any(it.status in LOST for it in causes)
+            own, test = self._outcomes[name], self._tests[name]
+            is_excused = any(self._outcomes[it].status in LOST for it in self._causes(test, own))
+            is_free = is_excused or not test.points or GAP.search(own.seen)
+            return fault in (own.fault, *own.faults) and not is_free
 
         return max(filter(can_pay, self._tests), key=rank, default=None)
 
