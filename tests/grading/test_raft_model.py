@@ -23,7 +23,7 @@ from labtools.grading.checks.lab06.steps import (
     Seen,
     Votes,
 )
-from labtools.grading.checks.lab06.waits import SLOW_PACE
+from labtools.grading.checks.lab06.waits import IN_DOUBT
 from labtools.grading.checks.lab06b import rules as logs
 from labtools.grading.checks.lab06b import spec as log_spec
 from labtools.grading.checks.lab06b import state as log_state
@@ -292,7 +292,7 @@ def test_the_pace_of_heartbeats_is_judged_with_the_load_in_mind(times, call, ver
     except Wrong:
         assert verdict == "wrong"
     else:
-        assert verdict == ("in doubt" if SLOW_PACE in shown else "right")
+        assert verdict == ("in doubt" if shown[-1].situation == IN_DOUBT else "right")
 
 
 def test_an_election_shows_a_missing_reset_also_if_the_next_request_has_overtaken_it():

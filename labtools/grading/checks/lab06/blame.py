@@ -219,7 +219,7 @@ class Blame:
             expected = f"heartbeats of its own term, {server.term}"
             return Wrong(Case(rules.HEARTBEATS, "its term"), expected, f"one of term {term}")
         if case.rule in (rules.LEADS, rules.BARE_MAJORITY):
-            case = Case(rules.MAJORITY, "votes of an earlier election")
+            case = waits.OLD_VOTES
         expected = f"a leader has {server.majority} of {server.size} votes of its term"
         seen = f"it leads term {term} with {len(server.votes) if term == server.term else 'fewer'}"
         return Wrong(case, expected, seen, harm=TWO_LEADERS if term in state.stood else "")

@@ -58,6 +58,7 @@ class Explorer:
     ) -> None:
         self._walk, self._rng, self._about, self._harmful = walk, rng, about, harmful
         self._chatter = chatter
+        self._fruitful = ""  # the role in which the latest scenario has found something to try
         self._tries: dict[Case | str, float] = defaultdict(float)
         # What is left to try, with the role in which it was possible. At first, the roles.
         self._left: dict[Case | str, str] = {role: role for role in roles}
@@ -97,6 +98,7 @@ class Explorer:
             move = self._draw([move for move in stay if move.only_looks] or stay or wanted)
             aim, tried = move.cases[-1], self._walk.tried
             self._tries[aim], before = self._tries[aim] + 1, tried[aim.rule]
+            self._fruitful = role
             yield from world.take(move.steps)
             tried[aim] |= tried[aim.rule] > before
             return
@@ -104,7 +106,9 @@ class Explorer:
         self._chatter -= not goals
         is_near = not goals or role == FOLLOWER and role in goals
         goal = FOLLOWER if is_near else self._rng.choice(goals)
-        self._miss(role)
+        if role != self._fruitful:
+            self._miss(role)
+        self._fruitful = ""
         yield from self.reach(world, goal)
         if world.role != goal:
             self._miss(goal)

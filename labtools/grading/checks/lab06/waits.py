@@ -33,9 +33,10 @@ from labtools.grading.checks.lab06.steps import (
 FALLING_ASLEEP = 0.4  # s; some servers go to sleep at the next turn of their loop
 IN_FLIGHT = 0.15  # s in which a call that was made has arrived
 EXPIRED = Case(rules.LATE_VOTES, "after its timer has run out")
+OLD_VOTES = Case(rules.MAJORITY, "votes of an earlier election")
 MEETS_ITS_LEADER = Case(rules.FOLLOWS, "a heartbeat of its own term")
 HEARTBEAT = Case(rules.HEARTBEAT_RESETS, "each heartbeat")
-SLOW_PACE = Case(rules.HEARTBEATS, "a pace that only a busy machine excuses")
+IN_DOUBT = "a time that only a busy machine excuses"  # as a situation; such a pass is tried again
 _AFTER_A_LEADER = Case(rules.STANDS, "after a leader")
 BLOCKS = "it waits for that reply: does it hold its lock, call in turn, or run out of threads?"
 
@@ -109,12 +110,16 @@ class Waits:
         is_measured = was.role == FOLLOWER and reset and (state.was_leader or not state.turned)
         state.timeout = waited if is_measured else 0.0
         state.reset_at, state.reset_by, state.turned, state.was_leader = now, None, None, False
+        state.votes = state.votes and OLD_VOTES
 
     def _check_reset(self, state: State, reset: Case, waited: float) -> None:
         """Judge an election that has come so long after a step that had to reset the timer."""
         # A request of lab 6b is blamed only if a plain heartbeat does reset the timer.
         symptom = reset if reset.rule in rules.ALL else HEARTBEAT
-        if waited < self.times.shortest / 2 and state.judges(reset) and state.judges(symptom):
+        if waited > 0.9 * self.times.shortest or not all(map(state.judges, (reset, symptom))):
+            return
+        state.shown = Case(reset.rule, IN_DOUBT), *state.shown
+        if waited < self.times.shortest / 2:
             seen = f"it starts an election only {max(waited, 0) * 1000:.0f} ms later"
             raise _miss(reset, f"the timer is reset at {reset.situation}", seen, symptom=symptom)
 
@@ -246,4 +251,5 @@ class Waits:
                 gap = max(gap, (seen.ended - seen.began) / len(beats))
                 if short > slowest or gap < 0.8 * pace and not self._has_log:
                     raise _miss(case, expected, f"one every {gap * 1000:.0f} ms")
-                state.shown += (SLOW_PACE,) * (short > 1.6 * pace)
+            if step.is_timed and step.seconds > 1.6 * pace * len(beats):
+                state.shown += (Case(rules.HEARTBEATS, IN_DOUBT),)

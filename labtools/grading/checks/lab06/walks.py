@@ -5,7 +5,7 @@ import random
 from collections.abc import Callable, Collection, Iterable
 from typing import Any, NamedTuple
 
-from labtools.author import Failed, Rule, Scene, Unobservable, Walk, Wording
+from labtools.author import Case, Failed, Rule, Scene, Unobservable, Walk, Wording
 from labtools.grading.checks.lab06 import rules, trials, waits
 from labtools.grading.checks.lab06.driver import Driver
 from labtools.grading.checks.lab06.explorer import Explorer
@@ -125,7 +125,7 @@ def verdict(walk: Walk, which: Collection[Rule], trial: Callable[[Scene, Rule], 
     If a fault has kept the walk from a rule, the submission's own cluster has a trial. The check
     fails if that fails too, and else is not judged.
     """
-    walk.scene.is_in_doubt |= waits.SLOW_PACE.rule in which and waits.SLOW_PACE in walk.tried
+    walk.scene.is_in_doubt |= any(Case(rule, waits.IN_DOUBT) in walk.tried for rule in which)
     try:
         with walk.scene.essential():
             walk.require(*which)

@@ -14,7 +14,7 @@ from labtools.author import Case
 from labtools.grading.checks.lab06 import rules, waits
 from labtools.grading.checks.lab06.explorer import Explorer, Move
 from labtools.grading.checks.lab06.model import Elections
-from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER
+from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER, ME
 from labtools.grading.checks.lab06.state import State
 from labtools.grading.checks.lab06.steps import (
     AppendEntries,
@@ -85,6 +85,25 @@ class World:
     def probes(self, step: Any) -> Iterable[Any]:
         """Return the steps that show what a step has done to a log, once that is taken."""
         return ()
+
+    def shortcut(self, state: State) -> list[Any]:
+        """Return a few plain steps that give a new server this state, unless it leads."""
+        it = state.server
+        way: list[Any] = []
+        *_, last = self.copies(state, it.term)
+        if last.previous:
+            way += self.copies(state, last.previous_term)[:-1]
+        if it.voted_for == ME:
+            way += [RequestVote(it.term - 1, 0)] * (it.term > 1) + [Timeout()]
+        elif it.voted_for is not None:
+            way.append(RequestVote(it.term, it.voted_for, last.previous, last.previous_term))
+        elif it.leader is None:
+            way.append(RequestVote(it.term, 0))  # With a log it refuses, and only takes the term.
+        return [] if it.role == LEADER else way + [last] * (it.leader is not None)
+
+    def copies(self, state: Any, term: int) -> list[AppendEntries]:
+        """Return the requests of a leader that send a state's log, and then a heartbeat."""
+        return [AppendEntries(term, state.server.leader or 0)]
 
     # What a peer can say
 

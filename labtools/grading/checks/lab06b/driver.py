@@ -120,7 +120,7 @@ class LogDriver(Driver):
             return all(loaded.count(peer) >= count for peer in peers)
 
         self.serve(lambda: each_has(1), self.round, handle)
-        self.serve(lambda: each_has(2), 1.3 * self.times.heartbeat, handle)
+        self.serve(lambda: each_has(2), 3 * self.times.heartbeat, handle)
 
     def _settle(self, step: Settle) -> None:
         began, term = self.link.now(), self.term

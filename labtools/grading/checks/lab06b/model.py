@@ -3,7 +3,7 @@
 It also tolerates a few shortcuts that the task does not mention, and that lose no entry.
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any
 
@@ -28,7 +28,7 @@ from labtools.grading.checks.lab06b.blame import (
     exposure,
 )
 from labtools.grading.checks.lab06b.spec import Why
-from labtools.grading.checks.lab06b.state import State, holders, shared, text_of
+from labtools.grading.checks.lab06b.state import State, holders, index_in, shared, text_of
 from labtools.grading.checks.lab06b.steps import (
     Deliver,
     GetVal,
@@ -39,11 +39,6 @@ from labtools.grading.checks.lab06b.steps import (
     SetVal,
     Take,
 )
-
-
-def _committing(server: Any, least: int) -> list[Any]:
-    ends = range(least, len(server.log) + 1) if server.role == LEADER else ()
-    return [replace(server, commit=end) for end in ends]
 
 
 class Replication(Elections):
@@ -83,7 +78,9 @@ class Replication(Elections):
                     i for i, n in enumerate(step.lengths) if n < len(server.log)
                 )
                 state.told = state.heard = frozenset()
-                state.is_cut_off, state.waited = False, ""
+                state.is_cut_off, state.has_lost, state.waited = False, False, ""
+        if isinstance(step, Deliver | Take | Settle | GetVal | Restart):
+            state.has_lost |= len(getattr(step, "peers", ())) < len(state.peers)
         super().begin(state, step, seen)
 
     def take(self, state: Any, event: Any) -> None:
@@ -155,15 +152,26 @@ class Replication(Elections):
         piece = replace(request, commit=0)
         if not narrow(state, lambda s: [s] * (s.role != LEADER or s.may_send(piece))):
             raise self.blame.wrong_entries(state, request)
-        self._committed(state, request.commit, f"it sends the commit index {request.commit}", True)
+        how = f"it sends the commit index {request.commit}"
+        self._committed(state, lambda s: request.commit, how, is_exact=True)
         state.told |= {(called.peer, request.commit)}
 
-    def _committed(self, state: State, index: int, how: str, is_exact: bool = False) -> None:
-        """Take a sign that the server has committed an entry."""
-        if not narrow(state, lambda s: [s] * (s.commit >= index)):
-            accuse(state, self.blame.early_commit(state, index, how, is_exact))
-            # The peers then keep what the leader takes for committed, which may be yet more.
-            narrow(state, lambda s: _committing(s, index))
+    def _committed(
+        self, state: State, index_of: Callable[[Any], int], how: str, is_exact: bool = False
+    ) -> None:
+        """Take a sign that the server has committed an entry, whose index depends on its state."""
+        if not (index := next(filter(None, map(index_of, state.possible)), 0)):
+            return
+        wrong = self.blame.early_commit(state, index, how, is_exact)
+
+        def after(server: Any) -> list[Any]:
+            # If it is known to commit early, the peers keep what it takes for committed.
+            is_early = server.role == LEADER and not state.judges(wrong.case)
+            at, most = index_of(server), len(server.log) if is_early else server.commit
+            return [replace(server, commit=max(at, server.commit))] * (0 < at <= most)
+
+        if not narrow(state, after):
+            accuse(state, wrong)
 
     def _returned(self, state: State, event: Returned) -> None:
         write, term = event.write, dict(state.writes).get(event.write)
@@ -177,12 +185,10 @@ class Replication(Elections):
         state.results |= {(write, event.result)}
         if not event.result:
             narrow(state, lambda s: [s if leads else replace(s, writes=s.writes - {pair})])
-        elif narrow(state, lambda s: [s] * s.may_return_true(*pair)):
-            return
         elif event.is_stored and leads:
             narrow(state, lambda s: [s] * (pair not in s.writes))
-            self._committed(state, state.index_of(*pair), f"{name} returns True")
-        else:
+            self._committed(state, lambda s: index_in(s.log, *pair), f"{name} returns True")
+        elif not narrow(state, lambda s: [s] * s.may_return_true(*pair)):
             accuse(state, self.blame.early_true(state, write, term))
 
     def _read(self, state: State, step: GetVal, value: str | None) -> None:
@@ -207,7 +213,7 @@ class Replication(Elections):
             narrow(state, lambda s: [s] * (pair not in s.writes))
         state.shown = ()
         if (index := state.index_of(*pair)) > state.commit:
-            self._committed(state, index, said)
+            self._committed(state, lambda s: index_in(s.log, *pair), said)
         elif (
             index or not value or state.judges(EARLY_FOLLOWER)
         ):  # Else it was applied and replaced.
@@ -223,7 +229,7 @@ class Replication(Elections):
         called = {it.peer for it in seen.calls(AppendEntries) if it.time > seen.began}
         is_deposed = state.term != before.term and state.shown[-1].rule != rules.REPAIRS
         # A leader may call a peer again only after the next election, which that peer brings about.
-        state.is_cut_off = bool(before.waited) and not called >= {*step.peers}
+        state.is_cut_off = before.has_lost and not called >= {*step.peers}
         if state.is_cut_off or is_deposed or (write, before.term) not in state.writes:
             state.shown = ()
         else:

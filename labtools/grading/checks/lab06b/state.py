@@ -20,6 +20,7 @@ class State(elections.State):
     told: Pairs = frozenset()  # commit indexes that it has sent in this term
     heard: Pairs = frozenset()  # the end of its log, at each True in this term
     behind: frozenset[int] = frozenset()  # peers that lack entries which it has not sent them
+    has_lost: bool = False  # A step has made some of its calls fail.
     is_cut_off: bool = False  # It no longer calls a peer whose call has failed.
     # Writes
     writes: frozenset[tuple[SetVal, int]] = frozenset()  # with the term that it led then, or 0
@@ -38,8 +39,11 @@ class State(elections.State):
 
     def index_of(self, key: str, value: str | None) -> int:
         """Return the index of a write's entry; 0 if the log has none."""
-        entries = (it for server in self.possible for it in enumerate(server.log, 1))
-        return next((index for index, entry in entries if entry[1:] == (key, value)), 0)
+        return next(filter(None, (index_in(it.log, key, value) for it in self.possible)), 0)
+
+
+def index_in(log: Log, key: str, value: str | None) -> int:
+    return next((index for index, entry in enumerate(log, 1) if entry[1:] == (key, value)), 0)
 
 
 def holders(pairs: Iterable[tuple[int, int]], index: int) -> set[int]:

@@ -12,7 +12,7 @@ from typing import Any
 from labtools.author import Case
 from labtools.grading.checks.lab06 import rules as elections
 from labtools.grading.checks.lab06.explorer import Move
-from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER, ME
+from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER
 from labtools.grading.checks.lab06.steps import (
     AppendEntries,
     GetLeader,
@@ -123,20 +123,10 @@ class LogWorld(World):
         assert leader
         return self._grown(leader, keys, commit)
 
-    def shortcut(self, state: State) -> list[Request]:
-        """Return requests that give a follower this state, and are hard to store wrongly."""
+    def copies(self, state: Any, term: int) -> list[AppendEntries]:
         it, end = state.server, len(state.log)
-        if it.role != FOLLOWER or it.voted_for == ME or not end:
-            return []
-        leader = AppendEntries(it.term_at(end), it.leader or 0, commit=it.commit, log=it.log)
-        way: list[Request] = [self._slice(leader, at, end) for at in range(0, end, self._most)]
-        if it.voted_for is not None:
-            way.append(RequestVote(it.term, it.voted_for, end, leader.term))
-        if it.leader is not None:
-            way.append(self._slice(replace(leader, term=it.term), end))
-        elif it.voted_for is None:
-            way.append(RequestVote(it.term, 0))  # It takes the term, and refuses the empty log.
-        return way
+        leader = AppendEntries(term, it.leader or 0, commit=it.commit, log=it.log)
+        return [self._slice(leader, at, end) for at in (*range(0, end, self._most), end)]
 
     # What a peer can say
 
