@@ -215,6 +215,13 @@ def test_two_faults_of_commits_break_no_rule_of_the_log_s_order():
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("seed", range(4))
+def test_a_leader_that_commits_by_itself_still_sends_its_own_log(seed):
+    walk = walk_logs(core(NO_NOOP, ("[self.quorum - 1]", "[0]")), seed)
+    assert list(walk.broken) == [logs.NEEDS_MAJORITY], findings(walk)
+
+
+@pytest.mark.slow
 def test_copies_of_an_earlier_term_must_not_count_unless_every_server_has_one():
     rule = "return self.log.term(index) == self.term"
     assert list(walk_logs(core(NO_NOOP, (rule, "return True")), 1).broken) == [logs.OWN_TERM]

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from labtools.author import Case, Unobservable, Wrong
-from labtools.grading.checks.lab06.model import Elections, accuse, narrow
+from labtools.grading.checks.lab06.model import Elections, accuse, narrow, possible
 from labtools.grading.checks.lab06.spec import LEADER
 from labtools.grading.checks.lab06.steps import (
     Answered,
@@ -66,8 +66,13 @@ class Replication(Elections):
         server = state.server
         match step:
             case SetVal():
-                state.writes |= {(step, server.term if server.role == LEADER else 0)}
+                # It may have won its election, though no heartbeat has shown that yet.
+                leads = any((it.role, it.term) == (LEADER, state.term) for it in possible(state))
+                state.writes |= {(step, state.term * leads)}
                 state.waited = ""
+                end = min(len(it.log) + len(it.writes) for it in state.possible)
+                # The replies so far have come before this entry, whatever its index will be.
+                state.heard = frozenset((peer, min(last, end)) for peer, last in state.heard)
                 narrow(state, lambda s: [replace(s, writes=s.writes | {(step.key, step.value)})])
             case Deliver() | Take():
                 state.waited = type(step).__name__
