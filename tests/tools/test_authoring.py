@@ -39,6 +39,11 @@ def change(path, old, new):
     path.write_text(path.read_text().replace(old, new))
 
 
+def add_to_the_checks(counter, source):
+    checks = counter / "checks.py"
+    checks.write_text(f"from labtools.author import *\n{source}\n{checks.read_text()}")
+
+
 def add_the_crash(counter):
     """Apply the guide's diffs."""
     for file, diff in re.findall(r"(?s)Change `(\S+)`.*?```diff\n(.*?)```", PAGE):
@@ -106,7 +111,7 @@ def test_the_walk_of_the_page_fails_a_server_that_ends(
     counter, tmp_path, at_the_second_call, points
 ):
     walk = re.search(r"(?s)\nADDS = Rule.*?\n(?=```)", PAGE)[0]
-    change(counter / "checks.py", "Lab, check, expect\n", f"*\n{walk}")
+    add_to_the_checks(counter, walk)
     mine = solved(counter, tmp_path / "mine")
     counted = f"self.calls = getattr(self, 'calls', 0) + 1\n{' ' * 12}if self.calls == 2: "
     change(mine / "server.py", SECRET, f"{SECRET}; {counted}import os; {at_the_second_call}")
@@ -139,7 +144,7 @@ def test_a_program_cannot_read_the_solution_and_gets_the_given_files(counter, tm
 @pytest.mark.slow
 def test_a_class_is_graded_and_an_invariant_caps_the_mark(counter, tmp_path):
     invariant = re.search(r"(?s)def totals_differ.*?\n(?=@check)", PAGE)[0]
-    change(counter / "checks.py", "Lab, check, expect\n", f"*\n{invariant}")
+    add_to_the_checks(counter, invariant)
     stated = 'points=5, invariants=[totals_differ], outcome="a lost update", '
     change(counter / "checks.py", "points=20, ", stated)
     solved(counter, tmp_path / "subs/ann/week 7")
@@ -162,7 +167,7 @@ def test_a_class_is_graded_and_an_invariant_caps_the_mark(counter, tmp_path):
     ],
 )
 def test_an_invariant_that_has_seen_nothing_needs_review(counter, tmp_path, body, points, reason):
-    change(counter / "checks.py", "Lab, check, expect\n", f"*\ndef blind(history):\n    {body}\n")
+    add_to_the_checks(counter, f"def blind(history):\n    {body}\n")
     change(counter / "checks.py", "points=20, ", "points=20, invariants=[blind], ")
     solved(counter, tmp_path / "subs/ann")
     labs("grade", tmp_path / "subs", tmp_path / "out", "--labs", counter)
@@ -174,7 +179,7 @@ def test_an_invariant_that_has_seen_nothing_needs_review(counter, tmp_path, body
 def test_the_walk_of_the_page_finds_a_rare_bug_and_shrinks_it(counter, tmp_path):
     add_the_crash(counter)  # A replay must not find the files of the run before.
     walk = re.search(r"(?s)ADDS = Rule.*?\n(?=```)", PAGE)[0]
-    change(counter / "checks.py", "Lab, check, expect\n", f"*\n{walk}")
+    add_to_the_checks(counter, walk)
     mine = solved(counter, tmp_path / "mine")
     assert score(labs("check", counter, mine, "--only", "totals_add_up")) == (10, 10)
     change(mine / "server.py", SECRET, f"{SECRET} + (request.n > 90)")
