@@ -168,7 +168,7 @@ def test_a_run_that_has_not_waited_for_the_polls_accuses_no_program():
     with pytest.raises(Unobservable):
         after(
             answer("save", True),
-            (Ask("find", KEY, 16), Seen([answer("find", False)], is_hasty=True)),
+            (Ask("find", KEY, 16), Seen([answer("find", False)], skipped_the_proof=True)),
         )
 
 

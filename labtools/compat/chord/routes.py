@@ -11,7 +11,7 @@ from labtools.author import Call, History, Unsafe
 from labtools.compat.chord.records import Change, Layout, Operation
 from labtools.grading.checks.lab05.answers import ports_in
 
-# A node may take a slow peer for dead, and go round it for a while. These times can only acquit.
+# A node may take a slow peer for dead, and go round it for a while. These times only excuse it.
 _SLOW, _AVOIDED = 0.25, 1.0  # s
 
 

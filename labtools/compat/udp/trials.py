@@ -22,11 +22,11 @@ class Schedule:
 
     def __init__(self, scene: Scene, lane: str, size: int) -> None:
         self._lane, self._left = lane, size
-        dice = scene.random
-        lossy, late, self._overtaking = sorted(dice.sample(range(1, _PIECES - 1), 3))
+        rng = scene.random
+        lossy, late, self._overtaking = sorted(rng.sample(range(1, _PIECES - 1), 3))
         self._plan = {
-            0: [dice.choice(["hold message", "hold message", "hold ack"]), "lose ack"],
-            lossy: dice.sample(["lose message", "lose ack", "lose ack"], 3),
+            0: [rng.choice(["hold message", "hold message", "hold ack"]), "lose ack"],
+            lossy: rng.sample(["lose message", "lose ack", "lose ack"], 3),
             late: ["hold message", "hold ack"],
             self._overtaking: ["lose message"],
         }

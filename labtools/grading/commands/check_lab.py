@@ -214,7 +214,7 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     )
     add("-v", "--verbose", action="store_true", help="explain every failure, with all steps")
     add("--list", action="store_true", help="list the checks, and run none")
-    forms = "write FILE.html, with a diagram of each failure, or FILE.md; may be repeated"
+    forms = "write a report: FILE ends in .html (with diagrams) or .md; may be repeated"
     add("--report", type=parse_report, action="append", default=[], metavar="FILE", help=forms)
     cli.add_options(parser)
     return parser.parse_intermixed_args(argv)

@@ -16,6 +16,8 @@ BUSY = f"{WAS_BUSY}: repeat this check on an idle machine."
 BLOCKED = "This fault stopped the check before it reached its own steps."
 UNOBSERVED = "cannot be observed"  # begins the reason of an unjudged check that had no error
 NO_BUILD = "The build fails:"
+NOT_FOUND = "not found"  # begins `LabResult.found` of a lab that is absent
+IN_CHECK = " (in the check: {})"  # ends `Result.seen` of a violation that another check has seen
 GAP = re.compile(r"NotImplementedError: milestone (\d)")  # of a starter; see course/gaps.py
 
 

@@ -21,6 +21,7 @@ from labtools.grading.common.results import (
     BUSY,
     GAP,
     NO_BUILD,
+    NOT_FOUND,
     PASSED,
     LabResult,
     Result,
@@ -142,7 +143,7 @@ class Grader:
                 names = sorted(set(own.scripts.values()) - own.given.keys())
                 fault += f" Its files must keep their names: {', '.join(names)}."
             missing = [Result(t, 0, "missing", t.sentence, "the lab was not found") for t in tests]
-            result = LabResult(lab, f"not found: {signs}", fault, missing)
+            result = LabResult(lab, f"{NOT_FOUND}: {signs}", fault, missing)
         self.listener.changed(result)
         return result
 

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from labtools.grading.common.jobs import Outcome
-from labtools.grading.common.results import GAP, LOST, PASSED, UNOBSERVED, Result, Test
+from labtools.grading.common.results import GAP, IN_CHECK, LOST, PASSED, UNOBSERVED, Result, Test
 from labtools.grading.harness.lab import Check
 
 
@@ -38,7 +38,7 @@ class Tally:
             elif owner == test.test:
                 self._violations.setdefault(owner, violation)
             else:
-                seen = f"{violation.seen} (in the check: {test.name})"
+                seen = violation.seen + IN_CHECK.format(test.name)
                 self._violations.setdefault(owner, replace(violation, seen=seen))
         before = len(self.results)
         for name in self._tests:
@@ -162,7 +162,7 @@ def without_unsafe_parts(results: list[Result]) -> list[Result]:
         cause = unsafe.get(result.test.part)
         if not cause or result.status not in PASSED:
             return result
-        seen = f"{cause.seen} (in the check: {cause.test.name})"
+        seen = cause.seen + IN_CHECK.format(cause.test.name)
         return replace(result, score=0, status="unsafe", expected=cause.expected, seen=seen)
 
     return list(map(charged, results))

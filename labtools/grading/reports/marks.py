@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field, replace
 
 from labtools.catalog import LabId, label, order
-from labtools.grading.common.results import LabResult, Result
+from labtools.grading.common.results import IN_CHECK, LabResult, Result
 from labtools.grading.engine.scoring import without_unsafe_parts
 from labtools.grading.reports.packages import lacking
 from labtools.grading.reports.words import number
@@ -80,7 +80,7 @@ class Mark:
         hidden = [r.test for r in self.graded.results if r.test.visibility != "visible"]
         if not hidden:
             return self
-        quotes = tuple(f"(in the check: {test.name})" for test in hidden)
+        quotes = tuple(IN_CHECK.format(test.name) for test in hidden)
 
         def alone(result: Result) -> Result:
             if result.seen.endswith(quotes) and not result.witness:  # It has failed with its part.

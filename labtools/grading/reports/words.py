@@ -10,6 +10,7 @@ from labtools.grading.common.results import (
     GAP,
     LOST,
     NO_BUILD,
+    NOT_FOUND,
     PASSED,
     LabResult,
     Result,
@@ -309,7 +310,7 @@ def taken(lab: LabResult) -> str:
     """Return a sentence on what was graded; nothing where the lab's fault says it all."""
     if lab.found == lab.fault:
         return ""
-    is_absent = lab.found.startswith("not found")
+    is_absent = lab.found.startswith(NOT_FOUND)
     return f"{'The lab was' if is_absent else 'Taken for this lab:'} {lab.found}."
 
 

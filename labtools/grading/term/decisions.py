@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from labtools.catalog import LabId, label
-from labtools.grading.common.results import Test
+from labtools.grading.common.results import NOT_FOUND, Test
 from labtools.grading.engine.grade import Options, unjudged
 from labtools.grading.reports.words import number
 from labtools.grading.submissions import Roster, tables
@@ -120,7 +120,7 @@ def _read(term: Term, path: Path, options: Options) -> dict[tuple[str, LabId], l
 def _not_handed_in(account: Account, lab: LabId, options: Options) -> None:
     """Add an empty submission, to which the teacher can give points."""
     [result] = unjudged(replace(options, labs=[lab]), "")
-    result.found, result.fault = "not found: it was not handed in", "Nothing was handed in."
+    result.found, result.fault = f"{NOT_FOUND}: it was not handed in", "Nothing was handed in."
     for row in result.results:
         row.status = "missing"
     receipt = Receipt(account.lms, id=account.student.id if account.lms != MOODLE else "")

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labtools.catalog import LabId, label
-from labtools.grading.common.results import VERSION, LabResult, from_json
+from labtools.grading.common.results import NOT_FOUND, VERSION, LabResult, from_json
 from labtools.grading.reports.marks import Entry, rounded
 from labtools.grading.submissions import Student, Submission, Unusable, exports
 from labtools.grading.submissions.exports import GRADESCOPE, Receipt
@@ -93,7 +93,7 @@ def adopt(term: Term) -> dict[str, Earlier]:
 
 
 def _is_there(result: LabResult) -> bool:
-    return result.found != result.fault and not result.found.startswith("not found")
+    return result.found != result.fault and not result.found.startswith(NOT_FOUND)
 
 
 def _as_download(out: Path, folders: list[str]) -> list[tuple[str, Submission]]:

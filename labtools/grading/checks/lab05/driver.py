@@ -88,7 +88,7 @@ class Driver:
         seen: Seen = getattr(self, f"_{type(step).__name__.lower()}")(step)
         seen.is_steady = is_steady
         seen.has_raised = any(_has_raised(it, known.get(it, 0)) for it in self._scene.programs)
-        seen.is_hasty = self._runs == 1 and (self._is_spoiled or not is_steady)
+        seen.skipped_the_proof = self._runs == 1 and (self._is_spoiled or not is_steady)
         return seen
 
     def _ask(self, step: Ask) -> Seen:

@@ -93,7 +93,7 @@ class Chord:
         try:
             after: State = judges.get(type(step), _together)(state, step, seen)
         except Wrong as wrong:
-            if seen.is_hasty:
+            if seen.skipped_the_proof:
                 raise Unobservable("a node may not have read its new table yet") from wrong
             # Only an exception or a missing answer shows that two rules have failed by one fault.
             if seen.has_raised or (state.has_raised and _follows_a_change(state, step)):

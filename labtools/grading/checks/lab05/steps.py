@@ -90,5 +90,5 @@ class Seen:
     predecessors: set[int] | None = None
     words: str = ""  # the table for a report, or what went wrong in a join or a leave
     is_steady: bool = True  # All nodes are proven to have learned of the last join or leave.
-    is_hasty: bool = False  # The run has not waited for that proof.
+    skipped_the_proof: bool = False  # The run has not waited until they are.
     has_raised: bool = False  # A program has printed an exception that no delay explains.
