@@ -1,6 +1,7 @@
 """The models and worlds of labs 6 and 6b, against the full lab's core in memory."""
 
 import inspect
+import random
 import re
 import sys
 
@@ -28,7 +29,7 @@ from labtools.grading.checks.lab06b import rules as logs
 from labtools.grading.checks.lab06b import spec as log_spec
 from labtools.grading.checks.lab06b import state as log_state
 from labtools.grading.checks.lab06b.model import Replication
-from tests.grading.memory_raft import core, walk_elections, walk_logs
+from tests.grading.memory_raft import MemoryLink, core, walk_elections, walk_logs
 from tests.support.marks import seeds
 
 RIGHT = core()
@@ -59,6 +60,20 @@ def test_a_right_server_keeps_every_rule_of_elections_and_each_is_tried(seed):
 def test_a_right_server_keeps_every_rule_of_the_log_and_each_is_tried(kind, seed):
     walk = walk_logs(kind, seed)
     assert not findings(walk) and not untried(walk, logs.ALL)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", SEEDS)
+def test_a_grader_that_is_held_up_for_some_elections_accuses_no_right_server(seed, monkeypatch):
+    call, rng = MemoryLink.call, random.Random(seed)
+
+    def late(link, step, timeout):
+        for _ in range(90 if isinstance(step, RequestVote) and rng.random() < 0.1 else 0):
+            link._pass(0.01)
+        return call(link, step, timeout)
+
+    monkeypatch.setattr(MemoryLink, "call", late)
+    assert not findings(walk_elections(RIGHT, seed))
 
 
 @pytest.mark.slow

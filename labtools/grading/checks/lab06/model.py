@@ -150,7 +150,9 @@ class Elections:
 
     def asked(self, state: State, event: Asked) -> None:
         """Judge the reply to a request."""
-        before, (_, request, reply) = copy.copy(state), event
+        before, (_, request, reply, missed) = copy.copy(state), event
+        if missed:
+            state.possible = _reachable(state.possible, state.term + 1 + missed)
         tells_term = state.judges(self.blame.telling_case(request))
 
         def fits(output: tuple[int, bool]) -> bool:

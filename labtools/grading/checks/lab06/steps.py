@@ -159,11 +159,16 @@ class Slept(NamedTuple):
 
 
 class Asked(NamedTuple):
-    """A peer has begun a call of the server at this time, and has got this reply."""
+    """A peer has begun a call of the server at this time, and has got this reply.
+
+    Args:
+        missed: so many election timeouts may just have passed while the grader was held up.
+    """
 
     time: float
     request: Request
     reply: Reply
+    missed: int = 0
 
 
 class Woke(NamedTuple):

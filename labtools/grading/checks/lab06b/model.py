@@ -111,7 +111,7 @@ class Replication(Elections):
                 state.shown += (Case(rules.TRUE_AFTER_COMMIT, "not before"),)
 
     def asked(self, state: Any, event: Asked) -> None:
-        _, request, reply = event
+        request, reply = event.request, event.reply
         confirmed = state.confirmed if request.term <= state.term else 0
         is_by_index = all(it.index_first for it in state.possible)
         try:
