@@ -172,7 +172,7 @@ def test_a_check_names_a_crash_that_it_has_met_beside_a_wrong_answer():
 
 
 def test_the_end_of_a_server_has_one_name_also_where_it_shows_as_a_wrong_answer():
-    server = mock.Mock(port=5555, running=False, stopped=False)
+    server = mock.Mock(port=5555, running=False, stopped=False, title="the server")
     walk = Walk(empty_scene())
     walk.scene.programs.append(server)
     scenarios = [lambda world: [1, -1, 60, -1], lambda world: [60, 0]]
@@ -181,6 +181,7 @@ def test_the_end_of_a_server_has_one_name_also_where_it_shows_as_a_wrong_answer(
     )
     walk.leg(Model(), counter, lambda ignored: World(), scenarios)
     assert verdict(walk, ADDS).fault == verdict(walk, REFUSES).fault == "it has ended"
+    assert "By then the server had ended." in verdict(walk, REFUSES).seen
 
 
 def test_a_wrong_answer_without_a_case_may_decline_a_name_for_its_cause():

@@ -425,7 +425,10 @@ class _Run:
         is_answered = not isinstance(found.history[-1][1], Failed)
         if left_out := len(found.history) - len(steps):
             steps.insert(0, f"({left_out} earlier steps: `--report report.html` has the whole run)")
-        seen = f"{wrong.seen}\nBefore the wrong step: {self._wording.describe(found.state)}."
+        # The end of a server is one fault, whatever its clients make of it.
+        down = [it for it in scene.programs[-1:] if it.port and not (it.running or it.stopped)]
+        end = f"\nBy then {down[0].title} had ended." if down and not wrong.fault else ""
+        seen = f"{wrong.seen}{end}\nBefore the wrong step: {self._wording.describe(found.state)}."
         failure = (Unsafe if wrong.harm else Failed)(
             wrong.expected,
             scene.with_exceptions(seen),
@@ -434,9 +437,7 @@ class _Run:
             steps=steps,
             harm=wrong.harm,
         )
-        # The end of a server is one fault, whatever its clients make of it.
-        is_down = any(it.port and not (it.running or it.stopped) for it in scene.programs[-1:])
-        fault = "it has ended" if is_down and wrong.fault is not None else wrong.fault
+        fault = "it has ended" if down and wrong.fault is not None else wrong.fault
         if fault and not GAP.search(failure.seen):
             failure.fault = _fault(fault, failure.seen)
         failure.may_be_late = not wrong.certain and self._walk._delays.matter(self._pids())
