@@ -108,6 +108,19 @@ def test_a_miss_that_comes_again_fails_and_is_retried_only_on_a_busy_machine(is_
     assert verdict(walk, REFUSES) is None and walk.scene.is_in_doubt == is_busy
 
 
+def test_of_the_delays_during_a_start_only_a_stall_puts_a_miss_in_doubt(monkeypatch):
+    monkeypatch.setattr(Delays, "_tick", lambda self: None)
+    clock = mock.Mock(now=0.0)
+    monkeypatch.setattr(
+        "labtools.grading.harness.delays.time", mock.Mock(monotonic=lambda: clock.now)
+    )
+    for stall, matters in (0.1, False), (0.5, True):
+        delays = Delays()
+        clock.now += stall
+        delays.forget_the_start([])
+        assert delays.matter([]) == matters
+
+
 def test_a_rule_that_no_step_has_tried_is_not_judged():
     assert isinstance(verdict(walked(Counter(), without=[REFUSES]), REFUSES), Unobservable)
 

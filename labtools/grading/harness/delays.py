@@ -8,6 +8,7 @@ from pathlib import Path
 
 TICK = 0.025  # s
 MAX_LATE = 0.04  # s; the shortest time that the assignment names is a heartbeat of 50 ms
+STALL = 0.15  # s in which a program's timer can run out
 MAX_SHARE = 0.25  # of a check's time that a thread may wait for a processor
 
 
@@ -24,6 +25,12 @@ class Delays:
         self._before = {pid: _waited(pid) for pid in pids}
         self._begun = self._woke = time.monotonic()
         self._latest = 0.0
+
+    def forget_the_start(self, pids: Iterable[int]) -> None:
+        """As `restart`, but keep a stall: these processes may have run unwatched during it."""
+        late = self._lateness()
+        self.restart(pids)
+        self._latest = late if late > STALL else 0.0
 
     def stop(self) -> None:
         self._stopped = True

@@ -205,8 +205,9 @@ class _Run:
         if not self._starts_slowly:
             scene.stop_programs()
         scene.trace.clear()
+        self._walk._delays.restart()
         self._driver.start(self._first)
-        self._walk._delays.restart(self._pids())
+        self._walk._delays.forget_the_start(self._pids())
 
     def _pids(self) -> list[int]:
         return [program.pid for program in self._walk.scene.programs if program.running]

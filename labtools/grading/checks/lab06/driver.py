@@ -32,6 +32,7 @@ from labtools.grading.checks.lab06.steps import (
     RequestVote,
     Seen,
     Slept,
+    Stalled,
     Suspend,
     Timeout,
     Votes,
@@ -117,8 +118,7 @@ class Driver:
         self.lengths: dict[int, int] = {}  # by peer: how much of the server's log it has
         self.term = 0  # the highest that the server is known to have
         self._read = 0  # how much of its output is from before the present step
-        self._looked = self.link.now()  # when it last looked for the server's calls
-        self._stall = 0, 0.0  # the timeouts that it missed then, and until when their calls come
+        self._looked = self.link.now()  # when the grader was last known to run
 
     def take(self, step: Any) -> Seen:
         began, self.events = self.link.now(), []
@@ -164,17 +164,15 @@ class Driver:
 
     # The server's own calls
 
-    def _missed(self) -> int:
-        """Note that the grader runs; return how many election timeouts it has just missed."""
-        before, now = self._looked, self.link.now()
-        if count := int((now - before) / self.times.shortest):
-            self._stall = count, now + _IN_FLIGHT
-        self._looked, (count, until) = now, self._stall
-        return count if now < until else 0
+    def _note_a_stall(self) -> None:
+        before, self._looked = self._looked, self.link.now()
+        if timeouts := int((self._looked - before) / self.times.shortest):
+            self.events.append(Stalled(timeouts))
 
     def _receive(self, timeout: float) -> bool:
-        self._missed()
-        if (item := self.link.receive(timeout)) is None:
+        item = self.link.receive(timeout)
+        self._note_a_stall()
+        if item is None:
             return False
         if isinstance(item, OpenCall):
             self.open.append(item)
@@ -244,7 +242,8 @@ class Driver:
         reply: Reply = self.link.call(request, CALL_TIME)
         if reply.term is not None and reply.term < request.term:
             reply = reply._replace(again=self.link.call(request, CALL_TIME).term)
-        self.events.append(Asked(began, request, reply, self._missed()))
+        self._note_a_stall()
+        self.events.append(Asked(began, request, reply))
         return reply
 
     def _repeat(self, step: Repeat) -> None:

@@ -28,6 +28,7 @@ from labtools.grading.checks.lab06.steps import (
     Pause,
     RequestVote,
     Seen,
+    Stalled,
     Suspend,
     Votes,
     Woke,
@@ -123,6 +124,8 @@ class Elections:
                 self.answered(state, event)
             case Woke():
                 waits.woke(state, event.time)
+            case Stalled():
+                state.possible = _reachable(state.possible, state.term + 1 + event.timeouts)
 
     def end(self, before: State, state: State, step: Any, seen: Seen) -> None:
         """Judge a step whose events have led from one state to the other."""
@@ -150,9 +153,7 @@ class Elections:
 
     def asked(self, state: State, event: Asked) -> None:
         """Judge the reply to a request."""
-        before, (_, request, reply, missed) = copy.copy(state), event
-        if missed:
-            state.possible = _reachable(state.possible, state.term + 1 + missed)
+        before, (_, request, reply) = copy.copy(state), event
         tells_term = state.judges(self.blame.telling_case(request))
 
         def fits(output: tuple[int, bool]) -> bool:

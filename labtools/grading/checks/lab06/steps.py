@@ -159,16 +159,17 @@ class Slept(NamedTuple):
 
 
 class Asked(NamedTuple):
-    """A peer has begun a call of the server at this time, and has got this reply.
-
-    Args:
-        missed: so many election timeouts may just have passed while the grader was held up.
-    """
+    """A peer has begun a call of the server at this time, and has got this reply."""
 
     time: float
     request: Request
     reply: Reply
-    missed: int = 0
+
+
+class Stalled(NamedTuple):
+    """The grader has been held up for so many election timeouts, and may have missed calls."""
+
+    timeouts: int
 
 
 class Woke(NamedTuple):

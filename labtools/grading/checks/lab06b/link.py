@@ -2,6 +2,7 @@
 
 import contextlib
 import threading
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from google.protobuf.message import Message
@@ -148,15 +149,19 @@ def _learn_hints(scene: Scene, peers: LogPeers, wire: LogWire, most: int) -> Hin
     peers.start(3)
     log = tuple(Entry(_TERM + i // 3, f"x9{i:02}", f"59{i:02}") for i in range(30))
     samples: dict[bool, list[tuple[AppendEntries, int, Message]]] = {True: [], False: []}
-    length = 0
+    length, term = 0, _TERM + 20
     for ahead, count in ((0, 3), (2, 0), (0, 1), (0, 2), (-1, 0), (5, 1), (0, 1), (1, 2)):
         at = max(length + ahead, 0)
         entries, before = log[at : at + min(count, most)], log[at - 1].term if at else 0
-        request = AppendEntries(_TERM + 20, 0, at, before, entries)
+        request = AppendEntries(term, 0, at, before, entries)
         fits = ahead <= 0
         length = max(length, request.last) if fits else length
         with contextlib.suppress(NoAnswer):
             reply = peers.send(peers.server, request, CALL_TIME)
+            if numbers(reply)[0] > term:  # Its timer has run out, so this reply tells nothing.
+                term = numbers(reply)[0] + 20
+                request = replace(request, term=term)
+                reply = peers.send(peers.server, request, CALL_TIME)
             if (result := agrees(reply)) == fits:
                 samples[result].append((request, length, reply))
     for result, found in samples.items():

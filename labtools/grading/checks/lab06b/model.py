@@ -111,7 +111,7 @@ class Replication(Elections):
                 state.shown += (Case(rules.TRUE_AFTER_COMMIT, "not before"),)
 
     def asked(self, state: Any, event: Asked) -> None:
-        request, reply = event.request, event.reply
+        _, request, reply = event
         confirmed = state.confirmed if request.term <= state.term else 0
         is_by_index = all(it.index_first for it in state.possible)
         try:
