@@ -101,6 +101,12 @@ def test_no_retry_forgives_a_violation():
     assert list(outcome.violations) == ["rule"]
 
 
+@pytest.mark.parametrize("last, final", [("failed", "failed"), ("unjudged", "passed")])
+def test_only_a_certain_failure_takes_back_a_pass_that_was_in_doubt(last, final):
+    doubtful = replace(OK, delayed=True)
+    assert grade.concluded(replace(OK, status=last, certain=True), [doubtful]).status == final
+
+
 def test_tenths_add_up():
     lab = tallied({"save": OK, "find": OK}, save=row("save", 0.7), find=row("find", 0.1))
     assert (lab.score, lab.most) == (0.8, 0.8)

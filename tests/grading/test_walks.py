@@ -121,6 +121,14 @@ def test_of_the_delays_during_a_start_only_a_stall_puts_a_miss_in_doubt(monkeypa
         assert delays.matter([]) == matters
 
 
+@pytest.mark.parametrize("certain", [False, True])
+def test_a_rule_is_tried_again_if_the_failure_that_hides_it_is(certain):
+    walk = walked(Counter(), without=[LARGE])
+    walk.broken[REFUSES] = Failed("an answer", "none", certain=certain)
+    blocked = verdict(walk, LARGE)
+    assert isinstance(blocked, Unobservable) and blocked.certain == certain
+
+
 def test_a_rule_that_no_step_has_tried_is_not_judged():
     assert isinstance(verdict(walked(Counter(), without=[REFUSES]), REFUSES), Unobservable)
 

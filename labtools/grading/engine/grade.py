@@ -20,6 +20,7 @@ from labtools.grading.common.jobs import BUILD, GATE, Job, Outcome
 from labtools.grading.common.results import (
     BUSY,
     GAP,
+    LOST,
     NO_BUILD,
     NOT_FOUND,
     PASSED,
@@ -325,7 +326,8 @@ def concluded(last: Outcome, earlier: list[Outcome]) -> Outcome:
     """Return the outcome of a check from that of each try."""
     failures = [outcome for outcome in earlier if outcome.status == "failed"]
     passed = [outcome for outcome in earlier if outcome.status == "passed"]
-    if passed and last.status != "passed" and not last.certain:  # Only a proof takes a pass back.
+    is_disproved = last.status in LOST and last.certain  # Nothing else takes a pass back.
+    if passed and last.status != "passed" and not is_disproved:
         last = replace(passed[0], violations=last.violations)
     last.tries = len(earlier) + 1
     for outcome in reversed(earlier):  # a violation is proof, whatever a later try shows

@@ -109,7 +109,10 @@ class Walk:
         for cause in [*gaps, *self._obstacles, *(self.broken[it] for it in broken if it.vital)]:
             return _as_obstacle(cause) if isinstance(cause, Failed) else cause
         if broken and not self._is_cut:
-            return Unobservable(f"first fix what breaks this rule: {broken[0].sentence}")
+            blocked = Unobservable(f"first fix what breaks this rule: {broken[0].sentence}")
+            # If a retry clears that failure, it must also reach this rule.
+            blocked.certain = all(it.certain for it in self.broken.values())
+            return blocked
         return _worth_a_retry(f"no step has tried this rule: {rule.sentence}{self._last_loss}")
 
     def _has_enough(self) -> bool:

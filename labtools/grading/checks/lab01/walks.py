@@ -126,7 +126,9 @@ def stop_at(scene: Scene, obstacle: Failed) -> NoReturn:
     if scene.known(Habits).needs_own_peer:
         seen = obstacle.seen.partition("\n")[0]
         why = "the two programs copy a file with each other, but not with the grader's peer"
-        raise Unobservable(f"{why}. Expected: {obstacle.expected}. Seen: {seen}")
+        blocked = Unobservable(f"{why}. Expected: {obstacle.expected}. Seen: {seen}")
+        blocked.certain = obstacle.certain
+        raise blocked
     obstacle.excusable = False
     raise obstacle
 

@@ -130,7 +130,8 @@ def verdict(walk: Walk, which: Collection[Rule], trial: Callable[[Scene, Rule], 
         with walk.scene.essential():
             walk.require(*which)
     except Unobservable as obstacle:
-        for rule in (rule for rule in which if obstacle.certain and not walk.has_tried(rule)):
+        is_blocked = obstacle.certain or (walk.broken and not walk.scene.expects_failure)
+        for rule in (rule for rule in which if is_blocked and not walk.has_tried(rule)):
             try:
                 trial(walk.scene, rule)
             except Failed as failed:
