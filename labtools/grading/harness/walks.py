@@ -106,13 +106,15 @@ class Walk:
         broken = sorted(self.broken, key=lambda each: each != blocker)
         gaps = [failure for failure in self.broken.values() if GAP.search(failure.seen)]
         self._unpaid.clear()  # This check pays.
-        for cause in [*gaps, *self._obstacles, *(self.broken[it] for it in broken if it.vital)]:
-            return _as_obstacle(cause) if isinstance(cause, Failed) else cause
+        causes = [*gaps, *self._obstacles, *(self.broken[it] for it in broken if it.vital)]
         if broken and not self._is_cut:
-            blocked = Unobservable(f"first fix what breaks this rule: {broken[0].sentence}")
-            # If a retry clears that failure, it must also reach this rule.
-            blocked.certain = all(it.certain for it in self.broken.values())
-            return blocked
+            causes.append(Unobservable(f"first fix what breaks this rule: {broken[0].sentence}"))
+        for cause in causes:
+            if isinstance(cause, Failed):
+                return _as_obstacle(cause)
+            # A retry that clears a failure must also try the rules that it has hidden.
+            cause.certain &= all(it.certain for it in self.broken.values())
+            return cause
         return _worth_a_retry(f"no step has tried this rule: {rule.sentence}{self._last_loss}")
 
     def _has_enough(self) -> bool:

@@ -7,6 +7,7 @@ from labtools.grading.checks.lab06.link import Peers
 from labtools.grading.checks.lab06.steps import AppendEntries, Pause, RequestVote, Timeout, Votes
 
 _DRAWS = 9  # a right server draws as many that are not different in 1 run of 15,000
+_MEASUREMENTS = 6  # of one timeout, at most
 
 
 def in_ms(spans: list[float]) -> str:
@@ -48,8 +49,11 @@ class Stopwatch:
         return self._election() - began
 
     def least(self, first: float | None = None) -> float:
-        """Return the shortest of three measurements, which load hardly ever makes all long."""
-        return min(first or self.measure(), self.measure(), self.measure())
+        """Return the shortest of some measurements. Load seldom makes two long by as much."""
+        spans = sorted([first or self.measure(), self.measure(), self.measure()])
+        while spans[1] - spans[0] > self.different / 5 and len(spans) < _MEASUREMENTS:
+            spans = sorted([*spans, self.measure()])
+        return spans[0]
 
     def lose(self, span: float) -> None:
         """Let the election fail that has this timeout, so that the server draws a new one."""
