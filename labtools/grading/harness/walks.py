@@ -109,13 +109,14 @@ class Walk:
         causes = [*gaps, *self._obstacles, *(self.broken[it] for it in broken if it.vital)]
         if broken and not self._is_cut:
             causes.append(Unobservable(f"first fix what breaks this rule: {broken[0].sentence}"))
-        for cause in causes:
-            if isinstance(cause, Failed):
-                return _as_obstacle(cause)
-            # A retry that clears a failure must also try the rules that it has hidden.
-            cause.certain &= all(it.certain for it in self.broken.values())
-            return cause
-        return _worth_a_retry(f"no step has tried this rule: {rule.sentence}{self._last_loss}")
+        if not causes:
+            return _worth_a_retry(f"no step has tried this rule: {rule.sentence}{self._last_loss}")
+        cause = causes[0]
+        if isinstance(cause, Failed):
+            return _as_obstacle(cause)
+        # A retry that clears a failure must also try the rules that it has hidden.
+        cause.certain &= all(it.certain for it in self.broken.values())
+        return cause
 
     def _has_enough(self) -> bool:
         """Tell whether it has found a failure, and was to see only whether one is still there."""
