@@ -7,6 +7,7 @@ get <key>, help, exit. In save, a key with spaces stands in quotes.
 import argparse
 import re
 import sys
+import time
 from concurrent.futures import Future
 from contextlib import closing
 from functools import partial
@@ -17,7 +18,7 @@ import rpc
 import shell
 from codec import protobuf, services
 from large_replies import call_while_answering
-from overlapping import Overlapping
+from overlapping import BUSY_INTERVAL, Overlapping, may_retry
 from rpc import grpc
 from transfer import slow_link_time
 from wire import ANY_LENGTH, BULK_OPTIONS, BULK_SIZE
@@ -179,7 +180,7 @@ class Client(pipeline.Shell):
                 self.fail(describe(error, self.address))
 
         if not self.pipeline:
-            return tell(call())
+            return tell(_retry_while_busy(call, timeout))
         self._overlapping = self._overlapping or Overlapping(self.address)
         self.then(self._overlapping.begin(method, request, timeout, call), tell_later)
 
@@ -206,6 +207,18 @@ class Client(pipeline.Shell):
             self.show(cli.printable(f"True, {key} {done} node {reply.node_id}"))
         else:
             self.fail(cli.printable(f"False, {reply.message}"))
+
+
+def _retry_while_busy(call, timeout: float):
+    """Make a call, and repeat it for `timeout` s while the node has too many operations."""
+    deadline = time.monotonic() + timeout
+    while True:
+        try:
+            return call()
+        except grpc.RpcError as error:
+            if not may_retry(error, deadline):
+                raise
+        time.sleep(BUSY_INTERVAL)
 
 
 def info_line(address: str) -> str:

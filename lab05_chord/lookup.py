@@ -30,6 +30,20 @@ class Path:
     remembered: bool = False  # the walk began at a known owner, not at a finger
 
 
+@dataclass
+class _Attempts:
+    """What the attempts at one operation have shown; store.py explains `fresh` and `ticket`."""
+
+    fresh: bool = True
+    ticket: int = 0
+    is_forgotten: bool = False  # the owner cannot tell whether one of them has taken effect
+
+    def note_retry(self, outcome: messages.Outcome) -> None:
+        self.fresh &= outcome.untouched
+        if outcome.ticket is not None:
+            self.ticket, self.is_forgotten = outcome.ticket, not self.fresh
+
+
 class Lookup:
     """Finds owners, for the clients of a member and for other nodes.
 
@@ -71,9 +85,10 @@ class Lookup:
         deadline = self.host.now() + OPERATION_TIMEOUT
         pause, longest = RETRY_INTERVALS
         timeout = HOP_TIMEOUT + transfer_time(operation.text)
-        while self.host.now() < deadline:
+        attempts = _Attempts()
+        while self.host.now() < deadline and not attempts.is_forgotten:
             silent_before = set(self.silent)
-            outcome = await self._walk(operation, timeout, path)
+            outcome = await self._walk(operation, timeout, path, attempts)
             if outcome is not None:
                 return outcome
             may_be_long = operation.kind == messages.Kind.GET or _is_long(operation)
@@ -85,7 +100,7 @@ class Lookup:
         return None
 
     async def _walk(
-        self, operation: messages.Operation, timeout: float, path: Path
+        self, operation: messages.Operation, timeout: float, path: Path, attempts: _Attempts
     ) -> messages.Outcome | None:
         """Go from hop to hop until the owner answers, in `timeout` seconds; None: try again.
 
@@ -95,7 +110,9 @@ class Lookup:
         4. DONE ends the walk. So does RETRY, while the ring changes; and so does a walk that is too
            long: this node, m hops, and as many again for ways around silent nodes.
         """
-        operation = operation._replace(avoid=tuple(self.silent))
+        operation = operation._replace(
+            avoid=tuple(self.silent), fresh=attempts.fresh, ticket=attempts.ticket
+        )
         node = self._known_owner(operation.key)
         path.ids, path.remembered = [self.place.id], node is not None
         for _ in range(2 * self.place.view.m + 2):
@@ -107,12 +124,15 @@ class Lookup:
                     outcome = await self._hop(node, operation, timeout)
                 except messages.Unreachable:
                     self._avoid_until_heard(node)
-                    operation = operation._replace(avoid=(*operation.avoid, node.id))
+                    operation = operation._replace(avoid=(*operation.avoid, node.id), fresh=False)
+                    attempts.fresh = False
                     node = None
                     continue
                 path.ids.append(node.id)
             if outcome.epoch > self.place.view.epoch:
                 self.member.heartbeat_soon()
+            if outcome.status == messages.Status.RETRY:
+                attempts.note_retry(outcome)
             if outcome.status != messages.Status.NEXT:
                 return self._end(outcome)
             node = outcome.node
@@ -169,13 +189,13 @@ class Lookup:
         """Carry an operation out, if this node serves the key; else name the next node."""
         place, view = self.place, self.place.view
         if place.leaving or not place.is_member():
-            return messages.Outcome(messages.Status.RETRY, epoch=view.epoch)
+            return messages.Outcome(messages.Status.RETRY, epoch=view.epoch, untouched=True)
         if place.serves(operation.key):
             return await self.member.replication.execute(operation)
         k = key_id(operation.key, view.m)
         node = next_hop(view, place.id, k, {*operation.avoid, *self.silent})
         if node is None or node.id == place.id:  # no way, or a key that it may not serve now
-            return messages.Outcome(messages.Status.RETRY, epoch=view.epoch)
+            return messages.Outcome(messages.Status.RETRY, epoch=view.epoch, untouched=True)
         return messages.Outcome(messages.Status.NEXT, node=node, epoch=view.epoch)
 
 

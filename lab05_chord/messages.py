@@ -128,6 +128,8 @@ class Operation(NamedTuple):
     request_id: RequestId | None = None
     avoid: tuple[int, ...] = ()  # ids of nodes that do not answer
     ring: int = 0
+    fresh: bool = False  # no earlier attempt has taken effect, or still can
+    ticket: int | None = None  # 0, or that of an Outcome; None before 1.5.0 (see store.py)
 
 
 class Outcome(NamedTuple):
@@ -138,6 +140,8 @@ class Outcome(NamedTuple):
     node: Node | None = None  # the owner, or the next node to ask
     text: str = ""
     epoch: int = 0  # of the node that answers
+    untouched: bool = False  # with RETRY: this attempt has had no effect
+    ticket: int | None = None  # with RETRY: the owner may have forgotten an earlier attempt
 
 
 class Record(NamedTuple):

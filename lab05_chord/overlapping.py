@@ -1,13 +1,22 @@
 """A client's operations at one node that overlap, for --pipeline. The node walks as always."""
 
 import asyncio
+import time
 from collections.abc import Callable
 from concurrent.futures import Future
 
 from chord_client._batches import Message, Stream
-from chord_client._calls import LAST_REPORTS, Background
+from chord_client._calls import LAST_REPORTS
+from chord_client._process import Background
 from codec import protobuf
 from rpc import CHANNEL_OPTIONS, PATIENT, grpc, target
+
+BUSY_INTERVAL = 0.1  # s between two attempts at a node that has too many operations
+
+
+def may_retry(error: grpc.RpcError, deadline: float) -> bool:
+    """Tell whether a busy node has refused a call without beginning it, and time is left."""
+    return error.code() is grpc.StatusCode.RESOURCE_EXHAUSTED and time.monotonic() < deadline
 
 
 class Overlapping:
@@ -46,10 +55,17 @@ class Overlapping:
         try:
             if before:
                 await asyncio.wait([before])
-            await self._stream.open(timeout)
-            return await self._stream.call(
-                method, request, timeout, lambda size: asyncio.to_thread(alone)
-            )
+            deadline = time.monotonic() + timeout
+            while True:
+                try:
+                    await self._stream.open(timeout)
+                    return await self._stream.call(
+                        method, request, timeout, lambda size: asyncio.to_thread(alone)
+                    )
+                except grpc.RpcError as error:
+                    if not may_retry(error, deadline):
+                        raise
+                await asyncio.sleep(BUSY_INTERVAL)
         finally:
             if self._last[request.key] is this:
                 del self._last[request.key]

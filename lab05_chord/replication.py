@@ -17,7 +17,7 @@ The replica set of a key is its owner and the owner's next two successors.
 import messages
 from chord import Node, View
 from host import try_call
-from store import is_over, remember
+from store import is_over, refusal, remember, tickets
 from transfer import transfer_time
 
 SLOWEST_RATE = 1_000  # characters/s of 4 bytes each, if two copies share a link of 100 kbit/s
@@ -42,6 +42,8 @@ class Replication:
         success = record is not None and record.text is not None
         text = record.text if operation.kind == messages.Kind.GET and success else ""
         if operation.kind in (messages.Kind.SAVE, messages.Kind.REMOVE):
+            if retry := self._put_off(operation, record.request_ids if record else ()):
+                return retry
             success = await self._change(operation, record)
             if success is None:
                 return messages.Outcome(messages.Status.RETRY)
@@ -49,16 +51,29 @@ class Replication:
             messages.Status.DONE, success, Node(self.place.id, self.place.address), text
         )
 
+    def _put_off(
+        self, operation: messages.Operation, done: tuple[messages.RequestId, ...]
+    ) -> messages.Outcome | None:
+        """Return the answer to a write that cannot begin: its key is busy, or it needs a ticket."""
+        if operation.key in self.writing:
+            return messages.Outcome(messages.Status.RETRY, untouched=True)
+        request, (oldest, newest) = operation.request_id, tickets(done)
+        if operation.ticket is None or oldest <= operation.ticket <= newest:
+            return None
+        if request in done or refusal(request) in done:
+            return None
+        return messages.Outcome(messages.Status.RETRY, untouched=True, ticket=newest)
+
     async def _change(
         self, operation: messages.Operation, record: messages.Record | None
     ) -> bool | None:
         """Save or remove a key, once; None: nothing is decided, the request must be repeated."""
         key, request = operation.key, operation.request_id
         done = record.request_ids if record else ()
-        if key in self.writing:
-            return None
         if request in done:
             return True
+        if refusal(request) in done:
+            return False
         if is_over(done, request):
             return None
         present = record is not None and record.text is not None
@@ -66,8 +81,11 @@ class Replication:
         if present == (operation.kind == messages.Kind.REMOVE):
             text = operation.text if operation.kind == messages.Kind.SAVE else None
             return await self._write(key, text, request) or None
+        if not operation.fresh:
+            is_kept = await self._write(key, record.text if record else None, refusal(request))
+            return False if is_kept else None
         if key in self.uncertain and not await self._rewrite(key):
-            return None  # what failed may have been this very operation
+            return None  # see rule 2
         return False
 
     async def _write(

@@ -12,6 +12,18 @@ Request ids
     A record keeps the ids of the requests that made it. A node that gets no answer asks again under
     the same id, whatever node owns the key by then, and the operation is done once. A request whose
     counter is below the `oldest` of a later one has ended: its id is dropped.
+
+    A refusal is a result too. It is kept unless the request is *fresh*, which means that no other
+    attempt at it exists: else a late attempt could succeed after the caller has heard "False".
+
+Tickets
+    A record has room for REQUESTS_KEPT ids. Once it has lost one, an unknown request may be a new
+    one or a forgotten one. From then on the record counts its requests, and a request must bring a
+    *ticket*: a count from before it could take effect, and so recent that its id cannot be lost.
+    Otherwise the owner answers with the present count. A fresh request tries again with that
+    ticket; the outcome of any other is unknown.
+
+    Refusals and the count have the form of request ids, so that nodes before 1.5.0 copy them.
 """
 
 from bisect import bisect_left
@@ -29,6 +41,7 @@ PAGE = 50_000  # versions listed in one message
 RECORD_BYTES = 100  # about so much has a record beside its key and text
 VERSION_BYTES = 20  # and a listed version beside its key
 REQUESTS_KEPT = 100  # ids kept with a record at most; in general one of each node
+_TICKETS = -1  # the process of the entry whose `oldest` and `counter` bound the valid tickets
 
 Change = tuple[int, int, str]  # its number, the id of its key, the key
 
@@ -166,8 +179,23 @@ def versions_on(versions: dict[str, int], after: int, upto: int, m: int) -> dict
 
 def remember(done: tuple[RequestId, ...], new: RequestId) -> tuple[RequestId, ...]:
     """Return the request ids to keep with a record that the new request makes."""
-    kept = [old for old in done if old.process != new.process or old.counter >= new.oldest]
-    return (*kept, new)[-REQUESTS_KEPT:]
+    oldest, newest = tickets(done)
+    kept = [old for old in done if old.process != new.process or abs(old.counter) >= new.oldest]
+    kept = [old for old in kept if old.process != _TICKETS] + [new]
+    if len(kept) > REQUESTS_KEPT:  # The lost id has at least REQUESTS_KEPT after it.
+        oldest = max(1, newest + 1 - REQUESTS_KEPT)
+    count = [RequestId(_TICKETS, newest + 1, oldest)] if oldest else []
+    return (*count, *kept[-REQUESTS_KEPT:])
+
+
+def tickets(done: tuple[RequestId, ...]) -> tuple[int, int]:
+    """Return the oldest and the newest ticket with which an unknown request is surely new."""
+    return (done[0].oldest, done[0].counter) if done and done[0].process == _TICKETS else (0, 0)
+
+
+def refusal(request: RequestId) -> RequestId:
+    """Return the id under which a record remembers that a request was answered with False."""
+    return request._replace(counter=-abs(request.counter))
 
 
 def is_over(done: tuple[RequestId, ...], request: RequestId) -> bool:

@@ -9,8 +9,10 @@ import asyncio
 import contextlib
 import itertools
 import secrets
+import time
 import zlib
 from bisect import bisect_left
+from types import SimpleNamespace
 
 import grpc
 
@@ -18,16 +20,18 @@ from ._batches import Message
 from ._calls import (
     ATTEMPT_TIMEOUT,
     Attempts,
-    Background,
     Connections,
     check_address,
     check_texts,
-    compiled,
+    give_up,
     open_channel,
 )
+from ._process import Background
 
 TIMEOUT = 10.0  # s; the registry drops a dead node after 3
 REFRESH_INTERVAL = 0.05  # s between two questions to the registry
+TOMBSTONE_TIMEOUT = 300.0  # s for which a ring remembers the requests on a free key, as in store.py
+FORGOTTEN = "the ring can no longer recognise a retry"
 GET, SAVE, REMOVE = 1, 2, 3  # Operation.kind
 DONE, NEXT = 0, 1  # Outcome.status
 
@@ -35,9 +39,8 @@ DONE, NEXT = 0, 1  # Outcome.status
 class _Ring:
     """The last view that the registry has given."""
 
-    def __init__(self, registry: str) -> None:
-        self._registry = registry
-        self._messages = compiled("chord.proto")
+    def __init__(self, registry: str, messages: SimpleNamespace) -> None:
+        self._registry, self._messages = registry, messages
         self.view = self._messages.View()
         self.problem = ""  # with the last question to the registry
         self._nodes: list[tuple[int, str]] = []  # (id, address), in the order of the circle
@@ -60,6 +63,7 @@ class _Ring:
         if self._task:
             self._task.cancel()
             await asyncio.wait([self._task])
+            self._task = None  # Its traceback would keep a channel alive.
 
     async def _ask(self) -> None:
         # Only the reply to a heartbeat has the ring's identity. No node has the id -1.
@@ -94,6 +98,7 @@ class _Operation:
         self._request, self._ring, self._connections = request, ring, connections
         self._view: Message = None  # in which the node was chosen
         self._node: tuple[int, str] | None = None
+        self._sent = 0.0  # when the first attempt that may have taken effect began
 
     async def attempt(self, attempts: Attempts) -> Message:
         """Ask one node; return its outcome, or None if the operation is not done."""
@@ -104,6 +109,11 @@ class _Operation:
             outcome = await self._ask(self._node[1], attempts)
             if outcome and outcome.status == DONE:
                 return outcome
+            if outcome and outcome.HasField("ticket"):  # see store.py
+                if attempts.may_be_done:
+                    raise give_up(FORGOTTEN, may_be_done=True)
+                self._request.ticket = outcome.ticket
+                return None
             # This counts only without a registry: then the nodes have to show the way.
             if outcome and outcome.status == NEXT:
                 self._node = outcome.node.id, outcome.node.address
@@ -116,13 +126,18 @@ class _Operation:
         return None
 
     async def _ask(self, address: str, attempts: Attempts) -> Message:
-        self._request.ring = self._view.ring
+        request = self._request
+        request.ring, request.fresh = self._view.ring, not attempts.may_be_done
+        if request.fresh:
+            self._sent = time.monotonic()
+        elif time.monotonic() - self._sent > TOMBSTONE_TIMEOUT:
+            raise give_up(FORGOTTEN, may_be_done=True)
         with contextlib.suppress(grpc.aio.AioRpcError):
             async with self._connections.to(address, attempts) as node:
-                before, attempts.may_be_done = attempts.may_be_done, self._request.kind != GET
-                outcome = await node.call("route", self._request, attempts)
-                if outcome.status == NEXT:  # this node has not touched the key
-                    attempts.may_be_done = before
+                attempts.may_be_done = request.kind != GET
+                outcome = await node.call("route", request, attempts)
+                if outcome.status == NEXT or outcome.untouched:
+                    attempts.may_be_done = not request.fresh
                 attempts.problem = f"{address}: it cannot serve the key now"
                 return outcome
         return None
@@ -139,10 +154,10 @@ class AsyncClient:
     """
 
     def __init__(self, registry: str, *, timeout: float = TIMEOUT) -> None:
-        self._messages = compiled("chord.proto")
-        self._ring = _Ring(check_address(registry))
-        self._connections = Connections(self._messages.DESCRIPTOR, timeout)
-        self._process = secrets.randbits(62) + 1
+        self._connections = Connections("chord.proto", timeout)
+        self._messages = self._connections.messages
+        self._ring = _Ring(check_address(registry), self._messages)
+        self._process = 0  # The first write draws it, so that forks of an unused client differ.
         self._counters = itertools.count(1)
         self._in_flight: dict[str, dict[int, None]] = {}  # key -> counters of its writes, in order
 
@@ -163,10 +178,11 @@ class AsyncClient:
         return await self._write(self._messages.Operation(kind=REMOVE, key=key))
 
     async def _write(self, request: Message) -> bool:
+        self._process = self._process or secrets.randbits(62) + 1
         id, in_flight = request.request_id, self._in_flight.setdefault(request.key, {})
         id.process, id.counter = self._process, next(self._counters)
         in_flight[id.counter] = None
-        id.oldest = next(iter(in_flight))
+        id.oldest, request.ticket = next(iter(in_flight)), 0
         try:
             return bool((await self._operate(request)).success)
         finally:
@@ -180,6 +196,8 @@ class AsyncClient:
 
     async def close(self) -> None:
         """Close the connections; operations that are in flight fail."""
+        if self._connections.ownership.is_inherited:
+            return
         self._connections.is_closed = True
         await self._ring.close()
         await self._connections.close()
@@ -197,6 +215,7 @@ class Client:
     def __init__(self, registry: str, *, timeout: float = TIMEOUT) -> None:
         self._client = AsyncClient(registry, timeout=timeout)
         self._background = Background()
+        self._background.close_with(self, self._client.close)
 
     def save(self, key: str, text: str) -> bool:
         """Store a text under a key; return False, and change nothing, if the key is taken."""

@@ -92,12 +92,12 @@ def hops(view, start, k, avoid=()):
 
 
 @pytest.mark.parametrize("count", [1, 2, 3, 6, 16, 31, 32])
-def test_every_key_is_found_from_every_node_in_less_than_m_hops(count):
+def test_every_key_is_found_from_every_node_in_at_most_m_hops(count):
     view = view_of(random.Random(count).sample(range(32), count))
     for start in view.ids:
         for k in range(32):
             way = hops(view, start, k)
-            assert [start, *way][-1] == view.successor(k).id
+            assert [start, *way][-1] == min(view.ids, key=lambda node: (node - k) % 32)
             assert len(way) <= 5
 
 

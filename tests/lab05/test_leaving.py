@@ -9,7 +9,6 @@ from labtools.common.waiting import pass_time, wait_until
 from tests.lab05.ring import Ring, assert_all_found, load, save_some
 
 
-@pytest.mark.slow
 def test_keys_move_to_a_node_that_joins_and_back_when_it_leaves(spawn):
     ring = Ring(spawn, 1)
     client = spawn("lab05_chord/Client.py")

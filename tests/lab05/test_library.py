@@ -1,15 +1,19 @@
 """Lab 5's client library, and Client.py --pipeline, with real nodes."""
 
 import asyncio
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from types import SimpleNamespace
 
 import pytest
 
 from labtools.catalog import ROOT
 from labtools.clients import chord_client
 from labtools.common.ports import free_port
-from labtools.common.waiting import wait_until
+from labtools.common.waiting import pass_time, wait_until
 from tests.lab05.ring import Ring
+from tests.support.readers import read_across
+from tests.support.relays import TcpRelay
 from tests.support.releases import unpacked
 
 KEYS = [f"key {number}" for number in range(40)]
@@ -132,3 +136,72 @@ def test_with_pipeline_an_answer_does_not_wait_for_the_next_line(spawn, lone_rin
     client.expect("False, pipelined does not exist")
     client.send("quit")
     assert (client.wait(), client.err) == (0, "")
+
+
+@pytest.mark.slow
+def test_readers_that_give_up_early_leave_a_stopped_owner(spawn, rpc):
+    ring = Ring(spawn, 3)
+    owner = rpc.node(ring.nodes[0]).save(rpc.SaveRequest(key="key", text="x"), 20).node_id
+    client = chord_client.AsyncClient(ring.address)
+    assert read_across(ring.node(owner).pause, client, "key", wait=1) == "x"
+
+
+@pytest.fixture
+def relayed(spawn):
+    """The registry's address, and the link of 2 Mbit/s by which clients reach the only node."""
+    ring, port = Ring(spawn, 0), free_port()
+    with TcpRelay(port, rate=250_000) as relay:
+        addresses = ring.address, f"127.0.0.1:{port}", f"--announce=127.0.0.1:{relay.port}"
+        spawn("lab05_chord/Node.py", *addresses).expect("assigned")
+        yield ring.address, relay
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("count, size", [(250, 7000), (60, 30_000), (6, 300_000)])
+def test_operations_that_queue_on_a_slow_link_do_not_time_out(relayed, count, size):
+    keys, text = [f"{n}" for n in range(count)], "x" * size
+
+    async def scene():
+        async with chord_client.AsyncClient(relayed[0], timeout=4) as ring:
+            assert all(await asyncio.gather(*(ring.save(key, text) for key in keys)))
+            assert set(await asyncio.gather(*map(ring.get, keys))) == {text}
+
+    asyncio.run(scene())
+
+
+@pytest.mark.slow
+def test_a_retry_after_110_other_clients_has_an_unknown_outcome(relayed, rpc):
+    registry, relay = relayed
+    node, key = rpc.node(SimpleNamespace(port=relay.server[1])), rpc.KeyRequest(key="key")
+    with chord_client.Client(registry, timeout=30) as ring, ThreadPoolExecutor() as pool:
+        assert ring.save("key", "old")
+        relay.deafen()
+        removal = pool.submit(ring.remove, "key")
+        wait_until(lambda: not node.find(key, 5).success, "the first attempt to arrive")
+        save = rpc.Operation(kind=2, key="key", text="new", ring=ring._client._ring.view.ring)
+        for process in range(1, 111):
+            save.request_id.process, save.request_id.counter = process, 1
+            node.route(save, 5)
+        relay.cut()
+        relay.release()
+        with pytest.raises(chord_client.OutcomeUnknown, match="no longer recognise"):
+            removal.result()
+        assert ring.get("key") == "new"
+        assert node.remove(key, 5).success and ring.save("key", "x")  # each gets a ticket
+
+
+@pytest.mark.slow
+def test_clients_wait_for_a_node_that_has_too_many_operations(spawn):
+    ring = Ring(spawn, 2)
+    clients = [spawn("lab05_chord/Client.py", *flag) for flag in [["--pipeline"]] * 12 + [[]]]
+    for client in clients:
+        client.send(f"connect 127.0.0.1:{ring.nodes[0].port}")
+        client.expect("Connected to Node")
+    ring.nodes[1].pause()
+    for number, client in enumerate(clients):
+        client.write("".join(f"save {number}.{n} x\n" for n in range(64)))
+        client.close_stdin()
+    pass_time(1)
+    ring.nodes[1].resume()
+    for client in clients:
+        assert (client.wait(), client.out.count("True, ")) == (0, 64)

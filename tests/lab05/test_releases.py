@@ -21,7 +21,10 @@ def of(spawn):
     return of
 
 
-@pytest.mark.parametrize("first, second", [("cab5e79", "today"), ("today", "cab5e79")])
+@pytest.mark.parametrize(
+    "first, second",
+    [("cab5e79", "today"), ("today", "cab5e79"), ("16cfb94", "today"), ("today", "16cfb94")],
+)
 def test_a_ring_changes_its_release_node_by_node_and_loses_nothing(of, rpc, first, second):
     ring = Ring(of(first), 3)
     keys = save_some(rpc, ring)

@@ -91,7 +91,8 @@ def test_a_write_does_not_count_when_the_node_may_not_serve_any_more(node, meanw
 def test_no_false_is_said_about_an_uncertain_key(node):
     node.host.answers = {"replicate": unreachable}
     assert execute(node, SAVE) is None
-    assert execute(node, request(messages.Kind.REMOVE, counter=2)) is None
+    for fresh in (True, False):
+        assert execute(node, request(messages.Kind.REMOVE, 2)._replace(fresh=fresh)) is None
     node.host.answers = {"replicate": lambda address: messages.Ack(True)}
     assert execute(node, request(messages.Kind.REMOVE, counter=2)) is False
     assert node.store.records[KEY].text is None and not node.replication.uncertain
@@ -113,6 +114,37 @@ def test_a_repeated_request_is_done_once(node):
     assert execute(node, SAVE) is True
     record = node.store.records[KEY]
     assert execute(node, SAVE) is True and node.store.records[KEY] == record
+
+
+def by(process, operation, **fields):
+    return operation._replace(request_id=messages.RequestId(process, 1, 1), **fields)
+
+
+@pytest.mark.parametrize("late, opposite", [(SAVE, REMOVE), (REMOVE, SAVE)])
+def test_a_late_attempt_is_refused_if_its_retry_was(node, late, opposite):
+    node.host.answers = {"replicate": lambda address: messages.Ack(True)}
+    execute(node, by(3, late))
+    assert execute(node, late) is False
+    assert execute(node, by(4, opposite)) is True
+    assert execute(node, late._replace(fresh=True)) is False
+
+
+def test_the_refusal_of_a_fresh_request_needs_no_replica(node):
+    assert execute(node, REMOVE._replace(fresh=True)) is False and not node.host.asked
+
+
+@pytest.mark.parametrize("before", [0, 150])
+@pytest.mark.parametrize("others, result", [(99, True), (100, None)])
+def test_a_retry_is_recognised_or_else_not_carried_out(node, before, others, result):
+    node.host.answers = {"replicate": lambda address: messages.Ack(True)}
+    for process in range(1000, 1000 + before):
+        execute(node, by(process, REMOVE))
+    ticket = asyncio.run(node.replication.execute(SAVE._replace(ticket=-1))).ticket
+    assert execute(node, SAVE._replace(ticket=ticket)) is True
+    for process in range(2000, 2000 + others):
+        execute(node, by(process, REMOVE))
+    assert execute(node, SAVE._replace(ticket=ticket)) is result
+    assert node.store.records[KEY].text is None
 
 
 def test_a_message_of_a_request_that_has_ended_changes_nothing(node):

@@ -41,8 +41,8 @@ MUTANTS = [
     Mutant(
         "two writes of a key at the same time",
         REPLICATION,
-        "        if key in self.writing:\n            return None\n",
-        "",
+        "if operation.key in self.writing:",
+        "if False:",
     ),
     Mutant(
         "a repeated request is done again",
@@ -179,7 +179,7 @@ MUTANTS = [
     Mutant(
         "request ids are kept after their end",
         STORE,
-        " or old.counter >= new.oldest]",
+        " or abs(old.counter) >= new.oldest]",
         " or True]",
     ),
     Mutant(
