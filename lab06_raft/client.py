@@ -5,7 +5,7 @@
     > getleader
     0 127.0.0.1:50000
 
-Its commands are the assignment's, and `setval` and `getval`.
+Its commands are the assignment's, and `setval`, `getval`, `cas`, `delete` and `list`.
 """
 
 import argparse
@@ -20,7 +20,8 @@ import pipeline
 import rpc
 import shell
 from raft_client import AsyncClient, OutcomeUnknown
-from raft_client._calls import Background
+from raft_client._cluster import TOO_OLD
+from raft_client._process import Background
 from rpc import grpc
 
 messages, services = rpc.compile_proto("raft.proto")
@@ -28,8 +29,13 @@ messages, services = rpc.compile_proto("raft.proto")
 ANSWER_TIMEOUT = 2.0  # s for a server to answer
 SETVAL_TIMEOUT = 4.0  # s; a server gives up on a majority after 2.4
 _MAX_BEGUN = 10_000  # keys that --pipeline remembers
-# Of a server that is there: the request makes no sense, or is larger than a message may be.
-REFUSALS = (grpc.StatusCode.INVALID_ARGUMENT, grpc.StatusCode.RESOURCE_EXHAUSTED)
+_NOT_CONNECTED = "Not connected: connect ADDRESS PORT comes first"
+# Of a server that is there: the request makes no sense, is too large, or needs an upgrade.
+REFUSALS = (
+    grpc.StatusCode.INVALID_ARGUMENT,
+    grpc.StatusCode.RESOURCE_EXHAUSTED,
+    grpc.StatusCode.FAILED_PRECONDITION,
+)
 
 
 class Client(pipeline.Shell):
@@ -41,6 +47,9 @@ class Client(pipeline.Shell):
         "suspend SECONDS": "suspend 2",
         "setval KEY VALUE": "setval city Kazan",
         "getval KEY": "getval city",
+        "cas KEY EXPECTED VALUE": "cas city Kazan Perm",
+        "delete KEY": "delete city",
+        "list [PREFIX]": "list ci",
     }
     pipelined = "setval", "getval"
 
@@ -48,7 +57,7 @@ class Client(pipeline.Shell):
         super().__init__(terminal, pipeline)
         self.target: str | None = None
         self._channels: dict[str, grpc.Channel] = {}  # by address, until the next connect
-        self._cluster: AsyncClient | None = None  # for --pipeline
+        self._cluster: AsyncClient | None = None  # for --pipeline and list
         self._begun: dict[str, str] = {}  # key -> its command, which may still be in flight
         # The session: a command that is sent twice is done once.
         self.client_id = secrets.randbits(62) + 1
@@ -119,6 +128,55 @@ class Client(pipeline.Shell):
                     " still leads; ask again, or ask another server"
                 )
 
+    def do_cas(self, line: str) -> None:
+        words = line.split()
+        if len(words) != 3:
+            self.fail("usage: cas KEY EXPECTED VALUE, one word each; None means absent")
+            return
+        expected, value = (None if word == "None" else word for word in words[1:])
+        self._swap("CompareAndSet", key=words[0], expected=expected, value=value)
+
+    def do_delete(self, line: str) -> None:
+        if len(words := line.split()) == 1:
+            self._swap("Delete", key=words[0])
+        else:
+            self.fail("usage: delete KEY")
+
+    def _swap(self, method: str, **fields: str | None) -> None:
+        """Send a command that has a result, and print that."""
+        self.sequence += 1
+        kind = getattr(messages, f"{method}Request")
+        request = kind(client_id=self.client_id, sequence=self.sequence, **fields)
+        if not (reply := self.call(method, request, SETVAL_TIMEOUT)):
+            return
+        if not reply.success:
+            self.fail("No majority has answered: the command may or may not take effect")
+        elif reply.swapped:
+            self.show("True")
+        else:
+            self.fail("False")
+
+    def do_list(self, line: str) -> None:
+        if len(words := line.split()) > 1:
+            self.fail("usage: list [PREFIX]")
+        elif self.target is None:
+            self.fail(_NOT_CONNECTED)
+        else:
+            try:
+                values = self._submit("list", *words).result()
+            except (ConnectionError, ValueError) as error:
+                self.fail(cli.printable(f"Cannot list: {error}"))
+                return
+            for key, value in values.items():
+                self.show(cli.printable(f"{key} {value}"))
+
+    def _submit(self, command: str, *arguments: str) -> Future:
+        """Begin an operation of the library, which finds the leader."""
+        if not self._cluster:
+            self._cluster = AsyncClient(self.target, timeout=SETVAL_TIMEOUT)
+            self._background = Background()
+        return self._background.submit(getattr(self._cluster, command)(*arguments))
+
     def _begin(self, command: str, key: str, *value: str) -> None:
         """Give a command to the library, which commits the writes in their order at the leader."""
         if self._begun.get(key, command) != command or len(self._begun) > _MAX_BEGUN:
@@ -126,12 +184,9 @@ class Client(pipeline.Shell):
             self._begun.clear()
         self._begun[key] = command
         try:
-            if not self._cluster:
-                self._cluster = AsyncClient(self.target, timeout=SETVAL_TIMEOUT)
-                self._background = Background()
+            work = self._submit(command, key, *value)
         except ValueError:  # port 0
             return self.fail(f"The server {self.target} is unavailable")
-        work = self._background.submit(getattr(self._cluster, command)(key, *value))
         self.then(work, lambda work: self._tell(work, "True" if value else "None"))
 
     def _tell(self, work: Future, without_value: str) -> None:
@@ -152,7 +207,7 @@ class Client(pipeline.Shell):
         A call whose connection broke is made once more; the session keeps it from counting twice.
         """
         if self.target is None:
-            self.fail("Not connected: connect ADDRESS PORT comes first")
+            self.fail(_NOT_CONNECTED)
             return None
         deadline = time.monotonic() + timeout
         try:
@@ -163,6 +218,10 @@ class Client(pipeline.Shell):
                     raise
             return self.attempt(method, request, deadline)
         except grpc.RpcError as error:
+            is_new = method in ("CompareAndSet", "Delete")
+            if is_new and error.code() is grpc.StatusCode.UNIMPLEMENTED:
+                self.fail(TOO_OLD)
+                return None
             refused = error.code() in REFUSALS
             away = f"The server {self.target} is unavailable"
             self.fail(cli.printable(error.details()) if refused else away)

@@ -86,7 +86,7 @@ def _set_aside_foreign_log(path: Path) -> None:
         return
     # "immutable" reads the database alone. "ro" reads the log too, but does not merge the two.
     if _is_whole(path, "immutable=1", formats=[1]):
-        is_foreign = not _is_whole(path, "mode=ro", formats=[1, FORMAT])
+        is_foreign = not _is_whole(path, "mode=ro", formats=[1, 3, FORMAT])
         Path(f"{path}-shm").unlink(missing_ok=True)  # a reader leaves this index of the log behind
         if is_foreign:
             log.replace(f"{log}.old")
@@ -136,7 +136,7 @@ def _choose(*paths: Path) -> tuple[Path, str | None]:
     unused, used = sorted(paths, key=lambda path: contents[path].version)
     return used, (
         f"both {used.name} and {unused.name} have data; using {used.name}"
-        " (all servers must make the same choice: see docs/raft.md)"
+        " (all servers must make the same choice: see docs/upgrading.md)"
     )
 
 
@@ -150,8 +150,8 @@ def _content(path: Path) -> Content:
         if version > 1:
             check_saves(path, db.execute("SELECT saves FROM state").fetchone()[0])
         ((term,),) = db.execute("SELECT current_term FROM state")
-        has_values = any(
-            db.execute(f"SELECT 1 FROM {table} WHERE key != '' LIMIT 1").fetchall()
-            for table in (["log"] if version == 1 else ["log", "snapshot"])
-        )
+        traces = ["log WHERE key != ''"]
+        if version > 1:
+            traces += ["snapshot", "session"]  # A session remains when all keys are deleted.
+        has_values = any(db.execute(f"SELECT 1 FROM {rows} LIMIT 1").fetchall() for rows in traces)
         return Content(has_values, version, term)

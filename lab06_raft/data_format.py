@@ -1,20 +1,22 @@
 """The tables of a server's SQLite file, and the migration of earlier formats to them.
 
     format 1   term, vote and log; no snapshot, no checksums
-    format 2   today's tables, but `snapshot` has its values inside its index
+    format 2   as format 3, but `snapshot` has its values inside its index
     format 3   SCHEMA; the first one with its number in PRAGMA user_version
+    format 4   SCHEMA and _FORMAT_4: entries that compare or delete, and their results
 
-../docs/raft.md describes them.
+../docs/raft.md describes today's format, and ../docs/upgrading.md the earlier ones.
 """
 
 import contextlib
 import hashlib
+import itertools
 import sqlite3
 import zlib
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-FORMAT = 3
+FORMAT = 4
 EMPTY = 0  # in place of a format: nothing was ever saved in the file
 EMPTY_SUM = "0 0 0 0"  # snapshot_sum: the values' count and sum of checksums, then the sessions'
 LONGEST_INDEXED_KEY = 200  # characters
@@ -30,6 +32,15 @@ SCHEMA = (
     " (position INTEGER PRIMARY KEY, term, key, value, client_id, sequence, checksum)",
     SNAPSHOT_TABLE,
     "CREATE TABLE session (client_id INTEGER PRIMARY KEY, sequence, position, checksum)",
+)
+# A row that does not use the added columns leaves them NULL, and its checksum does not cover them.
+# So the rows of format 3 stay valid as they are.
+_FORMAT_4 = (
+    "ALTER TABLE log ADD COLUMN compares",
+    "ALTER TABLE log ADD COLUMN expected",
+    "ALTER TABLE log ADD COLUMN deletes",
+    "ALTER TABLE session ADD COLUMN results",
+    "CREATE TABLE upgraded (node_id INTEGER PRIMARY KEY, checksum)",
 )
 
 Owner = tuple[int, str]  # a server's id, and all ids of its cluster, such as "0 1 2"
@@ -94,8 +105,27 @@ def write_state(db: sqlite3.Connection, state: tuple) -> None:
 
 
 def write_entries(db: sqlite3.Connection, rows: Iterable[tuple]) -> None:
-    """Add rows of (position, term, key, value, client_id, sequence) to the log."""
-    db.executemany("INSERT INTO log VALUES (?, ?, ?, ?, ?, ?, ?)", map(checked, rows))
+    """Add rows of (position, term, key, value, client_id, sequence) to the log.
+
+    The row of an entry that compares or deletes also has (compares, expected, deletes).
+    """
+    columns = "position term key value client_id sequence compares expected deletes"
+    _write_rows(db, "INSERT INTO log", columns.split(), rows)
+
+
+def write_sessions(db: sqlite3.Connection, rows: Iterable[tuple]) -> None:
+    """Put rows of (client_id, sequence, position), and results if any, into the snapshot."""
+    columns = ["client_id", "sequence", "position", "results"]
+    _write_rows(db, "INSERT OR REPLACE INTO session", columns, rows)
+
+
+def _write_rows(
+    db: sqlite3.Connection, insert: str, columns: list[str], rows: Iterable[tuple]
+) -> None:
+    """Insert rows with their checksums; a short row leaves the last columns NULL."""
+    for length, alike in itertools.groupby(rows, len):
+        names, marks = ", ".join(columns[:length]), "?, " * length
+        db.executemany(f"{insert} ({names}, checksum) VALUES ({marks}?)", map(checked, alike))
 
 
 def write_values(db: sqlite3.Connection, rows: Iterable[tuple]) -> None:
@@ -139,8 +169,10 @@ def migrate(db: sqlite3.Connection, version: int, owner: Owner, saves: int = 0) 
         _create_tables(db, owner, term=0, voted_for=None, last_index=0, saves=0)
     elif version == 1:
         _migrate_format_1(db, owner, saves)
-    else:
+    elif version == 2:
         _migrate_format_2(db)
+    for statement in _FORMAT_4:
+        db.execute(statement)
     db.execute(f"PRAGMA user_version = {FORMAT}")
 
 

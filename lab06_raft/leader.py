@@ -3,9 +3,15 @@
 At most one call with entries, or with a piece of a snapshot, is under way to each follower. Entries
 that are added meanwhile go with the next one. Heartbeats go out in any case: without entries, while
 such a call is under way.
+
+A server before 1.5.0 would apply an entry that compares or deletes as a plain write. So each reply
+says whether its sender is upgraded, and a follower that is not gets a snapshot in place of such an
+entry. The leader tells the followers which servers are upgraded, and all save that: the next leader
+must know it also of a server that is dead by then. node.py and service.py keep `replica.upgraded`.
 """
 
 from dataclasses import dataclass
+from itertools import takewhile
 
 from protocol import (
     AppendEntriesReply,
@@ -17,6 +23,9 @@ from protocol import (
     InstallSnapshotRequest,
     Place,
     Read,
+    Swap,
+    SwapEntry,
+    is_plain,
 )
 from replica import Replica
 from snapshots import Outgoing
@@ -70,7 +79,7 @@ class Leadership:
 
     # Clients
 
-    def propose(self, command: Command) -> Place | None:
+    def propose(self, command: Command | Swap) -> Place | None:
         """Append a command to the log; return None if too many wait already.
 
         They wait for their commit, or for the disk of this server, which may hang.
@@ -81,7 +90,8 @@ class Leadership:
         limits = self.limits.waiting_entries, self.limits.waiting_size
         if self.log.reaches(first, self.log.last_index, *limits):
             return None
-        self.log.append([Entry(self.term, *command)])
+        kind = SwapEntry if isinstance(command, Swap) else Entry
+        self.log.append([kind(self.term, *command)])
         return Place(self.log.last_index, self.term)
 
     def start_read(self) -> Read:
@@ -116,17 +126,25 @@ class Leadership:
         is_busy = follower.under_way or follower.is_away
         if is_busy or follower.next_index > self.released_index:
             return False
-        if follower.next_index > self.log.snapshot_index:
-            entries = self.log.batch(
-                follower.next_index,
-                self.released_index,
-                self.limits.batch_entries,
-                self.limits.batch_size,
-            )
+        if entries := self._next_entries(peer):
             follower.under_way = self._send_entries(peer, entries)
-        else:
+        elif follower.next_index <= self.replica.commit_index:
             follower.under_way = self._send_piece(peer)
-        return True
+        return follower.under_way is not None
+
+    def _next_entries(self, peer: int) -> tuple[Entry, ...]:
+        """Return a follower's next entries, as far as the log has them and it can apply them."""
+        first, limits = self.followers[peer].next_index, self.limits
+        if first <= self.log.snapshot_index:
+            return ()
+        entries = self.log.batch(
+            first, self.released_index, limits.batch_entries, limits.batch_size
+        )
+        # An older server may have replaced the follower since its last reply. That one cannot read
+        # the follower's disk, so it starts empty, and rejects all but a request from index 1 on.
+        if peer in self.replica.upgraded and first > 1:
+            return entries
+        return tuple(takewhile(is_plain, entries))
 
     def _send_entries(self, peer: int, entries: tuple[Entry, ...]) -> Call:
         prev = max(self.followers[peer].next_index - 1, self.log.snapshot_index)

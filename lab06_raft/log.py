@@ -8,9 +8,8 @@ Indices are the paper's: the first entry ever has the index 1.
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
-from itertools import accumulate
 
-from protocol import Entry, text_size
+from protocol import Entry, SwapEntry, text_size
 
 
 class Log:
@@ -97,8 +96,11 @@ class Log:
     def append(self, entries: Sequence[Entry]) -> None:
         """Add entries at the end."""
         self.entries += entries
-        sizes = (text_size(entry.key, entry.value) for entry in entries)
-        self._sizes += list(accumulate(sizes, initial=self._sizes[-1]))[1:]
+        for entry in entries:
+            size = text_size(entry.key, entry.value)
+            if isinstance(entry, SwapEntry) and entry.expected:
+                size += len(entry.expected.encode())
+            self._sizes.append(self._sizes[-1] + size)
 
     def truncate(self, index: int) -> None:
         """Drop the entry at `index` and all after it."""

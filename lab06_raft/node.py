@@ -260,6 +260,7 @@ class Node:
         if self.suspended:
             self.raft.call_lost(call)
         else:
+            self.peers[call.peer].all_upgraded = self.raft.replica.upgraded | {self.raft.node_id}
             self._tell_watchers(False, call)
             self._spawn(self._receive, call, self.peers[call.peer].ask(call.request))
 
@@ -270,12 +271,22 @@ class Node:
             self.raft.call_lost(call)
             return
         self._tell_watchers(True, call, reply)
+        if not isinstance(reply, RequestVoteReply):
+            self._note_release(call.peer)
         receivers = {
             RequestVoteReply: self.raft.request_vote_reply,
             AppendEntriesReply: self.raft.append_entries_reply,
             InstallSnapshotReply: self.raft.install_snapshot_reply,
         }
         self.step(receivers[type(reply)], call, reply, self.loop.time())
+
+    def _note_release(self, peer: int) -> None:
+        """Note whether a peer that has just replied is upgraded."""
+        # A program may give Node peers of its own class, which lack this attribute.
+        if getattr(self.peers[peer], "is_upgraded", False):
+            self.raft.replica.upgraded |= {peer}
+        else:
+            self.raft.replica.upgraded -= {peer}
 
 
 def _release(future: asyncio.Future) -> None:

@@ -2,8 +2,10 @@
 
 import asyncio
 import contextlib
+import functools
 import itertools
 import logging
+from typing import Any
 
 import protocol
 import rpc
@@ -46,6 +48,8 @@ class Peer:
         small = grpc.aio.insecure_channel(rpc.target(address), options=[*SMALL_OPTIONS.items()])
         large = grpc.aio.insecure_channel(rpc.target(address), options=LARGE_OPTIONS)
         self.is_muted = False  # while this server is suspended, no further part goes out
+        self.is_upgraded = False  # as its last reply to a leader's call has said, see leader.py
+        self.all_upgraded: frozenset[int] = frozenset()  # what each AppendEntries tells it
         self._pace = Pace()
         self._request_ids = itertools.count()
         self._address = address
@@ -54,21 +58,30 @@ class Peer:
 
     async def ask(self, request):
         """Send a request of the core; return its reply, None if none has come."""
-        message = to_message(request)
+        if isinstance(request, protocol.AppendEntriesRequest):
+            message = _append_message(request, self.all_upgraded)
+        else:
+            message = to_message(request)
         if isinstance(request, protocol.RequestVoteRequest):
             call = self._small.RequestVote(message, timeout=VOTE_TIMEOUT)
         else:
             is_snapshot = isinstance(request, protocol.InstallSnapshotRequest)
             send = self._send if self._pace.fits(message.ByteSize()) else self._send_in_parts
             call = send("InstallSnapshot" if is_snapshot else "AppendEntries", message)
-        return await self._answer(call, from_message)
+        return await self._answer(call, self._read_reply)
+
+    def _read_reply(self, reply: Any) -> tuple:
+        if not isinstance(reply, messages.RequestVoteReply):
+            self.is_upgraded = reply.upgraded
+        return from_message(reply)
 
     async def set_value(self, request, timeout: float):
-        """Pass a client's SetValRequest on; return the SetValReply, or None."""
-        message = messages.SetValRequest(forwarded=True)
+        """Pass a client's SetVal, CompareAndSet or Delete on; return the reply, or None."""
+        message = type(request)(forwarded=True)
         message.MergeFrom(request)
         stub = self._large if message.ByteSize() > LARGE else self._small
-        return await self._answer(stub.SetVal(message, timeout=timeout))
+        method = getattr(stub, type(request).__name__.removesuffix("Request"))
+        return await self._answer(method(message, timeout=timeout))
 
     async def _send(self, method: str, message):
         """Make one of a leader's calls, and let the pace learn from it; None if it is muted."""
@@ -125,10 +138,11 @@ def to_message(value):
     """Return the message of raft.proto for a request or reply of the core."""
     fields = value._asdict()
     if isinstance(value, protocol.AppendEntriesRequest):
-        fields["entries"] = [entry._asdict() for entry in value.entries]
+        fields["entries"] = [_entry_fields(entry) for entry in value.entries]
     elif isinstance(value, protocol.InstallSnapshotRequest):
         fields["values"] = [{"key": k, "value": v} for k, v in value.values]
-        fields["sessions"] = [{"client_id": c, "sequence": s} for c, s in value.sessions]
+        names = "client_id", "sequence", "results"
+        fields["sessions"] = [dict(zip(names, each, strict=False)) for each in value.sessions]
     return getattr(messages, type(value).__name__)(**fields)
 
 
@@ -137,11 +151,35 @@ def from_message(message):
     kind = getattr(protocol, type(message).__name__)
     fields = {name: getattr(message, name) for name in kind._fields}
     if kind is protocol.AppendEntriesRequest:
-        fields["entries"] = tuple(
-            protocol.Entry(entry.term, entry.key, entry.value, entry.client_id, entry.sequence)
-            for entry in message.entries
-        )
+        fields["entries"] = tuple(map(_entry, message.entries))
     elif kind is protocol.InstallSnapshotRequest:
         fields["values"] = tuple((value.key, value.value) for value in message.values)
-        fields["sessions"] = tuple((each.client_id, each.sequence) for each in message.sessions)
+        fields["sessions"] = tuple(map(_session, message.sessions))
     return kind(**fields)
+
+
+@functools.lru_cache(maxsize=1)  # Followers that keep up get the same request, one after the other.
+def _append_message(request: protocol.AppendEntriesRequest, upgraded: frozenset[int]) -> Any:
+    message = to_message(request)
+    message.upgraded = " ".join(map(str, upgraded))
+    return message
+
+
+def _entry_fields(entry: protocol.Entry | protocol.SwapEntry) -> dict[str, object]:
+    if isinstance(entry, protocol.SwapEntry):
+        return entry._asdict()
+    term, key, value, client_id, sequence = entry  # This is quicker than _asdict().
+    return {"term": term, "key": key, "value": value, "client_id": client_id, "sequence": sequence}
+
+
+def _entry(entry: Any) -> protocol.Entry | protocol.SwapEntry:
+    fields = entry.term, entry.key, entry.value, entry.client_id, entry.sequence
+    if not (entry.compares or entry.deletes):
+        return protocol.Entry(*fields)
+    expected = entry.expected if entry.HasField("expected") else None
+    return protocol.SwapEntry(*fields, entry.compares, expected, entry.deletes)
+
+
+def _session(session: Any) -> tuple[int, int] | tuple[int, int, bytes]:
+    fields = session.client_id, session.sequence
+    return (*fields, session.results) if session.results else fields

@@ -32,6 +32,36 @@ class Entry(NamedTuple):
     sequence: int = 0
 
 
+class Swap(NamedTuple):
+    """A command that depends on what it finds, and so has a result: compare-and-set, or delete."""
+
+    key: str
+    value: str
+    client_id: int = 0
+    sequence: int = 0
+    compares: bool = False  # the key must have the expected value; else it must have any
+    expected: str | None = None  # None: the key must be absent
+    deletes: bool = False
+
+
+class SwapEntry(NamedTuple):
+    """A Swap in the log, where it may stand in place of any Entry."""
+
+    term: int
+    key: str
+    value: str
+    client_id: int = 0
+    sequence: int = 0
+    compares: bool = False
+    expected: str | None = None
+    deletes: bool = False
+
+
+def is_plain(command: Command | Entry | Swap | SwapEntry) -> bool:
+    """Tell whether a command just sets its key: it has no result, and every release knows it."""
+    return not isinstance(command, (Swap, SwapEntry))
+
+
 class RequestVoteRequest(NamedTuple):
     term: int
     candidate_id: int
@@ -68,7 +98,8 @@ class InstallSnapshotRequest(NamedTuple):
     last_included_term: int
     offset: int  # values in the pieces before this one
     values: tuple[tuple[str, str], ...]
-    sessions: tuple[tuple[int, int], ...]  # (client id, last sequence number)
+    # (client id, last sequence number), and its results if it has any
+    sessions: tuple[tuple[int, int] | tuple[int, int, bytes], ...]
     done: bool
 
 
@@ -112,6 +143,7 @@ class Snapshot:
     term: int = 0
     values: dict[str, str] = field(default_factory=dict)
     sessions: dict[int, int] = field(default_factory=dict)  # least recently used first
+    results: dict[int, bytes] = field(default_factory=dict)  # see state_machine.py
 
 
 class Unsaved(NamedTuple):
@@ -123,8 +155,14 @@ class Unsaved(NamedTuple):
     first_index: int  # the log from here on is replaced by `entries`
     entries: Sequence[Entry]
     # Not a whole snapshot, but what changes in the one on disk. Entries up to its index are deleted
-    # from the log.
+    # from the log. A deleted key has the value None.
     compacted: Snapshot | None
+
+
+class UnsavedUpgrade(Unsaved):
+    """A change that also replaces `Saved.upgraded`. As a tuple it is an Unsaved, of six fields."""
+
+    upgraded: frozenset[int]
 
 
 @dataclass
@@ -135,3 +173,4 @@ class Saved:
     voted_for: int | None = None
     snapshot: Snapshot = field(default_factory=Snapshot)
     log: list[Entry] = field(default_factory=list)  # from snapshot.index + 1 on
+    upgraded: frozenset[int] = frozenset()  # the peers known to run 1.5.0 or later, see leader.py

@@ -44,7 +44,8 @@ class Replica:
         self.limits = limits
         self.log = Log(snapshot.index, snapshot.term, saved.log)
         self.commit_index = snapshot.index
-        self.machine = StateMachine(snapshot.values, snapshot.sessions)
+        self.machine = StateMachine(snapshot.values, snapshot.sessions, snapshot.results)
+        self.upgraded = saved.upgraded  # see leader.py
         self._installed: Snapshot | None = None
         self._compacted: Snapshot | None = None
 
@@ -92,7 +93,7 @@ class Replica:
         """Return a copy of the present state."""
         term = self.log.term(self.commit_index)
         values, sessions = dict(self.machine.values), dict(self.machine.sessions)
-        return Snapshot(self.commit_index, term, values, sessions)
+        return Snapshot(self.commit_index, term, values, sessions, dict(self.machine.results))
 
     def install(self, snapshot: Snapshot) -> None:
         """Replace the state, and the log up to the snapshot's index; what follows stays if it fits.
@@ -105,7 +106,7 @@ class Replica:
 
     def _restart(self, snapshot: Snapshot, entries: list[Entry]) -> None:
         self.log.restart(snapshot.index, snapshot.term, entries)
-        self.machine.restore(dict(snapshot.values), dict(snapshot.sessions))
+        self.machine.restore(dict(snapshot.values), dict(snapshot.sessions), snapshot.results)
         self.commit_index = snapshot.index
         self._installed, self._compacted = snapshot, None
 
@@ -127,8 +128,10 @@ class Replica:
         index = log.tail(last, limits.snapshot_after // 10, limits.snapshot_after_size // 10)
         index = max(index, start + 1)  # even if the next entry alone is larger than a part
         # Only what these entries have changed: the disk has the rest.
-        values, sessions = self.machine.take_changes(start + 1, log.entries[: index - start])
-        self._compacted = Snapshot(index, log.term(index), values, sessions)
+        leaving = log.entries[: index - start]
+        results = self.machine.take_results(start + 1, leaving)
+        values, sessions = self.machine.take_changes(start + 1, leaving)
+        self._compacted = Snapshot(index, log.term(index), values, sessions, results)
         log.compact(index)
 
     # The disk

@@ -2,7 +2,8 @@
 
 import asyncio
 import logging
-from collections.abc import Callable
+import secrets
+from collections.abc import AsyncIterator, Callable, Iterator
 from typing import Any, TypeAlias
 
 import protocol
@@ -12,18 +13,22 @@ from lines import Printer
 from node import Node
 from parts import Assembly
 from peers import from_message, messages, services, to_message
+from raft_client._cluster import MAX_COMMAND, NEEDS_UPGRADE, PAGE_SIZE
 from reports import watch
 from rpc import grpc
+from state_machine import MAX_RESULTS
 from waiting import COMMIT_TIMEOUT
 
 logger = logging.getLogger(__name__)
 
 Message: TypeAlias = Any  # of raft.proto, whose classes exist only at run time
 Context: TypeAlias = grpc.aio.ServicerContext
+_Command: TypeAlias = protocol.Command | protocol.Swap
 
 MAX_INDEX = 2**62  # of an entry: SQLite can hold it
 RETRY_INTERVAL = 0.05  # s until a command is passed on again
-MAX_COMMAND = 1_000_000  # bytes of key and value; gRPC refuses messages of 4 MB
+_UPGRADE_TIMEOUT = 1.0  # s that a command waits for word from a server that may just be starting
+_PAGE_KEYS = 1000  # that a listing looks at before other work gets its turn
 
 
 class RaftServicer(services.RaftServicer):  # type: ignore[name-defined]
@@ -38,6 +43,7 @@ class RaftServicer(services.RaftServicer):  # type: ignore[name-defined]
         self.addresses = addresses
         self.printer = printer
         self._assembly = Assembly()
+        self._listing_turn = asyncio.Lock()
 
     async def _check(self, context: Context) -> None:
         """Abort the call if this server is suspended."""
@@ -70,6 +76,9 @@ class RaftServicer(services.RaftServicer):  # type: ignore[name-defined]
     async def AppendEntries(self, request: Message, context: Context) -> Message:
         terms = [request.prev_log_term, *(entry.term for entry in request.entries)]
         await self._check_peer(context, request.leader_id, request.term, terms)
+        if request.term >= self.raft.current_term:
+            named = request.upgraded.split()
+            self.raft.replica.upgraded = frozenset(it for it in self.raft.peers if str(it) in named)
         return await self._answer(context, self.raft.append_entries, request)
 
     async def InstallSnapshot(self, request: Message, context: Context) -> Message:
@@ -105,6 +114,7 @@ class RaftServicer(services.RaftServicer):  # type: ignore[name-defined]
         await self._check(context)
         if not isinstance(reply, messages.RequestVoteReply):
             reply.delay = self.node.loop.time() - arrived
+            reply.upgraded = True
         return reply
 
     async def GetLeader(self, request: Message, context: Context) -> Message:
@@ -129,25 +139,73 @@ class RaftServicer(services.RaftServicer):  # type: ignore[name-defined]
         self.node.suspend(request.period)
         return messages.SuspendReply()  # still goes out
 
-    async def _check_size(self, command: Message, context: Context) -> None:
-        if not command.key or protocol.text_size(command.key, command.value) > MAX_COMMAND:
+    async def _check_size(self, command: _Command, context: Context) -> None:
+        size = protocol.text_size(command.key, command.value)
+        if isinstance(command, protocol.Swap) and command.expected:
+            size = max(size, protocol.text_size(command.key, command.expected))
+        if not command.key or size > MAX_COMMAND:
             reason = f"a key and its value together have 1 to {MAX_COMMAND} bytes"
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
 
-    async def SetVal(self, request: Message, context: Context) -> Message:
+    async def _check_command(self, command: _Command, context: Context) -> None:
         await self._check(context)
-        await self._check_size(request, context)
-        if request.client_id and request.sequence < 1:
+        await self._check_size(command, context)
+        if command.client_id and command.sequence < 1:
             reason = "the commands of a session are numbered 1, 2, 3, ..."
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
-        reply = await self._set(request)
+
+    def _not_upgraded(self) -> list[int]:
+        """Return the servers that may be older than 1.5.0; none while no leader can tell."""
+        leader, upgraded = self.raft.leader_id, self.raft.replica.upgraded
+        others = [] if leader is None else [it for it in self.raft.peers if it not in upgraded]
+        return [leader] if leader in others else others  # an old leader tells nothing of the rest
+
+    async def _check_upgraded(self, context: Context) -> None:
+        """Abort the call if the cluster may have a server that knows only plain writes."""
+        if others := self._not_upgraded():
+            reason = "; ".join(f"server {it} is older, or has not answered yet" for it in others)
+            await context.abort(grpc.StatusCode.FAILED_PRECONDITION, f"{NEEDS_UPGRADE}: {reason}")
+
+    async def SetVal(self, request: Message, context: Context) -> Message:
+        command = protocol.Command(request.key, request.value, request.client_id, request.sequence)
+        await self._check_command(command, context)
+        reply = await self._set(request, command) or messages.SetValReply(success=False)
         if logger.isEnabledFor(logging.INFO):  # context.peer() calls into gRPC
             logger.info("%s: setval %s: %s", context.peer(), request.key, reply.success)
         await self._check(context)
         return reply
 
-    async def _set(self, request: Message) -> Message:
-        """Commit a command here if this server leads, else pass it to the leader.
+    async def CompareAndSet(self, request: Message, context: Context) -> Message:
+        expected, deletes = _expected(request), not request.HasField("value")
+        command = protocol.Swap(
+            request.key, request.value, compares=True, expected=expected, deletes=deletes
+        )
+        return await self._swap(request, command, context)
+
+    async def Delete(self, request: Message, context: Context) -> Message:
+        return await self._swap(request, protocol.Swap(request.key, "", deletes=True), context)
+
+    async def _swap(self, request: Message, command: _Command, context: Context) -> Message:
+        """Answer the request for a command that has a result."""
+        if not request.client_id:  # Only a session keeps a result, so the command gets its own.
+            request.client_id, request.sequence = secrets.randbits(62) + 1, 1
+        command = command._replace(client_id=request.client_id, sequence=request.sequence)
+        await self._check_command(command, context)
+        if self._result(command) is None:
+            await self.node.waiting.until(lambda: not self._not_upgraded(), _UPGRADE_TIMEOUT)
+            await self._check_upgraded(context)
+            reply = await self._set(request, command) or messages.CompareAndSetReply(success=False)
+        else:
+            reply = self._reply(command, self.raft.replica.last_place())
+        logger.info("%s: %s %s: %s", context.peer(), _name(command), command.key, reply.success)
+        await self._check(context)
+        return reply
+
+    def _result(self, command: _Command) -> bool | None:
+        return self.raft.replica.machine.result(command.client_id, command.sequence)
+
+    async def _set(self, request: Message, command: _Command) -> Message | None:
+        """Commit a command here if this server leads, else pass its request to the leader.
 
         If that leader does not answer, a command with a session is passed on again, to it or to the
         next leader. One without a session is not: it might be applied twice.
@@ -155,7 +213,7 @@ class RaftServicer(services.RaftServicer):  # type: ignore[name-defined]
         deadline = self.node.loop.time() + COMMIT_TIMEOUT
         while not self.node.suspended and (left := deadline - self.node.loop.time()) > 0:
             if self.raft.leadership:
-                return await self._commit(request, left)
+                return await self._commit(command, left)
             if request.forwarded or self.raft.leader_id is None:
                 break
             if reply := await self._ask_leader(request, left):
@@ -164,7 +222,7 @@ class RaftServicer(services.RaftServicer):  # type: ignore[name-defined]
                 break
             await asyncio.sleep(RETRY_INTERVAL)
             await self._await_leader(0, deadline - self.node.loop.time())
-        return messages.SetValReply(success=False)
+        return None
 
     async def _await_leader(self, term: int, timeout: float) -> None:
         """Wait until this server knows the leader of a term after `term`, or for `timeout` s."""
@@ -172,15 +230,23 @@ class RaftServicer(services.RaftServicer):  # type: ignore[name-defined]
             lambda: self.raft.current_term > term and self.raft.leader_id is not None, timeout
         )
 
-    async def _commit(self, request: Message, timeout: float) -> Message:
+    async def _commit(self, command: _Command, timeout: float) -> Message | None:
         """Commit a command as the leader, unless its session shows that it is done already."""
-        last = self.raft.replica.machine.sessions.get(request.client_id, 0)
-        if request.client_id and last >= request.sequence:
-            place = self.raft.replica.last_place() if last == request.sequence else None
+        last = self.raft.replica.machine.sessions.get(command.client_id, 0)
+        if command.client_id and last >= command.sequence:
+            place = self.raft.replica.last_place() if last == command.sequence else None
         else:
-            command = (request.key, request.value, request.client_id, request.sequence)
-            place = await self.node.waiting.commit(protocol.Command(*command), timeout)
-        return messages.SetValReply(success=bool(place), **place._asdict() if place else {})
+            place = await self.node.waiting.commit(command, timeout)
+        return self._reply(command, place) if place else None
+
+    def _reply(self, command: _Command, place: protocol.Place) -> Message:
+        """Return the reply to a command that is done."""
+        if protocol.is_plain(command):
+            return messages.SetValReply(success=True, **place._asdict())
+        result = self._result(command)
+        return messages.CompareAndSetReply(
+            success=result is not None, swapped=result, **place._asdict()
+        )
 
     async def _ask_leader(self, request: Message, timeout: float) -> Message:
         """Pass a command to the leader; return None if another server leads before it replies."""
@@ -204,31 +270,57 @@ class RaftServicer(services.RaftServicer):  # type: ignore[name-defined]
         return reply
 
     async def SetVals(self, request: Message, context: Context) -> Message:
+        commands: list[_Command] = [
+            protocol.Command(value.key, value.value, request.client_id, sequence)
+            for sequence, value in enumerate(request.values, request.sequence)
+        ]
+        return await self._set_all(request, commands, context)
+
+    async def Execute(self, request: Message, context: Context) -> Message:
+        if len(request.values) > MAX_RESULTS:
+            reason = f"a request has at most {MAX_RESULTS} commands"
+            await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
+        commands = [
+            _command(entry, request.client_id, sequence)
+            for sequence, entry in enumerate(request.values, request.sequence)
+        ]
+        with_result = [it for it in commands if not protocol.is_plain(it)]
+        if self.raft.leadership and any(self._result(it) is None for it in with_result):
+            await self._check_upgraded(context)
+        reply = await self._set_all(request, commands, context)
+        if reply.success:
+            results = [self._result(it) for it in with_result]
+            if None in results:  # An older leader has sent a snapshot, which has no results.
+                return messages.SetValsReply(asked_as_leader=True, forgotten=True)
+            reply.swapped.extend(results)
+        return reply
+
+    async def _set_all(
+        self, request: Message, commands: list[_Command], context: Context
+    ) -> Message:
         await self._check(context)
-        for value in request.values:
-            await self._check_size(value, context)
+        for command in commands:
+            await self._check_size(command, context)
         if not (request.values and request.client_id and 0 < request.sequence <= MAX_INDEX):
             reason = "expected commands of a session, numbered 1, 2, 3, ..."
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
-        leadership = self.raft.leadership
-        success = leadership is not None and await self._commit_all(request, leadership)
+        leadership, machine = self.raft.leadership, self.raft.replica.machine
+        if leadership and request.retry and machine.may_have_forgotten(request.client_id):
+            return messages.SetValsReply(forgotten=True)
+        success = leadership is not None and await self._commit_all(commands, leadership)
         if logger.isEnabledFor(logging.INFO):
-            for value in request.values:
-                logger.info("%s: setval %s: %s", context.peer(), value.key, success)
+            for command in commands:
+                logger.info("%s: %s %s: %s", context.peer(), _name(command), command.key, success)
         await self._check(context)
         return messages.SetValsReply(success=success, asked_as_leader=bool(leadership))
 
-    async def _commit_all(self, request: Message, leadership: Leadership) -> bool:
+    async def _commit_all(self, commands: list[_Command], leadership: Leadership) -> bool:
         """Commit commands as the leader, in their order.
 
         No other step comes between their entries. So the last is in no log without the others.
         """
-        done = self.raft.replica.machine.sessions.get(request.client_id, 0)
-        commands = [
-            protocol.Command(value.key, value.value, request.client_id, sequence)
-            for sequence, value in enumerate(request.values, request.sequence)
-        ]
         *others, last = commands
+        done = self.raft.replica.machine.sessions.get(last.client_id, 0)
         if done >= last.sequence:
             return done == last.sequence
         if not all(leadership.propose(it) for it in others if it.sequence > done):
@@ -246,5 +338,55 @@ class RaftServicer(services.RaftServicer):  # type: ignore[name-defined]
             success=value is not None, value=value, confirmed=confirmed, asked_as_leader=leads
         )
 
+    async def List(self, request: Message, context: Context) -> AsyncIterator[Message]:
+        await self._check(context)
+        logger.info("%s: list %s", context.peer(), request.prefix)
+        if not (self.raft.leadership and await self.node.waiting.confirm_read()):
+            return
+        await self._check_upgraded(context)
+        yield messages.ListPage()
+        pages = self._pages(request.prefix)
+        while page := await self._next_page(pages):
+            await self._check(context)
+            if page.values:
+                yield page
+
+    async def _next_page(self, pages: Iterator[Message]) -> Message | None:
+        """Make one page per round of the event loop, for all listings: heartbeats must go on."""
+        async with self._listing_turn:
+            await asyncio.sleep(0)
+            return next(pages, None)
+
+    def _pages(self, prefix: str) -> Iterator[Message]:
+        """Yield the values with a prefix, from a copy: commands are applied between the pages."""
+        keys, values = list(self.raft.values), list(self.raft.values.values())
+        page, size = messages.ListPage(), 0
+        for count, (key, value) in enumerate(zip(keys, values, strict=True), 1):
+            if key.startswith(prefix):
+                page.values.add(key=key, value=value)
+                size += protocol.text_size(key, value)
+            if size >= PAGE_SIZE or count % _PAGE_KEYS == 0:
+                yield page
+                page, size = messages.ListPage(), 0
+        yield page
+
     async def Watch(self, request: Message, context: Context) -> None:
         await watch(self.node, context)
+
+
+def _expected(message: Message) -> str | None:
+    return message.expected if message.HasField("expected") else None
+
+
+def _command(entry: Message, client_id: int, sequence: int) -> _Command:
+    fields = entry.key, entry.value, client_id, sequence
+    if entry.compares or entry.deletes:
+        return protocol.Swap(*fields, entry.compares, _expected(entry), entry.deletes)
+    return protocol.Command(*fields)
+
+
+def _name(command: _Command) -> str:
+    """Return a command's name at the client's prompt."""
+    if isinstance(command, protocol.Swap):
+        return "cas" if command.compares else "delete"
+    return "setval"

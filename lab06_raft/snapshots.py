@@ -39,7 +39,7 @@ class Outgoing:
             snapshot.term,
             self._offset,
             tuple(values),
-            tuple(snapshot.sessions.items()) if done else (),
+            _sessions(snapshot) if done else (),
             done,
         )
 
@@ -69,8 +69,19 @@ class Incoming:
         """Add a piece if it is the next one."""
         if request.offset == self.offset:
             self.snapshot.values.update(request.values)
-            self.snapshot.sessions.update(request.sessions)
+            for client_id, sequence, *results in request.sessions:
+                self.snapshot.sessions[client_id] = sequence
+                if results:
+                    self.snapshot.results[client_id] = results[0]
             self.is_complete = request.done
+
+
+def _sessions(snapshot: Snapshot) -> tuple[tuple[int, int] | tuple[int, int, bytes], ...]:
+    results = snapshot.results
+    return tuple(
+        (client, sequence, results[client]) if client in results else (client, sequence)
+        for client, sequence in snapshot.sessions.items()
+    )
 
 
 def _source(request: InstallSnapshotRequest) -> tuple[int, int, int]:

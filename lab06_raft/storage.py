@@ -22,7 +22,7 @@ from pathlib import Path
 import data_dir
 import data_format
 from data_format import EMPTY, FORMAT, StorageError, checked, checksum, in_words
-from protocol import Entry, Saved, Snapshot, Unsaved
+from protocol import Entry, Saved, Snapshot, SwapEntry, Unsaved, UnsavedUpgrade
 from state_machine import MAX_SESSIONS
 
 logger = logging.getLogger(__name__)
@@ -42,6 +42,20 @@ MAX_PARAMETERS = 999  # of a statement, before SQLite 3.32
 
 def _replaced(path: Path) -> StorageError:
     return StorageError(f"{path} was deleted, moved or replaced while the server ran")
+
+
+def _row(index: int, entry: Entry | SwapEntry) -> tuple:
+    """Return an entry's row as SQLite will return it, which has integers in place of booleans."""
+    if isinstance(entry, SwapEntry):
+        return index, *entry[:5], int(entry.compares), entry.expected, int(entry.deletes)
+    return index, *entry
+
+
+def _entry(row: tuple) -> Entry | SwapEntry:
+    if not row[6:]:
+        return Entry(*row[1:])
+    _, *fields, compares, expected, deletes = row
+    return SwapEntry(*fields, bool(compares), expected, bool(deletes))
 
 
 class Memory:
@@ -152,11 +166,14 @@ class Disk:
                 raise StorageError("it is damaged: rows of the snapshot are missing")
             log = self._read_log(snapshot_index + 1, last_index)
             values = dict(self._rows("coalesce(long_key, key), value", "snapshot ORDER BY rowid"))
-            rows = self._rows("client_id, sequence, position", "session ORDER BY position")
-            sessions = {client_id: sequence for client_id, sequence, _ in rows}
-        return Saved(
-            term, voted_for, Snapshot(snapshot_index, snapshot_term, values, sessions), log
-        )
+            rows = self._rows(
+                "client_id, sequence, position", "session ORDER BY position", "results"
+            )
+            sessions = {client_id: sequence for client_id, sequence, *_ in rows}
+            results = {client_id: added[0] for client_id, _, _, *added in rows if added}
+            snapshot = Snapshot(snapshot_index, snapshot_term, values, sessions, results)
+            upgraded = frozenset(node_id for (node_id,) in self._rows("node_id", "upgraded"))
+        return Saved(term, voted_for, snapshot, log, upgraded)
 
     def _read_state(self, owner: tuple[int, str]) -> tuple:
         rows = self._rows(
@@ -172,15 +189,19 @@ class Disk:
         return state
 
     def _read_log(self, first: int, last: int) -> list[Entry]:
-        rows = self._rows(
-            "position, term, key, value, client_id, sequence", "log ORDER BY position"
-        )
+        columns = "position, term, key, value, client_id, sequence"
+        rows = self._rows(columns, "log ORDER BY position", "compares", "expected", "deletes")
         if [position for position, *_ in rows] != list(range(first, last + 1)):
             raise StorageError("it is damaged: entries of the log are missing")
-        return [Entry(*fields) for _, *fields in rows]
+        return [_entry(row) for row in rows]
 
-    def _rows(self, columns: str, table: str) -> list[tuple]:
+    def _rows(self, columns: str, table: str, *added: str) -> list[tuple]:
+        """Return checked rows. A row ends before the `added` columns if these are all NULL."""
+        columns = ", ".join((columns, *added))
         rows = self.db.execute(f"SELECT {columns}, checksum FROM {table}").fetchall()
+        if added:
+            start, unused = -1 - len(added), (None,) * len(added)
+            rows = [(*row[:start], row[-1]) if row[start:-1] == unused else row for row in rows]
         if any(checksum(row[:-1]) != row[-1] for row in rows):
             raise StorageError(f"it is damaged: a row of the {table.split()[0]} has changed")
         return [row[:-1] for row in rows]
@@ -221,6 +242,10 @@ class Disk:
             index, term = unsaved.compacted.index, unsaved.compacted.term
             self.db.execute("DELETE FROM log WHERE position <= ?", (index,))
             total = self._write_snapshot(unsaved.compacted, total)
+        if isinstance(unsaved, UnsavedUpgrade):
+            self.db.execute("DELETE FROM upgraded")
+            rows = (checked((node_id,)) for node_id in unsaved.upgraded)
+            self.db.executemany("INSERT INTO upgraded VALUES (?, ?)", rows)
         changed = unsaved.current_term, unsaved.voted_for, index, term, last_index, total, saves + 1
         data_format.write_state(self.db, (*owner, *changed))
         self.db.execute("COMMIT")
@@ -245,7 +270,7 @@ class Disk:
 
     def _write_log(self, first: int, entries: Iterable[Entry]) -> None:
         self.db.execute("DELETE FROM log WHERE position >= ?", (first,))
-        rows = ((index, *entry) for index, entry in enumerate(entries, first))
+        rows = (_row(index, entry) for index, entry in enumerate(entries, first))
         data_format.write_entries(self.db, rows)
 
     def _write_snapshot(self, changes: Snapshot, total: str) -> str:
@@ -257,13 +282,19 @@ class Disk:
             keys = [data_format.indexed(key) for key, _, _ in part]
             marks = ", ".join("?" * len(keys))
             old_count, old_checksums = self._sum(f"snapshot WHERE key IN ({marks})", *keys)
+            deleted = [(data_format.indexed(key),) for key, value, _ in part if value is None]
+            self.db.executemany("DELETE FROM snapshot WHERE key = ?", deleted)
+            part = [row for row in part if row[1] is not None]
             data_format.write_values(self.db, part)
             count += len(part) - old_count
             checksums += sum(row[-1] for row in part) - old_checksums
         (last,) = self.db.execute("SELECT coalesce(max(position), 0) FROM session").fetchone()
         numbered = enumerate(changes.sessions.items(), last + 1)
-        rows = (checked((*session, position)) for position, session in numbered)
-        self.db.executemany("INSERT OR REPLACE INTO session VALUES (?, ?, ?, ?)", rows)
+        rows = ((*session, position) for position, session in numbered)
+        results = changes.results
+        data_format.write_sessions(
+            self.db, ((*row, results[row[0]]) if row[0] in results else row for row in rows)
+        )
         self.db.execute(
             "DELETE FROM session WHERE position <="
             " (SELECT position FROM session ORDER BY position DESC LIMIT 1 OFFSET ?)",

@@ -18,6 +18,7 @@ SHARED = {
     "rpc.py": (5, 4, 6),
     "{topic}_client/_batches.py": (5, 6),
     "{topic}_client/_calls.py": (5, 6),
+    "{topic}_client/_process.py": (5, 6),
     "pipeline.py": (5, 6),
     "web.py": (5, 6),
     "web_server.py": (5, 6, "live"),

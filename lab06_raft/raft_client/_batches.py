@@ -31,6 +31,7 @@ from google.protobuf.descriptor import FileDescriptor, MethodDescriptor
 from google.protobuf.message_factory import GetMessageClass
 
 Message: TypeAlias = Any  # of a .proto, whose classes exist only at run time
+Timeout: TypeAlias = float | Callable[[], float]  # s; a function is asked again when they are over
 
 LARGE_REQUEST = 8_000  # bytes; a larger one would hold up the calls behind it on a slow link
 # A call with a larger reply is made again, alone. The reply to a write only repeats parts of its
@@ -89,6 +90,27 @@ class _Queue:
         return batch
 
 
+class _Timer:
+    """Fails a call when its timeout is over."""
+
+    def __init__(self, reply: asyncio.Future[Message], timeout: Timeout) -> None:
+        self._reply, self._timeout = reply, timeout
+        self._start(timeout() if callable(timeout) else timeout)
+
+    def cancel(self) -> None:
+        self._handle.cancel()
+
+    def _start(self, seconds: float) -> None:
+        self._handle = self._reply.get_loop().call_later(seconds, self._expire)
+
+    def _expire(self) -> None:
+        if callable(self._timeout) and (left := self._timeout()) > 0:
+            self._start(left)
+        elif not self._reply.done():
+            error = failure(grpc.StatusCode.DEADLINE_EXCEEDED, "no answer in time")
+            self._reply.set_exception(error)
+
+
 class Stream:
     """The caller's side. It opens when calls overlap or on request, and closes when it is idle.
 
@@ -143,7 +165,7 @@ class Stream:
         self,
         method: str,
         request: Message,
-        timeout: float,
+        timeout: Timeout,
         alone: Callable[[int], Awaitable[Message]],
     ) -> Message:
         """Return the reply of a unary method, or raise AioRpcError as a call of it does.
@@ -172,11 +194,11 @@ class Stream:
         finally:
             self._alone -= 1
 
-    async def _send(self, method: str, request: Message, size: int, timeout: float) -> Message:
+    async def _send(self, method: str, request: Message, size: int, timeout: Timeout) -> Message:
         loop, id = asyncio.get_running_loop(), next(self._ids)
         reply = self._waiting[id] = loop.create_future()
         self._queue.put(id, size, {"id": id, method: request})
-        timer = loop.call_later(timeout, _time_out, reply)
+        timer = _Timer(reply, timeout)
         try:
             return await reply
         finally:
@@ -245,11 +267,6 @@ class Stream:
 def _copy(error: grpc.aio.AioRpcError) -> grpc.aio.AioRpcError:
     """Return an error anew: one that many callers raise would collect all their tracebacks."""
     return failure(error.code(), error.details() or "")
-
-
-def _time_out(reply: asyncio.Future[Message]) -> None:
-    if not reply.done():
-        reply.set_exception(failure(grpc.StatusCode.DEADLINE_EXCEEDED, "no answer in time"))
 
 
 # --- the server's side ---

@@ -1,20 +1,20 @@
 # Shared, so that each lab runs alone: edit lab05_chord/chord_client/_calls.py, run `make copies`.
-"""What both client libraries need: the .proto, connections, errors, and a thread for blocking use.
+"""What both client libraries need: the .proto, connections, retries and errors.
 
 A library runs inside another program, so it does not use rpc.py and cli/. These are imported by
 names that the program may have too, and they set up the whole process for a script.
 """
 
 import asyncio
-import concurrent.futures
 import contextlib
 import functools
+import math
+import os
 import re
 import shutil
 import tempfile
-import threading
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
+from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, TypeVar
@@ -25,7 +25,12 @@ from google.protobuf.descriptor import FileDescriptor
 from google.protobuf.message_factory import GetMessageClass
 from grpc_tools import protoc
 
-from ._batches import Message, Stream, failure, path_of
+from ._batches import LARGE_REQUEST, Message, Stream, failure, path_of
+from ._process import CLOSED, Ownership
+
+# gRPC's own resolver waits for a silent name server even if the hosts file has the name. There is
+# no such option for a single channel.
+os.environ.setdefault("GRPC_DNS_RESOLVER", "native")
 
 T = TypeVar("T")
 
@@ -33,7 +38,8 @@ ATTEMPT_TIMEOUT = 2.0  # s for a connection, and for the reply to a small call
 SLOW_RATE = 12_500  # bytes/s: a large call gets the time that it needs at 100 kbit/s
 RETRY_INTERVALS = (0.01, 0.1)  # s before the second attempt; then doubled, up to the other value
 MAX_IN_FLIGHT = 256  # operations of one client; further ones wait for their turn
-CLOSED = "the client is closed"
+BULK_SIZE = 64_000  # bytes; larger calls take turns, since sharing a slow link makes all late
+MAX_LARGE = 4  # calls in flight to one server that are smaller, but too large for its stream
 # s in which gRPC reports the end of cancelled calls. Nothing public can be awaited for that, and a
 # report to an event loop that is closed by then prints a traceback.
 LAST_REPORTS = 0.02
@@ -62,6 +68,7 @@ def compiled(filename: str) -> SimpleNamespace:
     """Return the messages of the lab's .proto and its DESCRIPTOR, as a `_pb2` module has them.
 
     They are in a pool of their own, since the program may have another .proto of this name.
+    Threads that call this at once may get different pools, so a client must call it only once.
     """
     with tempfile.TemporaryDirectory() as folder:
         # The compiler would read a ":" or "=" in the path of the lab's folder as a separator.
@@ -102,15 +109,22 @@ def open_channel(address: str) -> grpc.aio.Channel:
 class Attempts:
     """The attempts at one operation: its deadline, and the pauses between them."""
 
-    def __init__(self, deadline: float) -> None:
-        self.deadline = deadline
+    def __init__(self, timeout: float = math.inf, since: float = 0.0) -> None:
+        self._timeout = timeout
+        self.since = since  # when the operation began, or the last one ahead of it succeeded
+        self.queued = 0.0  # when it first turned to a server, which gives its place among others
         self.problem = _SILENCE  # with the last attempt
         self.may_be_done = False  # it is a write that a server may have got
         self._pause = RETRY_INTERVALS[0]
 
     @property
     def left(self) -> float:
-        return self.deadline - time.monotonic()
+        return self.since + self._timeout - time.monotonic()
+
+    def countdown(self, size: int = 0) -> Callable[[], float]:
+        """Return a function that tells the seconds left for a call of `size` bytes, sent now."""
+        sent, allowed = time.monotonic(), ATTEMPT_TIMEOUT + size / SLOW_RATE
+        return lambda: min(max(sent, self.since) + allowed - time.monotonic(), self.left)
 
     def note(self, address: str, error: grpc.aio.AioRpcError) -> None:
         """Keep the reason why an attempt has failed."""
@@ -122,40 +136,60 @@ class Attempts:
         self._pause = min(2 * self._pause, RETRY_INTERVALS[1])
 
 
+async def within(left: Callable[[], float], call: Awaitable[Message]) -> Message:
+    """Await a unary call while time is left; a deadline of gRPC's could not be moved."""
+    task = asyncio.ensure_future(call)
+    try:
+        while not task.done():
+            if left() <= 0:
+                raise failure(grpc.StatusCode.DEADLINE_EXCEEDED, _SILENCE)
+            await asyncio.wait([task], timeout=left())
+    finally:
+        task.cancel()
+    # gRPC cancels the calls of a closed channel, and gives None for a reply that it cannot decode.
+    if task.cancelled() or task.result() is None:
+        raise failure(grpc.StatusCode.UNAVAILABLE, "no reply")
+    return task.result()
+
+
 class Connection:
     """The way to one server: a stream, and a second channel so that large calls do not block it."""
 
     def __init__(self, address: str, proto: FileDescriptor) -> None:
         self._channels = open_channel(address), open_channel(address)
+        self.channel = self._channels[1]  # for the calls that are not on the stream
         self._methods = {m.name: m for it in proto.services_by_name.values() for m in it.methods}
         self.stream = Stream(self._channels[0], proto)
+        self._bulk, self._large = asyncio.Semaphore(1), asyncio.Semaphore(MAX_LARGE)
         self.users = 0
+        self.heard = 0.0  # when the last reply came
+        self.silent_since = math.inf  # when the first attempt after that began, if it was cancelled
         self.is_closed = False
 
     async def call(self, name: str, request: Message, attempts: Attempts) -> Message:
         """Call a unary method of the .proto; raise AioRpcError if there is no reply."""
+        if self.is_closed:
+            raise failure(grpc.StatusCode.UNAVAILABLE, CLOSED)
 
         async def alone(size: int) -> Message:
+            return await within(attempts.countdown(size), self._call_alone(name, request, size))
+
+        reply = await self.stream.call(name, request, attempts.countdown(), alone)
+        self.heard, self.silent_since = time.monotonic(), math.inf
+        return reply
+
+    async def _call_alone(self, name: str, request: Message, size: int) -> Message:
+        turn = self._bulk if size > BULK_SIZE else self._large
+        async with turn if size > LARGE_REQUEST else contextlib.nullcontext():
+            if self.is_closed:
+                return None
             method = self._methods[name]
-            send: Any = self._channels[1].unary_unary(
+            send: Any = self.channel.unary_unary(
                 path_of(method),
                 type(request).SerializeToString,
                 GetMessageClass(method.output_type).FromString,
             )
-            timeout = min(ATTEMPT_TIMEOUT + size / SLOW_RATE, attempts.left)
-            try:
-                reply = await send(request, timeout=timeout)
-            except asyncio.CancelledError:
-                if not self.is_closed:  # gRPC raises it as well for the calls of a closed channel
-                    raise
-                reply = None
-            if reply is None:  # also if it cannot be decoded
-                raise failure(grpc.StatusCode.UNAVAILABLE, "no reply")
-            return reply
-
-        if self.is_closed:
-            raise failure(grpc.StatusCode.UNAVAILABLE, CLOSED)
-        return await self.stream.call(name, request, min(ATTEMPT_TIMEOUT, attempts.left), alone)
+            return await send(request)
 
     async def close(self) -> None:
         self.is_closed = True
@@ -168,16 +202,18 @@ class Connections:
     """The connections of one client, by address, and the time that its operations have.
 
     Args:
-        timeout: s after which an operation gives up.
+        filename: of the lab's .proto. timeout: s after which an operation gives up.
     """
 
-    def __init__(self, proto: FileDescriptor, timeout: float) -> None:
+    def __init__(self, filename: str, timeout: float) -> None:
         if not timeout > 0:
             raise ValueError(f"expected a timeout of more than 0 s, not {timeout!r}")
-        self._proto, self._timeout = proto, timeout
+        self.messages, self._timeout = compiled(filename), timeout
+        self.ownership = Ownership()
         self._current: dict[str, Connection] = {}
         self._open: set[Connection] = set()  # also those that are replaced but still in use
         self._room = asyncio.Semaphore(MAX_IN_FLIGHT)
+        self._in_flight: set[Attempts] = set()
         self._progress = 0.0  # when an operation last succeeded
         self.is_closed = False
 
@@ -185,18 +221,30 @@ class Connections:
         """Return when an operation gives up; it may wait for others as long as these succeed."""
         return max(called, self._progress) + self._timeout
 
-    def note_progress(self) -> None:
-        self._progress = time.monotonic()
+    def note_progress(self, done: Attempts) -> None:
+        """Restart the timeouts of the operations that were queued behind one that has succeeded.
+
+        Those ahead of it get no more time: in a busy client they would never give up.
+        """
+        self._progress = now = time.monotonic()
+        for other in self._in_flight:
+            if other.queued >= done.queued:
+                other.since = now
 
     async def retry(self, attempt: Callable[[Attempts], Awaitable[T | None]]) -> T:
         """Wait for an operation's turn, and make attempts until one returns something."""
+        self.ownership.claim()
         called = time.monotonic()
         async with self._room:
-            attempts = Attempts(self.deadline(called))
-            while attempts.left > 0 and not self.is_closed:
-                if (result := await attempt(attempts)) is not None:
-                    self.note_progress()
-                    return result
+            attempts = Attempts(self._timeout, max(called, self._progress))
+            self._in_flight.add(attempts)
+            try:
+                while attempts.left > 0 and not self.is_closed:
+                    if (result := await attempt(attempts)) is not None:
+                        self.note_progress(attempts)
+                        return result
+            finally:
+                self._in_flight.remove(attempts)
         raise give_up(CLOSED if self.is_closed else attempts.problem, attempts.may_be_done)
 
     @contextlib.asynccontextmanager
@@ -204,17 +252,26 @@ class Connections:
         """Yield a connection on which a server has answered; nothing has been sent before that.
 
         After an AioRpcError the next attempt gets a new connection: this one may have died without
-        a word, or may wait before it connects again.
+        a word, or may wait before it connects again. The waits of cancelled attempts add up to
+        a timeout too, or else callers that all give up early would stay with a stopped server.
         """
         if self.is_closed:
             raise failure(grpc.StatusCode.UNAVAILABLE, CLOSED)
         if not (connection := self._current.get(address)):
-            connection = self._current[address] = Connection(address, self._proto)
+            connection = self._current[address] = Connection(address, self.messages.DESCRIPTOR)
             self._open.add(connection)
         connection.users += 1
+        began = time.monotonic()
+        attempts.queued = attempts.queued or began
         try:
+            if began - connection.silent_since > ATTEMPT_TIMEOUT:
+                raise failure(grpc.StatusCode.DEADLINE_EXCEEDED, _SILENCE)
             await connection.stream.open(min(ATTEMPT_TIMEOUT, attempts.left))
             yield connection
+        except asyncio.CancelledError:
+            if connection.heard <= began:
+                connection.silent_since = min(connection.silent_since, began)
+            raise
         except grpc.aio.AioRpcError as error:
             attempts.note(address, error)
             if self._current.get(address) is connection:
@@ -229,57 +286,7 @@ class Connections:
     async def close(self) -> None:
         """Close all; operations that are in flight fail."""
         self.is_closed = True
+        self._current.clear()  # gRPC keeps its threads as long as a channel object exists.
         while self._open:
             await self._open.pop().close()
         await asyncio.sleep(LAST_REPORTS)
-
-
-class Background:
-    """An event loop in a thread of its own, for callers that block."""
-
-    def __init__(self) -> None:
-        self._loop = asyncio.new_event_loop()
-        self._loop.set_exception_handler(_report)
-        self._lock = threading.Lock()
-        self._unfinished: set[concurrent.futures.Future[Any]] = set()
-        self._is_closed = False
-        self._thread = threading.Thread(target=self._loop.run_forever, daemon=True)
-        self._thread.start()
-
-    def submit(self, work: Coroutine[Any, Any, T]) -> concurrent.futures.Future[T]:
-        """Begin work, in the order of these calls; raise ConnectionError after close()."""
-        with self._lock:
-            if self._is_closed:
-                work.close()
-                raise ConnectionError(CLOSED)
-            future = asyncio.run_coroutine_threadsafe(work, self._loop)
-            self._unfinished.add(future)
-        future.add_done_callback(self._unfinished.discard)
-        return future
-
-    def wait_for(self, work: Coroutine[Any, Any, T]) -> T:
-        """Do work, and return its result."""
-        future = self.submit(work)
-        try:
-            return future.result()
-        except KeyboardInterrupt:
-            future.cancel()
-            raise
-
-    def close(self, last: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        """Do a last piece of work, which makes all other work end; then end the thread."""
-        with self._lock:
-            if self._is_closed:
-                return
-            self._is_closed = True
-        asyncio.run_coroutine_threadsafe(last(), self._loop).result()
-        concurrent.futures.wait([it for it in self._unfinished.copy() if not it.done()])
-        self._loop.call_soon_threadsafe(self._loop.stop)
-        self._thread.join()
-        self._loop.close()
-
-
-def _report(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-    """Log an error, but not that another loop has taken gRPC's wake-up (grpc/grpc issue 25364)."""
-    if not isinstance(context.get("exception"), BlockingIOError):
-        loop.default_exception_handler(context)

@@ -3,36 +3,62 @@
 A client is one session (see state_machine.py), and has one request with writes in flight. Writes
 that come meanwhile go with the next. The leader appends those of a request in one step, so a log
 never has one of them without those before it, and the commit of the last proves that of all.
-A retry repeats their sequence numbers: what is done already is skipped.
+A retry repeats their sequence numbers: what is done is skipped, and gets its first result.
 """
 
 import asyncio
 import contextlib
-import math
 import secrets
 import time
 from collections import deque
+from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass, field
+from functools import partial
+from typing import Any, TypeVar
 
 import grpc
 
 from ._batches import Message
-from ._calls import (
-    CLOSED,
-    Attempts,
-    Background,
-    Connection,
-    Connections,
-    check_address,
-    check_texts,
-    compiled,
-    give_up,
-)
+from ._calls import Attempts, Connection, Connections, check_address, check_texts, give_up, within
+from ._process import CLOSED, Background
+
+T = TypeVar("T")
 
 TIMEOUT = 10.0  # s
-MAX_COMMAND = 1_000_000  # bytes of key and value, as in service.py
 REQUEST_SIZE = 32_000  # bytes of keys and values after which a request ends
-REQUEST_WRITES = 500  # in one request at most
+REQUEST_WRITES = 500  # in one request at most: a session keeps as many results
+MAX_LISTINGS = 4  # in flight: the leader keeps a list of all its keys for each
+UPGRADE_TIMEOUT = 2.0  # s for which a refusal is retried: a server may just be starting
+
+# The server and the prompt import these from here, since the library imports nothing of theirs.
+MAX_COMMAND = 1_000_000  # bytes of key and value; gRPC refuses messages of 4 MB
+PAGE_SIZE = 32_000  # bytes after which a page of a listing ends
+NEEDS_UPGRADE = "compare-and-set, delete and list need release 1.5.0 on all servers"
+TOO_OLD = f"{NEEDS_UPGRADE}: this one is older"
+
+
+class _Refused(Exception):
+    """The cluster may have a server that knows only plain writes. Nothing was appended."""
+
+
+@contextlib.contextmanager
+def _refusals() -> Iterator[None]:
+    """Raise _Refused in place of the errors that mean it."""
+    try:
+        yield
+    except grpc.aio.AioRpcError as error:
+        if error.code() is grpc.StatusCode.UNIMPLEMENTED:
+            raise _Refused(TOO_OLD) from None
+        if error.code() is grpc.StatusCode.FAILED_PRECONDITION:
+            raise _Refused(error.details()) from None
+        raise
+
+
+def _size(key: str, value: str) -> int:
+    """Return the bytes of a key and its value; raise TypeError or ValueError for invalid ones."""
+    if (size := check_texts(key, value)) > MAX_COMMAND:
+        raise ValueError(f"a key and its value together have at most {MAX_COMMAND} bytes")
+    return size
 
 
 class _Leader:
@@ -50,7 +76,7 @@ class _Leader:
             attempts.problem = f"{address}: it does not lead a majority"
         await attempts.pause()
         async with self._searching:
-            if self.address != address or attempts.left <= 0:
+            if self.address != address or (has_answered and attempts.left <= 0):
                 return
             named = await self._ask(address, attempts) if has_answered else ""
             if named in ("", address):
@@ -63,7 +89,7 @@ class _Leader:
             self.address = named
 
     async def _ask(self, address: str, attempts: Attempts) -> str:
-        request = compiled("raft.proto").GetLeaderRequest()
+        request = self._connections.messages.GetLeaderRequest()
         with contextlib.suppress(grpc.aio.AioRpcError, ValueError):  # ValueError: it names none
             async with self._connections.to(address, attempts) as server:
                 return check_address((await server.call("GetLeader", request, attempts)).address)
@@ -77,7 +103,8 @@ class _Write:
     key: str
     value: str
     size: int
-    done: asyncio.Future[None]
+    more: dict[str, object]  # the further fields of its Entry; a plain write has none
+    done: asyncio.Future[bool]
     called: float = field(default_factory=time.monotonic)
     may_be_done: bool = False
     timer: asyncio.TimerHandle | None = None
@@ -90,27 +117,30 @@ class _Write:
 class _Session:
     """The writes of a client, which are committed in the order of their calls."""
 
-    def __init__(self, leader: _Leader, connections: Connections) -> None:
+    def __init__(self, leader: _Leader, connections: Connections, upgrade_timeout: float) -> None:
+        self._upgrade_timeout = upgrade_timeout
         self._leader, self._connections = leader, connections
-        self._messages = compiled("raft.proto")
-        self._id = secrets.randbits(62) + 1
+        self._messages = connections.messages
+        self._id = 0  # The first write draws it, so that forks of an unused client differ.
         self._sent: deque[_Write] = deque()  # a leader may have appended them
         self._sequence = 1  # of the first of those; the others follow without a gap
         self._unsent: deque[_Write] = deque()
-        self._attempts = Attempts(math.inf)  # each write has its own deadline
+        self._attempts = Attempts()  # each write has its own deadline
         self._task: asyncio.Task[None] | None = None
 
-    async def write(self, key: str, value: str, size: int) -> None:
-        """Queue a write, and wait for its commit."""
+    async def write(self, key: str, value: str, size: int, **more: object) -> bool:
+        """Queue a write, wait for its commit, and return its result."""
         if self._connections.is_closed:
             raise ConnectionError(CLOSED)
-        write = _Write(key, value, size, asyncio.get_running_loop().create_future())
+        self._connections.ownership.claim()
+        self._id = self._id or secrets.randbits(62) + 1
+        write = _Write(key, value, size, more, asyncio.get_running_loop().create_future())
         self._unsent.append(write)
         self._watch(write)
         if not self._task or self._task.done():
             self._task = asyncio.create_task(self._run())
         try:
-            await write.done
+            return await write.done
         finally:
             if write.timer:
                 write.timer.cancel()
@@ -122,6 +152,7 @@ class _Session:
         if self._task:
             self._task.cancel()
             await asyncio.wait([self._task])
+            self._task = None  # Its traceback would keep a channel alive.
 
     def _watch(self, write: _Write) -> None:
         """Give a write up at its deadline, which moves while earlier writes are committed."""
@@ -133,16 +164,33 @@ class _Session:
     async def _run(self) -> None:
         while self._drop_finished():
             address, reply = self._leader.address, None
-            with contextlib.suppress(grpc.aio.AioRpcError):
+            try:
                 async with self._connections.to(address, self._attempts) as server:
                     if not self._drop_finished():
                         return
                     send = self._send_one if server.stream.is_missing else self._send_all
                     reply = await send(server)
+            except grpc.aio.AioRpcError:
+                pass
+            except _Refused as reason:
+                await self._on_refusal(f"{address}: {reason}")
+                continue
             if reply and reply.success:
-                self._commit()
+                self._commit(reply)
             else:
                 await self._leader.replace(address, self._attempts, reply is not None)
+
+    async def _on_refusal(self, problem: str) -> None:
+        """Pause before a retry; in the end give up the refused writes, so that plain ones go on."""
+        self._attempts.problem = problem
+        refused = [write for write in self._unsent if write.more]
+        if any(write.more for write in self._sent):
+            refused += self._sent  # Their numbers have no gap, so none can be retried alone.
+        if all(time.monotonic() - write.called < self._upgrade_timeout for write in refused):
+            await self._attempts.pause()
+        else:
+            for write in refused:
+                write.fail(problem)
 
     def _drop_finished(self) -> bool:
         """Forget the first writes as far as no caller waits for them; tell whether any is left."""
@@ -163,15 +211,31 @@ class _Session:
                 size += write.size
         return before
 
-    async def _send_all(self, server: Connection) -> Message:
-        before = self._take(REQUEST_WRITES)
-        request = self._messages.SetValsRequest(client_id=self._id, sequence=self._sequence)
-        for write in self._sent:
-            request.values.add(key=write.key, value=write.value)
-        reply = await server.call("SetVals", request, self._attempts)
-        while not reply.asked_as_leader and len(self._sent) > before:  # it has appended nothing
+    def _put_back(self, before: int) -> None:
+        """Undo `_take`, because the server has appended nothing."""
+        while len(self._sent) > before:
             self._unsent.appendleft(self._sent.pop())
             self._unsent[0].may_be_done = False
+
+    async def _send_all(self, server: Connection) -> Message:
+        before = self._take(REQUEST_WRITES)
+        is_plain = not any(write.more for write in self._sent)
+        kind = self._messages.SetValsRequest if is_plain else self._messages.ExecuteRequest
+        request = kind(client_id=self._id, sequence=self._sequence, retry=before > 0)
+        for write in self._sent:
+            request.values.add(key=write.key, value=write.value, **write.more)
+        try:
+            with contextlib.nullcontext() if is_plain else _refusals():
+                method = "SetVals" if is_plain else "Execute"
+                reply = await server.call(method, request, self._attempts)
+        except _Refused:
+            self._put_back(before)
+            raise
+        if not reply.asked_as_leader:
+            self._put_back(before)
+        if reply.forgotten:
+            for write in self._sent:
+                write.fail("the cluster can no longer recognise a retry")
         return reply
 
     async def _send_one(self, server: Connection) -> Message:
@@ -179,20 +243,24 @@ class _Session:
         while len(self._sent) > 1:
             self._sent.popleft().fail("the new leader is of an earlier release, and cannot tell")
             self._sequence += 1
-        self._take(1)
+        before = self._take(1)
         write = self._sent[0]
+        if write.more:
+            self._put_back(before)
+            raise _Refused(TOO_OLD)
         request = self._messages.SetValRequest(
             key=write.key, value=write.value, client_id=self._id, sequence=self._sequence
         )
         request.forwarded = True  # so that a follower refuses it, and the client finds the leader
         return await server.call("SetVal", request, self._attempts)
 
-    def _commit(self) -> None:
-        self._connections.note_progress()
-        self._attempts = Attempts(math.inf)
+    def _commit(self, reply: Message) -> None:
+        self._connections.note_progress(self._attempts)
+        self._attempts = Attempts()
         for write in self._sent:
+            result = reply.swapped.pop(0) if write.more else True
             if not write.done.done():
-                write.done.set_result(None)
+                write.done.set_result(result)
 
 
 class AsyncClient:
@@ -206,10 +274,13 @@ class AsyncClient:
     def __init__(self, *addresses: str, timeout: float = TIMEOUT) -> None:
         if not addresses:
             raise ValueError("expected the address of at least one server")
-        self._messages = compiled("raft.proto")
-        self._connections = Connections(self._messages.DESCRIPTOR, timeout)
+        self._connections = Connections("raft.proto", timeout)
+        self._messages = self._connections.messages
         self._leader = _Leader([*dict.fromkeys(map(check_address, addresses))], self._connections)
-        self._session = _Session(self._leader, self._connections)
+        # Plain writes that are queued behind a refused one must have time left.
+        self._upgrade_timeout = min(UPGRADE_TIMEOUT, timeout / 2)
+        self._session = _Session(self._leader, self._connections, self._upgrade_timeout)
+        self._listings = asyncio.Semaphore(MAX_LISTINGS)
 
     async def set(self, key: str, value: str) -> None:
         """Give a key a value, once; return when that is committed.
@@ -219,9 +290,21 @@ class AsyncClient:
         Raises:
             ConnectionError: no leader has got the write. OutcomeUnknown: one may have got it.
         """
-        if (size := check_texts(key, value)) > MAX_COMMAND:
-            raise ValueError(f"a key and its value together have at most {MAX_COMMAND} bytes")
-        await self._session.write(key, value, size)
+        await self._session.write(key, value, _size(key, value))
+
+    async def compare_and_set(self, key: str, expected: str | None, value: str | None) -> bool:
+        """Give a key a value if it has the expected one; tell whether it had. See `set`.
+
+        None means absent: as `expected` it asks for a free key, and as `value` it deletes the key.
+        """
+        size = sum(_size(key, "" if text is None else text) for text in (expected, value))
+        return await self._session.write(
+            key, value or "", size, compares=True, expected=expected, deletes=value is None
+        )
+
+    async def delete(self, key: str) -> bool:
+        """Remove a key; tell whether it was there. See `set`."""
+        return await self._session.write(key, "", _size(key, ""), deletes=True)
 
     async def get(self, key: str) -> str | None:
         """Return the value of a key, or None; the read is linearizable.
@@ -231,22 +314,76 @@ class AsyncClient:
         """
         if check_texts(key) > MAX_COMMAND:
             return None
-        request = self._messages.GetValRequest(key=key)
-        reply = await self._connections.retry(lambda attempts: self._read(request, attempts))
+        reply = await self._connections.retry(partial(self._read, partial(self._get, key)))
         return reply.value if reply.success else None
 
-    async def _read(self, request: Message, attempts: Attempts) -> Message:
-        address, reply = self._leader.address, None
-        with contextlib.suppress(grpc.aio.AioRpcError):
+    async def list(self, prefix: str = "") -> dict[str, str]:
+        """Return the keys that begin with a prefix, sorted, and their values, all of one instant.
+
+        Raises:
+            ConnectionError: no leader has confirmed the read with a majority.
+        """
+        if prefix != "" and check_texts(prefix) > MAX_COMMAND:
+            return {}
+        values = await self._connections.retry(partial(self._read, partial(self._list, prefix)))
+        return {key: values[key] for key in sorted(values)}
+
+    async def _read(
+        self, ask: Callable[[Connection, Attempts], Awaitable[T | None]], attempts: Attempts
+    ) -> T | None:
+        """Make one attempt at a read; `ask` returns None unless a majority has confirmed it."""
+        address = self._leader.address
+        try:
             async with self._connections.to(address, attempts) as server:
-                reply = await server.call("GetVal", request, attempts)
-        if reply and reply.confirmed:
-            return reply
-        await self._leader.replace(address, attempts, reply is not None)
-        return None
+                answer = await ask(server, attempts)
+        except grpc.aio.AioRpcError:
+            await self._leader.replace(address, attempts, has_answered=False)
+            return None
+        except _Refused as reason:
+            attempts.problem = f"{address}: {reason}"
+            if time.monotonic() - attempts.queued >= self._upgrade_timeout:
+                raise ConnectionError(attempts.problem) from None
+            await attempts.pause()
+            return None
+        if answer is None:
+            await self._leader.replace(address, attempts, has_answered=True)
+        return answer
+
+    async def _get(self, key: str, server: Connection, attempts: Attempts) -> Message:
+        reply = await server.call("GetVal", self._messages.GetValRequest(key=key), attempts)
+        return reply if reply.confirmed else None
+
+    async def _list(
+        self, prefix: str, server: Connection, attempts: Attempts
+    ) -> dict[str, str] | None:
+        request, page = self._messages.ListRequest, self._messages.ListPage
+        async with self._listings:
+            if server.is_closed:
+                return None
+            begin: Any = server.channel.unary_stream(
+                "/raft.Raft/List", request.SerializeToString, page.FromString
+            )
+            pages, since = begin(request(prefix=prefix)), attempts.since
+            try:
+                with _refusals():
+                    is_confirmed = await within(attempts.countdown(), pages.read())
+                return await self._collect(pages, attempts) if is_confirmed else None
+            finally:
+                pages.cancel()
+                attempts.since = since  # Else one that always breaks off would be retried for ever.
+
+    async def _collect(self, pages: Any, attempts: Attempts) -> dict[str, str]:
+        """Read a listing to its end. Each page restarts the timeout, as there may be any number."""
+        values: dict[str, str] = {}
+        while page := await within(attempts.countdown(PAGE_SIZE), pages.read()):
+            values.update((it.key, it.value) for it in page.values)
+            self._connections.note_progress(attempts)
+        return values
 
     async def close(self) -> None:
         """Close the connections; operations that are in flight fail."""
+        if self._connections.ownership.is_inherited:
+            return
         self._connections.is_closed = True
         await self._session.close()
         await self._connections.close()
@@ -264,14 +401,27 @@ class Client:
     def __init__(self, *addresses: str, timeout: float = TIMEOUT) -> None:
         self._client = AsyncClient(*addresses, timeout=timeout)
         self._background = Background()
+        self._background.close_with(self, self._client.close)
 
     def set(self, key: str, value: str) -> None:
         """Give a key a value, once; see AsyncClient.set."""
         self._background.wait_for(self._client.set(key, value))
 
+    def compare_and_set(self, key: str, expected: str | None, value: str | None) -> bool:
+        """Give a key a value if it has the expected one; see AsyncClient.compare_and_set."""
+        return self._background.wait_for(self._client.compare_and_set(key, expected, value))
+
+    def delete(self, key: str) -> bool:
+        """Remove a key; tell whether it was there. See AsyncClient.delete."""
+        return self._background.wait_for(self._client.delete(key))
+
     def get(self, key: str) -> str | None:
         """Return the value of a key, or None; see AsyncClient.get."""
         return self._background.wait_for(self._client.get(key))
+
+    def list(self, prefix: str = "") -> dict[str, str]:
+        """Return the keys that begin with a prefix, and their values; see AsyncClient.list."""
+        return self._background.wait_for(self._client.list(prefix))
 
     def close(self) -> None:
         """Close the connections; operations that are in flight fail."""

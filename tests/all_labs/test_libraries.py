@@ -25,6 +25,7 @@ for name in ("chord", "raft"):  # as its own generated files would
 sys.path += {folders!r}
 process = lambda: (sys.excepthook, os.getcwd(), dict(os.environ), sys.path[:], sys.meta_path[:])
 import grpc_tools.protoc
+os.environ.update(GRPC_DNS_RESOLVER="ares", GRPC_ENABLE_FORK_SUPPORT="1")  # its choices stay
 before, modules = process(), set(sys.modules)
 import chord_client, raft_client
 
@@ -33,12 +34,12 @@ import chord_client, raft_client
 async def both():
     async with chord_client.AsyncClient({registry!r}) as ring:
         async with raft_client.AsyncClient({server!r}) as cluster:
-            print(await asyncio.gather(ring.get("nothing"), cluster.get("city")))
+            print(await asyncio.gather(ring.get("nothing"), cluster.get("counter")))
 
 asyncio.run(both())
 asyncio.run(both())
 left_open = raft_client.Client({server!r})
-left_open.get("city")
+left_open.get("counter")
 assert process() == before
 files = {{n: getattr(sys.modules[n], "__file__", None) or "" for n in set(sys.modules) - modules}}
 print(*sorted({{n.split(".")[0] for n in files if files[n].startswith(tuple({folders!r}))}}))
@@ -66,5 +67,5 @@ def test_one_program_uses_both_from_copied_folders_beside_modules_of_the_same_na
     (tmp_path / "program.py").write_text(text, "utf-8")
     program = spawn(tmp_path / "program.py")
     assert (program.wait(), program.err) == (0, "")
-    found = ["a city on the Volga", "Kazan", *["[None, 'Kazan']"] * 2, "chord_client raft_client"]
+    found = ["a city on the Volga", "200", *["[None, '200']"] * 2, "chord_client raft_client"]
     assert program.lines == found

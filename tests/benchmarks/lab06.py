@@ -10,7 +10,7 @@ from functools import partial
 
 from labtools.common.processes import processor_time
 from labtools.common.waiting import Failure, pass_time, wait_until
-from tests.benchmarks import elections, writes
+from tests.benchmarks import elections, store, writes
 from tests.benchmarks.clusters import ETCD, Etcd, Ours, ours
 from tests.benchmarks.measure import Goal, Row, attempt
 from tests.benchmarks.processes import MEMORY
@@ -29,6 +29,7 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
     yield from killing(5, [Goal(THEORY, 1.1), Goal(ETCD, 1.0)])
     yield killing_fresh(3)
     yield from writes.rows()
+    yield from store.rows()
     yield from idling()
 
 

@@ -35,7 +35,7 @@ class Row(NamedTuple):
     better: str  # "lower" or "higher"
     contestants: dict[str, Contestant]  # the first is the lab
     goals: list[Goal] = []
-    rounds: int | None = None  # fewer than usual, if a round takes minutes
+    rounds: int | None = None  # fewer than usual if a round takes minutes, more if it is short
 
     @property
     def title(self) -> str:

@@ -3,7 +3,7 @@
 python3 peers.py tftpy-server FOLDER
 python3 peers.py tftpy-client PORT BLKSIZE FILE NAME
 python3 peers.py kademlia-node PORT OTHER-PORT...
-python3 peers.py pysyncobj-node PORT OTHER-PORT...
+python3 peers.py pysyncobj-node FOLDER PORT OTHER-PORT...
 """
 
 import logging
@@ -79,10 +79,8 @@ def kademlia_node(port: str, *others: str) -> None:
     asyncio.run(serve())
 
 
-def pysyncobj_node(port: str, *others: str) -> None:
-    """Run a server; for each line COUNT THREADS of stdin, the leader writes COUNT values."""
-    from concurrent.futures import ThreadPoolExecutor
-
+def pysyncobj_store(folder: str, port: str, *others: str):
+    """Start a server, which keeps a journal in the folder unless that is ""."""
     from pysyncobj import SyncObj, SyncObjConf, replicated
 
     class Store(SyncObj):
@@ -93,6 +91,8 @@ def pysyncobj_node(port: str, *others: str) -> None:
                 raftMaxTimeout=0.3,
                 appendEntriesPeriod=0.0499,
                 appendEntriesUseBatch=False,
+                journalFile=f"{folder}/{port}.journal" if folder else None,
+                fullDumpFile=f"{folder}/{port}.dump" if folder else None,
             )
             super().__init__(f"{HOST}:{port}", [f"{HOST}:{other}" for other in others], conf)
             self.values = {}
@@ -101,16 +101,39 @@ def pysyncobj_node(port: str, *others: str) -> None:
         def set(self, key, value):
             self.values[key] = value
 
-    store = Store()
+        @replicated
+        def compare_and_set(self, key, expected, value):
+            if swapped := self.values.get(key) == expected:
+                self.values[key] = value
+            return swapped
+
+    return Store()
+
+
+def pysyncobj_node(*arguments: str) -> None:
+    """Run a server; for each line COUNT THREADS [cas] of stdin, the leader writes COUNT values."""
+    from concurrent.futures import ThreadPoolExecutor
+
+    def write(numbers: range) -> None:
+        for i in numbers:
+            store.set(f"key{i % 100}", f"{i}", sync=True, timeout=5)
+
+    def swap(numbers: range) -> None:
+        key = f"own{numbers[0]}"
+        for i in numbers:
+            assert store.compare_and_set(key, store.values.get(key), f"{i}", sync=True, timeout=5)
+
+    store = pysyncobj_store(*arguments)
     for line in sys.stdin:
-        count, threads = map(int, line.split())
-        if not store._isLeader():
+        count, threads = map(int, line.split()[:2])
+        # With only one follower it would have less work than our cluster.
+        if not (store._isLeader() and all(map(store.isNodeConnected, store.otherNodes))):
             print("not the leader", flush=True)
             continue
         begun = time.perf_counter()
         with ThreadPoolExecutor(threads) as pool:
-            write = lambda i: store.set(f"key{i % 100}", f"{i}", sync=True, timeout=5)  # noqa: E731
-            list(pool.map(write, range(count)))
+            shares = [range(first, count, threads) for first in range(threads)]
+            list(pool.map(swap if "cas" in line else write, shares))
         print(f"in {time.perf_counter() - begun:.6f} s", flush=True)
 
 

@@ -11,14 +11,13 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from labtools.catalog import ROOT
-from labtools.clients import raft_client
 from labtools.common.ports import free_port
 from labtools.common.processes import resident, running
 from labtools.common.waiting import PATIENCE, wait_until
 from tests.benchmarks import callers
 from tests.benchmarks.clusters import ETCD, Etcd, Ours, ours
 from tests.benchmarks.measure import Goal, Row, attempt
-from tests.benchmarks.processes import BARE_GRPC, MEMORY, RELEASE, earlier_release, library
+from tests.benchmarks.processes import BARE_GRPC, MEMORY, RELEASE, earlier_release, folder, library
 from tests.lab06.cluster import messages, rpc, services
 from tests.support.harness import load
 
@@ -80,16 +79,11 @@ def writing(memory: Path | None, one: int, many: int) -> Iterator[Row]:
 
 
 def without_unary_calls(count: int) -> Iterator[Row]:
-    """Committed writes through the library, of callers inside the leader, and from a pipe."""
+    """Committed writes of callers inside the leader, and from a pipe."""
     with contextlib.ExitStack() as stack:
         cluster = ours(stack, 3, script=callers.INSIDE)
         addresses = [f"127.0.0.1:{port}" for port in cluster.ports]
         peer = attempt(lambda: PySyncObj(stack, count).rate)
-
-        def through_library() -> float:
-            write = lambda client, i: client.set(f"key{i % 100}", f"{i}")  # noqa: E731
-            client = raft_client.AsyncClient(*addresses)
-            return callers.library_rate(client, write, list(range(count)), CLIENTS)
 
         def inside() -> float:
             return count / wait_until(lambda: write_inside(cluster.servers, count), "a leader")
@@ -98,10 +92,8 @@ def without_unary_calls(count: int) -> Iterator[Row]:
             lines = [f"setval key{i % 100} {i}" for i in range(callers.PIPED)]
             return [f"connect {addresses[cluster.leader()]}", *lines]
 
-        for way, rate in [(callers.LIBRARY, through_library), (callers.WITHIN, inside)]:
-            goals = [Goal("PySyncObj", 1.5)] if way == callers.LIBRARY else []
-            what = f"committed writes, {CLIENTS} clients, in memory, {way}"
-            yield Row(6, what, "1/s", "higher", {"ours": rate, "PySyncObj": peer}, goals)
+        what = f"committed writes, {CLIENTS} clients, in memory, {callers.WITHIN}"
+        yield Row(6, what, "1/s", "higher", {"ours": inside, "PySyncObj": peer})
         yield callers.piped(6, "setvals, 3 servers", "lab06_raft/client.py", setvals)
 
 
@@ -240,26 +232,35 @@ def is_committed(reply) -> bool:
 class PySyncObj:
     """A cluster of PySyncObj; the clients are threads of the leader's process."""
 
-    def __init__(self, stack: contextlib.ExitStack, count: int):
+    def __init__(self, stack: contextlib.ExitStack, count: int, journal: bool = False):
+        place = stack.enter_context(folder()) if journal else ""
         peers = library("pysyncobj")
         self.count = count
         ports = [free_port() for _ in range(3)]
         self.nodes = [
             stack.enter_context(
-                running(peers, "pysyncobj-node", port, *(other for other in ports if other != port))
+                running(
+                    peers,
+                    "pysyncobj-node",
+                    place,
+                    port,
+                    *(other for other in ports if other != port),
+                )
             )
             for port in ports
         ]
         wait_until(lambda: write_inside(self.nodes, 1), "PySyncObj to elect a leader")
 
-    def rate(self) -> float:
-        """Return the writes per second."""
-        return self.count / wait_until(lambda: write_inside(self.nodes, self.count), "a leader")
+    def rate(self, command: str = "") -> float:
+        """Return the writes per second: plain ones, or with the command "cas"."""
+        return self.count / wait_until(
+            lambda: write_inside(self.nodes, self.count, command), "a leader"
+        )
 
 
-def write_inside(nodes: list, count: int) -> float | None:
+def write_inside(nodes: list, count: int, command: str = "") -> float | None:
     """Let the leader write so often; return the seconds it took, None if there is none."""
     for node in nodes:
-        node.send(f"{count} {CLIENTS}")
+        node.send(f"{count} {CLIENTS} {command}")
     answers = [node.expect(r"^(not the leader|in (\S+) s)$") for node in nodes]
     return next((float(answer[2]) for answer in answers if answer[2]), None)

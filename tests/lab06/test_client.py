@@ -28,7 +28,8 @@ def test_the_client_answers_every_line_with_one(spawn):
     client.close_stdin()
     assert client.wait() == 0
     commands = "commands: connect ADDRESS PORT, getleader, suspend SECONDS, "
-    commands += "setval KEY VALUE, getval KEY, help, exit"
+    commands += "setval KEY VALUE, getval KEY, "
+    commands += "cas KEY EXPECTED VALUE, delete KEY, list [PREFIX], help, exit"
     assert client.lines == [
         "The client starts",
         f"Unknown command: foo; {commands}",

@@ -36,6 +36,8 @@ def load_copy(path):
         "DELETE FROM log WHERE position = 199",
         "DELETE FROM log WHERE position = 100",
         "DELETE FROM log",
+        "UPDATE log SET deletes = 1 WHERE position = 150",
+        "UPDATE session SET results = x'02'",
         "UPDATE log SET term = NULL WHERE position = 150",
         "UPDATE log SET key = NULL WHERE position = 150",
         "UPDATE log SET key = 7 WHERE position = 150",

@@ -25,7 +25,6 @@ def test_commands_go_on_without_a_follower_which_then_catches_up(start):
         wait_until(lambda n=follower, key=fault: cluster.value(n, key) == "19", "the value there")
 
 
-@pytest.mark.slow
 def test_a_majority_goes_on_and_a_cut_off_leader_commits_nothing(start, relay):
     cluster = start(3, relay=relay)
     cluster.write("k", "before")

@@ -12,6 +12,7 @@ from labtools.common.ports import free_port
 from tests.lab06.cluster import CLIENT, SERVER, messages, rpc
 from tests.lab06.driven import until
 from tests.support.harness import load
+from tests.support.readers import read_across
 from tests.support.releases import unpacked
 
 service = load(ROOT / "lab06_raft/service.py")
@@ -26,9 +27,9 @@ class Context:
         raise rpc.grpc.aio.AbortError(code, details)
 
 
-def set_all(node, keys, sequence=1, client_id=7):
+def set_all(node, keys, sequence=1, client_id=7, **more):
     values = [{"key": key, "value": "1"} for key in keys]
-    request = messages.SetValsRequest(values=values, client_id=client_id, sequence=sequence)
+    request = messages.SetValsRequest(values=values, client_id=client_id, sequence=sequence, **more)
     return asyncio.ensure_future(service.RaftServicer(node, {}, None).SetVals(request, Context()))
 
 
@@ -53,6 +54,15 @@ def test_a_leader_without_room_for_all_commands_appends_none_behind_a_gap(play):
         assert (reply.success, reply.asked_as_leader, node.keys) == (False, True, ["a", "b"])
 
     play(scene, waiting_entries=2)
+
+
+def test_a_retry_whose_session_may_be_forgotten_is_not_appended(play):
+    async def scene(node):
+        node.raft.replica.machine.sessions.update(dict.fromkeys(range(100, 10_100), 1))
+        assert (await set_all(node, "a", client_id=100, retry=True)).success
+        assert (await set_all(node, "a", retry=True)).forgotten and not node.keys
+
+    play(scene)
 
 
 def test_a_follower_says_that_it_has_appended_nothing(play):
@@ -179,3 +189,13 @@ def test_the_client_keeps_its_connection_from_command_to_command(one, relay, cap
         client.target = f"127.0.0.1:{free_port()}"  # as a program may do
         client.run(["getval kept"])
     assert capsys.readouterr().out == f"True\n1\n1\nThe server {client.target} is unavailable\n"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("timeout, wait", [(2, None), (10, 1)])
+def test_readers_that_give_up_early_leave_a_stopped_leader(three, timeout, wait):
+    three.write("stopped", "x")
+    client = raft_client.AsyncClient(*addresses(three), timeout=timeout)
+    assert (
+        read_across(lambda: three.servers[three.leader()].pause(), client, "stopped", wait) == "x"
+    )

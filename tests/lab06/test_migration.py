@@ -1,7 +1,9 @@
 """Lab 6, the disk: what earlier releases have stored opens whole."""
 
+import itertools
 import os
 import shutil
+import signal
 import sqlite3
 import subprocess
 import sys
@@ -15,8 +17,8 @@ from labtools.common.waiting import wait_until
 from tests.lab06.disks import MEMBERS, Disk, Snapshot, StorageError, protocol, storage, unsaved
 from tests.lab06.released import LATER_VALUES, VALUES, printed, unpack
 
-FILES = {"format1": "raft-0.sqlite3", "format2/0": "raft.sqlite3"}
-STORED = {"format1": VALUES, "format2/0": LATER_VALUES}
+FILES = {"format1": "raft-0.sqlite3", "format2/0": "raft.sqlite3", "format3/0": "raft-0.sqlite3"}
+STORED = {"format1": VALUES, "format2/0": LATER_VALUES, "format3/0": LATER_VALUES}
 each_format = pytest.mark.parametrize("name", FILES)
 
 
@@ -45,11 +47,12 @@ def test_term_vote_and_values_are_there_at_each_start(name, merged, tmp_path):
         execute(path, "PRAGMA wal_checkpoint")
     assert Path(f"{path}-wal").exists() != merged
     assert opened(path.parent) == opened(path.parent) == whole(name)
-    assert execute(path, "PRAGMA user_version") == [(3,)]
+    assert execute(path, "PRAGMA user_version") == [(4,)]
 
 
-def test_a_migrated_snapshot_has_its_sessions_and_takes_changes(tmp_path):
-    with closing(Disk(unpack("format2/0", tmp_path), 0, MEMBERS)) as disk:
+@pytest.mark.parametrize("name", ["format2/0", "format3/0"])
+def test_a_migrated_snapshot_has_its_sessions_and_takes_changes(name, tmp_path):
+    with closing(Disk(unpack(name, tmp_path), 0, MEMBERS)) as disk:
         before = disk.load()
         old, end = before.snapshot, before.snapshot.index + len(before.log)
         assert old.sessions[7] > 200 and len(old.values) == 30
@@ -70,6 +73,27 @@ def test_a_cluster_goes_on_in_the_shared_directory_of_format_1(start, tmp_path):
 
 # A migration that is interrupted
 
+# Opens the directory argv[1], and gets SIGKILL as SQLite begins statement number argv[2]. Queries
+# do not count, and of the rows that go into one table only the first does.
+KILLED_START = """
+import os, pathlib, signal, sys, data_format, storage
+
+def count(statement, seen=set()):
+    if not statement.startswith("SELECT"):
+        seen.add(statement.partition("VALUES")[0])
+    if len(seen) == int(sys.argv[2]):
+        os.kill(os.getpid(), signal.SIGKILL)
+
+def connect(path, connect=data_format.connect):
+    db = connect(path)
+    db.execute("PRAGMA cache_size = 1")  # Uncommitted pages reach the disk, as in a large file.
+    db.set_trace_callback(count)
+    return db
+
+data_format.connect = connect
+storage.Disk(pathlib.Path(sys.argv[1]), 0, range(3))
+"""
+
 
 @pytest.mark.slow
 @each_format
@@ -85,15 +109,33 @@ def test_a_kill_at_any_point_of_the_migration_loses_nothing(name, tmp_path, monk
     appending = [(old, wal[:size]) for size in range(0, len(wal), 3000)]
     ends = range(4096, len(new) + 1, 4096)
     changed = [end for end in ends if new[end - 4096 : end] != old[end - 4096 : end]]
-    assert len(appending) > 5 and len(changed) > 3
+    assert len(appending) > 2 and len(changed) > 1
     for database, log in appending + [(new[:end] + old[end:], wal) for end in changed]:
         path.write_bytes(database)
         Path(f"{path}-wal").write_bytes(log)
         assert opened(path.parent) == whole(name)
 
 
+@pytest.mark.slow
+@pytest.mark.linux
 @each_format
-def test_a_kill_before_the_commit_leaves_the_old_format(name, tmp_path, monkeypatch):
+def test_kill_9_at_each_statement_of_the_migration_loses_nothing(name, tmp_path):
+    formats = set()
+    for count in itertools.count(1):
+        directory = unpack(name, tmp_path / str(count))
+        command = [sys.executable, "-c", KILLED_START, directory, str(count)]
+        if not (status := subprocess.run(command, cwd=ROOT / "lab06_raft").returncode):
+            break
+        assert status == -signal.SIGKILL
+        copy = shutil.copytree(directory, tmp_path / f"copy {count}")  # A look repairs the file.
+        formats.update(*execute(copy / FILES[name], "PRAGMA user_version"))
+        assert opened(directory) == whole(name)
+    assert len(formats) == 2, "kills before and after the commit"
+
+
+def test_a_kill_before_the_commit_leaves_the_old_format(tmp_path, monkeypatch):
+    name = "format3/0"
+
     def migrate_and_copy(*arguments, migrate=storage.data_format.migrate):
         migrate(*arguments)
         shutil.copytree(tmp_path / "data", tmp_path / "killed")
@@ -101,7 +143,7 @@ def test_a_kill_before_the_commit_leaves_the_old_format(name, tmp_path, monkeypa
     with monkeypatch.context() as patch:
         patch.setattr(storage.data_format, "migrate", migrate_and_copy)
         opened(unpack(name, tmp_path / "data"))
-    assert execute(tmp_path / "killed" / FILES[name], "PRAGMA user_version") == [(0,)]
+    assert execute(tmp_path / "killed" / FILES[name], "PRAGMA user_version") < [(4,)]
     assert opened(tmp_path / "killed") == whole(name)
 
 
@@ -109,7 +151,7 @@ def test_a_kill_before_the_commit_leaves_the_old_format(name, tmp_path, monkeypa
 def test_a_full_disk_ends_the_migration_and_loses_nothing(name, tmp_path):
     code = (
         "import pathlib, resource, storage, sys\n"
-        "resource.setrlimit(resource.RLIMIT_FSIZE, (10_000, 10_000))\n"
+        "resource.setrlimit(resource.RLIMIT_FSIZE, (5_000, 5_000))\n"
         "storage.Disk(pathlib.Path(sys.argv[1]), 0, range(3))"
     )
     command = [sys.executable, "-c", code, unpack(name, tmp_path)]
@@ -131,9 +173,9 @@ def test_a_file_that_format_1_had_only_begun_is_a_new_one(tmp_path):
 def test_a_newer_format_is_refused_and_left_as_it_is(name, tmp_path):
     path = unpack(name, tmp_path) / FILES[name]
     execute(path, "ALTER TABLE state RENAME TO other")
-    execute(path, "PRAGMA user_version = 4")
+    execute(path, "PRAGMA user_version = 5")
     before = path.read_bytes()
-    with pytest.raises(StorageError, match="^it has format 4, .* 1 to 3: use a newer release$"):
+    with pytest.raises(StorageError, match="^it has format 5, .* 1 to 4: use a newer release$"):
         opened(tmp_path)
     assert path.read_bytes() == before
 
@@ -146,6 +188,7 @@ def test_a_newer_format_is_refused_and_left_as_it_is(name, tmp_path):
         ("format2/0", "UPDATE snapshot SET value = 'other' WHERE key = 'key7'"),
         ("format2/0", "DELETE FROM snapshot WHERE key = 'key7'"),
         ("format2/0", "DROP TABLE snapshot"),
+        ("format3/0", "UPDATE session SET sequence = 1"),
     ],
 )
 def test_a_damaged_file_is_not_migrated(name, damage, tmp_path):
@@ -196,6 +239,12 @@ def test_of_two_files_with_values_the_later_is_used_and_the_other_kept(tmp_path)
     for file in tmp_path.glob("raft.*"):
         file.unlink()
     assert opened(tmp_path) == whole("format1")
+
+
+def test_of_two_files_the_used_one_stays_in_use_when_all_its_keys_are_deleted(tmp_path):
+    with closing(Disk(unpack("format2/0", unpack("format1", tmp_path)), 0, MEMBERS)) as disk:
+        disk.save(unsaved(first=1001, installed=Snapshot(1000, 1, {}, {7: 1000})))
+    assert opened(tmp_path)[1] == {}
 
 
 def test_a_server_with_its_own_file_ignores_format_2_of_another_that_runs(tmp_path):

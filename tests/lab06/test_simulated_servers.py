@@ -8,7 +8,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from tests.lab06.sim_servers import clients
-from tests.lab06.sim_servers.cluster import Cluster
+from tests.lab06.sim_servers.cluster import Cluster, replica
 from tests.lab06.sim_servers.faults import run, violation
 from tests.lab06.sim_servers.network import messages
 from tests.support.marks import seeds
@@ -44,6 +44,15 @@ def test_a_seed_replays_to_the_last_answer_in_another_process():
         [sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True, timeout=60
     )
     assert there.stdout == f"{history(3)}\n"
+
+
+@pytest.mark.slow
+def test_the_seeds_notice_a_batch_whose_commands_all_get_the_last_result(monkeypatch):
+    def last_result(machine, client_id, sequence, result=replica.StateMachine.result):
+        return result(machine, client_id, max(sequence, machine.sessions.get(client_id, 0)))
+
+    monkeypatch.setattr(replica.StateMachine, "result", last_result)
+    assert any("Linearizability" in (violation(seed) or "") for seed in range(20))
 
 
 # Scenes: one fault at a time

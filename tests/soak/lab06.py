@@ -1,5 +1,6 @@
 """Attacks on lab 6: faults under eight writers, a busy machine, many seeds, a million commands."""
 
+import asyncio
 import contextlib
 import itertools
 import random
@@ -88,6 +89,37 @@ class LibraryWriter(Writer):
         return True
 
 
+class Swapper(LibraryWriter):
+    """Writes by compare-and-set and by delete too, and reads by listing."""
+
+    def __init__(self, *arguments):
+        self.seen = {}
+        super().__init__(*arguments)
+
+    def write(self, server, key, value):
+        if self.chance.random() < 0.1:
+            return super().write(server, key, value)
+        if self.chance.random() < 0.2:
+            operation = Operation("delete", key, None, time.monotonic())
+            call = partial(self.library.delete, key)
+        else:
+            operation = Operation("cas", key, value, time.monotonic(), expected=self.seen.get(key))
+            call = partial(self.library.compare_and_set, key, operation.expected, value)
+        with contextlib.suppress(ConnectionError):  # it promises that nothing has happened
+            with contextlib.suppress(raft_client.OutcomeUnknown):
+                operation = operation._replace(swapped=call(), returned=time.monotonic())
+            self.history.append(operation)
+
+    def read(self, server, key):
+        called = time.monotonic()
+        try:
+            self.seen = self.library.list(key[:-1])
+        except ConnectionError:
+            return False
+        self.history.append(Operation("read", key, self.seen.get(key), called, time.monotonic()))
+        return True
+
+
 class RelayedCluster(Cluster):
     """A cluster that the library reaches through relays too; some servers are of 1.3.0."""
 
@@ -159,14 +191,14 @@ class Chaos:
         return ("leader", max(term for _, term in states)) in states
 
 
-def eight_writers(stack, cluster):
+def eight_writers(stack, cluster, writer):
     if not isinstance(cluster, RelayedCluster):
         return [Writer(cluster, number) for number in range(8)]
     addresses = [f"127.0.0.1:{front.port}" for front in cluster.fronts]
     libraries = [  # the second often gives up
         stack.enter_context(raft_client.Client(*addresses, timeout=timeout)) for timeout in (10, 1)
     ]
-    return [LibraryWriter(libraries[number % 2], cluster, number) for number in range(8)]
+    return [writer(libraries[number % 2], cluster, number) for number in range(8)]
 
 
 def leaders_by_term(scripts) -> dict[int, set[str]]:
@@ -179,7 +211,7 @@ def leaders_by_term(scripts) -> dict[int, set[str]]:
     return found
 
 
-def chaos(scale, old=None, seed=6):
+def chaos(scale, old=None, seed=6, writer=LibraryWriter):
     """With `old`, the numbers of the servers of 1.3.0, the writers use the library."""
     with contextlib.ExitStack() as stack:
         spawn = stack.enter_context(spawning())
@@ -192,14 +224,14 @@ def chaos(scale, old=None, seed=6):
         cluster = kind(spawn, folder, 3, "--data-dir", "data", relay=relay, script=TROUBLED)
         cluster.leader()
         chaos = Chaos(cluster, seed)
-        writers = eight_writers(stack, cluster)
+        writers = eight_writers(stack, cluster, writer)
         end = time.monotonic() + 600 * scale
         try:
             while time.monotonic() < end:
                 chaos.once()
         finally:
-            for writer in writers:
-                writer.stop()
+            for each in writers:
+                each.stop()
         cluster.followers()
         by_key = defaultdict(list)
         for operation in itertools.chain(*(writer.history for writer in writers)):
@@ -216,7 +248,7 @@ def chaos(scale, old=None, seed=6):
         shown = "\n".join(map(str, sorted(history, key=lambda operation: operation.called)))
         assert is_linearizable(history), f"{key}:\n{shown}"
     history = list(itertools.chain(*by_key.values()))
-    done = sum(op.kind == "write" and op.returned < FOREVER for op in history)
+    done = sum(op.kind != "read" and op.returned < FOREVER for op in history)
     undecided = sum(op.returned == FOREVER for op in history)
     faults = ", ".join(f"{count} {what}" for what, count in sorted(chaos.counts.items()))
     return (
@@ -294,10 +326,34 @@ def mixed_sizes(scale):
     return f"{small} keys after {large} values of 990 kB: longest pause {pause:.2f} s, 0 elections"
 
 
+def listing(scale):
+    """Listings of 200,000 keys, one and then eight at once, cause no election."""
+    values = {f"key {n}": f"{n:030}" for n in range(round(200_000 * scale))}
+
+    async def scene(cluster):
+        addresses, items = [f"127.0.0.1:{port}" for port in cluster.ports], list(values.items())
+        async with raft_client.AsyncClient(*addresses) as store:
+            for first in range(0, len(items), 2000):
+                await asyncio.gather(*itertools.starmap(store.set, items[first : first + 2000]))
+            cluster.roles()
+            before, begun = cluster.states(), time.monotonic()
+            assert await store.list() == values
+            seconds = time.monotonic() - begun
+            assert await asyncio.gather(*(store.list() for _ in range(8))) == [values] * 8
+            assert cluster.states() == before, "an election"
+            return seconds
+
+    with tempfile.TemporaryDirectory() as name, spawning() as spawn:
+        seconds = asyncio.run(scene(Cluster(spawn, Path(name), 3, "--data-dir", "data")))
+    return f"{len(values)} keys listed in {seconds:.2f} s, 0 elections"
+
+
 ATTACKS = {
     "chaos": chaos,
     "library": partial(chaos, old=(), seed=1),
     "releases": partial(chaos, old=(0,), seed=2),
+    "swaps": partial(chaos, old=(), seed=3, writer=Swapper),
+    "listing": listing,
     "idle": idle,
     "kills": kills,
     "growth": growth,

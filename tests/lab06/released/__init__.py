@@ -2,7 +2,8 @@
 
     format1/     a784c89: three servers in one directory, with VALUES
     format2/N/   cab5e79: server N of three, with LATER_VALUES, partly in its snapshot
-    idle2/N/     cab5e79: the same after an election, without any value
+    format3/N/   16cfb94: the same
+    idle2/N/     cab5e79: after an election, without any value
 
 All servers were killed, so their write-ahead logs are not merged. printed.json has the term and the
 vote that each one printed last.

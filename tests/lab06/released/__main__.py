@@ -47,9 +47,11 @@ def record(archive, name: str, release: str, data_dir: str, commands: list) -> l
 
 def main() -> None:
     later = list(LATER_VALUES.items())
+    commands = [*later[:30], *FILLERS, ("filler", "small"), *later[30:]]
     runs = {
         "format1": ("a784c89", "..", list(VALUES.items())),
-        "format2": ("cab5e79", ".", [*later[:30], *FILLERS, ("filler", "small"), *later[30:]]),
+        "format2": ("cab5e79", ".", commands),
+        "format3": ("16cfb94", ".", commands),
         "idle2": ("cab5e79", ".", []),
     }
     with zipfile.ZipFile(ARCHIVE, "w", zipfile.ZIP_DEFLATED, compresslevel=9) as archive:

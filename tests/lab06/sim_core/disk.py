@@ -11,6 +11,8 @@ protocol = load(ROOT / "lab06_raft/protocol.py")
 def write(disk, unsaved) -> None:
     """Write a change to the disk."""
     disk.current_term, disk.voted_for = unsaved.current_term, unsaved.voted_for
+    if isinstance(unsaved, protocol.UnsavedUpgrade):
+        disk.upgraded = unsaved.upgraded
     if unsaved.installed:
         disk.snapshot, disk.log = copy.deepcopy(unsaved.installed), []
     if unsaved.entries:
@@ -18,10 +20,13 @@ def write(disk, unsaved) -> None:
     if changes := unsaved.compacted:
         kept = disk.log[changes.index - disk.snapshot.index :]
         sessions = {c: s for c, s in disk.snapshot.sessions.items() if c not in changes.sessions}
+        results = {c: r for c, r in disk.snapshot.results.items() if c in sessions}
+        values = disk.snapshot.values | changes.values
         disk.snapshot = protocol.Snapshot(
             changes.index,
             changes.term,
-            disk.snapshot.values | changes.values,
+            {key: value for key, value in values.items() if value is not None},
             sessions | changes.sessions,
+            results | changes.results,
         )
         disk.log = kept

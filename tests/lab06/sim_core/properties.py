@@ -76,6 +76,10 @@ def _after(values: dict, sessions: dict, entry) -> tuple[dict, dict]:
         return values, sessions
     if entry.client_id:
         sessions = sessions | {entry.client_id: entry.sequence}
+    if getattr(entry, "compares", False) and values.get(entry.key) != entry.expected:
+        return values, sessions
+    if getattr(entry, "deletes", False):
+        return {key: value for key, value in values.items() if key != entry.key}, sessions
     return (values | {entry.key: entry.value} if entry.key else values), sessions
 
 

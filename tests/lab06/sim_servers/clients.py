@@ -6,8 +6,13 @@ from tests.lab06.sim_servers.network import Network, grpc, messages, server
 from tests.support.linearizability import Operation
 
 KEYS = ("a", "b")
+SWAPPED_KEYS = ("s1", "s2")
 TRIES = 6  # of a client with a session for one command
-OPEN = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
+OPEN = (
+    grpc.StatusCode.UNAVAILABLE,
+    grpc.StatusCode.DEADLINE_EXCEEDED,
+    grpc.StatusCode.FAILED_PRECONDITION,
+)
 
 
 class Client:
@@ -77,3 +82,63 @@ class Client:
             else:
                 self.unconfirmed.append((key, value))
         return reply
+
+
+class Swapper(Client):
+    """A client with a session that compares, deletes and lists keys that no plain client uses."""
+
+    async def run(self, until: float) -> None:
+        self._seen: dict[str, str | None] = {}
+        while self.world.now < until:
+            await asyncio.sleep(self.chance.uniform(0, 0.2))
+            await self.chance.choice((self.swap, self.swap, self.swap_all, self.read_all))()
+
+    def _plan(self) -> Operation:
+        self._count += 1
+        key = self.chance.choice(SWAPPED_KEYS)
+        if self.chance.random() < 0.15:
+            return Operation("delete", key, None, self.world.now)
+        value = self.chance.choice((None, "", *[f"{self.number}-{self._count}"] * 4))
+        expected, self._seen[key] = self.chance.choice((None, self._seen.get(key))), value
+        return Operation("cas", key, value, self.world.now, expected=expected)
+
+    async def swap(self) -> None:
+        it = self._plan()
+        fields = {"key": it.key, "client_id": self.client_id, "sequence": self._count}
+        if it.kind == "cas":
+            request = messages.CompareAndSetRequest(expected=it.expected, value=it.value, **fields)
+            await self._retry("CompareAndSet", request, [it])
+        else:
+            await self._retry("Delete", messages.DeleteRequest(**fields), [it])
+
+    async def swap_all(self) -> None:
+        request = messages.ExecuteRequest(client_id=self.client_id, sequence=self._count + 1)
+        planned = [self._plan(), self._plan()]
+        for it in planned:
+            kind = {"compares": it.kind == "cas", "deletes": it.value is None}
+            request.values.add(key=it.key, value=it.value, expected=it.expected, **kind)
+        await self._retry("Execute", request, planned)
+
+    async def _retry(self, method: str, request, planned: list[Operation]) -> None:
+        """Try each server twice. Some replies are ignored, so that a retry must get the result."""
+        self.history += planned
+        for stub in self.chance.sample(self.stubs, len(self.stubs)) * 2:
+            reply = await self.call(stub, method, request, 0.3)
+            if reply and reply.success and self.chance.random() < 0.7:
+                results = reply.swapped if method == "Execute" else [reply.swapped]
+                self.history[-len(planned) :] = [
+                    it._replace(returned=self.world.now, swapped=result)
+                    for it, result in zip(planned, results, strict=True)
+                ]
+                return
+            await asyncio.sleep(self.chance.uniform(0, 0.05))
+
+    async def read_all(self) -> None:
+        for stub in self.stubs:
+            called = self.world.now
+            if pages := await self.call(stub, "List", messages.ListRequest(prefix="s"), 0.3):
+                self._seen = {it.key: it.value for page in pages for it in page.values}
+                times = called, self.world.now
+                self.history += [
+                    Operation("read", key, self._seen.get(key), *times) for key in SWAPPED_KEYS
+                ]

@@ -19,7 +19,7 @@ from unittest import mock
 
 from labtools.catalog import ROOT
 from tests.lab06.sim_core.properties import Properties, Violation
-from tests.lab06.sim_servers.clients import Client
+from tests.lab06.sim_servers.clients import Client, Swapper
 from tests.lab06.sim_servers.disk import Disk
 from tests.lab06.sim_servers.loop import Ended, World
 from tests.lab06.sim_servers.network import Line, Network, grpc, server
@@ -100,15 +100,17 @@ class Cluster:
                     self.kill(member)
                 self.world.outside.kill()
 
-    def begin(self, clients: int, until: float) -> None:
+    def begin(self, clients: int, until: float, swappers: int = 0) -> None:
         """Start all servers, and clients that ask them until a time."""
         for member in self.addresses:
             self.start(member)
-        self.world.outside.call_soon(self._begin_clients, clients, until)
+        kinds = [Client] * clients + [Swapper] * swappers
+        self.world.outside.call_soon(self._begin_clients, kinds, until)
 
-    def _begin_clients(self, count: int, until: float) -> None:
-        for number in range(1, count + 1):
-            client = Client(self.network, [*self.addresses.values()], number, number % 3 > 0)
+    def _begin_clients(self, kinds: list[type[Client]], until: float) -> None:
+        for number, kind in enumerate(kinds, 1):
+            has_session = kind is Swapper or number % 3 > 0
+            client = kind(self.network, [*self.addresses.values()], number, has_session)
             self.clients.append(client)
             self.world.outside.create_task(client.run(until))
 
@@ -153,6 +155,7 @@ class Cluster:
             and len(states) == 1
             and first.commit_index == first.log.last_index
             and all(raft.values == first.values for raft in rafts)
+            and all(raft.replica.machine.results == first.replica.machine.results for raft in rafts)
         )
 
     def is_idle(self) -> bool:

@@ -152,7 +152,7 @@ def run(seed: int, look: Callable[[Cluster], None] = lambda cluster: None) -> Cl
     cluster = Cluster(seed)
     look(cluster)
     with cluster.simulated():
-        cluster.begin(cluster.pick(2, 4, 6), FAULTY)
+        cluster.begin(cluster.pick(2, 4, 6), FAULTY, swappers=2)
         Faults(cluster)
         cluster.advance(FAULTY)
         cluster.calm()

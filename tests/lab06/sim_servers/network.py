@@ -135,9 +135,8 @@ class Network:
         return stood > GIVEN_UP and self.world.now < loop.went_on + RECONNECT
 
     def _begin(self, loop: Loop, call: "Call", method) -> None:
-        task = loop.create_task(
-            method.unary_unary(method.request_deserializer(call.data), Context())
-        )
+        serve = method.unary_unary or partial(_collect, method.unary_stream)
+        task = loop.create_task(serve(method.request_deserializer(call.data), Context()))
         timer = loop.call_later(call.timeout, task.cancel)
         call.served.append((loop, task))
         task.add_done_callback(partial(self._reply, call, method, timer, loop, self.world.now))
@@ -153,7 +152,8 @@ class Network:
         if error is None:
             if self._is_suspended(call.target):
                 self.world.errors.append(f"{call.target}, which is suspended, answers {call.path}")
-            data = method.response_serializer(task.result())
+            result, serialize = task.result(), method.response_serializer
+            data = serialize(result) if method.unary_unary else [*map(serialize, result)]
             self._send(call.target, call.source, len(data), call.answer, data)
         elif isinstance(error, grpc.aio.AbortError):
             self._send(call.target, call.source, 0, call.fail, *error.args)
@@ -177,6 +177,10 @@ class Network:
         self._calls.get(call.target, {}).pop(call, None)
 
 
+async def _collect(method: Callable, request, context: Context) -> list:
+    return [reply async for reply in method(request, context)]
+
+
 class Channel:
     """Replaces a `grpc.aio.Channel`."""
 
@@ -191,8 +195,11 @@ class Channel:
 
         return start
 
-    def unary_stream(self, path, *_, **__) -> None:
-        """Do nothing: no server calls such a method, but each stub asks for one."""
+    def unary_stream(self, path, request_serializer, response_deserializer, *_, **__) -> Callable:
+        """The replies of a stream come all at once, as a list."""
+        return self.unary_unary(
+            path, request_serializer, lambda replies: [*map(response_deserializer, replies)]
+        )
 
     async def close(self, grace=None) -> None:
         pass

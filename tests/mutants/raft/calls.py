@@ -59,7 +59,7 @@ MUTANTS = [
     Mutant(
         "a session's command needs no number",
         SERVICE,
-        "        if request.client_id and request.sequence < 1:",
+        "        if command.client_id and command.sequence < 1:",
         "        if False:",
     ),
     Mutant(
@@ -83,8 +83,8 @@ MUTANTS = [
     Mutant(
         "the client calls a server unavailable that refuses a large value",
         CLIENT,
-        "(grpc.StatusCode.INVALID_ARGUMENT, grpc.StatusCode.RESOURCE_EXHAUSTED)",
-        "(grpc.StatusCode.INVALID_ARGUMENT,)",
+        "grpc.StatusCode.RESOURCE_EXHAUSTED,",
+        "",
     ),
     Mutant(
         "each step checks all facts that commands wait for",

@@ -300,7 +300,7 @@ MUTANTS = [
     Mutant(
         "a snapshot forgets the sessions",
         SNAPSHOTS,
-        "            tuple(snapshot.sessions.items()) if done else (),",
+        "            _sessions(snapshot) if done else (),",
         "            (),",
     ),
     Mutant(

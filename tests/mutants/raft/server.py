@@ -197,13 +197,13 @@ MUTANTS = [
     Mutant(
         "entries lose their sessions on the way",
         PEERS,
-        "protocol.Entry(entry.term, entry.key, entry.value, entry.client_id, entry.sequence)",
+        "protocol.Entry(*fields)",
         "protocol.Entry(entry.term, entry.key, entry.value)",
     ),
     Mutant(
         "snapshots lose their sessions on the way",
         PEERS,
-        "tuple((each.client_id, each.sequence) for each in message.sessions)",
+        "tuple(map(_session, message.sessions))",
         "()",
     ),
     Mutant(
@@ -227,8 +227,8 @@ MUTANTS = [
     Mutant(
         "a candidate says True",
         SERVICE,
-        "        return messages.SetValReply(success=False)\n",
-        "        return messages.SetValReply(success=True)\n",
+        " or messages.SetValReply(success=False)\n",
+        " or messages.SetValReply(success=True)\n",
     ),
     Mutant(
         "a command without a session is passed on twice",
@@ -239,13 +239,13 @@ MUTANTS = [
     Mutant(
         "a session's command is done again by the next leader",
         SERVICE,
-        "        if request.client_id and last >= request.sequence:",
+        "        if command.client_id and last >= command.sequence:",
         "        if False:",
     ),
     Mutant(
         "an old command of a session is answered True",
         SERVICE,
-        "self.raft.replica.last_place() if last == request.sequence else None",
+        "self.raft.replica.last_place() if last == command.sequence else None",
         "self.raft.replica.last_place()",
     ),
     Mutant(
@@ -323,8 +323,8 @@ MUTANTS = [
     Mutant(
         "a server that becomes leader takes the whole time for a command",
         SERVICE,
-        "self._commit(request, left)",
-        "self._commit(request, COMMIT_TIMEOUT)",
+        "self._commit(command, left)",
+        "self._commit(command, COMMIT_TIMEOUT)",
     ),
     Mutant(
         "a session's command is passed on only once",

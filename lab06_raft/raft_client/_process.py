@@ -1,0 +1,136 @@
+# Shared, so that each lab runs alone: edit lab05_chord/chord_client/_process.py, run `make copies`.
+"""A client in its program's process: a thread for blocking use, forks, and the exit.
+
+A child of fork() can use gRPC only if gRPC was at rest in the parent (doc/fork_support.md of
+grpc/grpc). So a client gets its thread, its channels and its id only with its first operation.
+"""
+
+import asyncio
+import concurrent.futures
+import gc
+import os
+import sys
+import threading
+import weakref
+from collections.abc import Callable, Coroutine
+from typing import Any, TypeVar
+
+T = TypeVar("T")
+Closer = Callable[[], Coroutine[Any, Any, None]]
+
+CLOSED = "the client is closed"
+_FORKED = (
+    "this process was forked while gRPC was in use: close all clients before the fork and make "
+    'new ones after it, or use multiprocessing.get_context("spawn")'
+)
+_grpc_pid: int | None = None  # of the process in which grpc.aio was running at the last fork
+
+
+def _is_grpc_running() -> bool:
+    """Tell whether grpc.aio has its thread, as it does until its last channel object is freed.
+
+    gRPC has no public way to ask. A count of our channels would miss those of the program.
+    """
+    return any("_poll_wrapper" in thread.name for thread in threading.enumerate())
+
+
+def _before_fork() -> None:
+    global _grpc_pid
+    if _grpc_pid in (None, os.getpid()):
+        if _is_grpc_running():
+            gc.collect()  # Cancelled calls keep their closed channels in reference cycles.
+        _grpc_pid = os.getpid() if _is_grpc_running() else None
+
+
+if sys.platform != "win32":
+    # gRPC's own fork handlers do not cover grpc.aio: beside an open channel, the threads that they
+    # restart often crash the child, even one that makes no call.
+    os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "0")
+    os.register_at_fork(before=_before_fork)
+
+
+class Ownership:
+    """Binds an object to the process that uses it first."""
+
+    def __init__(self) -> None:
+        self._pid: int | None = None
+
+    @property
+    def is_inherited(self) -> bool:
+        return self._pid not in (None, os.getpid())
+
+    def claim(self) -> None:
+        """Raise RuntimeError if the object or gRPC belongs to a parent of this process."""
+        if self._pid != (pid := os.getpid()):
+            if self.is_inherited or _grpc_pid not in (None, pid):
+                raise RuntimeError(_FORKED)
+            self._pid = pid
+
+
+class Background:
+    """An event loop in a thread of its own, for callers that block."""
+
+    def __init__(self) -> None:
+        self._ownership = Ownership()
+        self._lock = threading.RLock()  # A __del__ may call close() in the middle of submit().
+        self._thread: threading.Thread | None = None
+        self._is_closed = False
+
+    def submit(self, work: Coroutine[Any, Any, T]) -> concurrent.futures.Future[T]:
+        """Begin work, in the order of these calls; raise ConnectionError after close()."""
+        try:
+            self._ownership.claim()
+            with self._lock:
+                if self._is_closed or sys.is_finalizing():
+                    raise ConnectionError(CLOSED)
+                if not self._thread:
+                    self._start()
+                return asyncio.run_coroutine_threadsafe(work, self._loop)
+        except Exception:
+            work.close()
+            raise
+
+    def wait_for(self, work: Coroutine[Any, Any, T]) -> T:
+        """Do work, and return its result."""
+        future = self.submit(work)
+        try:
+            return future.result()
+        except KeyboardInterrupt:
+            future.cancel()
+            raise
+
+    def close(self, last: Closer, wait: bool = True) -> None:
+        """Do a last piece of work, which makes all other work end; then end the thread."""
+        if self._ownership.is_inherited or sys.is_finalizing():
+            return  # The thread runs neither in a child process nor while Python exits.
+        with self._lock:
+            was_closed, self._is_closed = self._is_closed, True
+        if self._thread and not was_closed:
+            self._loop.call_soon_threadsafe(self._last.set_result, last)
+        if wait and self._thread and self._thread is not threading.current_thread():
+            self._thread.join()
+
+    def close_with(self, client: object, last: Closer) -> None:
+        """Close when a client is garbage. That may be found in any thread, so it does not wait."""
+        weakref.finalize(client, self.close, last, wait=False).atexit = False
+
+    def _start(self) -> None:
+        self._loop = asyncio.new_event_loop()
+        self._loop.set_exception_handler(_report)
+        self._last: asyncio.Future[Closer] = self._loop.create_future()
+        thread = threading.Thread(target=self._run, daemon=True)
+        thread.start()
+        self._thread = thread
+
+    def _run(self) -> None:
+        last = self._loop.run_until_complete(self._last)
+        self._loop.run_until_complete(last())
+        if unfinished := asyncio.all_tasks(self._loop):
+            self._loop.run_until_complete(asyncio.wait(unfinished))
+        self._loop.close()
+
+
+def _report(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+    """Log an error, but not that another loop has taken gRPC's wake-up (grpc/grpc issue 25364)."""
+    if not isinstance(context.get("exception"), BlockingIOError):
+        loop.default_exception_handler(context)

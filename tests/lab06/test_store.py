@@ -1,0 +1,187 @@
+"""Lab 6 as a store: compare-and-set, delete and list, at real servers."""
+
+import asyncio
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from labtools.catalog import ROOT
+from labtools.clients import raft_client
+from labtools.common.waiting import wait_until
+from tests.lab06.cluster import CLIENT, SERVER, TROUBLED, Cluster, messages
+from tests.support.harness import load
+from tests.support.releases import unpacked
+
+
+def client_of(cluster, kind=raft_client.Client, timeout=30):
+    return kind(*(f"127.0.0.1:{port}" for port in cluster.ports), timeout=timeout)
+
+
+def await_upgrade(cluster):
+    """Wait until every server has passed a delete on, and so knows that all are upgraded."""
+    request = messages.DeleteRequest(key="never set")
+    for n in range(len(cluster.ports)):
+        wait_until(lambda n=n: (reply := cluster.call(n, "Delete", request)) and reply.success)
+
+
+def test_the_library_tells_an_empty_value_from_none_and_lists_by_prefix(one):
+    with client_of(one) as store:
+        steps = [("", "x"), (None, ""), (None, "x"), ("", None), (None, None), (None, "я")]
+        results = [store.compare_and_set("dir/b", *step) for step in steps]
+        assert results == [False, True, False, True, True, True]
+        store.set("dir/a", "")
+        store.set("dir", "outside")
+        assert list(store.list("dir/").items()) == [("dir/a", ""), ("dir/b", "я")]
+        assert [store.delete("dir/a"), store.delete("dir/a")] == [True, False]
+        assert (store.get("dir/a"), store.list("dir/a")) == (None, {})
+        for wrong in (lambda: store.compare_and_set("k", 0, "1"), lambda: store.list(None)):
+            with pytest.raises(TypeError):
+                wrong()
+
+
+def test_the_prompt_compares_deletes_and_lists(one, capsys):
+    session = [
+        ("cas typed None 1", "True"),
+        ("cas typed 2 3", "False"),
+        ("list type", "typed 1"),
+        ("delete typed", "True"),
+        ("delete typed", "False"),
+        ("cas typed 1", "usage: cas KEY EXPECTED VALUE, one word each; None means absent"),
+        ("delete", "usage: delete KEY"),
+        ("list a b", "usage: list [PREFIX]"),
+    ]
+    client = load(ROOT / CLIENT).Client(terminal=False)
+    client.run([f"connect 127.0.0.1 {one.ports[0]}", *(line for line, _ in session)])
+    client.close()
+    assert capsys.readouterr().out.splitlines() == [answer for _, answer in session]
+
+
+@pytest.mark.slow
+def test_a_counter_of_eight_threads_reaches_200_while_leaders_are_killed(start):
+    cluster = start(3, "--data-dir", "data")
+    await_upgrade(cluster)
+
+    def increment(_):
+        while not store.compare_and_set("n", old := store.get("n"), str(int(old or 0) + 1)):
+            pass
+
+    with client_of(cluster) as store, ThreadPoolExecutor(8) as threads:
+        for _ in range(4):  # in rounds, or the threads could finish during the first restart
+            leader, increments = cluster.leader(), threads.map(increment, range(50))
+            next(increments)
+            restart = cluster.break_down(leader, "kill")
+            list(increments)
+            restart()
+        assert store.get("n") == "200"
+
+
+@pytest.mark.slow
+def test_a_retry_of_a_batch_gets_its_first_results_from_a_snapshot_after_a_restart(start):
+    cluster = start(3, "--data-dir", "data", script=TROUBLED)
+    await_upgrade(cluster)
+    for folder, server in zip(cluster.folders, cluster.servers, strict=True):
+        (folder / "snapshot_after").write_text("10")
+        server.kill()
+    kinds = [{"compares": True}, {"compares": True}, {}, {"deletes": True}, {"deletes": True}]
+    values = [{"key": "k", "value": "1", **kind} for kind in kinds] * 100
+    request = messages.ExecuteRequest(values=values, client_id=7, sequence=1)
+
+    def results():
+        reply = cluster.call(cluster.leader(), "Execute", request)
+        return reply and list(reply.swapped)
+
+    cluster.start(0), cluster.start(1)  # They know from their disks that server 2 is upgraded.
+    assert wait_until(results) == [True, False, True, False] * 100
+    for n in range(60):
+        cluster.write("k", f"later {n}", through=[0, 1])
+    cluster.start(2)
+    cluster.servers[0].kill()
+    cluster.write("k", "last", through=[1])  # So server 2 has the snapshot on its disk.
+    for server in cluster.servers:
+        server.kill()
+    cluster.start(0), cluster.start(2)  # Server 0 is behind, so server 2 must lead.
+    assert wait_until(results) == [True, False, True, False] * 100
+    assert cluster.value(2, "k") == "last"
+
+
+@pytest.mark.slow
+def test_a_listing_larger_than_a_message_shows_one_instant(start):
+    cluster, large = start(1), {f"large {n}": "x" * 999_000 for n in range(6)}
+
+    async def count(store):
+        for n in range(10**9):
+            await asyncio.gather(store.set("a", str(n)), store.set("z", str(n)))
+
+    async def scene():
+        async with client_of(cluster, raft_client.AsyncClient) as store:
+            for key, value in {"a": "", **large, "z": ""}.items():
+                await store.set(key, value)
+            writer = asyncio.create_task(count(store))
+            for found in await asyncio.gather(*(store.list() for _ in range(6))):
+                assert found.pop("a") == found.pop("z") and found == large
+            writer.cancel()
+
+    asyncio.run(scene())
+
+
+# Servers of earlier releases
+
+
+class Mixed(Cluster):
+    """Its server 2 is of 1.4.0 while `is_old`."""
+
+    is_old = True
+
+    def start(self, n):
+        self.script = unpacked("16cfb94") / SERVER if n == 2 and self.is_old else SERVER
+        return super().start(n)
+
+
+def check_refusals(cluster):
+    """New commands are refused with the reason, and plain writes among them go on."""
+
+    async def scene():
+        async with client_of(cluster, raft_client.AsyncClient) as store:
+            calls = store.set("plain", "1"), store.delete("plain"), store.set("plain", "2")
+            calls += store.compare_and_set("plain", "2", "3"), store.list()
+            first, delete, second, *others = await asyncio.gather(*calls, return_exceptions=True)
+            assert (first, second, await store.get("plain")) == (None, None, "2")
+            for error in (delete, *others):
+                assert isinstance(error, ConnectionError) and "need release 1.5.0" in str(error)
+
+    cluster.write("plain", "0")
+    asyncio.run(scene())
+    wait_until(lambda: "need release 1.5.0" in cluster.ask(0, "delete plain")[0])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("release", ["4223893", "16cfb94"])
+def test_an_old_cluster_refuses_the_new_commands_with_the_reason(start, release):
+    check_refusals(start(1, script=unpacked(release) / SERVER))
+
+
+@pytest.mark.slow
+def test_a_server_of_1_4_0_stops_the_new_commands_and_never_applies_one(spawn, tmp_path):
+    cluster = Mixed(spawn, tmp_path, 3, "--data-dir", "data")
+    cluster.servers[2].kill()
+    check_refusals(cluster)
+    cluster.start(2)
+    cluster.roles()
+    check_refusals(cluster)
+
+    cluster.is_old = False
+    cluster.break_down(2, "kill")()
+    await_upgrade(cluster)
+    with client_of(cluster) as store:
+        store.set("gone", "1")
+        assert store.delete("gone") and not store.compare_and_set("free", "other", "1")
+
+    cluster.is_old = True
+    old = cluster.break_down(2, "kill")()
+    assert old.wait() == 1 and "it has format 4" in old.err
+    (cluster.folders[2] / "data").rename(tmp_path / "moved")
+    cluster.start(2)
+    cluster.write("last", "1")
+    wait_until(lambda: cluster.value(2, "last"))
+    assert [cluster.value(2, key) for key in ("plain", "gone", "free")] == ["2", None, None]
+    check_refusals(cluster)
