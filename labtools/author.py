@@ -5,13 +5,14 @@ from labtools.grading.common.files import sources
 from labtools.grading.common.trace import GRADER, show_bytes
 from labtools.grading.harness.calls import Call, Caller
 from labtools.grading.harness.cluster import Cluster
+from labtools.grading.harness.cluster_client import ClusterClient
 from labtools.grading.harness.grpc_peer import GrpcPeer
 from labtools.grading.harness.grpc_relay import Relay as GrpcRelay
 from labtools.grading.harness.grpc_relay import await_server
 from labtools.grading.harness.grpc_relay import serve as serve_rpcs
 from labtools.grading.harness.grpc_server import GrpcServer
 from labtools.grading.harness.history import History, Record
-from labtools.grading.harness.lab import Lab, Signs, Variation, check
+from labtools.grading.harness.lab import Lab, Signs, Variation, check, scenario_of
 from labtools.grading.harness.linearizability import FOREVER, IMPOSSIBLE, can_be_ordered
 from labtools.grading.harness.models import Case, Rule, Wording, Wrong
 from labtools.grading.harness.network import Fault
@@ -21,11 +22,13 @@ from labtools.grading.harness.ports import listening_ports
 from labtools.grading.harness.program import HOST, Program
 from labtools.grading.harness.protos import fill, flat, show, status_of, unfold
 from labtools.grading.harness.scene import Scene
+from labtools.grading.harness.steps import Span
 from labtools.grading.harness.tcp import TcpPeer
 from labtools.grading.harness.udp import Datagram, UdpPeer, UdpRelay
 from labtools.grading.harness.verdicts import (
     Failed,
     NothingToJudge,
+    Spoiled,
     Unobservable,
     Unsafe,
     expect,
@@ -42,6 +45,7 @@ __all__ = [
     "Signs",
     "Variation",
     "check",
+    "scenario_of",
     # Steps
     "GRADER",
     "HOST",
@@ -55,6 +59,8 @@ __all__ = [
     # Verdicts
     "Failed",
     "NothingToJudge",
+    "Span",
+    "Spoiled",
     "Unobservable",
     "Unsafe",
     "expect",
@@ -64,6 +70,7 @@ __all__ = [
     # Peers and relays
     "Caller",
     "Cluster",
+    "ClusterClient",
     "GrpcPeer",
     "GrpcRelay",
     "GrpcServer",

@@ -21,11 +21,13 @@ LabId = int | str  # the number of one of our labs, or the name of a teacher's o
 LAB_NAME = re.compile(r"(?!lab[\d_-]|lab$)[a-z][a-z\d_-]*")  # of a teacher's lab
 REQUIRED = (1, 2, 3, 4, 5, 6)
 REPLICATION = 7  # Raft's optional second half, which users know as lab 6b
+DURABILITY = 8  # lab 6c
+OPTIONAL = {REPLICATION: "6b", DURABILITY: "6c"}  # Each builds on the lab before it.
 
 
 def label(lab: LabId) -> str:
-    """Return the name of a lab as users read and type it: "1" to "6", "6b", or a word."""
-    return "6b" if lab == REPLICATION else str(lab)
+    """Return the name of a lab as users read and type it: "1" to "6", "6b", "6c", or a word."""
+    return lab if isinstance(lab, str) else OPTIONAL.get(lab, str(lab))
 
 
 def slug(lab: LabId) -> str:
@@ -40,7 +42,7 @@ def order(lab: LabId) -> tuple[bool, str]:
 
 def parse_lab(text: str) -> int:
     """Return the lab with this label; raise ArgumentTypeError if there is none."""
-    for lab in (*REQUIRED, REPLICATION):
+    for lab in (*REQUIRED, *OPTIONAL):
         if label(lab) == text.strip().lstrip("0").lower():
             return lab
-    raise argparse.ArgumentTypeError(f"expected a lab from 1 to 6, or 6b, not {text!r}")
+    raise argparse.ArgumentTypeError(f"expected a lab from 1 to 6, 6b or 6c, not {text!r}")

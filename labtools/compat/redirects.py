@@ -77,15 +77,24 @@ _MOVED = {
     " grading.checks.lab06.leader grading.checks.lab06.elections grading.checks.lab06.asking"
     " grading.checks.lab06.commands",
     "grading.checks.lab06.asking": "grading.checks.lab06.elections"
-    " FALLING_ASLEEP=grading.checks.lab06.waits:FALLING_ASLEEP",
+    " FALLING_ASLEEP=grading.checks.lab06.driver.timing:FALLING_ASLEEP",
     "grading.checks.lab06.candidate": "grading.checks.lab06.follower",
-    "grading.checks.lab06.client": "Played=grading.checks.lab06.client:FakeServer",
-    "grading.checks.lab06.invariants": "launcher.live.elections",
+    "grading.checks.lab06.client": "grading.checks.lab06.programs.client"
+    " Played=grading.checks.lab06.client:FakeServer",
+    "grading.checks.lab06.cluster": "grading.checks.lab06.programs.cluster",
+    "grading.checks.lab06.gate": "grading.checks.lab06.driver.gate",
+    "grading.checks.lab06.habits": "grading.checks.lab06.programs.habits",
+    "grading.checks.lab06.messages": "grading.checks.lab06.programs.messages",
+    "grading.checks.lab06.settings": "grading.checks.lab06.programs.settings",
+    "grading.checks.lab06.invariants": "grading.checks.lab06.programs.invariants"
+    " launcher.live.elections",
     "grading.checks.lab06.peers": "compat.raft.peers",
-    "grading.checks.lab06.runs": "invariant=launcher.live.elections:invariant",
-    "grading.checks.lab06.server": "grading.checks.lab06.settings",
+    "grading.checks.lab06.runs": "grading.checks.lab06.programs.runs"
+    " invariant=launcher.live.elections:invariant",
+    "grading.checks.lab06.server": "grading.checks.lab06.programs.server"
+    " grading.checks.lab06.settings",
     "grading.checks.lab06.timer": "compat.raft.timer",
-    "grading.checks.lab06.trials": "compat.raft.trials grading.checks.lab06.elections",
+    "grading.checks.lab06.trials": "compat.raft.trials",
     "grading.checks.lab06_client": "grading.checks.lab06.client",
     "grading.checks.lab06_cluster": "grading.checks.lab06.cluster"
     " STRAY=grading.checks.lab06.runs:STRAY",
@@ -100,11 +109,12 @@ _MOVED = {
     "grading.checks.lab06b": "grading.checks.lab06b.elections grading.checks.lab06b.replication"
     " grading.checks.lab06b.repair grading.checks.lab06b.users",
     "grading.checks.lab06b.hard_states": "grading.checks.lab06b.repair",
-    "grading.checks.lab06b.invariants": "compat.raft.log_invariants grading.checks.lab06b.rules",
+    "grading.checks.lab06b.invariants": "compat.raft.log_invariants"
+    " grading.checks.lab06b.driver.store",
     "grading.checks.lab06b.logs": "compat.raft.logs",
     "grading.checks.lab06b.pictures": "compat.raft.pictures",
     "grading.checks.lab06b.replay": "compat.raft.replay",
-    "grading.checks.lab06b.store": "compat.raft.store",
+    "grading.checks.lab06b.store": "grading.checks.lab06b.driver.store compat.raft.store",
     "grading.checks.lab06b_replay": "grading.checks.lab06b.replay",
     "grading.checks.lab06b_store": "grading.checks.lab06b.store compat.single_names",
     "grading.checks.launching": "grading.checks.habits grading.common.files compat.single_names",

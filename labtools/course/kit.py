@@ -127,7 +127,7 @@ def main(argv: list[str] | None = None) -> int:
     add(
         "--labs",
         type=known.parse_labs,
-        help="such as 1,3,6b, or your own lab's folder (default: the rubric's, without 6b)",
+        help="such as 1,3,6b, or your own lab's folder (default: the rubric's, without 6b, 6c)",
     )
     add("--rubric", type=Path, default=DEFAULT_RUBRIC, help="your own; see `labs rubric`")
     add("--gradescope", action="store_true", help="write the zip to upload to Gradescope instead")

@@ -1,14 +1,17 @@
-"""A ring in memory, as the driver of a walk of lab 5. It shares no arithmetic with the model."""
+"""A ring in memory, as the driver of lab 5's scenarios. It shares no arithmetic with the model."""
 
 import functools
 import inspect
 import itertools
 import random
+import types
+from contextlib import nullcontext
+from unittest import mock
 
-from labtools.author import Walk
-from labtools.grading.checks.lab05 import steps, walks
+from labtools.author import Failed
+from labtools.grading.checks.lab05 import steps, subject
 from labtools.grading.checks.lab05.topology import Topology
-from tests.grading.memory_raft import empty_scene
+from labtools.grading.common.trace import Trace
 
 
 def between(k, a, b):
@@ -83,31 +86,43 @@ def changed(old, new):
 
 
 class Driver:
-    def __init__(self, kind, plan):
-        self._new, self._clock = functools.partial(kind, plan.m, plan.nodes), itertools.count()
+    has_hung = False
 
-    def ring(self):
-        ring = self._new()
-        return Topology(ring.m, tuple(ring.texts))
+    def __init__(self, kind, read, scene, m, count):
+        self._ring, self._clock = kind(m, count), itertools.count()
+        self.read, self.keys = read, []
 
-    def start(self, state):
-        self._ring = self._new()
+    @property
+    def topology(self):
+        return Topology(self._ring.m, tuple(self._ring.texts))
 
-    def take(self, step):
-        ring = self._ring
-        match step:
-            case steps.Table():
-                return steps.Seen(ids=ring.fingers(step.node), predecessors={ring.told(step.node)})
-            case steps.Join():
-                return steps.Seen(ids=[ring.join()])
-            case steps.Leave():
-                ring.leave(step.node)
-                return steps.Seen([self._answer(step.probe)] if step.probe else [])
-            case steps.Together():
-                return steps.Seen([self._answer(ask) for each in step.rounds for ask in each])
-        return steps.Seen([self._answer(step)])
+    def had_a_timeout(self):
+        return False
 
-    def _answer(self, step):
+    def free(self, k):
+        owner = self._ring.successor(k)
+        return [self.ask(steps.Ask("remove", key, owner)) for key in self.keys if key.id == k]
+
+    def table(self, node):
+        return steps.Table(node, self._ring.fingers(node), {self._ring.told(node)})
+
+    def join(self, keys):
+        new = self._ring.join()
+        return self._handoff([key for key in keys if self._ring.successor(key.id) == new])
+
+    def leave(self, node, keys, probe):
+        moved = [key for key in keys if self._ring.successor(key.id) == node]
+        self._ring.leave(node)
+        return self._handoff(moved, [self.ask(probe)] if probe else [])
+
+    def _handoff(self, moved, answers=()):
+        texts = {key: self._ring.texts[self._ring.successor(key.id)].get(key) for key in moved}
+        return steps.Change(moved, texts, answers)
+
+    def together(self, fault, rounds):
+        return [self.ask(step) for each in rounds for step in each]
+
+    def ask(self, step):
         ring = self._ring
         now, route = next(self._clock), ring.route(step.command, step.key, step.node)
         answer = steps.Answer(step, str(step.key), None, f"<{now}>", called=now, returned=now)
@@ -119,5 +134,16 @@ class Driver:
         return answer
 
 
-def walk(kind, plan, seed=0, read="get"):
-    return walks.take(Walk(empty_scene(seed)), Driver(kind, plan), plan, read)
+def failures(kind, scenarios, read="get"):
+    """Run each scenario with a new ring of this kind; return the failures by scenario."""
+    scene = types.SimpleNamespace(trace=Trace(), programs=[], milestone=0)
+    scene.steps, scene.stop_programs = types.SimpleNamespace(unlisted=nullcontext), lambda: None
+    scene.once, scene.known = lambda make: make(scene), lambda habits: habits()
+    found = {}
+    with mock.patch.object(subject, "Driver", functools.partial(Driver, kind, read)):
+        for scenario in scenarios:
+            try:
+                scenario(scene)
+            except Failed as failed:
+                found[scenario] = failed
+    return found

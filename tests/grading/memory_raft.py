@@ -1,26 +1,28 @@
-"""A server for the walks of labs 6 and 6b that runs in memory and in virtual time.
+"""A server for the scenarios of labs 6 and 6b that runs in memory and in virtual time.
 
 It is the core of the full lab 6, perhaps with an edit of its text as a bug.
 """
 
 import collections
+import functools
+import math
 import random
 import sys
 import types
 from concurrent.futures import Future
 from unittest import mock
 
-from labtools.author import Walk
+from labtools.author import Failed, Spoiled
 from labtools.catalog import ROOT
-from labtools.grading.checks.lab06 import rules, steps, walks
-from labtools.grading.checks.lab06.driver import Driver, NoAnswer, OpenCall
-from labtools.grading.checks.lab06.spec import ME
-from labtools.grading.checks.lab06.steps import Called, Reply
-from labtools.grading.checks.lab06b import walks as log_walks
-from labtools.grading.checks.lab06b.driver import LogDriver
-from labtools.grading.checks.lab06b.spec import Entry
-from labtools.grading.checks.lab06b.steps import GetVal, Returned, SetVal
+from labtools.grading.checks.lab06 import spec
+from labtools.grading.checks.lab06.driver import subject
+from labtools.grading.checks.lab06.driver.link import Answer, PeerCall
+from labtools.grading.checks.lab06.driver.wire import Dialect
+from labtools.grading.checks.lab06.programs.habits import Habits
+from labtools.grading.checks.lab06.spec import ME, Entry
+from labtools.grading.checks.lab06b.driver.wire import LogWire
 from labtools.grading.common.trace import Trace
+from labtools.grading.harness.steps import Steps
 from tests.lab06.core import protocol
 
 CALL = 0.0005  # s that a call takes
@@ -42,12 +44,12 @@ def core(*edits):
 
 
 class MemoryLink:
-    def __init__(self, kind, seed, has_log):
-        self.kind, self.rng, self.has_log, self.time = kind, random.Random(seed), has_log, 1.0
+    rpcs = {"GetLeader"}
 
-    def start(self, size):
-        self.raft = self.kind(ME, range(size), lambda: self.rng.uniform(0.15, 0.3), self.time)
-        self.inbox, self.writes, self.wakes = collections.deque(), {}, 0.0
+    def __init__(self, kind, scene, size):
+        self.time, self.inbox, self.writes, self.wakes = 1.0, collections.deque(), {}, 0.0
+        self.raft = kind(ME, range(size), lambda: scene.random.uniform(0.15, 0.3), self.time)
+        scene.tried.append("start")
 
     def now(self):
         return self.time
@@ -55,51 +57,45 @@ class MemoryLink:
     def has_ended(self):
         return getattr(self.raft, "has_crashed", False)
 
-    def is_unfinished(self):
-        return False
+    def last_words(self):
+        return "it has ended"
 
-    def printed(self):
-        return ""
+    def begin(self, step, timeout):
+        future, began = Future(), self.time
 
-    def call(self, step, timeout):
+        def end(**fields):
+            future.set_result(Answer(began, self.time, **fields))
+
         self._pass(CALL)
         if self.time < self.wakes:
-            raise NoAnswer("suspended", is_late=True)
-        try:
-            return self._reply(step)
-        finally:
-            self._flush()
-
-    def _reply(self, step):
-        raft = self.raft
-        if isinstance(step, steps.GetLeader):
-            return raft.known_leader()
-        if isinstance(step, GetVal):
-            return raft.values.get(step.key)
-        if isinstance(step, steps.RequestVote):
-            own = raft.log.last_index, raft.log.last_term
-            end = (step.last_index, step.last_term) if self.has_log else own
-            request = protocol.RequestVoteRequest(step.term, step.sender, *end)
-            return Reply(*raft.request_vote(request, self.time))
-        entries = tuple(protocol.Entry(*entry) for entry in step.entries)
-        fields = step.term, step.sender, step.previous, step.previous_term, entries, step.commit
-        return Reply(*raft.append_entries(protocol.AppendEntriesRequest(*fields), self.time)[:2])
-
-    def begin(self, step):
-        future = Future()
-        future.set_result(self.call(step, 1))
+            end(error="suspended", is_late=True)
+        elif isinstance(step, spec.Request):
+            term, result, *_ = self._reply(step)
+            end(term=term, result=result)
+        else:
+            self._command(end, step.rpc, *step.values)
+        self._flush()
         return future
 
-    def launch(self, step):
-        if not isinstance(step, SetVal):
-            self.wakes = self.time + step.seconds
+    def _reply(self, step):
+        if isinstance(step, spec.RequestVote):
+            request = protocol.RequestVoteRequest(*vars(step).values())
+            return self.raft.request_vote(request, self.time)
+        entries = tuple(protocol.Entry(*entry) for entry in step.entries)
+        fields = step.term, step.sender, step.previous, step.previous_term, entries, step.commit
+        return self.raft.append_entries(protocol.AppendEntriesRequest(*fields), self.time)
+
+    def _command(self, end, rpc, *values):
+        if rpc == "Suspend":
+            self.wakes = self.time + values[0]
             self.raft.restart_timer(self.wakes)
-        elif leadership := self.raft.leadership:
-            self.writes[step] = leadership.propose(protocol.Command(step.key, step.value))
+        elif rpc == "SetVal" and (leadership := self.raft.leadership):
+            self.writes[end] = leadership.propose(protocol.Command(*values))
             leadership.replicate()
-            self._flush()
+        elif rpc == "GetVal":
+            end(value=self.raft.values.get(*values))
         else:
-            self.inbox.append(Returned(self.time, step, False))
+            end(leader=self.raft.known_leader())
 
     def receive(self, timeout):
         if not self.inbox and timeout:
@@ -115,31 +111,29 @@ class MemoryLink:
         raft = self.raft
         raft.mark_saved(raft.take_unsaved())
         for call in raft.take_outbox():
-            self.inbox.append(OpenCall(self._called(call), self._ending(call)))
-        for write, place in list(self.writes.items()):
+            request = self._request(call.request)
+            self.inbox.append(PeerCall(self.time, math.inf, call.peer, request, self._ending(call)))
+        for end, place in list(self.writes.items()):
             if (result := raft.replica.outcome(place)) is not None:
-                is_stored = raft.values.get(write.key) == write.value
-                self.inbox.append(Returned(self.time, write, result, is_stored))
-                del self.writes[write]
+                del self.writes[end]
+                end(result=result)
 
-    def _called(self, call):
-        if isinstance(it := call.request, protocol.RequestVoteRequest):
-            return Called(self.time, call.peer, steps.RequestVote(*it))
-        entries = tuple(Entry(*entry[:3]) for entry in it.entries)
-        return Called(self.time, call.peer, steps.AppendEntries(*it[:4], entries, it[5]))
+    def _request(self, it):
+        if isinstance(it, protocol.RequestVoteRequest):
+            return spec.RequestVote(*it)
+        return spec.AppendEntries(*it[:4], tuple(Entry(*entry[:3]) for entry in it.entries), it[5])
 
     def _ending(self, call):
-        def end(reply, length):
+        def end(reply):
             self.time += CALL / 10
             if not reply or self.time < self.wakes:
                 self.raft.call_lost(call)
             elif isinstance(call.request, protocol.RequestVoteRequest):
                 self.raft.request_vote_reply(call, protocol.RequestVoteReply(*reply[:2]), self.time)
             else:
-                answer = protocol.AppendEntriesReply(*reply[:2], (length or 0) + 1)
+                answer = protocol.AppendEntriesReply(*reply[:2], reply.length + 1)
                 self.raft.append_entries_reply(call, answer, self.time)
             self._flush()
-            return True
 
         return end
 
@@ -150,6 +144,9 @@ def empty_scene(seed=0):
         random=random.Random(seed),
         trace=Trace(),
         tried=[],
+        steps=Steps(print, lambda: None),
+        is_attached=False,
+        allow=lambda seconds: seconds,
         time_limit=240,
         expects_failure=False,
         programs=[],
@@ -160,13 +157,17 @@ def empty_scene(seed=0):
     )
 
 
-def walk_elections(kind, seed):
-    phases = [*walks.phases(), walks.Phase(3, walks.COMMANDS, [rules.PRINTS])]
-    driver = Driver(MemoryLink(kind, seed, has_log=False), patience=4)
-    return walks.take(Walk(empty_scene(seed)), driver, walks.elections(driver), phases)
-
-
-def walk_logs(kind, seed, milestone=4, most=3):
-    walk, driver = Walk(empty_scene(seed)), LogDriver(MemoryLink(kind, seed, has_log=True), 4)
-    lab = log_walks.replication(driver, most)
-    return walks.take(walk, driver, lab, log_walks.phases(milestone))
+def failure_of(scenario, kind, seed=0, link=MemoryLink):
+    """Take a scenario with a server of this class; return its failure, or None."""
+    scene = empty_scene(seed)
+    scene.known, scene.rubric, scene.waives = functools.cache(lambda it: it()), [], lambda _: False
+    scene.note_step = lambda step, each_time: scene.tried.append(step)
+    scene.known(Habits).asks_for_votes = True
+    scene.known(Dialect).wire = LogWire(scene.known(Dialect).wire, None)
+    with mock.patch.object(subject, "Link", functools.partial(link, kind)):
+        for tries_left in reversed(range(5)):
+            try:
+                return scenario(scene)
+            except Failed as failed:
+                if not (tries_left and isinstance(failed, Spoiled)):
+                    return failed

@@ -4,7 +4,7 @@ import random
 from collections import Counter
 from pathlib import PurePath
 from types import SimpleNamespace
-from unittest.mock import MagicMock
+from unittest.mock import MagicMock, Mock
 
 from labtools.author import Scene
 from labtools.catalog import PLAIN
@@ -46,7 +46,7 @@ class MemoryServer:
         self._names = {"__name__": __name__, "print": lambda *_: None}
         exec(self._code, self._names)
         clock = SimpleNamespace(monotonic=lambda: self.now)
-        self._names.update(time=clock, Path=path, traceback=MagicMock())
+        self._names.update(time=clock, Path=path, traceback=Mock())
 
     def recvfrom(self, size):
         if not self._inbox:
@@ -101,7 +101,7 @@ class MemoryClient(SenderDriver):
     def start(self, state):
         self._state, self.taken, self._inputs, self._read = state, [], [], 0
         self._udp = SimpleNamespace(lane="", post=self._post, listen=self._listen)
-        self.program = MagicMock(running=True, err="", **{"tail.return_value": ""})
+        self.program = Mock(running=True, err="", tail=lambda *_: "")
         self._run()
 
     def _run(self):
@@ -158,7 +158,8 @@ def scene_with(seed, *edits, role="server", milestone=0):
     """Return a scene whose driver of this role is the plain program with these edits."""
     habits = Habits(buf_size=1024, acks_a_file=True, saved_as="{}.txt", is_slow=False)
     scene = MagicMock(random=random.Random(seed), milestone=milestone, counts=Counter())
-    scene.time_limit, scene.expects_failure = 240, False
+    scene.time_limit, scene.expects_failure, scene.is_attached = 240, False, False
+    scene.waives.return_value = False
     scene.known, scene.with_exceptions = lambda _: habits, str
     scene.essential = lambda: Scene.essential(scene)
     kind = ReceiverDriver if role == "server" else SenderDriver

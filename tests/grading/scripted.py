@@ -29,7 +29,7 @@ class ScriptedMachine:
     def stop(self, why):
         pass
 
-    def run(self, job, rank, alone, owner):
+    def run(self, job, rank, alone, owner, **hooks):
         if job.batch and job.test not in self.outcomes:  # Its checks are scripted one by one.
             jobs = [replace(job, test=name, batch=[]) for name in job.batch]
             return Outcome(

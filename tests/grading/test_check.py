@@ -122,7 +122,10 @@ def test_of_many_failures_the_earliest_milestone_is_explained(
         machine.outcomes[test] = [FAILURE] * 3
     check_lab.main([*arguments, *more])
     out = capsys.readouterr().out
-    assert "--only start_is_acked" in out and out.count("Repeat it") == explained
+    first, second, last = out.split("\nFAIL")[1:]
+    assert "Repeat it" in first and "Repeat it" not in second
+    assert out.count("--only start_is_acked") == 1
+    assert last.count("Repeat it") + last.count("is explained above") == explained
     assert ("details of 2 more" in out) == (not more)
 
 
@@ -131,7 +134,7 @@ def test_an_exception_in_an_rpc_handler_is_shown_with_its_line(tmp_path):
     edit = {"file": "server.py", "old": "reversed(request.value)", "new": "request.backwards()"}
     folder = plant({"lab": 4, "edits": [edit]}, tmp_path)
     out = python("labtools", "check", 4, folder, "--only", "server_reverses_any_text").stdout
-    assert 'File "server.py", line' in out and ".backwards()" in out
+    assert 'File "server.py", line' in out and ".backwards()" in out and "_server.py" not in out
 
 
 @pytest.mark.parametrize(

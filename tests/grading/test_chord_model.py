@@ -1,16 +1,37 @@
-"""The model and the world of lab 5, against a ring in memory."""
+"""The model and the scenarios of lab 5, against a ring in memory."""
 
 import pytest
 
-from labtools.author import Rule, Unobservable, Unsafe, Wrong
-from labtools.grading.checks.lab05 import concurrency, rules, traffic, walks
-from labtools.grading.checks.lab05.model import Chord, State
-from labtools.grading.checks.lab05.steps import Answer, Ask, Join, Key, Seen
+from labtools.author import Failed, Unsafe
+from labtools.grading.checks.lab05 import concurrency, fingers, handoffs, keys, model, traffic
+from labtools.grading.checks.lab05.steps import Answer, Ask, Key
 from labtools.grading.checks.lab05.topology import Topology
-from labtools.grading.checks.lab05.walks import JOINS, KEYS, LEAVES
-from tests.grading.memory_chord import Ring, changed, walk
-from tests.support.marks import seeds
+from tests.grading.memory_chord import Ring, changed, failures
 
+OF_KEYS = [
+    ROUTES := fingers.lookup_takes_the_farthest_finger,
+    SAVES := keys.save_goes_to_the_owner,
+    FINDS := keys.find_is_the_same_everywhere,
+    REMOVES := keys.removed_key_is_gone,
+    MISSES := keys.missing_key_is_not_found,
+    SHARES := keys.keys_of_one_id_do_not_collide,
+    REFUSES := keys.second_save_of_a_key_fails,
+    FETCHES := handoffs.keys_move_to_a_node_that_joins,
+    STAYS_GONE := handoffs.moved_key_leaves_no_copy,
+    HANDS_OVER := handoffs.keys_move_from_a_node_that_leaves,
+    handoffs.neighbours_are_told_of_a_leave,
+]
+OF_TABLES = [
+    ONCE := fingers.fingers_are_listed_once,
+    fingers.finger_tables_are_right,
+    handoffs.finger_tables_follow_a_leave,
+]
+OF_SEVERAL_RULES = [
+    keys.concurrent_clients_see_one_dictionary,
+    keys.larger_ring_works,
+    keys.every_id_has_a_node,
+    keys.ring_of_one_works,
+]
 EXAMPLE = Topology(5, (24, 26, 2, 16, 31, 25))
 KEY = Key(9, 0)
 
@@ -21,118 +42,70 @@ def test_the_example_of_the_task_has_its_fingers_and_its_route():
     assert EXAMPLE.arc(2) == [0, 1, 2] and len(Topology(5, (24,)).arc(24)) == 32
 
 
-@pytest.mark.parametrize("seed", seeds(10))
 @pytest.mark.parametrize("read", ["get", "find"])
-def test_a_right_ring_keeps_every_rule_and_each_is_tried(read, seed):
-    plans = KEYS, JOINS, LEAVES, walks.FULL, walks.ALONE, walks.REFUSED_TEXT
-    done = [walk(Ring, plan, seed, read) for plan in plans]
-    assert not [failure.expected for each in done for failure in each.broken.values()]
-    every = [rule for rule in vars(rules).values() if isinstance(rule, Rule)]
-    assert not [rule for rule in every if not any(each.tried[rule] for each in done[:4])]
+def test_a_right_ring_passes_every_scenario(read):
+    assert not failures(Ring, OF_KEYS + OF_TABLES + OF_SEVERAL_RULES, read)
 
 
-@pytest.mark.parametrize("plan", [walks.FULL, LEAVES])
-def test_the_small_rings_have_a_node_at_each_end(plan):
-    assert {0, 2**plan.m - 1} <= {*Ring(plan.m, plan.nodes).texts}
+@pytest.mark.parametrize("m", [2, 3])
+def test_the_small_rings_have_a_node_at_each_end(m):
+    assert {0, 2**m - 1} <= {*Ring(m, 4).texts}
 
 
-@pytest.mark.parametrize("seed", seeds(3))
+@pytest.mark.parametrize("read", ["get", "find"])
 @pytest.mark.parametrize(
-    "plan, old, new, rule, is_harmful",
+    "old, new, check, is_harmful",
     [
-        (KEYS, "dict.fromkeys(found)", "found", rules.ONCE, False),
-        (walks.FULL, "return self.predecessor(node)", "return node", rules.PREDECESSOR, False),
-        (KEYS, "before[-1] if before else", "before[0] if before else", rules.ROUTES, False),
-        (KEYS, "[node], key.id", "[node], (key.id + 7) % 32", rules.SAVES, False),
-        (KEYS, "del texts[key]", "pass", rules.REMOVES, True),
-        (KEYS, "if key in texts:", "if False:", rules.REFUSES, True),
+        ("dict.fromkeys(found)", "found", ONCE, False),
+        ("before[-1] if before else", "before[0] if before else", ROUTES, False),
+        ("True, node,", "True, 99,", SAVES, False),
+        ("del texts[key]", "pass", REMOVES, True),
+        ("if key in texts:", "if False:", REFUSES, True),
+        ("if key in texts:", "if key in texts and not texts.update({key: text}):", REFUSES, True),
+        ("if key in texts:", "if key.id in [it.id for it in texts]:", SHARES, False),
         (
-            KEYS,
-            "if key in texts:",
-            "if key in texts and not texts.update({key: text}):",
-            rules.REFUSES,
-            True,
-        ),
-        (KEYS, "if key in texts:", "if key.id in [it.id for it in texts]:", rules.SHARES, False),
-        (
-            KEYS,
             "texts = self.texts[node]",
-            "texts, key = self.texts[node], key.id",
-            rules.SHARES,
+            "texts, key = self.texts[node], key._replace(number=0)",
+            SHARES,
             True,
         ),
-        (
-            KEYS,
-            "elif key not in texts:",
-            'elif key not in texts and command == "remove":',
-            rules.MISSES,
-            True,
-        ),
-        (
-            KEYS,
-            "return True, node,",
-            'return True, node + (command == "find"),',
-            rules.FINDS,
-            False,
-        ),
-        (
-            KEYS,
-            "return True, node,",
-            'return True, node + (command == "remove"),',
-            rules.REMOVES,
-            False,
-        ),
-        (
-            KEYS,
-            "[node], key.id",
-            '[node], node if command == "find" else key.id',
-            rules.FINDS,
-            True,
-        ),
-        (JOINS, "old.pop(key)", "old[key]", rules.STAYS_GONE, True),
-        (JOINS, "old.pop(key)", "old.pop(key)[:1]", rules.FETCHES, True),
-        (JOINS, "key.id, new, heir)", "key.id, new - 1, heir)", rules.FETCHES, True),
-        (JOINS, "key.id, new, heir)", "key.id, new, heir - 1)", rules.JOIN_KEEPS, True),
-        (LEAVES, "if self.texts:", "if self.texts and node:", rules.HANDS_OVER, True),
-        (LEAVES, "].update(texts)", "] = texts", rules.LEAVE_KEEPS, True),
+        ("elif key not in texts:", 'elif key not in texts and command == "remove":', MISSES, True),
+        ("return True, node,", 'return True, node + (command == "find"),', FINDS, False),
+        ("return True, node,", 'return True, node + (command == "remove"),', REMOVES, False),
+        ("[node], key.id", '[node], node if command == "find" else key.id', FINDS, True),
+        ("old.pop(key)", "old[key]", STAYS_GONE, True),
+        ("old.pop(key)", "old.pop(key)[:1]", FETCHES, True),
+        ("key.id, new, heir)", "key.id, new - 1, heir)", FETCHES, True),
+        ("key.id, new, heir)", "key.id, new, heir - 1)", FETCHES, True),
+        ("if self.texts:", "if self.texts and node:", HANDS_OVER, True),
+        ("].update(texts)", "] = texts", HANDS_OVER, True),
     ],
 )
-def test_a_bug_breaks_its_rule_and_no_other(plan, old, new, rule, is_harmful, seed):
-    broken = walk(changed(old, new), plan, seed).broken
-    if is_harmful:
-        broken.pop(rules.ONE_DICTIONARY, None)  # The first harm excuses its check.
-    assert [*broken] == [rule] and isinstance(broken[rule], Unsafe) == is_harmful
-    assert len(broken[rule].steps) <= 9
+def test_a_bug_costs_its_check_and_no_other(old, new, check, is_harmful, read):
+    failed = failures(changed(old, new), OF_KEYS + OF_TABLES, read)
+    own = failed.pop(check)
+    assert isinstance(own, Unsafe) == is_harmful and own.certain and not own.excusable
+    assert len(own.steps) <= 9
+    for other, failure in failed.items():
+        assert failure.excusable, (other.__name__, failure.steps)
+        assert check.__name__ in {*failure.causes} & {*other.declared.excused_by}
 
 
-@pytest.mark.parametrize("plan", [JOINS, LEAVES])
-@pytest.mark.parametrize("old, new", [("del texts[key]", "pass"), ("True, node,", "True, 99,")])
-def test_a_fault_of_the_dictionary_is_not_blamed_on_a_join_or_a_leave(plan, old, new):
-    done = walk(changed(old, new), plan)
-    assert not done.broken and done.tried[rules.FETCHES] + done.tried[rules.HANDS_OVER]
+def test_a_wrong_predecessor_is_found_even_if_no_node_uses_it():
+    ring = changed("return self.predecessor(node)", "return node")
+    assert failures(ring, [keys.larger_ring_works])
 
 
-def test_two_wrong_answers_that_read_alike_are_two_faults():
-    ring = changed("texts = self.texts[node]", "return True, node, text")
-    broken = walk(ring, KEYS, read="find").broken
-    assert not broken[rules.MISSES].fault and not broken[rules.REFUSES].fault
+def test_a_lookup_that_fails_for_far_keys_costs_save_find_and_remove():
+    ring = changed("return route", "return route * 2 if len(route) > 2 else route")
+    failed = failures(ring, [SAVES, FINDS, REMOVES])
+    assert [it.excusable for it in failed.values()] == [False] * 3
 
 
-@pytest.mark.parametrize(
-    "old, new, rule",
-    [
-        ("return True, node,", "return True, 99,", rules.ROUTES),
-        ("if key in texts:", "if True:", rules.SHARES),
-        ("if key in texts:", "if True:", rules.MISSES),
-    ],
-)
-def test_a_rule_has_not_held_if_another_bug_keeps_it_from_being_broken(old, new, rule):
-    assert not walk(changed(old, new), KEYS).has_tried(rule)
-
-
-@pytest.mark.parametrize("plan, harm", [(KEYS, ""), (walks.EXAMPLE, rules.EXAMPLE_FAILS)])
-def test_a_refused_save_is_a_harm_only_in_the_example_of_the_task(plan, harm):
-    assert walk(changed("if key in texts:", "if True:"), plan).broken[rules.SAVES].harm == harm
+def test_a_ring_that_saves_nothing_earns_nothing_for_keys_and_fails_the_example():
+    failed = failures(changed("if key in texts:", "if True:"), OF_KEYS + OF_SEVERAL_RULES)
+    assert [check for check in failed if not failed[check].excusable] == OF_KEYS + OF_SEVERAL_RULES
+    assert [it.harm for it in failed.values() if it.harm] == [model.EXAMPLE_FAILS]
 
 
 def answer(command, success, time=0, text="one", took=0.1, **more):
@@ -140,53 +113,20 @@ def answer(command, success, time=0, text="one", took=0.1, **more):
     return Answer(step, "key", success, text, frozenset([16]), (16,), **times, **more)
 
 
-def after(*seen):
-    state = State(EXAMPLE)
-    for each in seen:
-        step, each = (each.step, Seen([each])) if isinstance(each, Answer) else each
-        state = Chord().after(state, step, each)
-    return state
-
-
 @pytest.mark.parametrize(
-    "more, harm", [({}, rules.LOST), ({"is_proof": False}, ""), ({"is_doubtful": True}, "")]
+    "more, harm", [({}, model.LOST), ({"is_proof": False}, ""), ({"is_doubtful": True}, "")]
 )
 def test_a_missing_key_is_a_harm_only_if_the_answer_proves_it(more, harm):
-    with pytest.raises(Wrong) as raised:
-        after(answer("save", True), answer("find", False, **more))
-    assert (raised.value.harm, raised.value.certain) == (harm, bool(harm))
+    with pytest.raises(Failed) as raised:
+        model.judge_verdict(model.Entry("one"), answer("find", False, **more))
+    assert raised.value.harm == harm
 
 
-def test_a_key_that_is_missing_after_a_join_is_a_harm_once_that_comes_again():
-    gone = Answer(Ask("find", KEY, 10), "key", False, is_proof=False)
-    with pytest.raises(Wrong) as raised:
-        after(answer("save", True), answer("find", True), (Join(0), Seen(ids=[10])), gone)
-    assert (raised.value.harm, raised.value.certain) == (rules.LOST, False)
-
-
-def test_a_run_that_has_not_waited_for_the_polls_accuses_no_program():
-    with pytest.raises(Unobservable):
-        after(
-            answer("save", True),
-            (Ask("find", KEY, 16), Seen([answer("find", False)], skipped_the_proof=True)),
-        )
-
-
-def test_a_replay_cannot_leave_out_a_join():
-    with pytest.raises(Unobservable):
-        after((Join(1), Seen(ids=[19])))
-
-
-@pytest.mark.parametrize("came, is_lost", [({}, False), ({KEY: "one"}, False), ({KEY: ""}, True)])
-def test_without_get_a_text_is_lost_only_if_the_handoff_shows_it(came, is_lost):
-    there = Answer(Ask("find", KEY, 10), "key", True, ids=frozenset([10]))
-    seen = answer("save", True), answer("find", True), (Join(0), Seen(ids=[10], texts=came)), there
-    try:
-        after(*seen)
-    except Wrong as wrong:
-        assert is_lost and wrong.harm == rules.LOST
-    else:
-        assert not is_lost
+def test_without_get_a_text_is_lost_only_if_the_handoff_shows_it():
+    for carried in None, "one":
+        model.judge_text(model.Entry("one", carried=carried), answer("find", True))
+    with pytest.raises(Unsafe):
+        model.judge_text(model.Entry("one", carried=""), answer("find", True))
 
 
 @pytest.mark.parametrize(

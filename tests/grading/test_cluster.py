@@ -62,7 +62,7 @@ def test_a_program_that_is_started_again_has_its_files_and_its_links(scene):
     nodes.start(1)
     assert [each.expect(r"starts 1 (\d)")[1] for each in nodes] == ["1", "2"]
     assert nodes[0].ask("1", r"welcome from (\d)", "an answer")[1] == "1"
-    assert scene.tried[4:6] == ["kill udp 1", "restart udp 1"]
+    assert scene.tried[3:5] == ["kill udp 1", "restart udp 1"]
 
 
 def test_a_lab_says_how_a_line_of_the_configuration_looks(scene):
@@ -91,3 +91,39 @@ def test_a_program_that_does_not_listen_fails_the_check_without_an_excuse(scene)
 def test_an_unknown_protocol_is_named(scene):
     with pytest.raises(ValueError, match="grpc, tcp, udp, not 'http'"):
         Cluster(scene, "tcp", 2, "http")
+
+
+def test_a_program_is_dead_before_the_chosen_message_arrives(scene):
+    nodes = Cluster(scene, "udp", 3, "udp", config="peers.txt", down=[2])
+    kill = nodes.kill_at(lambda datagram: datagram.data == b"welcome", "a welcome")
+    nodes[0].ask("1", "welcome from 1", "an answer")
+    assert not nodes[1].running and nodes.alive == [0] and len(kill.caught) == 1
+    assert scene.tried[-1] == "kill udp 1"
+
+
+def test_no_fault_is_folded_away_like_polling(scene):
+    for _ in range(5):
+        scene.network.isolate("a").lift()
+    assert scene.tried.count("network: a is cut off") == 5
+
+
+SAVES = """
+import os, socket, sqlite3, sys
+os.fsync(sys.stdout)  # A real sync of a pipe is an error.
+database = sqlite3.connect(os.path.join(sys.argv[2], "db"), isolation_level=None)
+database.executescript("PRAGMA synchronous = FULL; CREATE TABLE IF NOT EXISTS starts (n)")
+starts = database.execute("INSERT INTO starts VALUES (0)").lastrowid
+print("start", starts, "sync", *database.execute("PRAGMA synchronous").fetchone())
+socket.create_server(("127.0.0.1", int(sys.argv[1])), backlog=9).detach()
+input()
+"""
+
+
+def test_a_data_folder_outlives_a_kill_and_waits_for_no_sync(scene):
+    (scene.folder / "tcp.py").write_text(SAVES)
+    scene.command_lines["tcp"] = "tcp.py PORT DATA"
+    nodes = Cluster(scene, "tcp", 1, "tcp")
+    nodes[0].kill()
+    nodes.start(0)
+    nodes[0].expect("start 2 sync 0")
+    assert (nodes.data(0) / "db").is_file()

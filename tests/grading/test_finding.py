@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from labtools.catalog import PLAIN, REPLICATION, REQUIRED, ROOT, TASKS, label
+from labtools.catalog import DURABILITY, PLAIN, REPLICATION, REQUIRED, ROOT, TASKS, label
 from labtools.course import gaps
 from labtools.grading.submissions import LABS, Unusable, describe, find, find_lab
 from labtools.grading.submissions.finding import lab_in_name
@@ -27,7 +27,7 @@ def test_every_lab_is_found_with_all_its_programs(layout, tmp_path):
             if path.suffix in (".py", ".proto", ".conf"):
                 (target / path.name).write_bytes(path.read_bytes())
     found = find(tmp_path)
-    assert found.pop(REPLICATION).folder == found[6].folder
+    assert found.pop(REPLICATION).folder == found.pop(DURABILITY).folder == found[6].folder
     assert {lab: hit.folder.parent.name for lab, hit in found.items()} == {
         lab: f"Week {lab}" for lab in REQUIRED
     }
@@ -43,7 +43,7 @@ def test_a_lab_is_found_by_its_source_alone(tmp_path):
             if path.is_file():
                 (target / path.name).write_bytes(path.read_bytes())
     found = find(tmp_path)
-    assert found.pop(REPLICATION).folder == found[6].folder
+    assert found.pop(REPLICATION).folder == found.pop(DURABILITY).folder == found[6].folder
     assert {lab: hit.folder.name for lab, hit in found.items()} == dict(enumerate("abcdef", 1))
 
 
@@ -116,7 +116,7 @@ def test_untouched_starters_are_found_in_their_own_folders(tmp_path):
 
 
 def test_a_starter_in_a_folder_of_any_name_is_known_by_its_task(tmp_path):
-    names = dict(zip(LABS, "abcdefg", strict=True))
+    names = dict(zip(LABS, "abcdefgh", strict=True))
     for lab, name in names.items():
         folder = (put(tmp_path, starter(lab)) / f"lab{label(lab)}").rename(tmp_path / name)
         put(folder, {"TASK.md": (TASKS / f"lab{label(lab)}.md").read_bytes()})
@@ -137,12 +137,20 @@ def test_a_kit_s_copy_of_the_grader_is_never_the_student_s_work(tmp_path):
 @pytest.mark.parametrize("second", ["lab6b", "week 7", "replication"])
 def test_each_half_of_raft_is_found_in_its_folder(tmp_path, second):
     put(tmp_path, lab_files(6, "lab6/") | lab_files(REPLICATION, f"{second}/"))
-    assert folders(tmp_path) == {6: "lab6", REPLICATION: second}
+    assert folders(tmp_path).items() >= {6: "lab6", REPLICATION: second}.items()
 
 
-def test_the_map_of_lab_6_serves_for_6b(tmp_path):
+@pytest.mark.parametrize("third", ["lab6c", "Lab 6-C", "week 8", "store"])
+def test_lab_6c_is_found_beside_the_labs_that_it_builds_on(tmp_path, third):
+    names = {6: "lab6", REPLICATION: "lab6b", DURABILITY: third}
+    for lab, name in names.items():
+        put(tmp_path, lab_files(lab, f"{name}/"))
+    assert folders(tmp_path) == folders(tmp_path, {6: "lab6"}) == names
+
+
+def test_the_map_of_lab_6_serves_for_6b_and_6c(tmp_path):
     put(tmp_path, lab_files(6, "lab6/") | lab_files(6, "final/"))
-    assert folders(tmp_path, {6: "final"}) == {6: "final", REPLICATION: "final"}
+    assert folders(tmp_path, {6: "final"}) == dict.fromkeys([6, REPLICATION, DURABILITY], "final")
 
 
 def test_a_second_version_is_noted_and_a_mere_copy_is_not(tmp_path):
@@ -172,7 +180,15 @@ def test_a_starter_that_only_its_name_tells_is_the_last_choice(tmp_path):
 
 
 @pytest.mark.parametrize(
-    "name, lab", [("week10", 10), ("Week 01", 1), ("lab1_2024", 1), ("lab06b", REPLICATION)]
+    "name, lab",
+    [
+        ("week10", 10),
+        ("Week 01", 1),
+        ("lab1_2024", 1),
+        ("lab06b", REPLICATION),
+        ("lab3c", 3),
+        ("lab6_code", 6),
+    ],
 )
 def test_the_number_in_a_name_is_read_whole(name, lab):
     assert lab_in_name(name) == lab

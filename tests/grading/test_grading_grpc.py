@@ -11,7 +11,7 @@ from google.protobuf.message_factory import GetMessageClass
 from labtools.author import Caller, History
 from labtools.common.ports import free_port
 from labtools.grading.checks.lab05.answers import Result, ids_in, peers_in, replied, verdict
-from labtools.grading.checks.lab06.messages import agrees, build, numbers
+from labtools.grading.checks.lab06.programs.messages import agrees, build, numbers
 from labtools.grading.common.trace import Trace
 from labtools.grading.harness.grpc_relay import Call, Relay, serve
 from labtools.grading.harness.network import Network
@@ -133,7 +133,7 @@ def test_a_relay_draws_what_it_passes_on_and_what_it_loses(services):
     reply = build(vote.output_type, 7, True).SerializeToString()
     with contextlib.ExitStack() as scene:
         scene.services, scene.trace, port = services, Trace(), free_port()
-        scene.history, scene.network = History(), Network("", print)
+        scene.history, scene.network, scene.executor = History(), Network("", print), None
         serve(scene, port, {vote: grpc.unary_unary_rpc_method_handler(lambda *_: reply)})
         relay = Relay(scene, free_port(), port, "a", "b")
         relay.loses_request = lambda call: call.request.term == 8

@@ -1,6 +1,7 @@
 """The grader reads every form of what students send and print; what its reports show them."""
 
 import random
+from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
@@ -25,6 +26,7 @@ def test_a_blank_at_the_start_of_the_data_is_not_taken_for_the_delimiter(message
 def test_a_start_message_that_crosses_its_ack_is_no_mistake():
     datagrams = [b"s | 0 | a | 1", b"d | 1 | x"]
     server = Mock(listen=Mock(side_effect=datagrams))
+    server.program.scene.allow = lambda seconds: seconds
     assert RawServer.follow(server, START.fullmatch(datagrams[0]))[2] == b"x"
 
 
@@ -82,6 +84,20 @@ def test_a_reply_may_have_its_result_before_the_term(tmp_path):
     )
     method = Services(tmp_path).find("vote", "the RPC RequestVote")
     assert unfold(fill(method.output_type, [1, False])) == [False, 1]
+
+
+@pytest.mark.parametrize(
+    "others, taken",
+    [
+        ("Append Heartbeat appendEntries", "AppendEntries"),
+        ("Append", "append_entries"),
+        ("AppendToFile", "Heartbeat"),
+    ],
+)
+def test_an_rpc_with_the_task_s_name_wins_and_else_the_shortest(others, taken):
+    services = Services({"described": [], "complaint": ""})
+    services.methods = [SimpleNamespace(name=name) for name in [*others.split(), taken]]
+    assert services.find("append|heartbeat", "the RPC AppendEntries").name == taken
 
 
 @pytest.mark.parametrize(

@@ -37,7 +37,7 @@ def services(tmp_path_factory):
 @pytest.fixture
 def scene(services):
     with contextlib.ExitStack() as scene:
-        scene.services, scene.trace = services, Trace()
+        scene.services, scene.trace, scene.executor = services, Trace(), None
         scene.history, scene.network = History(), Network("", print)
         yield scene
 

@@ -11,6 +11,8 @@ import pytest
 from labtools import author
 from labtools.catalog import LABS, PACKAGE
 
+pytestmark = pytest.mark.in_a_row
+
 CHECKS = "labtools.grading.checks"
 COMPAT = "labtools.compat"
 
@@ -107,6 +109,7 @@ def test_the_pages_for_authors_have_all_that_the_module_offers_and_that_our_labs
     page = "".join(path.read_text("utf-8") for path in PACKAGE.parent.glob("docs/authoring*.md"))
     code = "".join(path.read_text("utf-8") for path in (PACKAGE / "grading/checks").rglob("*.py"))
     names = {*author.__all__, *re.findall(r"\bscene\.[a-z]\w+", code)} - {"wait_for"}
+    names.remove("scene.waives")  # It is about the releases of our own tasks.
     assert not {name for name in names if not re.search(rf"\b{name}\b", page)}
     assert "wait_for" not in code and "scene.until" not in code
 

@@ -8,7 +8,7 @@ from google.protobuf import message_factory
 from labtools.author import Call, History
 from labtools.catalog import PLAIN
 from labtools.grading.checks.lab06 import invariants as elections
-from labtools.grading.checks.lab06.runs import Formed, Killed, Restarted
+from labtools.grading.checks.lab06.programs.runs import Formed, Killed, Restarted
 from labtools.grading.checks.lab06b import invariants as log
 from labtools.grading.harness.protos import Services
 

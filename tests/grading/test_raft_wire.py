@@ -2,8 +2,8 @@
 
 import pytest
 
+from labtools.grading.checks.lab06b.driver.wire import Template
 from labtools.grading.checks.lab06b.spec import Entry
-from labtools.grading.checks.lab06b.wire import Template
 
 
 @pytest.mark.parametrize(

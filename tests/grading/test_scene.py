@@ -137,7 +137,7 @@ def test_a_client_that_still_computes_is_awaited(scene, monkeypatch):
     monkeypatch.setattr("labtools.grading.harness.scene.PROMPT_TIME", 0)
     (scene.folder / "client.py").write_text("sum(range(10**7)); print('up'); input()")
     scene.scripts["client"] = "client.py"
-    assert scene.start_client().out == "up\n"
+    assert scene.start_client().out in ("up", "up\n")  # The newline is a write of its own.
 
 
 def test_a_check_that_cannot_observe_does_not_pass(scene):

@@ -230,16 +230,15 @@ def test_tests_that_could_disturb_each_other_take_turns(turns, first, second):
 
 
 def test_a_batch_runs_once_and_again_only_for_its_checks_that_may_yet_pass():
-    names = ["one_vote_in_a_term", "old_terms_are_refused", "candidate_asks_every_peer"]
+    names = ["start_is_acked", "data_is_acked", "file_is_saved"]
     first = Outcome(
         "passed", batch=dict(zip(names, [Outcome("passed"), CERTAIN, CALM], strict=True))
     )
-    machine = ScriptedMachine(walk=[first])
-    rows = [results.Test(6, name, 5, name, "") for name in names]
-    (lab,) = grade.Grader(machine, grade.Options([6], rows)).grade(PLAIN / "lab6")
+    machine = ScriptedMachine(server=[first])
+    lab = graded(machine, *map(row, names))
     assert [(it.status, it.tries) for it in lab.results] == [
         ("passed", 1),
         ("failed", 1),
         ("unsteady", 2),
     ]
-    assert [job.batch for job in machine.jobs["walk"]] == [names, names[2:]]
+    assert [job.batch for job in machine.jobs["server"]] == [names, names[2:]]

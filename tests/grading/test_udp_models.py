@@ -71,7 +71,6 @@ AGAIN = "duplicate_data_is_acked_once_saved"
         ("sock.recvfrom(BUF_SIZE)", "sock.recvfrom(BUF_SIZE - 1)", "datagram_of_buf_size", False),
         ("save_if_whole(sessions[client])", "", "empty_file_is_saved", False),
         ("ABANDON_AFTER = 3.0", "ABANDON_AFTER = 2.0", "short_silence_is_survived", False),
-        ("ABANDON_AFTER = 3.0", "ABANDON_AFTER = 5.0", "silent_session_is_abandoned", False),
         *(
             (HEARS, f"if client in sessions and {counts}:", "short_silence_is_survived", False)
             for counts in ("message != sessions[client].start", f"(message[0] == 115 or {IS_NEW})")
@@ -106,31 +105,42 @@ def test_a_bug_of_the_server_costs_the_check_of_its_rule_alone(old, new, check, 
 @pytest.mark.parametrize(
     "old, new, check, is_harmful",
     [
-        (
-            'ack[:2] == [b"a", b"%d" % (seqno + 1)]',
-            "True",
-            "client_takes_the_awaited_ack_only",
-            True,
-        ),
-        (
-            'ack[:2] == [b"a", b"%d" % (seqno + 1)]',
-            'ack[1] >= b"%d" % (seqno + 1)',
-            "client_takes_the_awaited_ack_only",
-            True,
-        ),
         ("buf_size - len(header)]", "buf_size - 8]", "client_keeps_to_buf_size", False),
         ("header + piece,", "header + piece.replace(b'\\r', b'-'),", "client_sends_any_file", True),
         ("{len(data)}", "{len(data) + 1}", "client_sends_start", False),
         ("seqno, sent = 1, 0", "seqno, sent = 2, 0", "client_sends_file", False),
         ("TIMEOUT = 0.5", "TIMEOUT = 1.0", "client_waits_half_a_second", False),
-        ("RETRIES = 5", "RETRIES = 0", "client_repeats_what_is_not_acked", False),
-        ("RETRIES = 5", "RETRIES = 6", "client_gives_up", False),
         ('sys.exit("The server does not answer")', "", "client_gives_up_in_the_middle", False),
     ],
 )
 def test_a_bug_of_the_client_costs_the_check_of_its_rule_alone(old, new, check, is_harmful):
     failed, _ = verdicts(0, (old, new), role="client")
     assert {name: isinstance(it, Unsafe) for name, it in failed.items()} == {check: is_harmful}
+
+
+OWN_ACK = 'ack[:2] == [b"a", b"%d" % (seqno + 1)]'
+TAKES_ANY, LOSSES = "client_takes_the_awaited_ack_only", "client_survives_a_bad_network"
+
+
+@pytest.mark.parametrize(
+    "old, new, first, second",
+    [
+        (
+            "AFTER = 3.0",
+            "AFTER = 5.0",
+            "silent_session_is_abandoned",
+            "busy_server_abandons_sessions",
+        ),
+        (OWN_ACK, "True", TAKES_ANY, LOSSES),
+        (OWN_ACK, 'ack[1] >= b"%d" % (seqno + 1)', TAKES_ANY, LOSSES),
+        ("RETRIES = 5", "RETRIES = 0", "client_repeats_what_is_not_acked", LOSSES),
+        ("RETRIES = 5", "RETRIES = 6", "client_gives_up", "client_gives_up_in_the_middle"),
+    ],
+)
+def test_a_bug_that_breaks_the_work_of_two_checks_costs_both(old, new, first, second):
+    failed, _ = verdicts(0, (old, new), role="client" if first.startswith("client") else "server")
+    assert {*failed} == {first, second}
+    assert isinstance(failed[first], Unsafe) == (first == TAKES_ANY)
 
 
 @pytest.mark.parametrize(

@@ -4,14 +4,14 @@ import re
 
 import pytest
 
-from labtools.catalog import REPLICATION, REQUIRED, ROOT
+from labtools.catalog import OPTIONAL, REPLICATION, REQUIRED, ROOT
 from labtools.course.starter import starter
 from labtools.grading.common import results
 from labtools.grading.submissions import DEFAULT_RUBRIC, read_rubric
 from tests.grading.zoo import __main__ as zoo
 from tests.grading.zoo import specimens
 
-ALL = [*REQUIRED, REPLICATION]
+ALL = [*REQUIRED, *OPTIONAL]
 
 
 @pytest.mark.parametrize(

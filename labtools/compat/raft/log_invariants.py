@@ -13,8 +13,8 @@ from typing import NamedTuple
 from labtools.author import Call, History, Unsafe
 from labtools.compat.raft.logs import Append, Entry, Logs, Read, Write
 from labtools.compat.raft.pictures import picture
-from labtools.grading.checks.lab06.messages import stated_term
-from labtools.grading.checks.lab06.runs import Run
+from labtools.grading.checks.lab06.programs.messages import stated_term
+from labtools.grading.checks.lab06.programs.runs import Run
 from labtools.launcher.live.elections import invariant
 
 

@@ -15,8 +15,8 @@ from typing import Any, NamedTuple
 from google.protobuf.message import Message
 
 from labtools.author import Call
-from labtools.grading.checks.lab06.messages import numbers, stated_result
-from labtools.grading.checks.lab06.runs import Run, Sent, is_student
+from labtools.grading.checks.lab06.programs.messages import numbers, stated_result
+from labtools.grading.checks.lab06.programs.runs import Run, Sent, is_student
 from labtools.grading.harness.protos import flat, unfold
 
 _PAIR = re.compile(r"([a-z]{7}) (\d{7})\b")  # as store.pair makes them

@@ -12,10 +12,10 @@ from typing import TypeVar
 from google.protobuf.message import Message
 
 from labtools.author import Call, Failed, GrpcPeer, Scene, pass_time, require, wait
-from labtools.grading.checks.lab06.habits import Habits
-from labtools.grading.checks.lab06.messages import agrees, build, numbers
-from labtools.grading.checks.lab06.runs import STRAY, Formed, Sent, number_of, sent
-from labtools.grading.checks.lab06.server import (
+from labtools.grading.checks.lab06.programs.habits import Habits
+from labtools.grading.checks.lab06.programs.messages import agrees, build, numbers
+from labtools.grading.checks.lab06.programs.runs import STRAY, Formed, Sent, number_of, sent
+from labtools.grading.checks.lab06.programs.server import (
     APPEND,
     CALL_TIME,
     VOTE,

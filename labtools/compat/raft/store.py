@@ -1,12 +1,12 @@
 """The key-value cluster of version 1.2.0, of any size and with the steps of its schedules."""
 
 from labtools.author import Failed, Scene, wait
-from labtools.grading.checks.lab06.cluster import Cluster
-from labtools.grading.checks.lab06.habits import Habits
-from labtools.grading.checks.lab06.messages import agrees
-from labtools.grading.checks.lab06.server import APPEND, described
-from labtools.grading.checks.lab06.settings import HEARTBEAT
-from labtools.grading.checks.lab06b.store import Pair, StoreCluster, carries, pair
+from labtools.grading.checks.lab06.programs.cluster import Cluster
+from labtools.grading.checks.lab06.programs.habits import Habits
+from labtools.grading.checks.lab06.programs.messages import agrees
+from labtools.grading.checks.lab06.programs.server import APPEND, described
+from labtools.grading.checks.lab06.programs.settings import HEARTBEAT
+from labtools.grading.checks.lab06b.driver.store import Pair, StoreCluster, carries, pair
 
 CHANGE_OF_LEADER = "leader_is_elected_and_replaced", "majority_is_enough", "lagging_log_is_repaired"
 

@@ -4,10 +4,11 @@ import time
 
 from labtools.author import Scene, pass_time, require, wait
 from labtools.compat.raft.peers import Lone, no
-from labtools.grading.checks.lab06.messages import agrees
-from labtools.grading.checks.lab06.runs import Sent
-from labtools.grading.checks.lab06.server import APPEND, VOTE
-from labtools.grading.checks.lab06.settings import HEARTBEAT, LONGEST
+from labtools.grading.checks.lab06.programs.cluster import Cluster
+from labtools.grading.checks.lab06.programs.messages import agrees
+from labtools.grading.checks.lab06.programs.runs import Sent
+from labtools.grading.checks.lab06.programs.server import APPEND, VOTE, times_of
+from labtools.grading.checks.lab06.programs.settings import HEARTBEAT, LONGEST
 
 _BRIEFLY = 0.1  # s for a call to a candidate, which may hold its lock until it has a reply
 
@@ -133,3 +134,21 @@ def depose(lone: Lone, term: int, name: str) -> None:
     term += lone.scene.random.randint(1, 500)
     lone.attempt(name, term, 0)
     lone.check_steps_down(f"{name}({term}, 0)")
+
+
+def shake_elections(cluster: Cluster, rounds: int) -> None:
+    """Let two candidates meet in a term, so often in each way; then wait for a leader."""
+    network, times = cluster.scene.network, times_of(cluster.scene)
+    moves = [cluster.contest, cluster.split] * rounds
+    for turn, move in enumerate(moves):
+        leader, term = cluster.settled_leader()
+        if not cluster.relayed:
+            cluster.servers[leader].suspend(int(3 * times.longest) + 1)
+            cluster.leader(above=term)
+            continue
+        if turn >= rounds:
+            network.disturb(duplicate=1, delay=0.05)
+        move(leader, term)
+        pass_time(4 * times.heartbeat)  # a second leader shows in its heartbeats
+        cluster.heal()
+    cluster.settled_leader()

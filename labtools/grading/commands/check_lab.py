@@ -9,6 +9,7 @@ import shlex
 import subprocess
 import sys
 import threading
+import time
 from pathlib import Path
 from textwrap import indent
 
@@ -16,9 +17,11 @@ from labtools.catalog import PACKAGE, PLAIN, label
 from labtools.common.arguments import Parser
 from labtools.grading import reports, submissions
 from labtools.grading.commands import cli, last_failures
+from labtools.grading.commands.attach import attach
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.common.results import LOST, LabResult, Result, Test
-from labtools.grading.engine.grade import Grader, Listener, Options
+from labtools.grading.engine import second_run
+from labtools.grading.engine.grade import Grader, Listener
 from labtools.grading.loader import known
 from labtools.grading.reports import console, words
 from labtools.grading.runner.machine import Machine
@@ -27,6 +30,8 @@ from labtools.grading.submissions.rubrics import lost_caps
 
 EXPLAINED = 3  # failures that are shown in full, so that the first one stays on the screen
 STOPPED = "stopped at the first failure"
+_RUN_TIME = 55.0  # s of a run, beyond which second runs do not prolong it
+_ONLY_TIME = 30.0  # s for the second run with --only, -x or --repeat
 
 
 def _say(text: str) -> None:
@@ -34,10 +39,18 @@ def _say(text: str) -> None:
 
 
 class Lines(Listener):
-    """Prints a line for each check as it ends."""
+    """Prints a line for each check as it ends, and explains the first failure at once.
 
-    def __init__(self, machine: Machine, stop_at_failure: bool) -> None:
+    Args:
+        brief, command: as in `console.explanation`.
+    """
+
+    def __init__(
+        self, machine: Machine, stop_at_failure: bool, brief: bool = True, command: str = ""
+    ) -> None:
         self._machine, self._stop_at_failure = machine, stop_at_failure
+        self._brief, self._command = brief, command
+        self.explanation = ""  # of the first failure
         self._lock = threading.Lock()
         self._has_failed = False
 
@@ -54,6 +67,12 @@ class Lines(Listener):
         self._has_failed |= result.status in LOST
         if self._stop_at_failure and result.status in LOST:
             self._machine.stop(STOPPED)
+
+    def changed(self, lab: LabResult) -> None:
+        lost = [result for result in lab.results if result.status in LOST]
+        if lost and not self.explanation:
+            self.explanation = console.explanation(lab, lost[:1], self._brief, self._command)
+            self._print(f"\n{self.explanation}\n")
 
     def _print(self, line: str) -> None:
         with self._lock:
@@ -108,11 +127,13 @@ def listing(tests: list[Test]) -> str:
 
 
 def _command(args: argparse.Namespace) -> str:
-    """Return the command of this run, without its choice of checks and its seed."""
+    """Return the command of this run, without `--only` and its seed."""
     lab = known.get(args.lab)
     is_known = not lab.folder or lab.folder.is_relative_to(PACKAGE)
     labs = ["labs"] if PLAIN.is_dir() else ["python", "-m", "labtools"]  # A kit has no `labs`.
     parts = [*labs, "check", label(args.lab) if is_known else str(lab.folder), str(args.path)]
+    if args.milestone:  # It leaves out the scenarios that need later work.
+        parts += ["--milestone", str(args.milestone)]
     if args.rubric != DEFAULT_RUBRIC:
         parts += ["--rubric", str(args.rubric)]
     if packages := [package for package in args.packages if package not in lab.packages]:
@@ -139,33 +160,49 @@ def check(args: argparse.Namespace) -> int:
     if args.exitfirst:
         options.first = last_failures.failed(top, args.lab)
     with cli.installed(args.packages) as options.site, cli.this_machine(args) as machine:
+        if args.attach:
+            return attach(Grader(machine, options), found, top, chosen, _say)
+        lines = Lines(machine, args.exitfirst, not args.verbose, _command(args))
+        grader = Grader(machine, options, None if args.repeat else lines)
+        end = time.monotonic() + _RUN_TIME
         if args.repeat:
-            result = _repeat(args, machine, options, found, chosen)
+            result = _repeat(args, grader, found, chosen)
         else:
-            grader = Grader(machine, options, Lines(machine, args.exitfirst))
             result = grader.grade_lab(args.lab, found, top, chosen)
+        if machine.stopped == STOPPED and not args.deadline:
+            machine.stopped = ""  # All checks have ended, and the failure needs its second run.
+        spare = min(second_run.TIME, end - time.monotonic())
+        is_debugging = args.only or args.exitfirst or args.repeat
+        grader.add_lines(words.by_urgency(result), _ONLY_TIME if is_debugging else spare)
     result.results = [row for row in result.results if not row.seen.startswith(STOPPED)]
     last_failures.remember(top, result)
-    _say(reports.terminal(result, None if args.verbose else EXPLAINED, _command(args)))
+    most = None if args.verbose else EXPLAINED
+    _say(reports.terminal(result, most, _command(args), lines.explanation))
     if left := len(chosen) - len(result.results):
         _say(f"{STOPPED.capitalize()}: {left} of {len(chosen)} checks have not run.")
+    _write_reports(args, top.name, result)
+    return _status(result)
+
+
+def _write_reports(args: argparse.Namespace, name: str, result: LabResult) -> None:
     paths = args.report
     if args.repeat and _status(result) and not paths:  # a rare failure may not come again
         paths = [Path(f"report-seed-{result.seed}.html")]
     for path in paths:
-        write_report(path, top.name, result)
+        write_report(path, name, result)
     if not paths and (result.trace or any(row.trace for row in result.results)):
         _say("For a diagram of each failed run, add: --report report.html")
-    return _status(result)
 
 
 def _repeat(
-    args: argparse.Namespace, machine: Machine, options: Options, found: Found, chosen: list[Test]
+    args: argparse.Namespace, grader: Grader, found: Found, chosen: list[Test]
 ) -> LabResult:
     """Check with one new seed after another; return the first run that fails, or the last."""
     first = random.randrange(1_000_000) if args.seed is None else args.seed
+    options = grader.options
+    options.hunts = True
     for run, options.seed in enumerate(range(first, first + args.repeat), 1):
-        result = Grader(machine, options).grade_lab(args.lab, found, args.path.resolve(), chosen)
+        result = grader.grade_lab(args.lab, found, args.path.resolve(), chosen)
         points = f"{reports.number(result.score)} of {reports.number(result.most)} points"
         _say(f"run {run} of {args.repeat}, seed {options.seed}: {points}")
         if _status(result):
@@ -213,11 +250,15 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
         help="repeat with new seeds, until a run fails",
     )
     add("-v", "--verbose", action="store_true", help="explain every failure, with all steps")
+    add("--attach", action="store_true", help="with --only: use a server in your own debugger")
     add("--list", action="store_true", help="list the checks, and run none")
     forms = "write a report: FILE ends in .html (with diagrams) or .md; may be repeated"
     add("--report", type=parse_report, action="append", default=[], metavar="FILE", help=forms)
     cli.add_options(parser)
-    return parser.parse_intermixed_args(argv)
+    args = parser.parse_intermixed_args(argv)
+    if args.attach and (args.report or args.repeat or args.deadline):
+        parser.error("--attach cannot be combined with --report, --repeat or --deadline")
+    return args
 
 
 def main(argv: list[str] | None = None) -> int:

@@ -21,7 +21,7 @@ from labtools.grading.engine.grade import Options
 from labtools.grading.loader import known
 from labtools.grading.reports.console import wrap
 from labtools.grading.runner.machine import Machine
-from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric
+from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric, tasks
 
 LATE = "the deadline of the run has passed"
 
@@ -79,6 +79,7 @@ def read_options(args: argparse.Namespace, labs: list[LabId], *hidden: Path | No
     paths = [str(path.resolve()) for path in (args.rubric, *hidden) if path]
     options = Options(labs, read_rubric(args.rubric), hidden=paths, seed=args.seed)
     options.hurried = bool(args.deadline)
+    options.tasks = {lab: tasks.of_class(lab, args.rubric, options.tests(lab)) for lab in labs}
     if not any(map(options.tests, labs)):
         raise Unusable(
             f"the rubric {args.rubric} has no check of lab {', '.join(map(label, labs))}"

@@ -27,12 +27,13 @@ from labtools.grading.engine.grade import Grader, Options
 from labtools.grading.loader.known import parse_labs
 from labtools.grading.reports.marks import Sheet
 from labtools.grading.reports.review import Overview, undecided_packages
-from labtools.grading.submissions import Overrides, Roster, Unusable
+from labtools.grading.submissions import DEFAULT_RUBRIC, Overrides, Roster, Unusable
 from labtools.grading.submissions.rubrics import lost_caps
 from labtools.grading.term import columns, intake, migration, publishing
 from labtools.grading.term.class_lists import read_class_list
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.record import Run, Term
+from labtools.grading.term.upgrades import Keeper
 
 Work = dict[str, tuple[Path, Options]]  # by the name of the submission
 Graded = tuple[str, list[LabResult]]
@@ -150,7 +151,7 @@ def _grade_outdated(
     mapped = {(name, lab): to for name in by_name for lab, to in by_name[name].mapped.items()}
     work: Work = {}
     for name, (path, own) in plan(args, roster, Overrides(None, decided), options, mapped).items():
-        if labs := by_name[name].outdated(term, own, args.packages):
+        if labs := by_name[name].outdated(term, own, args.packages, args.new_marks):
             work[name] = path, replace(own, labs=labs)
     if before := len(by_name) - len(work):
         say(f"{reports.submissions(before)} graded before")
@@ -158,7 +159,9 @@ def _grade_outdated(
 
     def record(name: str, results: list[LabResult]) -> Sheet:
         hand_in = by_name[name]
-        accounts = hand_in.record(results, work[name][1], args.packages, "".join(warnings))
+        is_forced = args.new_marks or any(one.name in term.to_regrade for one, _ in hand_in.works)
+        keeper = None if is_forced else Keeper(args.rubric == DEFAULT_RUBRIC)
+        accounts = hand_in.record(results, work[name][1], args.packages, "".join(warnings), keeper)
         term.save(*accounts)
         for account in accounts:
             publishing.write_reports_of(term, account)
@@ -209,6 +212,7 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("--map", type=parse_path, metavar="FILE", help="CSV of submission, lab, path")
     decisions = "CSV of your points, comments and command lines (default: OUT/overrides.csv)"
     add("--overrides", type=parse_path, metavar="FILE", help=decisions)
+    add("--new-marks", action="store_true", help="after an upgrade, replace the recorded marks")
     cli.add_options(parser)
     add("--scheduler", metavar="HOST:PORT", help="spread over a Dask cluster")
     add("--lab", metavar="N=PATH", help="the same as `labs check N PATH -v`")

@@ -12,7 +12,7 @@ from labtools.grading.common.results import LOST, PASSED, LabResult
 def failed(folder: Path, lab: LabId) -> list[str]:
     """Return their names."""
     try:
-        return _path(folder, lab).read_text("utf-8").split()
+        return cache_path(folder, lab).read_text("utf-8").split()
     except (OSError, ValueError, RuntimeError):
         return []
 
@@ -24,7 +24,7 @@ def remember(folder: Path, lab: LabResult) -> None:
     names = [name for result in lost for name in (result.test.test, result.witness) if name]
     names += [name for name in failed(folder, lab.lab) if name not in passed]
     with contextlib.suppress(OSError, RuntimeError):  # such as a user without a home folder
-        path = _path(folder, lab.lab)
+        path = cache_path(folder, lab.lab)
         if names:
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text("\n".join(dict.fromkeys(names)), "utf-8")
@@ -32,7 +32,8 @@ def remember(folder: Path, lab: LabResult) -> None:
             path.unlink(missing_ok=True)
 
 
-def _path(folder: Path, lab: LabId) -> Path:
+def cache_path(folder: Path, lab: LabId, kind: str = "failed") -> Path:
+    """Return a place in the user's cache for this lab folder."""
     cache = os.environ.get("XDG_CACHE_HOME") or os.environ.get("LOCALAPPDATA")
     key = hashlib.sha256(ascii((str(folder), lab)).encode()).hexdigest()[:16]
-    return Path(cache or Path.home() / ".cache", "labs", f"failed-{key}")
+    return Path(cache or Path.home() / ".cache", "labs", f"{kind}-{key}")

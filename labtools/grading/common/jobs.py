@@ -9,7 +9,9 @@ from labtools.grading.common.trace import Event
 
 GATE = "gate"
 BUILD = "the build"  # in place of a check, before the gate; no function can have this name
+WALK = "the walk"  # in place of a check: see Lab.walk
 TEST_TIME = 240.0  # s for a try
+EARLY = b"+"  # begins a line with the outcome of one check, while the rest of its batch goes on
 PROBE = ""  # in place of a check: only see whether Python starts in the sandbox
 
 
@@ -47,10 +49,14 @@ class Job:
     jail: str = ""
     source: str = field(default="", kw_only=True)  # the folder of a teacher's own lab
     batch: list[str] = field(default_factory=list, kw_only=True)  # its checks, if `test` is one
+    scenario: int = field(default=0, kw_only=True)  # see Check.steps
     milestone: int = field(default=0, kw_only=True)  # Scene.milestone
     expects_failure: bool = field(default=False, kw_only=True)  # Scene.expects_failure
     tools: list[str] = field(default_factory=list, kw_only=True)  # that commands start, such as cc
     ports: list[int] = field(default_factory=list, kw_only=True)  # that the lab has fixed
+    task: str = field(default="", kw_only=True)  # the text that the student had; "" for today's
+    is_task_handed_in: bool = field(default=False, kw_only=True)  # so a student may have edited it
+    is_traced: bool = field(default=False, kw_only=True)  # see engine/second_run.py
 
 
 @dataclass
@@ -86,6 +92,11 @@ class Outcome:
     has_held: bool = False
     lacked_port: bool = False  # of a failure: a fixed port of the lab had no listener
     decided: list[str] = field(default_factory=list)  # invariants that have given a verdict
+    printed: list[list[str]] = field(default_factory=list)  # as in a Result
+    lines: dict[str, Any] = field(default_factory=dict)
+    scenario: int = 0  # of its job
+    has_calls: bool = False  # of gRPC, so a second run may find `lines`
+    servers: int = 0  # the lanes of its programs, without those of clients
 
 
 def encode(message: Job | Outcome) -> bytes:

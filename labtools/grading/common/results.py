@@ -76,6 +76,8 @@ class Result:
     steps: list[str] = field(default_factory=list)  # of a walk: those that lead to the failure
     harm: str = ""  # that a violation does, if it is not the check's `outcome`
     counts: dict[str, int] = field(default_factory=dict)  # how often each of its rules was tried
+    printed: list[list[str]] = field(default_factory=list)  # in each of `steps`, or else of `tried`
+    lines: dict[str, Any] = field(default_factory=dict)  # the student's own; see runner/lines.py
 
 
 @dataclass

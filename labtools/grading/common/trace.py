@@ -66,6 +66,10 @@ class Trace:
         """Show a lane under another name, such as the id that a node gets only after its start."""
         self._names[lane] = name
 
+    def name(self, lane: str) -> str:
+        """Return the name under which a lane is shown."""
+        return self._names.get(lane, lane)
+
     def events(
         self, evidence: Iterable[Event] = (), failure: tuple[str, str] | None = None
     ) -> list[Event]:
@@ -85,12 +89,11 @@ class Trace:
             middle.insert(0, Event(first[-1].time, "gap", GRADER, f"{left_out} events left out"))
         if failure:
             last.append(Event(self._now(), "failure", failure[0], failure[1][:MAX_TEXT]))
-        name = self._names.get
         return [
             replace(
                 event,
-                lane=name(event.lane, event.lane),
-                receiver=name(event.receiver, event.receiver),
+                lane=self.name(event.lane),
+                receiver=self.name(event.receiver),
                 marked=id(event) in marked,
             )
             for event in first + middle + last

@@ -8,7 +8,7 @@ import tempfile
 import threading
 import time
 import zlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -16,7 +16,7 @@ from typing import TypeVar
 
 from labtools.catalog import PLAIN, LabId, label
 from labtools.grading import submissions
-from labtools.grading.common.jobs import BUILD, GATE, Job, Outcome
+from labtools.grading.common.jobs import BUILD, GATE, WALK, Job, Outcome
 from labtools.grading.common.results import (
     BUSY,
     GAP,
@@ -29,14 +29,18 @@ from labtools.grading.common.results import (
     Test,
     gaps_due,
 )
+from labtools.grading.engine import second_run
+from labtools.grading.engine.scenarios import Scenarios
 from labtools.grading.engine.scoring import Tally, without_unsafe_parts
 from labtools.grading.loader import known
 from labtools.grading.runner.machine import Machine
-from labtools.grading.submissions import Found, Unusable
+from labtools.grading.submissions import Found, Unusable, tasks
 
 TRIES = 3  # a check fails only if it fails each time
+_WALK_SEED = 0  # A mark must not depend on the steps that a walk happens to take.
 T = TypeVar("T")
 R = TypeVar("R")
+_Conclude = Callable[[Test, Outcome], None]
 
 
 @dataclass
@@ -53,6 +57,8 @@ class Options:
     hurried: bool = False  # a deadline is near: try every check once before any is repeated
     first: list[str] = field(default_factory=list)  # checks that have failed in the run before
     milestone: int = 0  # the last that the submission is to have built; 0 for all
+    tasks: dict[LabId, str] = field(default_factory=dict)  # the texts that the class had, if known
+    hunts: bool = False  # a lab's walk takes its steps from the seed
 
     def tests(self, lab: LabId) -> list[Test]:
         return [test for test in self.rubric if test.lab == lab]
@@ -65,7 +71,7 @@ class Listener:
         """A check, or the gate, has failed for the first time."""
 
     def judged(self, result: Result) -> None:
-        """A check has its result."""
+        """A check has its result. If that is a pass, the lab's walk may yet replace it."""
 
     def changed(self, lab: LabResult) -> None:
         """A lab has a new result; its checks that have not ended are unjudged."""
@@ -78,6 +84,7 @@ class _Tries:
     title: str
     milestone: int
     is_moot: Callable[[Outcome], bool]
+    conclude: Callable[[Outcome], object]  # takes the outcome
     earlier: list[Outcome] = field(default_factory=list)
 
     def is_in_doubt(self) -> bool:
@@ -95,6 +102,8 @@ class Grader:
         self.machine, self.options = machine, options
         self.listener = listener or Listener()
         self._begun = time.monotonic()
+        # By lab and check: the job of the scenario that has decided it, and the outcome.
+        self.decided: dict[tuple[LabId, str], tuple[Job, Outcome]] = {}
 
     def grade(self, path: Path) -> list[LabResult]:
         """Return a result for each lab; a submission that cannot be read is unjudged."""
@@ -108,9 +117,21 @@ class Grader:
             except (Unusable, OSError) as error:
                 return unjudged(self.options, f"the submission cannot be read: {error}")
             labs = self._each(lambda n: self.grade_lab(n, found.get(n), top), self.options.labs)
+            for lab in labs if not self.options.hurried else ():
+                shown = [result for result in lab.results if result.test.visibility == "visible"]
+                self.add_lines(sorted(shown, key=lambda r: (r.status != "unsafe", -r.test.points)))
         for lab in labs:
             lab.notes += unpacked.notes
         return labs
+
+    def add_lines(self, results: list[Result], seconds: float = second_run.TIME) -> None:
+        """Add the student's own lines to the first few failures among these final results."""
+        runs = []
+        for result in results:
+            job, first = self.decided.get((result.test.lab, result.test.test), (None, None))
+            if job and first and second_run.is_worthwhile(job, result, first, seconds):
+                runs.append((self.machine, job, result, seconds, str(id(self))))
+        self._each(lambda run: second_run.add_lines(*run), runs[: second_run.MOST])
 
     def _find(self, top: Path) -> dict[LabId, Found]:
         mapped = self.options.mapped
@@ -160,6 +181,8 @@ class Grader:
             found.lab, GATE, folder, scripts, arguments, seed, site=options.site, rubric=rubric
         )
         job.milestone = options.milestone
+        job.task = options.tasks.get(found.lab) or tasks.handed_in(found.folder)
+        job.is_task_handed_in = not options.tasks.get(found.lab)
         # Programs see no teacher's lab, since each has a solution.
         job.hidden = [*options.hidden, *(str(lab.folder) for lab in known.every() if lab.folder)]
         job.source, job.ports = str(own.folder or ""), list(own.lab.ports)
@@ -195,38 +218,84 @@ class Grader:
 
         tally, lock = Tally(known.get(lab.lab).checks, tests), threading.Lock()
         waiting = list(lab.results)
+        job = replace(job, findings=gate.findings)
+
+        def publish(final: list[Result]) -> None:
+            for result in final:
+                self.listener.judged(result)
+            results = [tally.results.get(each.test.test, each) for each in waiting]
+            lab.results = without_unsafe_parts(results)
+            self.listener.changed(replace(lab))
+
+        def conclude(test: Test, outcome: Outcome) -> None:
+            own = replace(job, test=test.test, scenario=outcome.scenario)
+            if word := _batch_of(test):
+                own.test, own.batch = word, [test.test]
+            with lock:
+                self.decided[test.lab, test.test] = own, outcome
+                lab.notes += [note for note in outcome.notes if note not in lab.notes]
+                publish(tally.add(test, outcome))
 
         def judge(batch: list[Test]) -> None:
-            own = replace(job, findings=gate.findings)
-            for test, outcome in self._outcomes(own, batch, tests.index(batch[0]), tally):
-                with lock:
-                    lab.notes += [note for note in outcome.notes if note not in lab.notes]
-                    for result in tally.add(test, outcome):
-                        self.listener.judged(result)
-                    results = [tally.results.get(each.test.test, each) for each in waiting]
-                    lab.results = without_unsafe_parts(results)
-                    self.listener.changed(replace(lab))
+            run = self._run_batch if _batch_of(batch[0]) else self._run_scenarios
+            place = 0 if any(map(_starts_early, batch)) else tests.index(batch[0])
+            run(job, batch, place, tally, conclude)
 
         # What has failed before runs by itself, so that nothing else takes its processor.
-        for is_first in (True, False):
-            due = [test for test in tests if (test.test in self.options.first) == is_first]
-            self._each(judge, _batches(due))
+        self._each(judge, _batches([test for test in tests if test.test in self.options.first]))
+        others = _batches([test for test in tests if test.test not in self.options.first])
+        tasks: list[Callable[[], Outcome | None]] = [functools.partial(judge, it) for it in others]
+        *_, walked = self._each(
+            lambda task: task(), [*tasks, lambda: self._walk(job, tests, tally)]
+        )
+        if walked:
+            publish(tally.add_walk(walked))
 
-    def _outcomes(
-        self, job: Job, batch: list[Test], place: int, tally: Tally
-    ) -> Iterator[tuple[Test, Outcome]]:
-        """Yield the checks of a batch, each when it needs no further try."""
-        if _is_the_teachers(batch[0]):
-            yield batch[0], Outcome("teacher", tries=0)
-            return
-        word, tests = _batch_of(batch[0]), {test.test: test for test in batch}
+    def _walk(self, job: Job, tests: list[Test], tally: Tally) -> Outcome | None:
+        """Run a lab's walk. It may try any rule, so it runs only beside all the lab's checks."""
+        own, ended = known.get(job.lab), list[Outcome]()
+        if not own.lab.walk or len(tests) < len(own.checks):
+            return None
+        job = replace(job, test=WALK, seed=job.seed if self.options.hunts else _WALK_SEED)
+        tries = _Tries("A random walk", 0, lambda failure: False, ended.append)
+        self._try(job, {WALK: tries}, len(tests) // 2, lambda: not tally.has_failure)
+        return replace(ended[0], witness=f"{WALK} {job.seed}")
+
+    def _run_batch(
+        self, job: Job, batch: list[Test], place: int, tally: Tally, conclude: _Conclude
+    ) -> None:
+        """Run checks that share a scene; conclude each when it needs no further try."""
         tries = {
-            name: _Tries(test.name, test.milestone, functools.partial(self._is_moot, tally, test))
-            for name, test in tests.items()
+            test.test: _Tries(
+                test.name,
+                test.milestone,
+                functools.partial(self._is_moot, tally, test),
+                functools.partial(conclude, test),
+            )
+            for test in batch
         }
-        job = replace(job, test=word or batch[0].test, batch=[*tests] if word else [])
-        for name, outcome in self._try(job, tries, place):
-            yield tests[name], outcome
+        self._try(replace(job, test=_batch_of(batch[0]), batch=[*tries]), tries, place)
+
+    def _run_scenarios(
+        self, job: Job, batch: list[Test], place: int, tally: Tally, conclude: _Conclude
+    ) -> None:
+        """Run the scenarios of one check side by side; conclude it when they have decided."""
+        (test,) = batch
+        if _is_the_teachers(test):
+            return conclude(test, Outcome("teacher", tries=0))
+        check = known.get(test.lab).checks.get(test.test)
+        scenarios = Scenarios(check, job.milestone, functools.partial(conclude, test))
+
+        def is_moot(failure: Outcome) -> bool:
+            return scenarios.has_failed or self._is_moot(tally, test, failure)
+
+        def run(number: int) -> None:
+            add = functools.partial(scenarios.add, number)
+            tries = {test.test: _Tries(test.name, test.milestone, is_moot, add)}
+            own = replace(job, test=test.test, scenario=number)
+            self._try(own, tries, place, lambda: not scenarios.is_decided)
+
+        self._each(run, scenarios.numbers)
 
     def _is_moot(self, tally: Tally, test: Test, failure: Outcome) -> bool:
         """Tell whether another try would tell nothing new."""
@@ -242,36 +311,50 @@ class Grader:
         is_moot: Callable[[Outcome], bool] = lambda failure: False,
     ) -> Outcome:
         """Run a check until it passes, at most TRIES times; return the last outcome."""
-        return next(self._try(job, {job.test: _Tries(name, milestone, is_moot)}, place))[1]
+        ended: list[Outcome] = []
+        self._try(job, {job.test: _Tries(name, milestone, is_moot, ended.append)}, place)
+        return ended[0]
 
-    def _try(self, job: Job, tests: dict[str, _Tries], place: int) -> Iterator[tuple[str, Outcome]]:
-        """Run a job again for those of its checks that have failed; yield each last outcome.
+    def _try(
+        self,
+        job: Job,
+        tests: dict[str, _Tries],
+        place: int,
+        is_needed: Callable[[], bool] = lambda: True,
+    ) -> None:
+        """Run a job again for those of its checks that have failed, until each is concluded.
 
         If a busy machine may have caused all failures of one so far, the last try runs alone.
         """
         # The later labs have the longest checks, which should not be the last to start.
         later = self.options.labs.index(job.lab) if job.lab in self.options.labs else 0
         for done in range(TRIES):
-            is_last = done == TRIES - 1
-            alone = is_last and any(each.is_in_doubt() for each in tests.values())
+            alone = done == TRIES - 1 and any(each.is_in_doubt() for each in tests.values())
             postponed = done if self.options.hurried else 0
             rank = self._begun, job.test not in (BUILD, GATE), postponed, -later, place
             job = replace(job, batch=[name for name in job.batch if name in tests])
             job.expects_failure = not done and tests.keys() <= set(self.options.first)
-            whole = self.machine.run(job, rank, alone, owner=str(id(self)))
-            for name, tries in list(tests.items()):
-                outcome = whole.batch.get(name) or replace(whole)
-                has_passed = outcome.status == "passed" and not outcome.delayed
-                is_decided = has_passed or name in outcome.violations
-                if is_decided or is_last or tries.is_pointless_after(outcome):
-                    del tests[name]
-                    yield name, concluded(outcome, tries.earlier)
-                    continue
-                if not done and outcome.status == "failed":
-                    self.listener.repeating(tries.title, outcome)
-                tries.earlier.append(outcome)
+            tell = functools.partial(self._note_try, tests, done)
+            whole = self.machine.run(
+                job, (*rank, job.scenario), alone, str(id(self)), is_needed=is_needed, tell=tell
+            )
+            tell(replace(whole, batch={it: whole.batch.get(it) or replace(whole) for it in tests}))
             if not tests:
                 return
+
+    def _note_try(self, tests: dict[str, _Tries], done: int, some: Outcome) -> None:
+        """Take new outcomes of the try after `done` others; remove the checks that they decide."""
+        for name, outcome in some.batch.items():
+            if len((tries := tests[name]).earlier) > done:  # The batch has told of it already.
+                continue
+            has_passed = outcome.status == "passed" and not outcome.delayed
+            is_decided = has_passed or name in outcome.violations
+            if is_decided or done == TRIES - 1 or tries.is_pointless_after(outcome):
+                tests.pop(name).conclude(concluded(outcome, tries.earlier))
+                continue
+            if not done and outcome.status == "failed":
+                self.listener.repeating(tries.title, outcome)
+            tries.earlier.append(outcome)
 
     def _each(self, function: Callable[[T], R], items: list[T]) -> list[R]:
         """Call a function for all items at once; the machine's budget makes them take turns."""
@@ -286,6 +369,11 @@ class Grader:
 def _is_the_teachers(test: Test) -> bool:
     """Tell whether a check needs solutions that this copy of the grader lacks."""
     return test.reference and not PLAIN.is_dir()
+
+
+def _starts_early(test: Test) -> bool:
+    check = known.get(test.lab).checks.get(test.test)
+    return bool(check and check.starts_early)
 
 
 def _batch_of(test: Test) -> str:

@@ -23,11 +23,13 @@ class Tally:
         self._violations: dict[str, Outcome] = {}
         self._counts: dict[str, Counter[str]] = defaultdict(Counter)
         self._decided: set[str] = set()  # invariants that pass even if they have seen no record
+        self.has_failure = False
         self.results: dict[str, Result] = {}  # that are final
 
     def add(self, test: Test, outcome: Outcome) -> list[Result]:
         """Take the outcome of a check; return the results that have become final."""
         self._outcomes[test.test] = outcome
+        self.has_failure |= outcome.status in LOST or bool(outcome.violations)
         self._decided.update(outcome.decided)
         for owner, counts in outcome.counts.items():
             self._counts[owner].update(counts)
@@ -44,6 +46,14 @@ class Tally:
         for name in self._tests:
             self._settle(name)
         return list(self.results.values())[before:]
+
+    def add_walk(self, outcome: Outcome) -> list[Result]:
+        """Take the walk's outcome, after all others; return the result that it changes."""
+        test = next(filter(None, map(self._tests.get, outcome.causes)), None)
+        if not test or outcome.status not in LOST or self.has_failure:
+            return []
+        self.results[test.test] = scored(test, outcome)
+        return [self.results[test.test]]
 
     def is_excused(self, test: Test, outcome: Outcome) -> bool:
         """Tell whether a failure is excused already, so that another try would change no mark."""
@@ -151,6 +161,7 @@ def scored(test: Test, outcome: Outcome) -> Result:
         witness=outcome.witness,
         steps=outcome.steps,
         harm=outcome.harm,
+        printed=outcome.printed,
     )
 
 

@@ -4,6 +4,7 @@ import math
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any
 
 import grpc
@@ -84,7 +85,7 @@ class Caller:
         call = self._begin(Call(method, requests=[request]))
         call.draw_request(self._trace)
         try:
-            return self._got(call, self._stub("unary_unary", method)(request, timeout=timeout))
+            return self._got(call, self._stub("unary_unary", method, timeout)(request))
         except grpc.RpcError as error:
             self._failed(call, error)
             raise
@@ -101,7 +102,7 @@ class Caller:
             call.draw_request(self._trace)
             return call.requests[-1]
 
-        replies = self._stub("stream_stream", method)(map(sent, requests), timeout=timeout)
+        replies = self._stub("stream_stream", method, timeout)(map(sent, requests))
         return self._replies(call, replies)
 
     def close(self) -> None:
@@ -131,9 +132,12 @@ class Caller:
         call.error = error.code().name
         call.draw_reply(self._trace, lost=error.code() in SILENCE)
 
-    def _stub(self, kind: str, method: MethodDescriptor) -> Any:
-        return getattr(self.channel, kind)(
+    def _stub(self, kind: str, method: MethodDescriptor, timeout: float) -> Any:
+        stub = getattr(self.channel, kind)(
             path_of(method),
             request_serializer=lambda message: message.SerializeToString(),
             response_deserializer=message_factory.GetMessageClass(method.output_type).FromString,
         )
+        if self.scene and self.scene.is_attached:  # It may be stopped before it has begun to serve.
+            return partial(stub, wait_for_ready=True)
+        return partial(stub, timeout=timeout)

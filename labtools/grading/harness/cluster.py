@@ -14,9 +14,12 @@ from typing import Any
 
 from google.protobuf.message import Message
 
+from labtools.grading.harness import commands
 from labtools.grading.harness.addresses import with_ports
 from labtools.grading.harness.grpc_relay import Relay, await_server
 from labtools.grading.harness.grpc_server import GrpcServer
+from labtools.grading.harness.history import Record
+from labtools.grading.harness.network import Fault
 from labtools.grading.harness.program import HOST, Program
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.udp import UdpLink
@@ -30,7 +33,7 @@ class Cluster:
     """`count` programs of a role that listen, with the ids from 0 on and lanes such as "node 0".
 
     The role's command line may have ID, PORT and PEERS, which is `host:port,host:port,...` of all
-    programs by id.
+    programs by id. DATA is a folder that the program finds again after a restart.
 
     Args:
         config: the name of a file that each gets in its own folder, with a line for each program.
@@ -39,6 +42,7 @@ class Cluster:
         ports: on which they listen (default: new ones).
         swaps_ports: for programs that tell each other addresses in gRPC messages. The relays put
             in the receiver's ports for them; the history has the real ones.
+        down: the ids of programs that do not run until `start` names them.
     """
 
     def __init__(
@@ -53,6 +57,7 @@ class Cluster:
         start: Callable[["Cluster", int], Program] | None = None,
         ports: Sequence[int] = (),
         swaps_ports: bool = False,
+        down: Sequence[int] = (),
     ) -> None:
         if protocol not in _PROTOCOLS:
             raise ValueError(f"the protocol is one of {', '.join(_PROTOCOLS)}, not {protocol!r}")
@@ -60,18 +65,20 @@ class Cluster:
         self._config_line = config_line
         self.lanes: list[str] = []  # by id
         self.ports: list[int] = []  # on which they listen, by id
+        self.operations: list[Any] = []  # of all its clients; see ClusterClient
         self._scene, self._role, self._config = scene, role, config
         self._protocol, self._kind, self._swaps_ports = protocol, _PROTOCOLS[protocol], swaps_ports
         self._start = start or Cluster._run
         self._programs: dict[int, Program] = {}
         self._folders: dict[int, Path] = {}
+        self._data: dict[int, Path] = {}
         self._aliases: dict[tuple[str, int], int] = {}  # by the sender's lane and the receiver's id
         self._ids: dict[int, int] = {}  # by port, real or alias
         self._relays: dict[int, Any] = {}  # by alias; each starts when its port is first told
         self._lock = threading.Lock()
         for number in range(count):
             self._add("", ports[number] if ports else 0)
-        self.start(*range(count))
+        self.start(*(number for number in range(count) if number not in down))
 
     @staticmethod
     def config_text(line: str, ports: Sequence[int]) -> str:
@@ -87,6 +94,31 @@ class Cluster:
 
     def __iter__(self) -> Iterator[Program]:
         return iter(self._programs.values())
+
+    @property
+    def alive(self) -> list[int]:
+        """The ids of the programs that the check has started, and has not killed."""
+        return sorted(number for number, it in self._programs.items() if not it.stopped)
+
+    def kill_at(
+        self,
+        when: Callable[[Any], object],
+        what: str = "a chosen message",
+        *,
+        replies: bool = False,
+    ) -> Fault:
+        """Kill the program that sends the first such message, or the reply to it.
+
+        The message still arrives, but only when that program is dead.
+        """
+
+        def kill(message: Record) -> bool:
+            lane = message.receiver if replies else message.sender
+            if is_due := lane in self.lanes and bool(when(message)):
+                self[self.lanes.index(lane)].kill()
+            return is_due
+
+        return self._scene.network.once(kill, f"the sender of {what} will be killed", replies)
 
     def start(self, *ids: int) -> None:
         """Start programs, as after `kill`, and wait until they listen."""
@@ -112,6 +144,14 @@ class Cluster:
     def grpc(self, number: int) -> GrpcServer:
         """Return the grader's connection to a program. It meets no fault of the network."""
         return GrpcServer(self._scene, self._scene.services, self[number])
+
+    def data(self, number: int) -> Path:
+        """Return the folder that a program gets for DATA. At first it is empty."""
+        if number not in self._data:
+            self._data[number] = self._scene.new_folder() / f"data-{number}"
+            self._data[number].mkdir()
+            self._scene.sandbox.give(self._data[number])
+        return self._data[number]
 
     def ports_for(self, number: int) -> list[int]:
         """Return the ports by which a program knows all, itself included."""
@@ -158,8 +198,12 @@ class Cluster:
         if self._config:
             text = self.config_text(self._config_line, ports)
             (folder / scene.scripts.get(self._role, "-")).with_name(self._config).write_text(text)
-            scene.note_step(f"write {self._config} with the ports {self.ports}")
-        values = {"ID": number, "PORT": ports[number]}
+            if (step := f"write {self._config} with the ports {self.ports}") not in scene.tried:
+                scene.note_step(step)
+        values: dict[str, object] = {"ID": number, "PORT": ports[number]}
+        if "DATA" in commands.BLANK.findall(scene.command_lines.get(self._role, "")):
+            values["DATA"] = self.data(number)
+            scene.sandbox.environment["LABS_NO_SYNC"] = "1"  # See sandbox/startup.py.
         peers = ",".join(f"{HOST}:{port}" for port in ports)
         program = scene.run(
             self._role, lane=self.lanes[number], folder=folder, PEERS=peers, **values

@@ -46,7 +46,7 @@ def serve(
         grpc.method_handlers_generic_handler(method.containing_service.full_name, {method.name: it})
         for method, it in handlers.items()
     ]
-    pool = futures.ThreadPoolExecutor(WORKERS)
+    pool: Any = scene.executor or futures.ThreadPoolExecutor(WORKERS)
     options = [("grpc.so_reuseport", 0), ("grpc.http2.max_ping_strikes", 0), *NO_SIZE_LIMITS]
     server = grpc.server(pool, generic, options=options)
     server.add_insecure_port(f"127.0.0.1:{port}")

@@ -57,10 +57,12 @@ class GrpcServer:
 
         Each request is one value, or a dict of fields. Raise Failed if it ends with an error.
         """
-        method = self._method(name)
+        method = method_named(self._services, name)
         self._scene.note_step(f"{self._lane} calls {name}")
         messages = [
-            _request(method, (), each) if isinstance(each, dict) else _request(method, [each], {})
+            request_of(method, (), each)
+            if isinstance(each, dict)
+            else request_of(method, [each], {})
             for each in requests
         ]
         return self._replies(name, self._caller.stream(method, iter(messages), 2 * ANSWER_TIME))
@@ -77,17 +79,20 @@ class GrpcServer:
         return failure(expected, status_of(error), self.program)
 
     def _send(self, name: str, values: Iterable[object], fields: dict[str, object]) -> Any:
-        method = self._method(name)
-        request = _request(method, values, fields)
+        method = method_named(self._services, name)
+        request = request_of(method, values, fields)
         step = f"{self._lane} calls {name}({show(request)}) at {self.program.lane}"
         self._scene.note_step(step, each_time=True)
         return self._caller.send(method, request, ANSWER_TIME)
 
-    def _method(self, name: str) -> MethodDescriptor:
-        return self._services.find(f"^{name.lower().replace('_', '')}$", f"the RPC {name}")
+
+def method_named(services: Services, name: str) -> MethodDescriptor:
+    return services.find(f"^{name.lower().replace('_', '')}$", f"the RPC {name}")
 
 
-def _request(method: MethodDescriptor, values: Iterable[object], fields: dict[str, Any]) -> Message:
+def request_of(
+    method: MethodDescriptor, values: Iterable[object], fields: dict[str, Any]
+) -> Message:
     request: Message = fill(method.input_type, values)
     try:
         for name, value in fields.items():

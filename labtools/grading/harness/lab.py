@@ -3,8 +3,8 @@
 import inspect
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
-from typing import Any, TypeVar
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple, TypeVar
 
 from labtools.grading.harness import commands
 from labtools.grading.harness.history import History
@@ -75,6 +75,8 @@ class Lab:
             read it through `scene.known`.
         exceptions_are_final: take a program's exception for its answer, though it goes on. A wait
             then ends soon after a thread has died, and the failure is not tried again.
+        walk: takes random steps, to find what the checks miss. Its failure counts only if all
+            checks pass, and then fails the check that it names in `causes`.
     """
 
     name: str
@@ -86,6 +88,7 @@ class Lab:
     varies: Variation | None = None
     settings: Any = None
     exceptions_are_final: bool = False
+    walk: _Steps | None = None
 
     def __post_init__(self) -> None:
         lines = self.programs.values() if isinstance(self.programs, Mapping) else ()
@@ -112,6 +115,13 @@ def _is_script(line: str) -> bool:
     return commands.words_of(line)[0].endswith(".py")
 
 
+class Scenario(NamedTuple):
+    """Further steps of a check, which need the work of a milestone."""
+
+    function: _Steps
+    milestone: int
+
+
 @dataclass(frozen=True)
 class Check:
     """All that `@check` has said of a function."""
@@ -127,6 +137,12 @@ class Check:
     invariants: tuple[Invariant, ...]
     outcome: str
     batch: str = ""
+    scenarios: list[Scenario] = field(default_factory=list, compare=False)
+    starts_early: bool = False
+
+    def steps(self, scenario: int) -> _Steps:
+        """Return the function of a scenario. That of the check itself has the number 0."""
+        return self.scenarios[scenario - 1].function if scenario else self.function
 
 
 def sentence_of(function: Callable[..., object]) -> str:
@@ -145,6 +161,7 @@ def check(
     invariants: Iterable[Invariant] = (),
     outcome: str = "",
     batch: str = "",
+    starts_early: bool = False,
 ) -> Callable[[_Function], _Function]:
     """Declare a check. The first paragraph of its docstring is the sentence that it checks.
 
@@ -160,6 +177,7 @@ def check(
             most CAP % of its points.
         batch: checks with the same word here run one after the other in one scene, so they can
             share programs or a walk: see `Scene.once`.
+        starts_early: start it with the first checks, so that its failure shows soon.
     """
     if bare:
         raise TypeError("write its arguments with their names, as in @check(points=10)")
@@ -183,7 +201,27 @@ def check(
             invariants=tuple(invariants),
             outcome=outcome,
             batch=batch,
+            starts_early=starts_early,
         )
+        return function
+
+    return declare
+
+
+def scenario_of(owner: _Steps, milestone: int = 0) -> Callable[[_Function], _Function]:
+    """Declare a further scenario of a check, which passes only if all its scenarios do.
+
+    Each runs in a scene of its own, beside the others, and is tried again by itself.
+
+    Args:
+        milestone: whose work it needs, if that is later than the check's.
+    """
+    declared = getattr(owner, "declared", None)
+    if not isinstance(declared, Check) or declared.batch:
+        raise TypeError("scenario_of takes a function with @check(...), and without a batch")
+
+    def declare(function: _Function) -> _Function:
+        declared.scenarios.append(Scenario(function, milestone))
         return function
 
     return declare

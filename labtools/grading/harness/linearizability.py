@@ -5,6 +5,7 @@ copy of the data would have answered as seen. An operation without a known resul
 effect at any time after its call, or never.
 """
 
+import copy
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -38,6 +39,22 @@ def can_be_ordered(history: Iterable[Any], apply: Callable[[Any, Any], object]) 
                 seen.add(following)
                 todo.append(following)
     return False
+
+
+def conflicting(history: Iterable[Any], apply: Callable[[Any, Any], object]) -> list[Any]:
+    """Return a few operations whose replies cannot all be right; none if there is an order.
+
+    To leave a write out would make right reads look wrong. So all operations stay, and this only
+    forgets each `reply` that the conflict does not need, from the last one back.
+    """
+    operations = sorted(map(copy.copy, history), key=lambda operation: operation.returned)
+    if can_be_ordered(operations, apply):
+        return []
+    for operation in reversed(operations):
+        reply, operation.reply = operation.reply, None
+        if reply is not None and can_be_ordered(operations, apply):
+            operation.reply = reply
+    return [operation for operation in operations if operation.reply is not None] or operations
 
 
 def _may_be_next(history: list[Any], left: int) -> list[int]:

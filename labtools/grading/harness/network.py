@@ -32,10 +32,11 @@ class Fate:
     delay: float = 0.0
     copies: list[float] = field(default_factory=list)  # the delay of each duplicate
     gates: list[threading.Event] = field(default_factory=list)  # it waits until all are set
+    has_waited: bool = False  # for an action of the check, such as the kill of its sender
 
     @property
     def is_late(self) -> bool:
-        return bool(self.delay or self.gates)
+        return bool(self.delay or self.gates or self.has_waited)
 
     def wait(self) -> None:
         """Return when the message is due."""
@@ -150,6 +151,10 @@ class Network:
 
         return self._add(f"messages take {seconds * 1000:g} ms", when, _BOTH, math.inf, later)
 
+    def once(self, act: _Match, what: str, replies: bool) -> Fault:
+        """Call `act` with each request or reply, until it returns True. Messages wait for it."""
+        return self._add(what, act, _REPLIES if replies else _REQUESTS, 1, _mark_late)
+
     def heal(self) -> None:
         """Lift all faults."""
         with self._lock:
@@ -189,6 +194,10 @@ class Network:
 
 def _lose(fault: Fault, fate: Fate, rng: random.Random) -> None:
     fate.lost = True
+
+
+def _mark_late(fault: Fault, fate: Fate, rng: random.Random) -> None:
+    fate.has_waited = True
 
 
 def _hold(fault: Fault, fate: Fate, rng: random.Random) -> None:

@@ -31,6 +31,7 @@ class Output:
 
     Args:
         on_line: called with each complete line. on_end: called when both streams are closed.
+        on_text: called with each complete line of `text`.
     """
 
     def __init__(
@@ -39,13 +40,14 @@ class Output:
         stderr: IO[bytes],
         on_line: Callable[[str], None],
         on_end: Callable[[], None],
+        on_text: Callable[[str], None] = lambda line: None,
     ) -> None:
         self.text = self.errors = ""
         self.traceback: list[str] = []  # the lines of the last one
         self.broke_at = 0.0  # by time.monotonic: when a thread has died, or a gap was reached
         self.cursor = 0  # expect() searches from here
         self.changed = threading.Condition()
-        self._on_line, self._on_end = on_line, on_end
+        self._on_line, self._on_end, self._on_text = on_line, on_end, on_text
         self._last: deque[str] = deque(maxlen=LAST_LINES)
         self._error = ""  # the last line of stderr that names one
         self._unfinished = {stdout: "", stderr: ""}  # the last line of each open stream
@@ -60,7 +62,7 @@ class Output:
     def closed(self) -> bool:
         return not self._unfinished
 
-    def catch_up(self) -> None:
+    def catch_up(self, timeout: float = CATCH_UP_TIME) -> None:
         """Wait until all that the process has written so far is in the text."""
 
         def is_behind() -> bool:
@@ -68,7 +70,7 @@ class Output:
 
         if sys.platform != "win32":
             with self.changed:
-                self.changed.wait_for(lambda: not is_behind(), CATCH_UP_TIME)
+                self.changed.wait_for(lambda: not is_behind(), timeout)
 
     def renew(self, room: int) -> bool:
         """Forget the text, and take about so many more bytes; tell whether any were dropped."""
@@ -144,8 +146,11 @@ class Output:
         self._take(lines, is_stderr)
 
     def _take(self, lines: list[str], is_stderr: bool) -> None:
+        own = [line for line in lines if not is_stderr or self._is_answer(line)]
         if is_stderr:
-            self.text += "".join(f"{line}\n" for line in lines if self._is_answer(line))
+            self.text += "".join(f"{line}\n" for line in own)
+        for line in filter(str.strip, own):
+            self._on_text(line)
         for line in filter(str.strip, lines):
             self._last.append(line)
             if is_stderr and _ERROR.match(line) and not LIBRARY_LOG.match(line):

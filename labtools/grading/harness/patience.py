@@ -59,7 +59,10 @@ def wait(  # type: ignore[misc]  # The overloads pass the limits on by name.
     begun = looked = time.monotonic()
     if timeout is not None:
         idle, busy = math.inf, max(timeout, 1e-9)
-    deadline, used = begun + (busy or min(BUSY_TIME, 5 * idle)), None
+    busy = busy or min(BUSY_TIME, 5 * idle)
+    if programs and (expected or idle == IDLE_TIME):  # Other waits may be meant to run out.
+        idle, busy = map(programs[0].scene.allow, (idle, busy))
+    deadline, used = begun + busy, None
     while not (value := fact()):
         now = time.monotonic()
         if now > deadline or idle <= 0:

@@ -10,6 +10,7 @@ import os
 import socket
 import struct
 import sys
+import threading
 import time
 from collections import Counter
 from collections.abc import Iterator
@@ -33,6 +34,17 @@ WINDOWS_TABLES = {
     socket.SOCK_STREAM: ("GetExtendedTcpTable", 3, "<8xH10xI", "<20xH30xI"),
     socket.SOCK_DGRAM: ("GetExtendedUdpTable", 1, "<4xH2xI", "<20xH2xI"),
 }
+_sees_all = threading.Event()
+
+
+@contextlib.contextmanager
+def of_all_processes() -> Iterator[None]:
+    """Count the sockets of all processes meanwhile, also on macOS, where that is slow."""
+    _sees_all.set()
+    try:
+        yield
+    finally:
+        _sees_all.clear()
 
 
 def listening_ports(kind: socket.SocketKind = socket.SOCK_STREAM) -> set[int]:
@@ -51,7 +63,8 @@ def counts(kind: socket.SocketKind, state: int) -> Counter[int]:
     if sys.platform == "win32":
         return Counter(port for port, _ in _windows_listeners(kind))
     if not HAS_PROC:
-        return of_processes([psutil.Process(), *descendants()], kind)
+        seen = psutil.process_iter() if _sees_all.is_set() else [psutil.Process(), *descendants()]
+        return of_processes(list(seen), kind)
     if name == "tcp":
         with contextlib.suppress(OSError):  # a kernel without socket diagnostics
             return _asked(socket.AF_INET, state) + _asked(socket.AF_INET6, state)

@@ -1,6 +1,7 @@
 """A running program under test: type into it, wait for its answers, stop it."""
 
 import contextlib
+import functools
 import re
 import signal
 import socket
@@ -20,6 +21,7 @@ from labtools.grading.harness import ports
 from labtools.grading.harness.history import History
 from labtools.grading.harness.network import Network
 from labtools.grading.harness.output import Output
+from labtools.grading.harness.steps import Steps
 from labtools.grading.harness.verdicts import Failed
 from labtools.grading.sandbox.plain import Sandbox, family
 
@@ -45,9 +47,12 @@ class Stage(Protocol):
     programs: list["Program"]
     broken: list[str]
     tried: list[str]
+    steps: Steps
     exceptions_are_final: bool
+    is_attached: bool
 
     def note_step(self, step: str, each_time: bool = False) -> None: ...
+    def allow(self, seconds: float) -> float: ...
     def note_ports(self, program: "Program") -> None: ...
     def enter_context(self, cm: contextlib.AbstractContextManager[_T], /) -> _T: ...
     def callback(self, callback: Callable[[], Any], /) -> object: ...
@@ -74,7 +79,8 @@ class Program:
         self._typist = ThreadPoolExecutor(1)  # a write blocks if the program does not read
         self._typing: Future[None] | None = None
         self._ended = threading.Event()
-        self.out_stream = Output(process.stdout, process.stderr, self._printed, self._closed)
+        hear = functools.partial(scene.steps.hear, lane)
+        self.out_stream = Output(process.stdout, process.stderr, self._printed, self._closed, hear)
 
     def _printed(self, line: str) -> None:
         self.scene.trace.add("printed", self.lane, line)
@@ -200,7 +206,7 @@ class Program:
         self, pattern: str, expected: str = "", timeout: float = ANSWER_TIME
     ) -> re.Match[str]:
         """Return the next match in its output; raise Failed if it does not come."""
-        deadline = (begun := time.monotonic()) + timeout
+        deadline = (begun := time.monotonic()) + self.scene.allow(timeout)
         peers = [other for other in self.scene.programs if other.role != "client"]
         peers = [peer for peer in peers if peer.running] or peers
         while not (match := self.out_stream.expect(pattern, min(0.3, timeout))):
@@ -218,7 +224,7 @@ class Program:
         """Type a line; return what is printed until it reads the next, or its output pauses."""
         self.scene.note_step(f"type in the {self.role}: {line}")
         begin = len(self.out)
-        deadline = time.monotonic() + timeout
+        deadline = time.monotonic() + self.scene.allow(timeout)
         self.type(line)
         changed, size = time.monotonic(), begin
         while time.monotonic() < deadline and not self.out_stream.closed:

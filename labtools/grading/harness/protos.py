@@ -107,14 +107,22 @@ class Services:
             self.methods += methods
 
     def find(self, word: str, expected: str) -> MethodDescriptor:
-        """Return the method with this word in its name, of several the one with the shortest name.
+        """Return the method with this word in its name; raise Failed if there is none.
 
-        The word may be a pattern. Raise Failed if there is none.
+        The word may be a pattern. `expected` ends with the task's name for the method, as in
+        "the RPC AppendEntries". Of several methods, the one with that name wins, else the shortest.
         """
-        named = [m for m in self.methods if re.search(word, m.name.lower().replace("_", ""))]
+        named = [m for m in self.methods if re.search(word, plain_name(m.name))]
         seen = f"the methods {[m.name for m in self.methods]} {self.complaint}"
         require(named, f"{expected} in the .proto", seen, certain=True)
-        return min(named, key=lambda method: len(method.name))
+        task = expected.rpartition(" ")[2]
+        exact = [m for m in named if plain_name(m.name) == plain_name(task)]
+        return min(exact or named, key=lambda method: (method.name != task, len(method.name)))
+
+
+def plain_name(name: str) -> str:
+    """Return a name in a form that is the same for GetLeader and get_leader."""
+    return name.lower().replace("_", "")
 
 
 @functools.cache

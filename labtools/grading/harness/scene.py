@@ -18,7 +18,7 @@ import socket
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Executor, ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -32,13 +32,16 @@ from labtools.grading.harness.network import Network
 from labtools.grading.harness.patience import wait, wait_for
 from labtools.grading.harness.program import ANSWER_TIME, HOST, Program
 from labtools.grading.harness.protos import Services
-from labtools.grading.harness.verdicts import Failed, Unobservable, require
+from labtools.grading.harness.steps import Steps
+from labtools.grading.harness.verdicts import Failed, Spoiled, Unobservable, require
 from labtools.grading.sandbox.plain import Sandbox, copy_work
 
 EPHEMERAL = 32768  # from this port on, a UDP socket is taken for a client's
 START_TIME = 10.0  # s for a program to listen, on a busy machine
 PROMPT_TIME = 2.0  # s for a client to show a prompt or a greeting; some show none
 _RECENT, _MOST_ALIKE = 30, 3  # steps of a report, and how many of those may be the same
+_READ_TIME = 0.02  # s that a step waits at most until the lines of the step before are read
+_FLOOD = 50_000  # characters of output, after which no step waits for that program
 _T = TypeVar("_T")
 _Kind = TypeVar("_Kind", bound=Record)
 
@@ -52,6 +55,8 @@ class Scene(contextlib.ExitStack):
     """
 
     services: Services  # of the submission's .proto files
+    executor: Executor | None = None  # runs the calls of all relays; by default each has a pool
+    is_attached = False  # The student runs the server, and may stop it in a debugger.
 
     def __init__(
         self,
@@ -69,7 +74,8 @@ class Scene(contextlib.ExitStack):
         self.expects_failure = job.expects_failure  # Its checks have failed in the run before.
         self.broken = job.findings.broken  # the roles that the gate could not get to work
         self.learned = job.findings.learned  # for checks of version 2; `known` has types
-        self.tried: list[str] = []
+        self.steps = Steps(self._begin_step, self._catch_up)
+        self.tried: list[str] = self.steps  # To a check they are a plain list.
         self.programs: list[Program] = []
         self.random = random.Random(f"{job.seed} {job.test}")
         self.remarks: list[str] = []
@@ -100,6 +106,12 @@ class Scene(contextlib.ExitStack):
             program.stop()
         self.network.heal()
 
+    def begin_again(self, why: Spoiled) -> None:
+        """Forget a scenario's programs and steps."""
+        self.stop_programs()
+        self.tried.clear()
+        self.trace.clear()
+
     def once(self, make: Callable[["Scene"], _T]) -> _T:
         """Return `make(scene)`. The checks of a batch share one result, or one failure."""
         if make not in self._shared:
@@ -120,6 +132,16 @@ class Scene(contextlib.ExitStack):
         if each_time or not self.tried or self.tried[-1] != step:
             self.tried.append(step)
 
+    def _begin_step(self, step: str) -> None:
+        """Do nothing: only with --attach is a step told at once."""
+
+    def _catch_up(self) -> None:
+        """Read what is printed so far, since a reply can overtake the lines of its handler."""
+        deadline = time.monotonic() + _READ_TIME
+        for output in (program.out_stream for program in self.programs if not program.stopped):
+            if len(output.text) + len(output.errors) < _FLOOD:
+                output.catch_up(deadline - time.monotonic())
+
     def remark(self, text: str) -> None:
         """Tell the student something that costs no points."""
         if text not in self.remarks:
@@ -129,6 +151,20 @@ class Scene(contextlib.ExitStack):
         """Ask the teacher to have a look, as at a habit that no check knows."""
         if text not in self.notes:
             self.notes.append(text)
+
+    def waives(self, demand: str) -> bool:
+        """Tell whether a broken demand is free, since the student's task lacked it; then remark it.
+
+        This is for our own checks. `demand` quotes words that a release has added to a task. The
+        check's sentence must have them too, since a rubric's sentences stand for its task.
+        """
+        task = " ".join(self._job.task.casefold().split())
+        if not task or demand.casefold() in task:
+            return False
+        self.remark(f'Your program breaks a rule that your task did not have: "{demand}".')
+        if self._job.is_task_handed_in:
+            self.review(f'not charged, since the TASK.md in the submission lacks it: "{demand}"')
+        return True
 
     def record(self, record: _Kind, text: str) -> _Kind:
         """Add a fact to the history, and show it with this text in the lane of its sender."""
@@ -154,7 +190,7 @@ class Scene(contextlib.ExitStack):
         return seen.strip("\n")
 
     def _tell_fault(self, text: str) -> None:
-        self.note_step(f"network: {text}")
+        self.tried.append(f"network: {text}")
         self.trace.fault(GRADER, text)
 
     # What the gate has found out
@@ -314,6 +350,10 @@ class Scene(contextlib.ExitStack):
         return next(name for name in names if name not in taken)
 
     # Waiting
+
+    def allow(self, seconds: float) -> float:
+        """Return the timeout for something that must come: this one, or with --attach a week."""
+        return 7 * 24 * 3600 if self.is_attached else seconds
 
     def until(
         self,

@@ -115,6 +115,7 @@ class UdpPeer:
 
     def receive(self, timeout: float = ANSWER_TIME) -> bytes:
         """Return the next datagram; raise Failed if none comes."""
+        timeout = self._scene.allow(timeout)
         if found := wait(lambda: self._all_within(_LOOK, most=1), self._other, timeout=timeout):
             return found[0]
         raise failure(f"a datagram within {timeout:g} s", "none", self._other)

@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from labtools.grading.common.trace import Event
 from labtools.grading.harness.history import Record
 from labtools.grading.harness.pictures import Picture
+from labtools.grading.harness.steps import Span
 
 
 class Failed(Exception):
@@ -25,6 +26,7 @@ class Failed(Exception):
     has_held = False  # it fails by those alone, and its rules have held in other steps
     may_be_late = True  # a busy machine could be the cause
     trace: list[Event] | None = None  # of the run that showed it, if the scene has gone on since
+    spans: dict[int, Span] | None = None  # of its steps by their numbers, if the check has them
 
     def __init__(
         self,
@@ -53,6 +55,13 @@ class Unsafe(Failed):
     """A violation of safety, which the record proves: no retry and no excuse takes it back.
 
     Only if a check raises it with a `harm` can a cause excuse it: one that has capped the lab.
+    """
+
+
+class Spoiled(Failed):
+    """Chance has kept a scenario from its state, as when a program's timer runs out too soon.
+
+    The scenario begins again with new programs. Only if that happens each time is it a failure.
     """
 
 

@@ -19,6 +19,7 @@ from labtools.grading.harness.delays import Delays
 from labtools.grading.harness.models import Case, Driver, Model, Rule, Wording, World, Wrong
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.shrinking import shrink
+from labtools.grading.harness.steps import Span
 from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe
 
 _SHRINK_TIME = 4.0  # s after which no further replay of the first failure begins
@@ -54,7 +55,7 @@ class Walk:
     """
 
     def __init__(self, scene: Scene, shrinks: bool = True) -> None:
-        self.scene, self.shrinks = scene, shrinks
+        self.scene, self.shrinks = scene, shrinks and not scene.is_attached
         self.seed = scene.random.getrandbits(32)  # from which a world may draw its steps
         self.tried: Counter[Case | Rule] = Counter()  # in steps that went right
         self.broken: dict[Rule, Failed] = {}
@@ -211,6 +212,7 @@ class _Run:
         if not self._starts_slowly:
             scene.stop_programs()
         scene.trace.clear()
+        self._spans: list[Span] = []  # of the steps since this start
         self._walk._delays.restart()
         self._driver.start(self._first)
         self._walk._delays.forget_the_start(self._pids())
@@ -253,7 +255,9 @@ class _Run:
 
     def _answer(self, step: Any) -> Any:
         try:
-            return self._driver.take(step)
+            with self._walk.scene.steps.unlisted() as span:
+                self._spans.append(span)
+                return self._driver.take(step)
         except Failed as failed:
             return failed
 
@@ -430,7 +434,9 @@ class _Run:
             for step, seen in found.history[-_SHOWN:]
         ]
         is_answered = not isinstance(found.history[-1][1], Failed)
+        spans = self._spans[: len(found.history)][-_SHOWN:]
         if left_out := len(found.history) - len(steps):
+            spans.insert(0, Span(self._spans[0].began))
             steps.insert(0, f"({left_out} earlier steps: `--report report.html` has the whole run)")
         # The end of a server is one fault, whatever its clients make of it.
         down = [it for it in scene.programs[-1:] if it.port and not (it.running or it.stopped)]
@@ -449,6 +455,7 @@ class _Run:
             failure.fault = _fault(fault, failure.seen)
         failure.may_be_late = not wrong.certain and self._walk._delays.matter(self._pids())
         failure.trace = scene.trace.events(failure=(GRADER, wrong.expected))
+        failure.spans = dict(enumerate(spans, 1))
         return failure
 
 

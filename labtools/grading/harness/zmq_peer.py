@@ -128,6 +128,7 @@ class ZmqPeer:
 
     def receive(self, timeout: float = ANSWER_TIME) -> bytes:
         """Return the next message, its frames joined by spaces; raise Failed if none comes."""
+        timeout = self._scene.allow(timeout)
         if found := wait(self._next, self._other, timeout=timeout):
             return found[0]
         seen = "none" if self.is_connected() else f"no {_PARTNERS[self._kind]} socket has connected"

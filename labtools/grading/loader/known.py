@@ -9,6 +9,7 @@ import functools
 import graphlib
 import importlib
 import importlib.util
+import os
 import pkgutil
 import re
 import sys
@@ -28,7 +29,7 @@ from labtools.grading.harness import commands
 from labtools.grading.harness.lab import CAP, Check, Lab, Signs
 from labtools.grading.loader import recipes, variations
 
-HELP = "1 to 6, 6b, or the folder of a lab of your own"
+HELP = "1 to 6, 6b, 6c, or the folder of a lab of your own"
 BUNDLED = "grading/bundled"  # in a kit's copy of the package: the teacher's labs, by name
 _loaded: dict[LabId, "KnownLab"] = {}
 _lock = threading.RLock()
@@ -101,7 +102,7 @@ class KnownLab:
             raise Unusable(f"the checks import {leaked[0]}, but no kit may have the solution")
         paths = [*self.modules, *self.given_with_libraries.values()]
         paths += work_files(top / "data", libraries=True)
-        paths += filter(Path.is_file, [top / "requirements.txt"])
+        paths += filter(Path.is_file, [top / "requirements.txt", top / "TASK.md"])
         files = {path.relative_to(top).as_posix(): verbatim(path) for path in paths}
         return files | ({recipes.LISTING: "\n".join(self.recipe.files)} if self.recipe else {})
 
@@ -188,10 +189,14 @@ def parse_lab(text: str) -> LabId:
     """Return the lab with this label or in this folder; or raise ArgumentTypeError."""
     if text.strip("/\\") in _bundled():
         return text.strip("/\\")
+    folder = Path(os.path.expanduser(text.strip()))
     try:
-        return catalog.parse_lab(text)
+        lab = catalog.parse_lab(text)
+        # Teachers could name a folder 6c before we had such a lab, so their folder comes first.
+        if lab != catalog.DURABILITY or not (folder / "checks.py").is_file():
+            return lab
     except argparse.ArgumentTypeError as error:
-        if not (folder := Path(text.strip()).expanduser()).is_dir() or not text.strip():
+        if not folder.is_dir() or not text.strip():
             raise argparse.ArgumentTypeError(f"{error}; nor is that a lab's folder") from None
     try:
         return load(folder).id

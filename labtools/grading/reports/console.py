@@ -62,15 +62,16 @@ def line(result: Result) -> str:
     return plain(f"\n{'':15}".join(lines))
 
 
-def terminal(lab: LabResult, most: int | None = None, command: str = "") -> str:
+def terminal(lab: LabResult, most: int | None = None, command: str = "", above: str = "") -> str:
     """Return the closing report of one lab. The points and the next step come last.
 
     Args:
         most: explain at most so many failures, and briefly, the largest cause first.
         command: how the commands that repeat a failure begin, if with more than the lab.
+        above: an `explanation` that has been printed already, and so is only referred to.
     """
     fault = f"No check was run:\n{indent(lab.fault, '    ')}"
-    blocks = [fault] if lab.fault else _details(lab, most, command)
+    blocks = [fault] if lab.fault else _details(lab, most, command, above)
     if most is None and (rules := words.tried_rules(lab)):
         blocks.insert(0, rules)
     taken = re.sub(r" \(by [^()]*\)", "", lab.found)  # the user has named the folder
@@ -88,7 +89,15 @@ def terminal(lab: LabResult, most: int | None = None, command: str = "") -> str:
     return plain("\n" + "\n\n".join([*blocks, "\n".join(lines)]))
 
 
-def _details(lab: LabResult, most: int | None, command: str) -> list[str]:
+def explanation(lab: LabResult, alike: list[Result], brief: bool, command: str) -> str:
+    """Return all about one failure, down to the command that repeats it."""
+    test, text = alike[0].test, words.explain_once(alike, brief)
+    if again := words.to_repeat(lab, alike[0], command):
+        text += f"\nRepeat it:\n  {again}"
+    return plain(f"{test.name} ({test.test})\n{indent(text, '    ')}")
+
+
+def _details(lab: LabResult, most: int | None, command: str, above: str) -> list[str]:
     """Return a block for each failure; checks that end in the same gap of a starter share one."""
     due = groups = words.to_explain(lab)
     if most and sum(map(len, groups)) > most and words.is_unfinished(lab):
@@ -98,10 +107,12 @@ def _details(lab: LabResult, most: int | None, command: str) -> list[str]:
     for alike in due[:most]:
         if most and "\n".join(blocks).count("\n") > _ENOUGH:
             break
-        test, text = alike[0].test, words.explain_once(alike, brief=bool(most))
-        if again := words.to_repeat(lab, alike[0], command):
-            text += f"\nRepeat it:\n  {again}"
-        blocks.append(f"{test.name} ({test.test})\n{indent(text, '    ')}")
+        if told := [it for it in alike if explanation(lab, [it], bool(most), command) == above]:
+            blocks.append(f'"{told[0].test.name}" is explained above.{words.same_gap(alike)}')
+        else:
+            blocks.append(explanation(lab, alike, bool(most), command))
+        if own := words.lines_of(alike[0], bool(most)):
+            blocks.append(indent(own, "    "))
         shown.append(alike)
     if left := sum(map(len, groups)) - sum(map(len, shown)):
         blocks.append(f"For the details of {left} more, add --verbose, or --only NAME for one.")

@@ -5,6 +5,7 @@ import re
 from collections.abc import Iterator
 
 from labtools.catalog import label
+from labtools.grading.common.jobs import WALK
 from labtools.grading.common.results import (
     BLOCKED,
     GAP,
@@ -17,6 +18,7 @@ from labtools.grading.common.results import (
     gaps_due,
 )
 from labtools.grading.common.trace import Event
+from labtools.grading.reports import own_lines
 from labtools.grading.reports.pictures import layout
 
 STATUS = {
@@ -32,6 +34,7 @@ STATUS = {
     "teacher": "run by the teacher",
 }
 _END = 6  # lines that a text has from each end of a long list
+_PRINTED = 4  # lines that a brief text has of what was printed in a step: the last ones
 # Control characters but tab and newline, marks that reorder text, and what XML forbids.
 UNPRINTABLE = re.compile(
     r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]"
@@ -146,11 +149,11 @@ def explain(result: Result, brief: bool = False) -> str:
     if result.status not in LOST:
         why = f": {result.seen}" if result.status == "unjudged" else ""
         return plain("\n".join([*lines, f"Result: {status(result)}{why}"]))
-    steps = [f"  {i}. {step}" for i, step in enumerate(result.tried, 1)]
+    steps = _numbered(result, result.tried, brief)
     steps = _ends(steps, "  ({} more; --verbose lists them)") if brief else steps
     steps = ["What the check did:", *steps] if steps else []
     expected = f"Expected: {result.expected}"
-    if evidence := list(_evidence(result)):
+    if evidence := list(_evidence(result, brief)):
         finding, output = seen_apart(result)
         lines += [expected, "Seen: " + finding.replace("\n", "\n  "), *evidence]
         if output:
@@ -164,17 +167,37 @@ def explain(result: Result, brief: bool = False) -> str:
     return plain("\n".join(lines))
 
 
+def with_printed(result: Result, steps: list[str]) -> list[tuple[str, list[str]]]:
+    """Return a result's `steps` or `tried`, each with what the programs have printed during it."""
+    is_theirs = steps == (result.steps or result.tried) and len(steps) == len(result.printed)
+    return [(step, result.printed[k] if is_theirs else []) for k, step in enumerate(steps)]
+
+
+def _numbered(result: Result, steps: list[str], brief: bool) -> list[str]:
+    texts = []
+    for i, (step, printed) in enumerate(with_printed(result, steps), 1):
+        if brief and len(printed) > _PRINTED + 1:
+            printed = ["(--verbose lists earlier lines)", *printed[-_PRINTED:]]
+        texts.append("\n       | ".join([f"  {i}. {step}", *printed]))
+    return texts
+
+
+def lines_of(result: Result, brief: bool = False) -> str:
+    """Return the student's own lines behind a failure, if they are known."""
+    return plain("\n".join(own_lines.as_text(result.lines, brief))) if result.lines else ""
+
+
 def _ends(lines: list[str], between: str) -> list[str]:
     """Return a list, or the ends of a long one. `between` is a format for the number left out."""
     left = len(lines) - 2 * _END
     return [*lines[:_END], between.format(left), *lines[-_END:]] if left > 1 else lines
 
 
-def _evidence(result: Result) -> Iterator[str]:
+def _evidence(result: Result, brief: bool) -> Iterator[str]:
     """Yield the steps, the picture and the marked events of a failure as lines."""
     if result.steps:
         yield "The steps that show it:"
-        yield from (f"  {i}. {step}" for i, step in enumerate(result.steps, 1))
+        yield from _numbered(result, result.steps, brief)
     if picture := layout(result.picture):
         yield picture.caption
         yield from (f"  {line}" for line in picture.lines())
@@ -249,8 +272,13 @@ def to_explain(lab: LabResult) -> list[list[Result]]:
 
 def explain_once(alike: list[Result], brief: bool = False) -> str:
     """Return the explanation for one group of `to_explain`."""
+    return explain(alike[0], brief) + same_gap(alike)
+
+
+def same_gap(alike: list[Result]) -> str:
+    """Return a further line on the other checks of such a group, if it has any."""
     others = f"\nThe same gap stops {counted(len(alike) - 1, 'more check')}."
-    return explain(alike[0], brief) + (others if len(alike) > 1 else "")
+    return others if len(alike) > 1 else ""
 
 
 def first_step(lab: LabResult) -> str:
@@ -283,6 +311,9 @@ def to_repeat(lab: LabResult, result: Result, command: str = "") -> str:
     """
     if result.status not in LOST:
         return ""
+    command = command or f"labs check {label(lab.lab)}"
+    if result.witness.startswith(WALK):
+        return plain(f"{command} --repeat 1 --seed {result.witness.split()[-1]}")
     # A violation is charged to the check of its rule, and to the rest of that check's part.
     part = result.status == "unsafe" and not result.trace and result.test.part
     causes = [result, *(r for r in lab.results if r.test.part == part and r.status == "unsafe")]
@@ -291,7 +322,7 @@ def to_repeat(lab: LabResult, result: Result, command: str = "") -> str:
     options = [f"--only {name}" for name in names]
     if lab.seed is not None:
         options.append(f"--seed {lab.seed}")
-    return plain(" ".join([command or f"labs check {label(lab.lab)}", *options]))
+    return plain(" ".join([command, *options]))
 
 
 def points(score: float, most: float, judged: bool = True) -> str:

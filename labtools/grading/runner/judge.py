@@ -14,21 +14,31 @@ from typing import TypeVar
 
 from labtools.grading import sandbox
 from labtools.grading.common.files import sources
-from labtools.grading.common.jobs import BUILD, GATE, PROBE, Findings, Job, Outcome
+from labtools.grading.common.jobs import BUILD, GATE, PROBE, WALK, Findings, Job, Outcome
 from labtools.grading.common.results import GAP, LOST, UNOBSERVED
 from labtools.grading.common.trace import GRADER
 from labtools.grading.harness import pictures, protos
+from labtools.grading.harness.calls import Call
 from labtools.grading.harness.delays import Delays
 from labtools.grading.harness.history import History, Record
 from labtools.grading.harness.lab import sentence_of
 from labtools.grading.harness.program import Program
 from labtools.grading.harness.scene import Scene
-from labtools.grading.harness.verdicts import Failed, NothingToJudge, Unobservable, Unsafe
+from labtools.grading.harness.steps import Span
+from labtools.grading.harness.verdicts import Failed, NothingToJudge, Spoiled, Unobservable, Unsafe
 from labtools.grading.loader import known
 from labtools.grading.runner import building, crashes, stray_imports
+from labtools.grading.runner.lines import Tracing
+from labtools.grading.runner.source import breakpoints
 from labtools.grading.sandbox.plain import Sandbox
 
 _Kind = TypeVar("_Kind", bound=Record)
+_Tell = Callable[[Outcome], object]
+_RESTARTS = 4  # of a scenario that is spoiled
+# A traceback's frames above the student's first one, such as gRPC's. Only their paths are absolute.
+_OUTER_FRAMES = re.compile(
+    r'(call last\):\n)(?:( +)File "(?:/|\w:).*\n(?:\2 .*\n)*)+(?=\2File "(?!/|\w:))'
+)
 SANDBOXES: dict[str, type[Sandbox]] = {sandbox.NONE: Sandbox}
 if sys.platform == "linux":
     from labtools.grading.sandbox.jail import OtherUser
@@ -42,15 +52,19 @@ def lab_of(job: Job) -> known.KnownLab:
     return known.load(Path(job.source)) if job.source else known.get(job.lab)
 
 
-def judge(job: Job) -> Outcome:
-    """Run a job; a fault of the grader or of its machine leaves it unjudged."""
+def judge(job: Job, tell: _Tell | None = None) -> Outcome:
+    """Run a job; a fault of the grader or of its machine leaves it unjudged.
+
+    Args:
+        tell: gets each check of a batch as it ends, as a batch of one.
+    """
     try:
         if job.test == PROBE:
             return probe(SANDBOXES[job.isolation](job))
         lab = lab_of(job)
         launchers = lab.recipe.launchers if lab.recipe else None
         with Scene(SANDBOXES[job.isolation](job), job, lab.lab.programs, launchers) as scene:
-            return observe(scene, job)
+            return observe(scene, job, tell)
     except Exception as error:
         seen = f"a fault of the grader or of its machine: {error!r}"
         if job.source and (not isinstance(error, OSError) or job.source in traceback.format_exc()):
@@ -69,11 +83,12 @@ def probe(box: Sandbox) -> Outcome:
     )
 
 
-def observe(scene: Scene, job: Job) -> Outcome:
+def observe(scene: Scene, job: Job, tell: _Tell | None = None) -> Outcome:
     """Run a check, or the checks of a batch; return the verdict with all that a report needs."""
     lab = lab_of(job)
     scene.exceptions_are_final = lab.lab.exceptions_are_final
     _lay_out(scene, job, lab)
+    tracing = Tracing(scene, lab.given_with_libraries) if job.is_traced else None
     scene.sandbox.seal()
     delays = Delays()
     if job.test == BUILD and (recipe := lab.recipe):
@@ -82,14 +97,23 @@ def observe(scene: Scene, job: Job) -> Outcome:
     if job.test == GATE:
         outcome = _observed(scene, job, lab.lab.gate, delays)
         return replace(outcome, findings=replace(job.findings, known=scene.pack_known()))
+    if job.test == WALK:
+        return _observed(scene, job, lab.lab.walk, delays)
     outcomes = {}
     for name in job.batch or [job.test]:
         scene.counts.clear()
+        scene.steps.forget_spans()  # The check before may be a hidden one.
         scene.is_in_doubt = False
-        outcome = outcomes[name] = _observed(scene, job, lab.checks[name].function, delays)
+        steps = lab.checks[name].steps(job.scenario)
+        outcome = outcomes[name] = _observed(scene, job, steps, delays, tracing)
         outcome.delayed |= outcome.status == "passed" and scene.is_in_doubt
         outcome.counts = {name: dict(scene.counts)}
+        outcome.scenario = job.scenario
+        outcome.has_calls = ".py" in lab.suffixes and bool(scene.history.of(Call))
+        outcome.servers = len({it.lane for it in scene.programs if it.role != "client"})
         _judge_history(scene, lab, name, outcome)
+        if job.batch and tell:
+            tell(Outcome("passed", batch={name: outcome}))
         if job.batch and outcome.status != "passed":
             scene.stop_programs()  # The next check must not inherit what has gone wrong.
             scene.tried.clear()
@@ -97,10 +121,14 @@ def observe(scene: Scene, job: Job) -> Outcome:
 
 
 def _observed(
-    scene: Scene, job: Job, function: Callable[[Scene], object] | None, delays: Delays
+    scene: Scene,
+    job: Job,
+    function: Callable[[Scene], object] | None,
+    delays: Delays,
+    tracing: Tracing | None = None,
 ) -> Outcome:
     begun = time.monotonic()
-    outcome = verdict(scene, function)
+    outcome = verdict(scene, function, tracing)
     outcome.seconds = round(time.monotonic() - begun, 1)
     outcome.tried = [] if outcome.steps else [without_folders(scene, it) for it in scene.tried]
     outcome.remarks, outcome.notes = list(scene.remarks), list(scene.notes)
@@ -123,7 +151,7 @@ def _observed(
             )
         if "_pb2" in seen and (complaint := job.findings.protos.get("complaint")):
             seen += f"\nprotoc says: {complaint.strip()}"
-        outcome.seen = without_folders(scene, seen)
+        outcome.seen = _OUTER_FRAMES.sub(r"\1", without_folders(scene, seen))
     return outcome
 
 
@@ -141,6 +169,10 @@ def _lay_out(scene: Scene, job: Job, lab: known.KnownLab) -> None:
         scene.remark(building.lacks(scene.sandbox.left_out))
     for remark in stray_imports.remove(sources(scene.folder)):
         scene.remark(remark)
+    for path in sources(scene.folder) if job.test == GATE else ():
+        for number in breakpoints(path):
+            place = f"{path.relative_to(scene.folder).as_posix()}:{number}"
+            scene.remark(f"The breakpoint() at {place} was ignored. To stop there, use --attach.")
     compile_protos(scene, job.findings)
     if lab.recipe:
         building.install(scene.folder, lab.recipe, job)
@@ -175,9 +207,20 @@ def _judge_history(scene: Scene, lab: known.KnownLab, test: str, own: Outcome) -
                 own.violations[name] = outcome
 
 
-def verdict(scene: Scene, test: Callable[[Scene], object] | None) -> Outcome:
+def _unspoiled(scene: Scene, test: Callable[[Scene], object]) -> object:
+    for _ in range(_RESTARTS):
+        try:
+            return test(scene)
+        except Spoiled as spoiled:
+            scene.begin_again(spoiled)
+    return test(scene)
+
+
+def verdict(
+    scene: Scene, test: Callable[[Scene], object] | None, tracing: Tracing | None = None
+) -> Outcome:
     try:
-        if test and test(scene) is not None:
+        if test and _unspoiled(scene, test) is not None:
             raise TypeError("a check returns nothing; it fails through expect() or require()")
         if unknown := scene.network.lanes - scene.trace.lanes:
             raise ValueError(f"a fault of the network names the unknown lane {min(unknown)!r}")
@@ -187,14 +230,14 @@ def verdict(scene: Scene, test: Callable[[Scene], object] | None) -> Outcome:
         if sys.platform == "win32" and any(p.interrupted and p.running for p in scene.programs):
             why = "on Windows, Ctrl-C does not interrupt a call that waits without a timeout"
             return Outcome("unjudged", seen=f"{UNOBSERVED}: {why}", certain=True)
-        return _outcome_of(scene, failure)
+        return _outcome_of(scene, failure, tracing)
     except OSError:
         if not scene.sandbox.overrun:  # after that, no program can be started
             raise
     return Outcome("passed")
 
 
-def _outcome_of(scene: Scene, failure: Failed) -> Outcome:
+def _outcome_of(scene: Scene, failure: Failed, tracing: Tracing | None = None) -> Outcome:
     for program in scene.programs:
         program.out_stream.catch_up()
     evidence = [event for record in failure.evidence for event in record.events]
@@ -202,7 +245,8 @@ def _outcome_of(scene: Scene, failure: Failed) -> Outcome:
     trace = failure.trace or scene.trace.events(evidence, failure=last)
     for event in trace:
         event.text = without_folders(scene, event.text)
-    is_unsafe = isinstance(failure, Unsafe)
+    is_unsafe, steps = isinstance(failure, Unsafe), failure.steps or list(scene.tried)
+    spans = failure.spans or scene.steps.spans(steps)
     return Outcome(
         "unsafe" if is_unsafe else "failed",
         failure.expected,
@@ -213,13 +257,26 @@ def _outcome_of(scene: Scene, failure: Failed) -> Outcome:
         excusable=failure.excusable,
         causes=list(failure.causes),
         picture=pictures.as_json(failure.picture),
-        steps=failure.steps,
+        steps=[without_folders(scene, step) for step in failure.steps],
+        printed=[_printed(scene, spans.get(k + 1, Span())) for k in range(len(steps))],
+        lines=tracing.explain(failure, steps, spans) if tracing else {},
         harm=failure.harm,
         # With a name for its fault, a failure has no result until all other checks have ended.
         fault="" if scene.expects_failure else failure.fault,
         faults=list(failure.faults),
         has_held=failure.has_held,
     )
+
+
+def _printed(scene: Scene, span: Span) -> list[str]:
+    """Return the printed lines of a step. They name their program, if there are several."""
+    are_several = len({program.lane for program in scene.programs}) > 1
+    left = span.count - len(span.printed)
+    lines = [f"({left} earlier lines are left out)"] if left > 0 else []
+    for lane, text in list(span.printed):
+        name = f"{scene.trace.name(lane)}: " if are_several else ""
+        lines.append(name + without_folders(scene, text))
+    return lines
 
 
 def without_folders(scene: Scene, text: str) -> str:

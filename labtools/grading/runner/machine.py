@@ -7,6 +7,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import IO, Any
@@ -21,6 +22,7 @@ from labtools.grading.runner.budget import Budget, Turn, default_jobs
 from labtools.grading.sandbox.plain import family, kill_all
 
 SOLUTIONS = catalog.ROOT, catalog.PACKAGE, *(catalog.ROOT / lab for lab in catalog.LABS)
+_Tell = Callable[[Outcome], object]
 
 
 def _start(*arguments: str, **streams: Any) -> subprocess.Popen[bytes]:
@@ -70,13 +72,16 @@ class Supervisor:
             self._requests, self._answers = self._process.stdin, self._process.stdout
         self.reusable = sys.platform == "linux"
 
-    def run(self, job: Job) -> Outcome:
+    def run(self, job: Job, tell: _Tell | None = None) -> Outcome:
         timer = threading.Timer(job.findings.time_limit, self.stop)
         timer.start()
         try:
             self._requests.write(jobs.encode(job))
             self._requests.flush()
-            return jobs.decode_outcome(self._answers.readline())
+            while (line := self._answers.readline()).startswith(jobs.EARLY):
+                if tell:
+                    tell(jobs.decode_outcome(line.removeprefix(jobs.EARLY)))
+            return jobs.decode_outcome(line)
         except (OSError, ValueError):
             if self._requests.closed:  # a check bounds each wait, so load is the likely cause
                 seen = f"none within {job.findings.time_limit:g} s"
@@ -130,19 +135,33 @@ class Machine(contextlib.ExitStack):
         return f"{lacks} ({self.obstacle})" if self.obstacle else lacks
 
     def run(
-        self, job: Job, rank: tuple[float, ...] = (), alone: bool = False, owner: str = ""
+        self,
+        job: Job,
+        rank: tuple[float, ...] = (),
+        alone: bool = False,
+        owner: str = "",
+        *,
+        is_needed: Callable[[], bool] = lambda: True,
+        tell: _Tell | None = None,
     ) -> Outcome:
-        """Wait for a job's turn and run it. `owner` stands for the submission."""
+        """Wait for a job's turn, and run it if it is still needed then.
+
+        Args:
+            owner: stands for the submission.
+            tell: may get the checks of a batch one by one, before the batch has ended.
+        """
         turn = Turn(rank, alone)
         if shares_network := self.isolation != sandbox.NAMESPACES:
             turn.party = owner
             turn.fixed_port = job.test == GATE or job.findings.fixed_port or bool(job.ports)
         with self.budget.turn(turn):
+            if not is_needed():
+                return Outcome("unjudged", seen="it was no longer needed", certain=True)
             if shares_network and job.ports:
                 return fixed_ports.run(
                     job.ports, lambda: self._run(job), lambda: bool(self.stopped)
                 )
-            return self._run(job)
+            return self._run(job, tell)
 
     def stop(self, why: str) -> None:
         """End the jobs that run; they and all later ones are unjudged for this reason."""
@@ -151,7 +170,7 @@ class Machine(contextlib.ExitStack):
             for supervisor in self._busy:
                 supervisor.stop()
 
-    def _run(self, job: Job) -> Outcome:
+    def _run(self, job: Job, tell: _Tell | None = None) -> Outcome:
         with self._lock:
             if self.stopped:
                 return Outcome("unjudged", seen=self.stopped, certain=True)
@@ -161,7 +180,7 @@ class Machine(contextlib.ExitStack):
         jail = str(self._top) if self.isolation == sandbox.JAIL else ""
         with _temporary("", self._top) as home:
             here = replace(job, hidden=hidden, isolation=self.isolation, home=home, jail=jail)
-            outcome = supervisor.run(here)
+            outcome = supervisor.run(here, tell)
             with self._lock:
                 self._busy.remove(supervisor)
                 if is_kept := supervisor.reusable:

@@ -27,8 +27,21 @@ from labtools.grading.sandbox.plain import descendants, kill_all
 PR_SET_CHILD_SUBREAPER = 36  # <linux/prctl.h>: orphans become children of this process
 
 
-def judge_in_a_child(job: jobs.Job) -> bytes:
-    """Return the encoded outcome of a job; nothing if the judge or the grader is gone."""
+def _judge(job: jobs.Job, early: BinaryIO | None) -> bytes:
+    def tell(outcome: jobs.Outcome) -> None:
+        if early:
+            early.write(jobs.EARLY + jobs.encode(outcome))
+            early.flush()
+
+    return jobs.encode(judge.judge(job, tell))
+
+
+def judge_in_a_child(job: jobs.Job, early: BinaryIO | None = None) -> bytes:
+    """Return the encoded outcome of a job; nothing if the judge or the grader is gone.
+
+    Args:
+        early: gets the outcome of each check of a batch as it ends.
+    """
     with contextlib.suppress(Exception):  # the judge meets the same error, and reports it
         judge.lab_of(job)
     gc.freeze()  # or a collection in the child would copy all pages
@@ -37,7 +50,7 @@ def judge_in_a_child(job: jobs.Job) -> bytes:
         try:
             libc("prctl", PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
             with open(writing, "wb") as pipe:
-                pipe.write(jobs.encode(judge.judge(job)))
+                pipe.write(_judge(job, early))
         finally:
             os._exit(0)  # without waiting for threads of a library
     os.close(writing)
@@ -67,7 +80,7 @@ def serve(requests: BinaryIO, answers: BinaryIO) -> None:
     if sys.platform == "linux":
         libc("prctl", PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
     for job in map(jobs.decode_job, requests):
-        answer = judge_in_a_child(job) if sys.platform == "linux" else jobs.encode(judge.judge(job))
+        answer = judge_in_a_child(job, answers) if sys.platform == "linux" else _judge(job, answers)
         if not answer:
             return
         answers.write(answer)

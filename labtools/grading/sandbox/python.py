@@ -54,4 +54,11 @@ def environment(home: Path, site: str) -> dict[str, str]:
         "PYTHONUTF8": "1",
         "PYTHONWARNINGS": "ignore",  # a warning quotes the source, and would be read as an answer
         "PYTHONDONTWRITEBYTECODE": "1",
+        "PYTHONBREAKPOINT": "0",  # a debugger would wait for input without end
     }
+
+
+def tracing(log: Path, rpcs: list[str]) -> dict[str, str]:
+    """Add the tracer to the home that has this log; return the variables that turn it on."""
+    shutil.copyfile(Path(__file__).with_name("tracer.py"), log.parent / "startup/_labs_tracer.py")
+    return {"LABS_LINES": str(log), "LABS_RPCS": " ".join(rpcs)}

@@ -6,6 +6,7 @@ So a mark does not depend on what else is installed beside the grader.
 import os
 import socket
 import sys
+from importlib import import_module
 from importlib.machinery import ModuleSpec, PathFinder
 from types import ModuleType
 
@@ -55,6 +56,33 @@ def forget_installed_packages() -> None:
             del sys.path[index:]
 
 
+def skip_syncs() -> None:
+    """Let no sync wait for the grader's disk. What a program has written survives a kill anyway."""
+    from typing import IO, Any
+
+    def sync(file: int | IO[bytes]) -> None:
+        # A closed file is still an error.
+        os.fstat(file if isinstance(file, int) else file.fileno())
+
+    vars(os).update({name: sync for name in ("fsync", "fdatasync") if hasattr(os, name)})
+    try:
+        import sqlite3
+    except ImportError:  # Python can be built without it.
+        return
+
+    def keep_off(action: int, name: str | None, value: str | None, *_: object) -> int:
+        is_switch = action == sqlite3.SQLITE_PRAGMA and str(name).lower() == "synchronous" and value
+        return sqlite3.SQLITE_IGNORE if is_switch else sqlite3.SQLITE_OK
+
+    def connect(*arguments: Any, **options: Any) -> sqlite3.Connection:
+        database: sqlite3.Connection = sqlite3.dbapi2.connect(*arguments, **options)
+        database.execute("PRAGMA synchronous = OFF")
+        database.set_authorizer(keep_off)
+        return database
+
+    vars(sqlite3).update(connect=connect)
+
+
 def listen_for_ctrl_c() -> None:
     """Take a file as Ctrl-C, since Windows cannot send that to a single program."""
     import _thread
@@ -78,3 +106,9 @@ if __name__ == "sitecustomize":
         sys.meta_path.insert(0, LabPackages(os.environ["LABS_PACKAGES"]))
         if sys.platform == "win32":
             listen_for_ctrl_c()
+        if "LABS_NO_SYNC" in os.environ:
+            skip_syncs()
+        if log := os.environ.get("LABS_LINES"):
+            import_module("_labs_tracer").install(log, os.environ["LABS_RPCS"].split())
+    else:
+        show_errors_of_handlers()

@@ -1,12 +1,13 @@
 """Find the labs in a submission, by the names of folders and programs and by the source."""
 
+import functools
 import os
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from labtools.catalog import LabId, label
+from labtools.catalog import OPTIONAL, LabId, label
 from labtools.grading.common.files import Unusable, encoding_of, work_paths
 from labtools.grading.harness.lab import Signs
 from labtools.grading.loader import known, languages
@@ -36,10 +37,17 @@ class _Signs(Mapping[LabId, Signs]):
 LABS = _Signs()
 
 
+def _extends(lab: LabId, base: LabId) -> bool:
+    """Tell whether a lab builds on another one, as lab 6c does on both 6b and 6."""
+    if lab in OPTIONAL:
+        return base in range(6, int(lab))
+    return lab in LABS and LABS[lab].extends == label(base)
+
+
 def _share_a_folder(one: LabId | None, other: LabId | None) -> bool:
     """Tell whether one of two labs extends the other."""
     pairs = (one, other), (other, one)
-    return any(a and b and a in LABS and LABS[a].extends == label(b) for a, b in pairs)
+    return any(a and b and _extends(a, b) for a, b in pairs)
 
 
 @dataclass
@@ -69,8 +77,10 @@ def find(top: Path, mapped: dict[LabId, str] | None = None) -> dict[LabId, Found
     found = {number: hit for number in LABS if (hit := _choose(number, folders))}
     mapped = dict(mapped or {})
     named = {folder.named for folder in folders.values()}
-    for base, where in list(mapped.items()):
-        for number in set(LABS) - named:
+    by_teacher = dict(mapped)
+    for number in (number for number in LABS if number not in named):
+        # The folder of lab 6 passes on to 6b, and from there to 6c.
+        for base, where in list((mapped if number in OPTIONAL else by_teacher).items()):
             if LABS[number].extends == label(base):
                 mapped.setdefault(number, where)
     for number, where in mapped.items():
@@ -108,12 +118,12 @@ def describe(found: Found, top: Path) -> str:
 
 def lab_in_name(name: str) -> LabId | None:
     """Return the last number of a lab in a name or path, as in "lab3", "week 3" or "lab6b"."""
-    form = r"(?:lab|week|assignment|hw|task|ex)[^\d/]{0,3}0*(\d+[-_ ]?b(?![a-z])|\d+)"
+    form = r"(?:lab|week|assignment|hw|task|ex)[^\d/]{0,3}0*((?:\d+[-_ ]?b|6[-_ ]?c)(?![a-z])|\d+)"
     numbers = re.findall(form, name.lower())
     if not numbers:
         return None
     text = re.sub(r"[-_ ]", "", numbers[-1])
-    return next((lab for lab in LABS if label(lab) == text), int(text.rstrip("b")))
+    return next((lab for lab in LABS if label(lab) == text), int(text.rstrip("bc")))
 
 
 def _exact_names(lab: LabId) -> dict[str, str]:
@@ -205,8 +215,12 @@ def _head(path: Path) -> bytes:
 
 def _labs_with_signs(text: str) -> set[LabId]:
     """Return the labs of which a source matches every sign."""
-    signed = {number: lab.signs for number, lab in LABS.items() if lab.signs}
-    return {n for n, signs in signed.items() if all(re.search(s, text, re.I) for s in signs)}
+    return {n for n, lab in LABS.items() if lab.signs and all(_has(s, text) for s in lab.signs)}
+
+
+@functools.lru_cache(maxsize=256)  # The search for each lab asks about the same folders again.
+def _has(sign: str, text: str) -> bool:
+    return bool(re.search(sign, text, re.I))
 
 
 class _Folder:

@@ -53,6 +53,12 @@ def read_rubric(path: Path) -> list[Test]:
     return list(tests.values())
 
 
+def has_sentences(path: Path) -> bool:
+    """Tell whether a rubric has sentences of its own, and not only those of today's checks."""
+    is_stored = path.is_file() or path.is_dir()  # A pipe cannot be read a second time.
+    return is_stored and any("sentence" in row for _, row in _all_rows(path))
+
+
 def lost_caps(path: Path, tests: list[Test]) -> str:
     """Return a warning if these checks of a teacher's rubric leave a lab without any cap."""
     labs = {lab.id for lab in known.every() if any(test.cap is not None for test in lab.rubric())}

@@ -99,7 +99,7 @@ def read_cells(path: Path) -> list[list[str]]:
 
     def rows(delimiter: str) -> list[list[str]]:
         reader = csv.reader(io.StringIO(text), delimiter=delimiter)
-        return [row for row in reader if "".join(row).strip()]
+        return [row for row in reader if _has_content(row)]
 
     def fit(table: list[list[str]]) -> tuple[int, int]:
         """Return how many rows have the commonest number of cells, and that number."""
@@ -118,7 +118,7 @@ def _split(text: str, required: Sequence[str]) -> dict[int, list[str]]:
         stream = io.StringIO(re.sub(r"\Asep=.| +$", "", text, flags=re.M))  # Excel's hint
         reader = csv.reader(stream, delimiter=delimiter, skipinitialspace=True, strict=strict)
         rows = [(reader.line_num, [cell.strip() for cell in cells]) for cells in reader]
-        return {number: cells for number, cells in rows if any(cells)}
+        return {number: cells for number, cells in rows if _has_content(cells)}
 
     def fit(delimiter: str) -> tuple[bool, int]:
         rows = lines(delimiter).values()
@@ -129,6 +129,11 @@ def _split(text: str, required: Sequence[str]) -> dict[int, list[str]]:
         return lines(max(DELIMITERS, key=fit), strict=text.count('"') % 2 == 1)
     except csv.Error as error:
         raise ValueError(f"{error}: is a closing quote missing?") from error
+
+
+def _has_content(cells: list[str]) -> bool:
+    """Tell a row from an empty one, and from the Markdown fence around a pasted table."""
+    return not re.fullmatch(r"((`{3,}|~{3,}) *\w*)?", ",".join(filter(str.strip, cells)).strip())
 
 
 def _is_header(cells: list[str], required: Sequence[str]) -> bool:

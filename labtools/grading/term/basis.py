@@ -13,6 +13,7 @@ from labtools.grading.submissions import digest
 
 NEW_WORK, RUBRIC, GRADER, OVERRIDE = "new work", "rubric", "grader", "override"
 Basis = dict[str, str]  # a hash for each of these causes, by which a mark can change
+KEPT = "kept"  # a further key, while an earlier grader's mark counts: see upgrades.py
 
 
 @functools.cache
@@ -28,11 +29,17 @@ def basis(lab: LabId, options: Options, packages: list[str]) -> Basis:
     """Return what the result of a lab depends on, beside the submission."""
     python = sys.version_info[:2]  # a program may work on one Python and not on the next
     choices = options.mapped.get(lab), options.commands.get(lab) or None
+    settings = hashed(_own_checks(lab), python, options.seed, sorted(packages))
     return {
         RUBRIC: hashed(options.tests(lab)),
-        GRADER: hashed(edition(), _own_checks(lab), python, options.seed, sorted(packages)),
+        GRADER: f"{edition()}/{settings}",
         OVERRIDE: hashed(choices) if any(choices) else "",
     }
+
+
+def edition_of(recorded: Basis) -> str:
+    """Return the edition that a basis names. Releases up to 1.4.0 did not store it."""
+    return recorded.get(GRADER, "").rpartition("/")[0]
 
 
 def _own_checks(lab: LabId) -> list[tuple[str, str]]:

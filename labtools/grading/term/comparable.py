@@ -31,6 +31,14 @@ def lines_of(source: str) -> list[str]:
     return re.split(r"\r\n?|\n", source.rstrip("\r\n"))
 
 
+def reformatted(source: str) -> str:
+    """Return a source as Python itself would write it, or unchanged if it cannot be parsed."""
+    try:
+        return ast.unparse(ast.parse(source))
+    except (SyntaxError, ValueError):
+        return source
+
+
 def bare_code(source: str) -> str:
     """Return a source with blanks for its annotations and docstrings, and each line in its place.
 

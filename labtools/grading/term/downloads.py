@@ -20,6 +20,7 @@ from labtools.grading.term import basis
 from labtools.grading.term.comparable import source_files
 from labtools.grading.term.record import NOTHING, PROGRAMS, STARTER, Account, Term, Work
 from labtools.grading.term.students import Directory, Members
+from labtools.grading.term.upgrades import Keeper, difference
 
 _MAX_SOURCES = 30  # files of a submission that are compared with others
 
@@ -61,35 +62,44 @@ class HandIn:
     def doubt(self, account: Account, lab: LabId, text: str) -> None:
         self.doubts.append((account.name, f"Lab {label(lab)}: {text}"))
 
-    def outdated(self, term: Term, options: Options, packages: list[str]) -> list[LabId]:
+    def outdated(
+        self, term: Term, options: Options, packages: list[str], new_marks: bool = False
+    ) -> list[LabId]:
         """Return the labs that have no result by today's rubric, grader and overrides."""
         labs = {
             work.lab
             for account, work in self.works
             if not work.result.judged
-            or work.basis != basis.basis(work.lab, options, packages)
+            or basis.basis(work.lab, options, packages).items() - work.basis.items()
+            or (new_marks and basis.KEPT in work.basis)
             or account.name in term.to_regrade
         }
         # The engine would grade the files that are left, and so give a wrong mark.
         return [] if self.submission.fault else [lab for lab in self.labs if lab in labs]
 
     def record(
-        self, results: list[LabResult], options: Options, packages: list[str], sandbox: str
+        self,
+        results: list[LabResult],
+        options: Options,
+        packages: list[str],
+        sandbox: str,
+        keeper: Keeper | None = None,
     ) -> list[Account]:
-        """Give its labs their results; return their accounts."""
+        """Give its labs their results, unless the keeper objects; return their accounts."""
         by_lab = {result.lab: result for result in results}
         for account, work in self.works:
             if not (result := by_lab.get(work.lab)):
                 continue
-            new = Mark(result, work.override)
+            new, today = Mark(result, work.override), basis.basis(work.lab, options, packages)
             is_worse = work.result.judged and not result.judged
             if is_worse or (account.mark(work.lab).judged and not new.judged):
                 why = next((row.seen for row in result.results if row.status == "unjudged"), "")
                 why = words.cause(why) or f"a program cannot import {', '.join(new.lacking)}"
                 self.doubt(account, work.lab, f"could not be graded again ({why})")
+            elif keeper and keeper.keeps(work, result, today):
+                work.basis = today | {basis.KEPT: difference(work.result, result)}
             else:
-                work.result, work.sandbox = result, sandbox
-                work.basis = basis.basis(work.lab, options, packages)
+                work.result, work.sandbox, work.basis = result, sandbox, today
         return list({account.name: account for account, _ in self.works}.values())
 
 

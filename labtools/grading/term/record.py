@@ -22,7 +22,7 @@ from labtools.grading.submissions import Overrides, Roster, Student, Submission,
 from labtools.grading.submissions.exports import Receipt
 from labtools.grading.submissions.overrides import Override
 from labtools.grading.submissions.roster import CLASS_FILES
-from labtools.grading.term.basis import NEW_WORK, OVERRIDE, Basis, hashed
+from labtools.grading.term.basis import GRADER, KEPT, NEW_WORK, OVERRIDE, Basis, hashed
 from labtools.grading.term.class_lists import ClassList
 
 FORMAT = 3  # formats 1 and 2 of OUT had no record
@@ -97,6 +97,8 @@ class Account:
                 causes = [key for key in basis if last.basis.get(key, basis[key]) != basis[key]]
                 if NEW_WORK in causes and OVERRIDE in causes and not work.rows:
                     causes.remove(OVERRIDE)  # it has only stayed with the submission before
+                if KEPT in last.basis and KEPT not in basis and GRADER not in causes:
+                    causes.append(GRADER)
                 entry.before, entry.reasons = last.points, causes or ["graded again"]
             self.history.append(entry)
 

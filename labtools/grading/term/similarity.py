@@ -21,7 +21,7 @@ from labtools.grading import reports
 from labtools.grading.loader import known
 from labtools.grading.reports.pages import render
 from labtools.grading.term.basis import hashed
-from labtools.grading.term.comparable import bare_code, lines_of, source_files
+from labtools.grading.term.comparable import bare_code, lines_of, reformatted, source_files
 from labtools.grading.term.downloads import source_of
 from labtools.grading.term.record import Term
 
@@ -30,7 +30,7 @@ _RUN = 25  # characters of reduced source, which is about two lines
 _SHARE = 0.6  # of the runs of the smaller submission
 _LEAST = 150  # shared runs; below that, two right solutions may well be the same
 _LARGE_CLASS = 20
-_METHOD = 2  # A stored comparison is made again when this number changes.
+_METHOD = 3  # A stored comparison is made again when this number changes.
 Sources = dict[str, str]
 
 
@@ -81,6 +81,9 @@ def compare(term: Term, lab: LabId, is_due: bool) -> list[Match]:
         return []
     # Runs, unlike lines, stay the same when a student renames things or formats the code anew.
     given = _read("", "", starter, "", set()).runs
+    # A formatter can also change quotes and parentheses, which adds up in a long starter.
+    scripts = {name: reformatted(text) for name, text in starter.items() if name.endswith(".py")}
+    given |= _read("", "", scripts, "", set()).runs
     texts = [
         _read(name, one.student.name, work.sources, work.receipt.name + work.upload, given)
         for name, (one, work) in sorted(works.items())

@@ -22,7 +22,7 @@ from tests.grading.term.works import RUBRIC
 class ReadingMachine(ScriptedMachine):
     """Fails the checks that a work's server names, with the rest of that line as what was seen."""
 
-    def run(self, job, rank, alone, owner):
+    def run(self, job, rank, alone, owner, **hooks):
         outcome = super().run(job, rank, alone, owner)
         _, named, rest = Path(job.folder, "server.py").read_text().partition(f"# {job.test}:")
         return Outcome("failed", seen=rest.split("\n")[0], certain=True) if named else outcome
@@ -58,7 +58,7 @@ class Teacher:
         assert ended == status, said
         return said
 
-    def killed_at_each_write(self, subs):
+    def killed_at_each_write(self, subs, *more):
         """Yield after each run that has gone on from one that had ended at its next write."""
         files = {
             p.relative_to(self.out): p.read_bytes() for p in self.out.rglob("*") if p.is_file()
@@ -70,10 +70,10 @@ class Teacher:
                 mock.patch("os.replace", wraps=os.replace, side_effect=effects),
                 contextlib.suppress(Killed),
             ):
-                self.grade(subs)
+                self.grade(subs, *more)
                 assert writes > 5
                 return
-            self.grade(subs)
+            self.grade(subs, *more)
             yield
 
     @property

@@ -8,7 +8,7 @@ import zipfile
 
 import pytest
 
-from labtools.grading.submissions import Student, Unusable
+from labtools.grading.submissions import Student, Unusable, tables
 from labtools.grading.term.class_lists import read_class_list
 from tests.grading.samples import put, tarred, zipped
 from tests.grading.term.works import canvas, moodle, work
@@ -201,6 +201,15 @@ def test_a_class_list_s_ids_never_stand_in_for_canvas_s(teacher):
 def test_an_unclear_roster_is_refused_with_the_cause(tmp_path, text, complaint):
     with pytest.raises(Unusable, match=complaint):
         read_class_list(put(tmp_path, {"r.csv": text}) / "r.csv")
+
+
+@pytest.mark.parametrize("before, after", [("```", "```"), ("```csv", "``` \n"), ("~~~", "~~~,")])
+def test_a_markdown_fence_is_no_row_but_stays_in_a_cell(tmp_path, before, after):
+    note = "Try\n```\nmake\n```"
+    path = put(tmp_path, {"r.csv": f'{before}\nName,Note\nAnn,"{note}"\n{after}'}) / "r.csv"
+    assert tables.read_cells(path) == [["Name", "Note"], ["Ann", note]]
+    rows = [row for _, row in tables.read_table(path, ["name", "note"])]
+    assert rows == [{"name": "Ann", "note": note}]
 
 
 def test_a_worksheet_of_blind_marking_has_participants_without_names(tmp_path):

@@ -50,7 +50,7 @@ def test_format_2_keeps_its_marks_ids_and_overrides_while_the_term_goes_on(teach
     ]
     assert "Changed marks: none" in teacher.section("changes")
     assert "Lab 1 has marks of an older version" in teacher.section("review")
-    said = teacher.grade("week1.zip")
+    said = teacher.grade("week1.zip", "--new-marks")
     assert "ann_1: Lab 1: changed from 100 to 60 (grader)" in said and "older" not in said
     assert teacher.marks()["bob_2"] == ["90", "100"]
     assert files(teacher.out / "grader-version-2") == before
@@ -71,7 +71,7 @@ def test_a_gradescope_group_of_format_2_becomes_its_members_also_if_the_run_is_k
     teacher.download("week1.zip", metadata, work("submission_7/", 1, 40))
     teacher.decide("A,1,,-5", columns="points,adjust")
     grade_in_format_2(teacher, "week1.zip")
-    for _ in teacher.killed_at_each_write("week1.zip"):
+    for _ in teacher.killed_at_each_write("week1.zip", "--new-marks"):
         assert teacher.marks() == {"A": ["35"], "B": ["35"]}
         assert teacher.section("changes").count("<td>95</td>") == 2
 
@@ -106,7 +106,8 @@ def test_a_canvas_folder_of_format_1_is_recognised(teacher):
     subs = put(teacher.folder / "subs", {"ann_LATE_1_10_lab.zip": zipped(work(""))})
     assert python("tests.grading", subs, teacher.out, *options, cwd=release).returncode == 0
     before = files(teacher.out)
-    said = teacher.grade("subs", *options)
+    assert "Kept 1 mark" in teacher.grade("subs", *options)
+    said = teacher.grade("subs", *options, "--new-marks")
     assert f"ann_1: Lab 1: changed from 0 to {rubric[0]['points']} (grader)" in said
     assert [path.parent.name for path in teacher.out.glob("*/results.json")] == ["ann_1"]
     assert files(teacher.out / "grader-version-1") == before

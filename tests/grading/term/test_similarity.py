@@ -7,7 +7,7 @@ import shutil
 
 import pytest
 
-from labtools.catalog import PLAIN, REPLICATION, REQUIRED, ROOT, label
+from labtools.catalog import OPTIONAL, PLAIN, REQUIRED, ROOT, label
 from labtools.course import gaps
 from labtools.course.starter import starter
 from labtools.grading.common.results import LabResult
@@ -91,7 +91,7 @@ def renamed(source):
     return ast.unparse(tree)
 
 
-@pytest.mark.parametrize("lab", [*REQUIRED, REPLICATION])
+@pytest.mark.parametrize("lab", [*REQUIRED, *OPTIONAL])
 def test_a_renamed_copy_of_each_solution_is_found_but_no_renamed_starter(teacher, lab):
     plain, [full] = PLAIN / f"lab{label(lab)}", ROOT.glob(f"lab0{label(lab)[0]}_*")
     works = {"ann": (plain, 9), "bob": (full, 9), "cy": (plain, 0)}
@@ -161,7 +161,7 @@ class WithoutNotes(ast.NodeTransformer):
         return node
 
 
-@pytest.mark.parametrize("lab", [*REQUIRED, REPLICATION])
+@pytest.mark.parametrize("lab", [*REQUIRED, *OPTIONAL])
 def test_annotations_and_docstrings_make_no_difference(teacher, lab):
     bare = {n: ast.unparse(WithoutNotes().visit(ast.parse(text))) for n, text in plain(lab).items()}
     rewritten = {name: ast.unparse(ast.parse(text)) for name, text in plain(lab).items()}

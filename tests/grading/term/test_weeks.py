@@ -101,7 +101,9 @@ def test_each_change_is_listed_with_both_values_and_its_reason(week1, monkeypatc
     assert "changed from 70 to 65 (override)" in week1.grade("week1.zip")
     monkeypatch.setattr(basis, "edition", lambda: "next")
     week1.machine.outcomes["start_is_acked"] = [Outcome("failed", certain=True)] * 2
-    assert "ann_1: Lab 1: changed from 100 to 30 (grader)" in week1.grade("week1.zip")
+    assert "ann_1: Lab 1: changed from 100 to 30 (grader)" in week1.grade(
+        "week1.zip", "--new-marks"
+    )
     assert "changed" not in week1.grade("week1.zip")
     assert "Changed marks: 4" in week1.section("changes")
 

@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import replace
 from pathlib import Path
 
-from labtools.catalog import REPLICATION, REQUIRED, ROOT, label, parse_lab
+from labtools.catalog import OPTIONAL, REQUIRED, ROOT, label, parse_lab
 from labtools.grading import reports, submissions
 from labtools.grading.engine import grade
 from labtools.grading.reports.words import status
@@ -51,7 +51,7 @@ def examine(specimen: Specimen, machine: Machine, rubric: list, args) -> tuple[b
 
 
 def choose(args: argparse.Namespace) -> list[Specimen]:
-    labs = args.labs or [*REQUIRED, REPLICATION]
+    labs = args.labs or [*REQUIRED, *OPTIONAL]
     found = specimens.edited(labs) + specimens.solutions(labs) * (0 if args.bugs else args.repeat)
     found = [each for each in found if any(words in each.title for words in args.k or [""])]
     if args.sample:
@@ -71,7 +71,7 @@ def _seed_of_commit() -> int:
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.grading.zoo", description=__doc__)
     add = parser.add_argument
-    add("labs", nargs="*", type=parse_lab, metavar="LAB", help="1 to 6, or 6b; default: all")
+    add("labs", nargs="*", type=parse_lab, metavar="LAB", help="1 to 6, 6b or 6c; default: all")
     add("-k", action="append", metavar="WORDS", help="only titles with them, such as `fake:`")
     add("-v", "--verbose", action="store_true", help="print each report")
     add("--whole", action="store_true", help="run all tests, not only those that a row names")

@@ -17,6 +17,7 @@ Edits apply to the plain solutions of the release BASE, from git's history, so r
 breaks no row. A row's `base` names another release, or is "today" for this tree.
 """
 
+import functools
 import json
 import math
 import re
@@ -25,7 +26,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from labtools.catalog import LABS, PLAIN, ROOT, label
+from labtools.catalog import DURABILITY, LABS, PLAIN, ROOT, label
 from labtools.course import gaps
 from labtools.grading.common.results import LOST, PASSED
 from labtools.grading.reports.words import by_urgency
@@ -34,6 +35,7 @@ from tests.support.releases import unpacked
 HERE = Path(__file__).parent
 BASE = "fd99408"
 TITLES = {"bugs": "bug", "habits": "habit", "fakes": "fake", "cases": "name"}  # the key of each
+_solved = functools.cache(gaps.solved)  # Hundreds of rows share a few sources.
 
 
 def read(kind: str, labs: Iterable[int]) -> list[dict]:
@@ -47,10 +49,11 @@ def plant(row: dict, folder: Path) -> Path:
     """Return a copy of the plain lab with a row's edits; raise ValueError if one does not apply."""
     target = folder / f"lab{label(row['lab'])}"
     base = row.get("base", BASE)
-    plain = PLAIN if base == "today" else unpacked(base) / PLAIN.relative_to(ROOT)
+    place = PLAIN.relative_to(ROOT).as_posix()
+    plain = PLAIN if base == "today" else unpacked(base, place) / place
     shutil.copytree(plain / target.name, target)
     for path in target.glob("*.py"):
-        path.write_text(gaps.solved(path.read_text("utf-8")), "utf-8")
+        path.write_text(_solved(path.read_text("utf-8")), "utf-8")
     if "folder" in row:
         shutil.copytree(HERE / row["folder"], target, dirs_exist_ok=True)
     for edit in row.get("edits", []):
@@ -148,6 +151,7 @@ def solutions(labs: list[int]) -> list[Specimen]:
         found += [
             Specimen("plain solution", row | {"base": "today"}),
             Specimen("full solution", full),
-            Specimen(f"solution of {BASE}", row),
         ]
+        if lab != DURABILITY:  # BASE has no lab 6c.
+            found.append(Specimen(f"solution of {BASE}", row))
     return found

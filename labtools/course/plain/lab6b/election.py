@@ -227,7 +227,8 @@ def main(kind: type[Server] = Server) -> None:
     sys.stdout.reconfigure(line_buffering=True)  # type: ignore  # A log gets each line at once.
     logging.basicConfig()  # Without this, gRPC hides the exceptions of handlers.
     os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # This turns off the log of gRPC's C core.
-    rows = [line.split() for line in Path("config.conf").read_text().splitlines() if line.strip()]
+    lines = Path("config.conf").read_text("utf-8-sig", "replace").splitlines()
+    rows = [words for line in lines if (words := line.partition("#")[0].split())]
     addresses = {int(i): f"{host}:{port}" for i, host, port in rows}
     raft = kind(int(sys.argv[1]), addresses)
     server = grpc.server(ThreadPoolExecutor(100), options=OPTIONS)

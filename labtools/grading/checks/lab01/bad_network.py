@@ -6,22 +6,6 @@ from labtools.grading.checks.lab01.peers import Target, next_datagram, start_cli
 from labtools.grading.checks.lab01.protocol import DATA, MAX_DATAGRAM, Habits, ack_number, show
 from labtools.grading.checks.lab01.walks import declare, stop_at
 
-_OWN_ACK, _LOSSES = "client_takes_the_awaited_ack_only", "client_survives_a_bad_network"
-_TIMEOUT = "client_waits_half_a_second"
-_STORES = "duplicate_data_is_acked_once_saved", "late_duplicates_change_nothing"
-# For the first thing that goes wrong, the checks whose fault could be its cause.
-_CAUSES = {
-    "the client sends any file": ("command_lines", "client_sends_any_file"),
-    "the client keeps to the buf_size": ("client_keeps_to_buf_size",),
-    "the client retries until its ack comes": (_OWN_ACK, _LOSSES, "client_gives_up_in_the_middle"),
-    "the client takes the server's ack": ("start_is_acked", "data_is_acked"),
-    "the client ends after the last ack": ("client_works_with_the_reference",),
-    "the server acknowledges the start message": ("duplicate_start_is_acked",),
-    "the server acknowledges the data message": (*_STORES, "datagram_of_buf_size"),
-    "the server acknowledges the last message": ("finished_session_is_kept", _TIMEOUT),
-    "the server saves the file": (*_STORES, "file_is_saved", "datagram_of_buf_size"),
-}
-
 
 def _carry(scene: Scene, front: UdpPeer, client: Program, server: Program, left: int) -> str:
     """Carry the datagrams of a file of this size; return the sentence that they break, if any."""
@@ -65,7 +49,8 @@ def _ack(back: UdpPeer, server: Program, due: int) -> bytes | None:
     "R14",
     5,
     "The two programs copy files although datagrams are lost, repeated and late",
-    *sorted({name for names in _CAUSES.values() for name in names}),
+    "command_lines",
+    "client_sends_any_file",
 )
 def own_programs_survive_a_bad_network(scene: Scene) -> None:
     """Client and server together copy a file intact when datagrams are lost, repeated or late."""
@@ -84,5 +69,7 @@ def own_programs_survive_a_bad_network(scene: Scene) -> None:
     wrong = wrong or ("the client ends after the last ack" if client.running else "")
     if wrong := wrong or ("" if target.look().names else "the server saves the file"):
         failed = failure(wrong, "it does not; the diagram has the datagrams", client, server)
-        failed.causes = _CAUSES[wrong]
+        # Only the set-up has an excuse: the client did not take the file that it was given.
+        failed.excusable = bool(habits.own_file or habits.takes_pictures)
+        failed.causes = ("command_lines" if habits.own_file else "client_sends_any_file",)
         raise failed

@@ -18,7 +18,7 @@ from labtools.grading.checks.lab01.walks import (
 )
 
 _walked = partial(declare, batch="client", outcome=rules.INCOMPLETE)
-_WAITS, _OWN_ACK = "client_waits_for_each_ack", "client_takes_the_awaited_ack_only"
+_WAITS = "client_waits_for_each_ack"
 _REPEATS = "client_repeats_what_is_not_acked"
 _BEFORE_RETRIES = rules.WAITS, rules.RETRIES
 
@@ -87,7 +87,7 @@ def client_takes_the_awaited_ack_only(scene: Scene) -> None:
     judge(scene.once(client_walk), rules.OWN_ACK, after=[rules.WAITS])
 
 
-@declare(3, "R14", 5, "The client retries a message when no ack comes", _WAITS, batch="retries")
+@declare(3, "R14", 5, "The client retries a message when no ack comes", batch="retries")
 def client_repeats_what_is_not_acked(scene: Scene) -> None:
     """If the ack to a start or data message does not come, the client sends the same again."""
     walk = scene.once(_waits)
@@ -111,12 +111,10 @@ def client_gives_up(scene: Scene) -> None:
     judge(_waits(scene, sender_world.SILENCE), rules.GIVES_UP, after=_BEFORE_RETRIES)
 
 
-@declare(2, "R15", 5, "The client ends when the server falls silent", _REPEATS, "client_gives_up")
+@declare(2, "R15", 5, "The client ends when the server falls silent", _REPEATS)
 def client_gives_up_in_the_middle(scene: Scene) -> None:
     """After 5 retries of one data message without an ack, the client ends."""
     walk = _waits(scene, sender_world.LATER_SILENCE)
-    if rules.GIVES_UP in walk.broken:
-        raise as_effect(walk.broken[rules.GIVES_UP], "client_gives_up")
     judge(walk, rules.GIVES_UP, after=_BEFORE_RETRIES)
 
 
@@ -132,12 +130,7 @@ def client_works_with_the_reference(scene: Scene) -> None:
 
 
 @_walked(
-    3,
-    "R13",
-    5,
-    "The client's file arrives whole although datagrams are lost, repeated and late",
-    _OWN_ACK,
-    _REPEATS,
+    3, "R13", 5, "The client's file arrives whole although datagrams are lost, repeated and late"
 )
 def client_survives_a_bad_network(scene: Scene) -> None:
     """The client repeats each message until its own ack comes, under losses and late acks."""

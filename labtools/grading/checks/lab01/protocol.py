@@ -84,7 +84,7 @@ class _Seeded(Protocol):  # a scene or a world
 
 def content(scene: _Seeded, size: int) -> bytes:
     """Return random letters: only the checks about raw data need more than text."""
-    return bytes(scene.random.choices(string.ascii_letters.encode(), k=size))
+    return scene.random.randbytes(size).translate((string.ascii_letters.encode() * 5)[:256])
 
 
 def binary(scene: _Seeded) -> bytes:

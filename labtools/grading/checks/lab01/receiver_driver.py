@@ -75,8 +75,9 @@ class ReceiverDriver:
 
     def take(self, step: Send | Look | Pause) -> Seen:
         known = len(self.server.err)
-        seen = self._take(step)._replace(has_raised=has_raised(self.server, known))
-        places = re.findall(r'[^/\\"]+", line \d+', self.server.err) if seen.has_raised else []
+        seen = self._take(step)
+        errors = self.server.err if has_raised(self.server, known) else ""
+        places = re.findall(r'[^/\\"]+", line \d+', errors)
         if places and seen.has_ended:
             expected = "the server goes on after several files"
             self.crashes[places[-1]] = Failed(expected, self.server.tail(), certain=True)

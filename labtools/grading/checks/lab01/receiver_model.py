@@ -75,7 +75,6 @@ class Seen(NamedTuple):
     passed_after: float = float("inf")  # s until it has ended, or answered a later message instead
     has_ended: bool = False
     disk: Disk = Disk()
-    has_raised: bool = False
 
 
 @dataclass(frozen=True)
@@ -178,11 +177,7 @@ class Receiver:
     def after(self, state: State, step: Send | Look | Pause, seen: Seen) -> State:
         cases = self.cases(state, step)
         evidence = tuple(case for case in cases if _could_break(case.rule, state, step, seen))
-        try:
-            return replace(_after(state, step, seen, cases[-1]), evidence=evidence)
-        except Wrong as wrong:
-            wrong.fault = "an exception" if seen.has_raised else ""
-            raise
+        return replace(_after(state, step, seen, cases[-1]), evidence=evidence)
 
     def evidence(self, state: State) -> tuple[Case, ...]:
         return state.evidence

@@ -6,7 +6,7 @@ import time
 from labtools.author import GRADER, HOST, Scene, UdpPeer, failure
 from labtools.grading.checks.lab01 import protocol
 from labtools.grading.checks.lab01 import sender_model as model
-from labtools.grading.checks.lab01.peers import has_raised, next_datagram, start_client
+from labtools.grading.checks.lab01.peers import next_datagram, start_client
 from labtools.grading.checks.lab01.protocol import DATA, START, Dialect, Habits, content, show
 from labtools.grading.checks.lab01.sender_model import Seen, State, Step
 
@@ -39,7 +39,6 @@ class SenderDriver:
 
     def take(self, step: Step) -> Seen:
         self._got, self._waits = list[bytes](), list[float]()
-        known = len(self.program.err) if self.taken else 0
         if step.kind == model.BEGIN:
             self.taken = list(filter(START.fullmatch, [self._next(idle=3)]))
         elif self.taken:
@@ -48,8 +47,7 @@ class SenderDriver:
             steps.get(step.kind, self._hold)(step.number)
         has_ended = not self.program.running
         is_hopeless = has_ended and failure("", "", self.program).certain
-        seen = Seen(tuple(self._got), tuple(self._waits), has_ended, is_hopeless, self._sent)
-        return seen._replace(has_raised=has_raised(self.program, known))
+        return Seen(tuple(self._got), tuple(self._waits), has_ended, is_hopeless, self._sent)
 
     def _next(self, idle: float = 2.0) -> bytes:
         begun, message = time.monotonic(), next_datagram(self._udp, self.program, idle)

@@ -41,7 +41,6 @@ class Seen(NamedTuple):
     has_ended: bool = False
     is_hopeless: bool = False  # It has ended for a reason that no other try avoids.
     ack: bytes = b""  # the server's last
-    has_raised: bool = False
 
 
 @dataclass(frozen=True)
@@ -99,11 +98,7 @@ class Sender:
         cases = self.cases(state, step)
         # Only data messages can be too long.
         evidence = tuple(it for it in cases if it.rule is not rules.FITS or step.kind == ACK)
-        try:
-            return replace(self._after(state, step, seen), evidence=evidence)
-        except Wrong as wrong:
-            wrong.fault = "an exception" if seen.has_raised else ""
-            raise
+        return replace(self._after(state, step, seen), evidence=evidence)
 
     def evidence(self, state: State) -> tuple[Case, ...]:
         return state.evidence

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from functools import partial
 
-from labtools.author import Failed, Rule, Scene, Unsafe, require
+from labtools.author import Failed, Rule, Scene, require
 from labtools.grading.checks.lab01 import rules
 from labtools.grading.checks.lab01.protocol import ACK, Habits, show
 from labtools.grading.checks.lab01.walks import as_effect, declare, judge, server_walk, stop_at
@@ -107,15 +107,9 @@ def early_data_is_not_taken(scene: Scene) -> None:
     _judge(scene, rules.EARLY)
 
 
-@_walked(
-    5, "R6", 2, "Two clients send files at the same time, message by message in turns", GOES_ON
-)
+@_walked(5, "R6", 2, "Two clients send files at the same time, message by message in turns")
 def two_clients_at_once(scene: Scene) -> None:
     """The server keeps a session for each client address, so several clients can send at once."""
-    walk = scene.once(server_walk)
-    # A server that mixes up files in a row does so with files at the same time too.
-    if rules.SEVERAL in walk.broken and isinstance(walk.broken.get(rules.GOES_ON), Unsafe):
-        raise as_effect(walk.broken[rules.GOES_ON])
     _judge(scene, rules.SEVERAL)
 
 
@@ -128,6 +122,7 @@ def data_without_a_session_is_survived(scene: Scene) -> None:
 @_walked(5, "R5", 2, "Files arrive whole although datagrams are lost, repeated and late", GOES_ON)
 def files_survive_a_bad_network(scene: Scene) -> None:
     """Files are saved as they were sent, under all faults together and with several clients."""
-    _judge(scene, rules.RECEIVES_ANYHOW, after=[rules.GOES_ON])
+    with scene.essential():
+        _judge(scene, rules.RECEIVES_ANYHOW, after=[rules.GOES_ON])
     if later := scene.once(server_walk).broken.get(rules.GOES_ON):
         raise as_effect(later)  # It may have gone wrong only after many files.

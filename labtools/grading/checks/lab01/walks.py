@@ -112,6 +112,7 @@ def judge(walk: Walk, *which: Rule, after: Iterable[Rule] = ()) -> None:
         with walk.scene.essential():
             walk.require(*which)
     except Failed as failed:
+        failed.has_held = False  # Each check that a crash hits pays for it.
         if walk.broken.keys().isdisjoint(which):
             stop_at(walk.scene, failed)
         raise

@@ -141,15 +141,13 @@ def _visit(server: Server, way: str) -> None:
     requirement="R8",
     milestone=3,
     name="A worker survives a client's reset, half-close or silent close",
-    excused_by=workers_go_on_to_the_next_client,
 )
 def lost_clients_cost_no_worker(scene: Scene) -> None:
     """A worker takes the next connection from the queue however its client has left: with a
     reset, with a half-close, or silently.
     """
-    with scene.essential():
-        server = Server(scene)
-        server.check_serves()
+    server = Server(scene)
+    server.check_serves()
     count = _pool_size(server.program, _MOST_VISITS)
     for way in scene.random.sample([_RESETS, _RESETS_EARLY, _HALF_CLOSES, _GOES], 4):
         try:

@@ -1,13 +1,12 @@
 """The check of the submission's own programs together, where the grader only types and reads."""
 
-import contextlib
 import functools
 import re
 
 from labtools.author import Program, Scene, check, failure, wait
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import Role
-from labtools.grading.checks.lab03.peers import CLIENT, GCD, NUDGE, POLL_TIME, PRIME, SERVER, Habits
+from labtools.grading.checks.lab03.peers import CLIENT, GCD, NUDGE, POLL_TIME, PRIME
 from labtools.grading.checks.lab03.systems import Together, any_answer, any_pairs, working
 
 _EACH = 3  # commands of each client at the same time
@@ -51,10 +50,7 @@ def _check_catches_up(programs: Together, client: Program, commands: list[str]) 
     seen = f"no answer to {', '.join(f'`{command}`' for command in missing())}"
     if not has_all_after(3 * len(commands)):
         raise failure(expected, seen, client, *others)
-    with scene.essential():  # no other check sees a client that only lags
-        raise failure(
-            expected, f"{seen} until more lines were typed: its output lags behind", client
-        )
+    raise failure(expected, f"{seen} until more lines were typed: its output lags behind", client)
 
 
 def _check_conversation(scene: Scene, workers: list[Role]) -> None:
@@ -77,20 +73,9 @@ def _check_conversation(scene: Scene, workers: list[Role]) -> None:
     requirement="R8",
     milestone=4,
     name="The four programs together answer every command of two clients",
-    excused_by=(
-        *("isprime_is_answered", "not_prime_is_answered", "answers_have_the_given_words"),
-        *("gcd_is_answered", "gcd_takes_any_two_integers", "server_passes_messages_on"),
-        *("client_sends_and_prints", "every_client_gets_the_answer", "many_commands_in_a_row"),
-        *("server_works_with_the_reference", "client_works_with_the_reference"),
-    ),
 )
 def own_programs_answer_two_clients(scene: Scene) -> None:
     """Together the programs answer every command of two clients. Each client prints all these
     answers, at the latest when its next line is typed.
     """
-    workers = working(scene, PRIME, GCD)
-    together = scene.known(Habits).together
-    is_seen = all(role.works(scene) or role.name in together for role in (SERVER, CLIENT, *workers))
-    # Nothing excuses programs that the gate has never seen at work.
-    with contextlib.nullcontext() if is_seen else scene.essential():
-        _check_conversation(scene, workers)
+    _check_conversation(scene, working(scene, PRIME, GCD))

@@ -57,7 +57,10 @@ def server_passes_messages_on(scene: Scene) -> None:
     """The server confirms each line from client_inputs and publishes it unchanged on
     worker_inputs. It publishes each message from worker_outputs unchanged on client_outputs.
     """
-    _check_carries(scene, system(scene, SERVER))
+    _check_carries(scene, programs := system(scene, SERVER))
+    if isinstance(programs, Bench) and programs.server:  # Only the workers know what a command is.
+        programs.server.submit("hello")
+        programs.server.worker_inputs.expect("hello")
 
 
 @check(

@@ -54,7 +54,7 @@ class _Link:
             kind,
             port=port or scene.new_port(),
             bind=self._binds_for(role),
-            topics=[b"isprime", b"gcd"] if name == "worker_inputs" else [b""],
+            topics=[b"isprime", b"gcd", b"hello"] if name == "worker_inputs" else [b""],
             show=lambda data: f"{name}: {data.decode('latin-1')}",
             strict=True,
         )

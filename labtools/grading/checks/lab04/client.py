@@ -3,8 +3,9 @@
 import functools
 import re
 from collections.abc import Callable
+from typing import TypeVar
 
-from labtools.author import Scene, check, wait
+from labtools.author import Failed, Scene, check, wait
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import OTHER_HOST, check_command_lines
 from labtools.grading.checks.lab04.habits import check_connects, working_client
@@ -30,12 +31,29 @@ def command_lines(scene: Scene) -> None:
     check_command_lines(scene, {SERVER: Server, CLIENT: connects})
 
 
+_T = TypeVar("_T")
 _GOES_ON = "client_takes_command_after_command"  # charges a client that ends after one
 
 
 def _expect(client: Client, fact: Callable[[], object], expected: str) -> None:
     if not wait(fact, *client.programs):
         raise client.failure(expected)
+
+
+def _check_twice(
+    scene: Scene, function: str, give: Callable[[Client, _T], None], first: _T, second: _T
+) -> None:
+    """Give a client two commands. The second has an excuse only if it works in a new client."""
+    with scene.essential():
+        give(client := Client(scene, function), first)
+    try:
+        give(client, second)
+    except Failed as failed:
+        failed.seen = scene.with_exceptions(failed.seen)
+        scene.stop_programs()
+        with scene.essential():
+            give(Client(scene, function), second)
+        raise
 
 
 def _reverse(client: Client, text: str) -> None:
@@ -88,10 +106,7 @@ def client_reverses(scene: Scene) -> None:
     """For reverse TEXT, the client calls reverse with the rest of the line, unchanged, and
     prints the reply.
     """
-    with scene.essential():
-        client = Client(scene, "reverse")
-        _reverse(client, "hello there!")
-    _reverse(client, " ".join(some_words(scene, 3)))
+    _check_twice(scene, "reverse", _reverse, "hello there!", " ".join(some_words(scene, 3)))
 
 
 @check(
@@ -118,10 +133,9 @@ def client_splits(scene: Scene) -> None:
     """For split TEXT, the client calls split with a blank as the delimiter, and prints the
     number of parts and the parts.
     """
-    with scene.essential():
-        client = Client(scene, "split")
-        _split(client, ["hello", "there!"])
-    _split(client, some_words(scene, scene.random.randint(4, 7)))
+    _check_twice(
+        scene, "split", _split, ["hello", "there!"], some_words(scene, scene.random.randint(4, 7))
+    )
 
 
 @check(
@@ -135,10 +149,9 @@ def client_asks_for_primes(scene: Scene) -> None:
     """For isprime N1 N2 ..., the client sends all the numbers to isprime, and prints each
     answer.
     """
-    with scene.essential():
-        client = Client(scene, "isprime")
-        _isprime(client, primes.easy(scene.random, 4))
-    _isprime(client, primes.spread(scene.random))
+    _check_twice(
+        scene, "isprime", _isprime, primes.easy(scene.random, 4), primes.spread(scene.random)
+    )
 
 
 @check(points=5, requirement="R9", milestone=4, name="exit ends the client")

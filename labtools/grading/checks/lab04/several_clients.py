@@ -2,7 +2,7 @@
 
 import functools
 
-from labtools.author import GRADER, Scene, check, require
+from labtools.author import GRADER, Failed, Scene, check, require
 from labtools.grading.checks import primes
 from labtools.grading.checks.lab04 import invariants
 from labtools.grading.checks.lab04.habits import check_answers
@@ -73,15 +73,25 @@ def _interleave_streams(server: Server, numbers: list[int]) -> None:
         _check_verdicts(own, found[call], call.lane)
 
 
+def _call(server: Server, function: str, lane: str, words: list[str], numbers: list[int]) -> None:
+    if function == "isprime":
+        return _check_verdicts(numbers, verdicts(server.ask(numbers, lane)), lane)
+    for word in words:
+        found = texts(server.call(function, word, " ", lane=lane))
+        wanted = word[::-1] if function == "reverse" else word
+        require(wanted in " ".join(found), f"the {lane} gets {wanted!r}", found)
+
+
 def _call_each(server: Server, lane: str, words: list[str], numbers: list[int]) -> None:
-    served = server.scene.known(Habits).served
-    for function in ("reverse", "split"):
-        for word in words if function in served else []:
-            found = texts(server.call(function, word, " ", lane=lane))
-            wanted = word[::-1] if function == "reverse" else word
-            require(wanted in " ".join(found), f"the {lane} gets {wanted!r}", found)
-    if "isprime" in served:
-        _check_verdicts(numbers, verdicts(server.ask(numbers, lane)), lane)
+    for function in server.scene.known(Habits).served:
+        _call(server, function, lane, words, numbers)
+
+
+_CHECK_OF = {
+    "reverse": "server_reverses",
+    "split": "server_splits",
+    "isprime": "each_number_has_an_answer_in_order",
+}
 
 
 @check(
@@ -89,10 +99,7 @@ def _call_each(server: Server, lane: str, words: list[str], numbers: list[int]) 
     requirement="R5",
     milestone=4,
     name="Clients at the same time each get their own answers",
-    excused_by=(
-        *(several_clients_at_once, "server_reverses", "server_splits"),
-        "each_number_has_an_answer_in_order",
-    ),
+    excused_by=_CHECK_OF.values(),
     invariants=[invariants.replies_are_the_clients_own],
     outcome=invariants.MIXED,
 )
@@ -103,11 +110,18 @@ def each_client_gets_its_own_answers(scene: Scene) -> None:
         server = Server(scene)
         check_answers(server, next(iter(served), "reverse"))
     words, numbers = some_words(scene, 12), primes.easy(scene.random, 44)
-    if "isprime" in served and method_of(scene, "isprime").client_streaming:
-        _interleave_streams(server, numbers[32:])
-    scene.concurrently(
-        *(
-            functools.partial(_call_each, server, lane, words[k::4], numbers[k:32:4])
-            for k, lane in enumerate(_LANES)
+    for function in served:  # The set-up: one client alone gets right answers.
+        try:
+            _call(server, function, _LANES[0], words[::4], numbers[:32:4])
+        except Failed as failed:
+            failed.causes = (_CHECK_OF[function],)
+            raise
+    with scene.essential():
+        if "isprime" in served and method_of(scene, "isprime").client_streaming:
+            _interleave_streams(server, numbers[32:])
+        scene.concurrently(
+            *(
+                functools.partial(_call_each, server, lane, words[k::4], numbers[k:32:4])
+                for k, lane in enumerate(_LANES)
+            )
         )
-    )

@@ -138,9 +138,15 @@ def request_for(method: MethodDescriptor, values: Sequence[str]) -> Message:
 
 
 def _named_for(command: str, methods: list[MethodDescriptor]) -> list[MethodDescriptor]:
+    """Return the RPCs that may serve a command: first the task's own, then the shortest."""
     named = [method for method in methods if re.search(_RPCS[command], method.name, re.I)]
     fits = _needs_no_id if command == "get_info" else lambda method: method.input_type.fields
-    return sorted(filter(fits, named), key=lambda method: len(method.name))
+    exact = ["getchordinfo", "getfingertable"] if command == "get_info" else [command]
+
+    def rank(method: MethodDescriptor) -> tuple[bool, int]:
+        return method.name.lower().replace("_", "") not in exact, len(method.name)
+
+    return sorted(filter(fits, named), key=rank)
 
 
 def _needs_no_id(method: MethodDescriptor) -> bool:

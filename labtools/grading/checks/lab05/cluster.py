@@ -2,6 +2,7 @@
 
 import contextlib
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from labtools import author
@@ -17,6 +18,7 @@ _LETTERS = "bcdfghjklmnpqrstvwxyzBCDFGHJKLMNPQRSTVWXYZ"  # They make no word of 
 _JOIN_TIME = 3.0  # s for a node that listens to be in the ring
 _POLL_TIME = 11.0  # s; some ask for their finger table every 10 s
 _ROUND_TIME = 2.5  # s in which a node that keeps to the task asks at least once
+_LATE_POLL = 1.2  # s
 _HOLD_TIME = 0.5  # s for a new node's first call; the polls that wait for it must not time out
 
 
@@ -171,7 +173,7 @@ class Cluster:
             self.scene.trace.rename(node.lane, f"node {node.id}")
         self._changed = time.perf_counter()
 
-    def grow(self, sure: bool = True) -> Node:
+    def grow(self) -> Node:
         """Add a node to a ring that has keys, and wait until all know of it.
 
         A successor that hears of the new node from the registry first may hand over the wrong arc.
@@ -195,7 +197,7 @@ class Cluster:
         held.lift()
         self.admit(node)
         self.learn()
-        self.settle(sure=sure)
+        self.settle(sure=True)
         self.was_late = not is_first and bool(own_calls())
         self._end_change(node, began, is_join=True)
         return node
@@ -207,7 +209,7 @@ class Cluster:
         self.is_orderly &= node.program.ends(_POLL_TIME)  # some wait for the thread that polls
         self._changed = time.perf_counter()
 
-    def drop(self, node: Node, began: float, sure: bool = True) -> str:
+    def drop(self, node: Node, began: float) -> str:
         """Finish a leave, if need be by force, and wait until all know; return what was amiss."""
         if fault := f"it did not end\n{node.program.tail()}" if node.program.running else "":
             node.program.stop()  # One that has ended by itself keeps its traceback for the report.
@@ -217,7 +219,7 @@ class Cluster:
                 self.deregister(node.id)
             self.is_orderly &= node.port not in self.listed()
             self._changed = time.perf_counter()
-        self.settle(sure=sure)
+        self.settle(sure=True)
         self._end_change(node, began, is_join=False)
         return fault
 
@@ -246,14 +248,26 @@ class Cluster:
         since = time.perf_counter() if nodes else self._changed
         self.scene.note_step("wait until the nodes have new finger tables")
 
-        def have_asked() -> bool:
-            return all(it.polls(since) or not it.program.running for it in nodes or self.nodes)
+        def has_asked(node: Node) -> bool:
+            return bool(node.polls(since)) or not node.program.running
 
-        if not wait(have_asked, timeout=self._patience):
-            self._patience = _ROUND_TIME  # they ask only when they need a table, or never
+        if not self._await_polls(nodes or self.nodes, has_asked):
+            self._patience = _ROUND_TIME  # they ask only for a lookup, or never
         # Nothing but its next poll shows that a node has read a reply.
-        can_tell = sure and all(it.program.running and it.polls(since) for it in self.nodes)
-        wait(lambda: not nodes and self.is_steady(), timeout=self._patience if can_tell else 0.1)
+        if sure and all(it.program.running and it.polls(since) for it in self.nodes):
+            self._await_polls(
+                self.nodes, lambda it: it.has_learned(since) or not it.program.running
+            )
+        else:
+            wait(lambda: not nodes and self.is_steady(), timeout=0.1)
+
+    def _await_polls(self, nodes: list[Node], is_done: Callable[[Node], bool]) -> bool:
+        """Wait for all nodes. A late one gets a get_info, since some ask only for such a cause."""
+        wait(lambda: all(map(is_done, nodes)), timeout=_LATE_POLL)
+        for node in nodes if "get_info" in self.scene.known(Habits).direct else ():
+            if not is_done(node):
+                self.client.attempt(node.front, "get_info")
+        return bool(wait(lambda: all(map(is_done, nodes)), timeout=self._patience - _LATE_POLL))
 
     def told_predecessors(self, node: Node) -> set[int] | None:
         """Return the nodes that the latest reply to its polls names as its predecessor."""

@@ -4,7 +4,7 @@ import functools
 import itertools
 import re
 
-from labtools.author import HOST, Program, Scene, check, require, wait
+from labtools.author import HOST, Failed, Program, Scene, check, require, wait
 from labtools.grading.checks.habits import CommandLines
 from labtools.grading.checks.lab05 import answers
 from labtools.grading.checks.lab05.answers import DENIED, Result, asked, has_key, ids_in
@@ -80,7 +80,7 @@ def _check_silence(ring: Cluster, program: Program) -> None:
     goes_on = wait(lambda: node.calls[before:], program, timeout=_CONNECT_TIME + 0.5)
     silence.lift()
     expected = "where no call gets a reply, connect gives up within 8 s, and the client goes on"
-    require(goes_on, expected, f"it has not read the next command\n{program.tail()}")
+    require(goes_on, expected, f"it has not read the next command\n{program.tail()}", certain=True)
     wait(program.awaits_input, timeout=1)
     before = len(relay.calls)
     program.answer(f"connect {HOST}:{relay.port}")
@@ -106,7 +106,7 @@ def client_lists_nodes_and_quits(scene: Scene) -> None:
         require(result.call and not result.call.error and is_shown, expected, str(result))
     program = ring.client.program
     program.answer("quit", 1)
-    require(program.ends(3), "quit ends the client", program.tail())
+    require(program.ends(5), "quit ends the client", program.tail(), certain=True)
 
 
 @_of_client(
@@ -128,7 +128,17 @@ def client_prints_the_results(scene: Scene) -> None:
             require(is_own, f"{command} calls its RPC with the key {key}", str(result))
             if result.success is not None:
                 _check_printed(result, command, owner.id)
-        require(command != "save" or result.success is not None, "a reply to save", str(result))
+        if command == "save" and result.success is None:
+            blocked = Failed("a reply to save", scene.with_exceptions(str(result)))
+            blocked.excusable = _saves_in_a_ring_of_two(scene)
+            raise blocked
+
+
+def _saves_in_a_ring_of_two(scene: Scene) -> bool:
+    ring = Cluster(scene, 2)
+    k = ring.topology.plainest()
+    owner = ring.node(ring.topology.successor(k))
+    return bool(ring.client.attempt(owner.front, "save", ring.key_at(k), "text").success)
 
 
 def _check_printed(result: Result, command: str, owner: int) -> None:
@@ -153,7 +163,8 @@ def key_and_text_may_have_blanks(scene: Scene) -> None:
     result = client.type(relay, "save", key, text)
     sent = [str(value).strip() for value in asked(result.call)] if result.call else []
     expected = f"save sends the key `{key}` and the text `{text}`"
-    require(key in sent and text in sent, expected, sent or str(result), certain=bool(sent))
+    has_reacted = bool(sent or (not result.call and result.printed.strip(" >\n")))
+    require(key in sent and text in sent, expected, sent or str(result), certain=has_reacted)
     for command in ("find", "remove"):
         calls = (client.type(relay, command, form).call for form in (key, left + key + right))
         is_whole = any(call and key in asked(call) for call in calls)

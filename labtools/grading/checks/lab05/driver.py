@@ -1,118 +1,91 @@
-"""Take the steps of a walk with the submission's programs.
+"""Take the steps of a scenario with the submission's programs."""
 
-Starting a ring takes seconds, so a run takes over the ring of the run before, unless nodes have
-joined, left or hung in it. Only a node's second poll proves that it has read the reply to the
-first. The first run does not wait for that, so only a pass counts in it; all later runs do.
-"""
-
-import contextlib
 import functools
 import threading
 import time
-from typing import Any
+from dataclasses import replace
 
-from labtools.author import Failed, Program, Scene, require, wait
+from labtools.author import Failed, Scene, require, wait
 from labtools.grading.checks.lab05 import steps, traffic
 from labtools.grading.checks.lab05.client import Client
 from labtools.grading.checks.lab05.cluster import Cluster, Node
-from labtools.grading.checks.lab05.model import State
 from labtools.grading.checks.lab05.programs import Habits
 from labtools.grading.checks.lab05.requests import Requests
-from labtools.grading.checks.lab05.steps import Answer, Ask, Key, Seen
+from labtools.grading.checks.lab05.steps import Answer, Ask, Change, Key, Table
 from labtools.grading.checks.lab05.topology import Topology
 
 _FETCH_TIME = 3.0  # s that a node may take for its keys once all know of it
-_LIFETIME = 190.0  # s after which no step is taken, so that slow polls cannot time a try out
-
-
-def _has_raised(program: Program, known: int) -> bool:
-    """Tell whether it has raised since its stderr had this length. Ctrl-C itself is no crash."""
-    is_new = len(program.err) > known and program.has_own_error
-    return is_new and "KeyboardInterrupt" not in program.out_stream.traceback
 
 
 class Driver:
     """A registry with this m, and `count` nodes. Raises Failed if they do not start."""
 
-    keeps_programs = True
-
     def __init__(self, scene: Scene, m: int, count: int) -> None:
-        self._scene, self._m, self._count = scene, m, count
-        self._deadline = time.monotonic() + _LIFETIME
-        self._runs = 1 if scene.expects_failure else 0  # Then a run that can only pass is no use.
-        self._readings: list[bool] = []  # for each handoff, whether its texts could be read
-        self._build()
+        self._scene, self._cluster = scene, Cluster(scene, count, m)
+        ids = self.topology.nodes
+        if len(set(ids)) < len(ids) or max(ids) >= 2**m:
+            failed = Failed(f"different ids from 0 to {2**m - 1}", str(ids), certain=True)
+            failed.causes = ("ids_are_those_of_the_example",)
+            raise failed
+        self._cluster.settle(sure=True)
+        with scene.essential():
+            self._require_nodes()
+        self.read = scene.known(Habits).read
+        self.keys: list[Key] = []  # of all scenarios that have used this ring
+        self._requests, self._has_shrunk = Requests(self._cluster), False
+        self._clients = {node: Client(scene, f"client of {node}") for node in ids}
 
-    def _build(self) -> None:
-        self._is_spoiled = True
-        self._scene.stop_programs()
-        self._cluster = Cluster(self._scene, self._count, self._m)
-        ids, size = self._cluster.topology.nodes, 2**self._m
-        is_fit = len(set(ids)) == len(ids) and max(ids) < size
-        require(is_fit, f"different ids from 0 to {size - 1}", ids, certain=True)
-        for node in (node for node in self._cluster.nodes if not node.program.running):
-            raise Failed(f"node {node.id} keeps running", node.program.tail())
-        self._requests, self._is_spoiled = Requests(self._cluster), False
-        self._clients = {node: Client(self._scene, f"client of {node}") for node in ids}
+    def _require_nodes(self) -> None:
+        for node in self._cluster.nodes:
+            require(node.program.running, f"node {node.id} keeps running", node.program.tail())
 
     @property
-    def hides_texts(self) -> bool:
-        """Whether keys have moved, and neither `get` nor any handoff has shown their texts."""
-        return bool(self._readings) and not any(self._readings)
-
-    def ring(self) -> Topology:
-        """Return the ring with which the next run begins."""
-        if not self._is_spoiled:
-            self._requests.remove_all()
-        programs = [self._cluster.registry, *(node.program for node in self._cluster.nodes)]
-        if self._is_spoiled or self._requests.has_hung or not all(it.running for it in programs):
-            self._build()
+    def topology(self) -> Topology:
         return self._cluster.topology
 
-    def start(self, state: State) -> None:
-        self._runs, self._is_other_ring = self._runs + 1, True
-        with contextlib.suppress(Failed):  # A replay that cannot start takes no failure back.
-            self._is_other_ring = self.ring() != state.ring
-        if self._runs > 1 and not self._is_other_ring:
-            self._cluster.settle(sure=True)
-        self._scene.trace.clear()
+    @property
+    def has_hung(self) -> bool:
+        return self._requests.has_hung
 
-    def take(self, step: Any) -> Seen | None:
-        """Return what a step shows; None if it cannot be taken in this ring."""
-        if self._is_other_ring or time.monotonic() > self._deadline:
-            return None
-        if hasattr(step, "node") and step.node not in self._cluster.topology.nodes:
-            return None  # The registry does not repeat its ids.
-        is_steady = self._cluster.is_steady()
-        known = {program: len(program.err) for program in self._scene.programs}
-        seen: Seen = getattr(self, f"_{type(step).__name__.lower()}")(step)
-        seen.is_steady = is_steady
-        seen.has_raised = any(_has_raised(it, known.get(it, 0)) for it in self._scene.programs)
-        seen.skipped_the_proof = self._runs == 1 and (self._is_spoiled or not is_steady)
-        return seen
+    def had_a_timeout(self) -> bool:
+        calls = self._cluster.calls_between_nodes(0)
+        return any(call.error in ("DEADLINE_EXCEEDED", "CANCELLED") for call in calls)
 
-    def _ask(self, step: Ask) -> Seen:
-        return Seen([self._requests.ask(step)])
+    def fits(self, m: int, count: int) -> bool:
+        """Tell whether this ring is as good as a new one of that size."""
+        cluster = self._cluster
+        is_sound = cluster.is_orderly and all(node.program.running for node in cluster.nodes)
+        is_spent = self._has_shrunk or self.has_hung
+        return (cluster.m, len(cluster.nodes)) == (m, count) and is_sound and not is_spent
 
-    def _table(self, step: steps.Table) -> Seen:
-        cluster, node = self._cluster, self._cluster.node(step.node)
+    def ask(self, step: Ask) -> Answer:
+        return self._requests.ask(step)
+
+    def free(self, k: int) -> bool:
+        """Remove the keys with this id as far as that works; tell whether there were any."""
+        keys = [key for key in self._requests.stored if key.id == k]
+        for key in keys:
+            if not self.has_hung:
+                self.ask(Ask("remove", key, self.topology.successor(k)))
+        return bool(keys)
+
+    def table(self, node_id: int) -> Table:
+        cluster, node = self._cluster, self._cluster.node(node_id)
         result = cluster.client.attempt(node.front, "get_info")
         peers = [(it, port) for it, port in result.peers if port != node.port]
         ports = {each.id: each.port for each in cluster.nodes}
         ids = [it if ports.get(it, port) == port else None for it, port in peers]
         shown = [f"{it}" if it in ids else f"{it} with the wrong port {port}" for it, port in peers]
         words = f"[{', '.join(shown)}]" if peers else str(result)
-        return Seen(ids=ids, predecessors=cluster.told_predecessors(node), words=words)
+        return Table(node_id, ids, cluster.told_predecessors(node), words)
 
-    def _join(self, step: steps.Join) -> Seen:
-        self._is_spoiled, before, began = True, self._cluster.topology, time.perf_counter()
-        try:
-            node = self._cluster.grow(sure=self._runs > 1)
-        except Failed as failed:
-            return Seen(words=f"this did not happen: {failed.expected}\n{failed.seen}")
+    def join(self, keys: list[Key]) -> Change:
+        before, began = self.topology, time.perf_counter()
+        node = self._cluster.grow()
+        self._require_nodes()
         if self._cluster.was_late and not self._has_received_its_keys(node, began):
             self._cluster.is_orderly = False
-        return Seen(ids=[node.id], texts=self._moved_texts(before, began))
+        return self._handoff(keys, before, began)
 
     def _has_received_its_keys(self, node: Node, began: float) -> bool:
         """Tell whether a handoff has shown all keys of a new node, so that no race has cost one."""
@@ -121,49 +94,49 @@ class Driver:
         own = (key for key in self._requests.stored if ring.successor(key.id) == node.id)
         return all(words[key] in came for key in own)
 
-    def _leave(self, step: steps.Leave) -> Seen:
-        self._is_spoiled, before, began = True, self._cluster.topology, time.perf_counter()
-        cluster, node = self._cluster, self._cluster.node(step.node)
-        if step.probe:
-            cluster.client.prepare((neighbour := cluster.node(step.probe.node)).front, "save")
+    def leave(self, node_id: int, keys: list[Key], probe: Ask | None) -> Change:
+        cluster, node = self._cluster, self._cluster.node(node_id)
+        if probe:
+            self.free(probe.key.id)
+            cluster.client.prepare((neighbour := cluster.node(probe.node)).front, "save")
             cluster.settle([neighbour])  # Then the registry does not tell it first.
+        self._has_shrunk, before, began = True, self.topology, time.perf_counter()
         cluster.leave(node)
-        answers = [self._requests.ask(step.probe)] if step.probe else []
-        fault = cluster.drop(node, began, sure=self._runs > 1)
-        return Seen(answers, texts=self._moved_texts(before, began), words=fault)
+        answers = [self.ask(probe)] if probe else []
+        fault = cluster.drop(node, began)
+        for answer in answers:  # Load can be the cause only if a call was late.
+            answer.is_certain = cluster.is_orderly and not self.had_a_timeout()
+        return replace(self._handoff(keys, before, began), answers=answers, fault=fault)
 
-    def _moved_texts(self, before: Topology, began: float) -> dict[Key, str]:
-        """Wait for the keys that move, for which the task sets no time; read their handoff."""
-        cluster, requests, ring = self._cluster, self._requests, self._cluster.topology
-        stored = requests.stored if ring.nodes else {}
-        moved = [key for key in stored if ring.successor(key.id) != before.successor(key.id)]
+    def _handoff(self, keys: list[Key], before: Topology, began: float) -> Change:
+        """Wait for the keys that move, for which the task sets no time; read their texts."""
+        cluster, requests, ring = self._cluster, self._requests, self.topology
+        moved = [key for key in keys if ring.successor(key.id) != before.successor(key.id)]
 
         def is_there(key: Key) -> bool | None:
-            return requests.ask(Ask("find", key, ring.successor(key.id))).success
+            return self.ask(Ask("find", key, ring.successor(key.id))).success
 
-        if self._runs > 1:
-            wait(lambda: all(map(is_there, moved)), timeout=_FETCH_TIME, every=1)
-        if not moved or self._scene.known(Habits).read == "get":
-            return {}
+        wait(lambda: all(map(is_there, moved)), timeout=_FETCH_TIME, every=1)
+        if not moved or self.read == "get":
+            return Change(moved)
         heir = cluster.node(ring.successor(moved[0].id)).lane
         now, ever = (traffic.received(cluster.calls_between_nodes(at), heir) for at in (began, 0))
-        texts = traffic.carried_texts(now, ever, requests.words, stored)
-        self._readings.append(bool(texts))
-        return {key: texts[key] for key in moved if key in texts}
+        texts = traffic.carried_texts(now, ever, requests.words, requests.stored)
+        return Change(moved, {key: texts[key] for key in moved if key in texts})
 
-    def _together(self, step: steps.Together) -> Seen:
+    def together(self, kind: str, rounds: list[list[Ask]]) -> list[Answer]:
         network, is_hop = self._scene.network, self._cluster.is_between_nodes
-        if step.fault == steps.LATE:
+        if kind == steps.LATE:
             fault = network.disturb(delay=0.04, when=is_hop)
         else:
-            is_reply, times = step.fault == steps.LOST_REPLY, int(step.fault in steps.LOSSES)
-            fault = network.lose(is_hop, step.fault, replies=is_reply, times=times)
+            is_reply, times = kind == steps.LOST_REPLY, int(kind in steps.LOSSES)
+            fault = network.lose(is_hop, kind, replies=is_reply, times=times)
         answers: list[Answer] = []
-        for requests in step.rounds:
-            if not self._requests.has_hung:
-                answers += self._at_once(requests, are_crossing=step.fault == steps.CROSSING)
+        for requests in rounds:
+            if not self.has_hung:
+                answers += self._at_once(requests, are_crossing=kind == steps.CROSSING)
         fault.lift()
-        return Seen(answers)
+        return answers
 
     def _at_once(self, requests: list[Ask], are_crossing: bool) -> list[Answer]:
         cluster, nodes = self._cluster, {request.node for request in requests}
@@ -175,7 +148,7 @@ class Driver:
                 threading.Timer(0.2, held.lift).start()
             return [self._requests.ask(request, self._clients[node]) for request in own]
 
-        for command, _, node, _ in requests:
+        for command, _, node in requests:
             self._clients[node].prepare(cluster.node(node).front, command)
         if are_crossing:
             held = self._scene.network.hold(cluster.is_between_nodes, "all calls wait")

@@ -6,12 +6,13 @@ from collections import Counter
 from collections.abc import Callable
 
 from labtools.author import Scene, check, pass_time, require
-from labtools.grading.checks.lab05 import rules
+from labtools.grading.checks.lab05 import model
 from labtools.grading.checks.lab05.cluster import Cluster
 from labtools.grading.checks.lab05.programs import Habits
-from labtools.grading.checks.lab05.walks import as_effect, judge, main_walk
+from labtools.grading.checks.lab05.subject import Ring, setting_up
+from labtools.grading.checks.lab05.wording import outcome
 
-_of_tables = functools.partial(check, requirement="R6", milestone=2, batch="walk")
+_of_tables = functools.partial(check, requirement="R6", milestone=2, batch="fingers")
 
 
 @_of_tables(
@@ -19,15 +20,16 @@ _of_tables = functools.partial(check, requirement="R6", milestone=2, batch="walk
 )
 def finger_tables_are_right(scene: Scene) -> None:
     """The fingers of p are the successors of p+1, p+2, p+4, and so on."""
-    with scene.essential():
-        judge(scene, rules.FINGERS)
-    judge(scene, rules.ONCE)  # An older rubric has no other row for this.
+    ring = Ring(scene, nodes=6)
+    ring.judge_tables(model.judge_fingers)
+    with setting_up("fingers_are_listed_once"):  # An older rubric has no other row for this.
+        ring.judge_tables(model.judge_duplicates)
 
 
 @_of_tables(points=2, name="A finger table has no duplicates")
 def fingers_are_listed_once(scene: Scene) -> None:
     """Each finger is listed once."""
-    judge(scene, rules.ONCE)
+    Ring(scene, nodes=6).judge_tables(model.judge_duplicates)
 
 
 @check(
@@ -47,7 +49,7 @@ def nodes_ask_the_registry_every_second(scene: Scene) -> None:
         return set(counts.values()), f"in 2.8 s: {dict(counts) or 'no call'}"
 
     counts, seen = count_polls(lambda: None)
-    require({2, 3} & counts, expected, seen)
+    require({2, 3} & counts, expected, seen, certain=not counts)
     # A request may make a node ask more often, but must not put off its next call.
     command = next((it for it in ("find", "get_info") if it in scene.known(Habits).direct), "")
     if command:
@@ -62,14 +64,23 @@ def nodes_ask_the_registry_every_second(scene: Scene) -> None:
     milestone=3,
     name="A lookup jumps over nodes",
     excused_by=[finger_tables_are_right, "save_goes_to_the_owner"],
-    batch="walk",
+    batch="fingers",
 )
 def lookup_takes_the_farthest_finger(scene: Scene) -> None:
     """A request goes to the farthest finger that does not pass the key's id."""
-    walk = scene.once(main_walk)
-    of_save, own = walk.broken.get(rules.SAVES), walk.broken.get(rules.ROUTES)
-    if of_save and not own and not walk.tried[rules.ROUTES]:  # No request has reached its owner.
-        raise as_effect(of_save)
-    if of_save and own and of_save.fault and not own.fault:  # A crash explains no wrong hop.
-        own.causes = (finger_tables_are_right.__name__,)
-    walk.require(rules.ROUTES)
+    ring = Ring(scene, nodes=6)
+    topology = ring.topology
+    ring.stored_key()
+    with setting_up("finger_tables_are_right"):
+        ring.judge_tables(model.judge_fingers)
+    for k in dict.fromkeys([topology.plainest(), *map(topology.middle, ring.nodes)]):
+        with setting_up("save_goes_to_the_owner"):
+            saved = ring.save(key := ring.key(k))
+            expected = f"node {ring.owner(key)} keeps a key with the id {k}"
+            is_kept = not saved.hops or ring.owner(key) in saved.ids
+            require(is_kept, expected, outcome(saved), certain=True)
+        for node in sorted({*ring.nodes} - {ring.owner(key)}):
+            ring.judge_route(again := ring.ask("save", key, node))
+            with ring.judging(again):
+                model.judge_arrival(topology, again)
+        ring.judge_route(ring.ask("find", key, ring.far(key)))

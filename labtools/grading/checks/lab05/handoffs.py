@@ -1,109 +1,124 @@
 """The checks of joins and leaves."""
 
 import functools
+import itertools
 import threading
 
-from labtools.author import Call, Failed, Rule, Scene, Unobservable, Walk, check, require
-from labtools.grading.checks.lab05 import rules, walks
+from labtools.author import Call, Failed, Scene, Unobservable, check, require
+from labtools.grading.checks.lab05 import model
 from labtools.grading.checks.lab05.client import Client
 from labtools.grading.checks.lab05.cluster import Cluster, M
 from labtools.grading.checks.lab05.concurrency import contradictions
-from labtools.grading.checks.lab05.driver import Driver
 from labtools.grading.checks.lab05.programs import Habits
 from labtools.grading.checks.lab05.requests import Requests
-from labtools.grading.checks.lab05.steps import Ask, Key
+from labtools.grading.checks.lab05.steps import Answer, Ask, Change, Key
+from labtools.grading.checks.lab05.subject import Ring, setting_up
 
-_BASICS = "save_goes_to_the_owner", "find_is_the_same_everywhere"
-_RINGS = *_BASICS, "larger_ring_works"  # Nodes leave a ring with m=3.
-_REMOVES = "keys_move_from_a_node_that_leaves", "removed_key_is_gone", "missing_key_is_not_found"
-_of_joins = functools.partial(check, requirement="R13", milestone=4, batch="joins")
-_of_leaves = functools.partial(_of_joins, requirement="R14", batch="leaves", excused_by=_RINGS)
-
-
-def _growing(scene: Scene) -> Driver:
-    return Driver(scene, walks.JOINS.m, walks.JOINS.nodes)
+_REMOVES = "removed_key_is_gone", "missing_key_is_not_found"
+_of_joins = functools.partial(check, requirement="R13", milestone=4)
+_of_leaves = functools.partial(check, requirement="R14", milestone=4)
 
 
-def _shrinking(scene: Scene) -> Driver:
-    try:
-        return Driver(scene, walks.LEAVES.m, walks.LEAVES.nodes)
-    except Failed:  # A ring that starts only with the m of the example costs another check.
-        return Driver(scene, M, walks.LEAVES.nodes)
-
-
-def _joins(scene: Scene) -> Walk:
-    return walks.walked(scene, walks.JOINS, scene.once(_growing))
-
-
-def _leaves(scene: Scene) -> Walk:
-    return walks.walked(scene, walks.LEAVES, scene.once(_shrinking))
-
-
-def _require_of_leave(scene: Scene, rule: Rule) -> None:
-    """Judge a part of a leave. An exception that cuts the whole leave short costs only once."""
-    try:
-        scene.once(_leaves).require(rule)
-    except Failed as failed:
-        failed.has_held |= bool(failed.fault)
-        raise
-
-
-def _require_texts(driver: Driver) -> None:
-    if driver.hides_texts:
+def _require_handoffs(ring: Ring, changes: list[Change]) -> None:
+    """A scenario passes only if keys have moved in it, and their texts were seen."""
+    moved = [key for change in changes for key in change.moved]
+    with ring.judging():
+        require(moved, "keys are saved and found, so that some can move", ring.slip)
+    if ring.read != "get" and not any(change.texts for change in changes):
         raise Unobservable("the keys move, but no handoff shows their texts; the RPC get would")
 
 
 @_of_joins(
     points=7,
     name="A node that joins takes over the keys that are now its own",
-    excused_by=_BASICS,
-    outcome=rules.LOST,
+    outcome=model.LOST,
+    excused_by="find_is_the_same_everywhere",  # only if every key has reached its owner
+    batch="growing",
 )
 def keys_move_to_a_node_that_joins(scene: Scene) -> None:
     """A new node fetches the keys that it owns from its successor, with their texts."""
-    walks.judge(scene, rules.FETCHES, rules.JOINS, rules.JOIN_KEEPS, by=_joins)
-    _require_texts(scene.once(_growing))
+    ring, changes = Ring(scene, nodes=1), []
+    # Node 24 gives keys to 26, to 2 (those around zero) and to 16. Then 2 passes some on to 31,
+    # which shows even without `get` whether it has kept their texts.
+    for _ in range(4):
+        ring.fill()
+        changes.append(change := ring.join())
+        ring.judge_keys([*change.moved, *ring.entries])
+    with setting_up("find_is_the_same_everywhere"):  # No node may still look in the old place.
+        for key, node in itertools.product(change.moved[:1], ring.nodes):
+            ring.judge("find", key, node)
+    _require_handoffs(ring, changes)
 
 
 @_of_joins(
     points=1,
     name="A key that was moved and removed does not come back",
-    excused_by=[keys_move_to_a_node_that_joins, *_REMOVES, *_BASICS],
-    outcome=rules.CAME_BACK,
+    excused_by=[keys_move_to_a_node_that_joins, "save_goes_to_the_owner", *_REMOVES],
+    outcome=model.CAME_BACK,
 )
 def moved_key_leaves_no_copy(scene: Scene) -> None:
     """The successor deletes the keys that it gives to a new node."""
-    walk = scene.once(_joins)
-    if not walk.tried[rules.STAYS_GONE] and rules.STAYS_GONE not in walk.broken:
-        seen = [f"{it.expected}\n{it.seen}" for it in walk.broken.values()] or ["remove has failed"]
-        raise Failed("a key moves to a new node, and is removed there", seen[0])
-    walk.require(rules.STAYS_GONE)
+    ring = Ring(scene, nodes=2)
+    ring.fill()
+    with setting_up():
+        require(ring.entries, "keys are saved and found", ring.slip)
+    with setting_up("keys_move_to_a_node_that_joins"):
+        ring.judge_keys(moved := ring.join().moved)
+    with setting_up("save_goes_to_the_owner"):
+        require(moved, "keys with the new node's ids are saved and found", ring.slip)
+    with setting_up(*_REMOVES):
+        for key in moved:
+            ring.judge("remove", key)
+            ring.judge("find", key)
+    ring.leave(ring.nodes[-1])  # A copy that the successor has kept shows when the arc goes back.
+    for key in moved:
+        ring.judge("find", key)
 
 
-@_of_leaves(points=7, name="A node that leaves hands its keys to its successor", outcome=rules.LOST)
+@_of_leaves(points=7, name="A node that leaves hands its keys to its successor", outcome=model.LOST)
 def keys_move_from_a_node_that_leaves(scene: Scene) -> None:
     """On Ctrl-C a node gives all its keys to its successor, with their texts."""
-    walks.judge(scene, rules.HANDS_OVER, rules.LEAVE_KEEPS, by=_leaves)
-    _require_texts(scene.once(_shrinking))
+    try:
+        ring = Ring(scene, nodes=4, m=3)  # The ids of R2 are then 0, 4, 6 and 7.
+    except Failed:  # A ring that starts only with the m of the example costs another check.
+        ring = Ring(scene, nodes=4)
+    changes = []
+    for choose in max, min, min:  # The highest leaves its keys to the lowest, which leaves next.
+        ring.fill(per_id=2)
+        changes.append(change := ring.leave(choose(ring.nodes)))
+        ring.judge_keys([*change.moved, *ring.entries])
+    _require_handoffs(ring, changes)
 
 
-@_of_leaves(points=2, name="A node that leaves tells both neighbours")
+@_of_leaves(points=2, name="A node that leaves tells both neighbours", batch="growing")
 def neighbours_are_told_of_a_leave(scene: Scene) -> None:
     """Predecessor and successor learn of each other before the node ends."""
-    _require_of_leave(scene, rules.TELLS)
+    ring = Ring(scene, nodes=5)
+    first, second, third, fourth, _ = sorted(ring.nodes)
+    for node, neighbour in (second, first), (third, fourth):
+        probe = Ask("save", ring.key(ring.topology.middle(node)), neighbour)
+        (answer,) = ring.leave(node, probe).answers
+        with ring.judging(answer):
+            model.judge_bypass(node, answer)
 
 
 @_of_leaves(
     points=3,
     requirement="R15",
     name="A node that has left is in no table",
-    excused_by=["finger_tables_are_right", "larger_ring_works"],
+    excused_by="finger_tables_are_right",  # if the tables are wrong without a leave too
+    batch="three nodes",
 )
 def finger_tables_follow_a_leave(scene: Scene) -> None:
     """On Ctrl-C a node deregisters and ends."""
-    with scene.essential():
-        _require_of_leave(scene, rules.LEAVES)
-    scene.once(_leaves).require(rules.FINGERS)
+    ring = Ring(scene, nodes=3)
+    for node in sorted(ring.nodes, reverse=True):
+        fault = ring.leave(node).fault
+        with ring.judging():
+            require(not fault, f"node {node} deregisters and ends", fault, certain=True)
+        ring.judge_tables(model.judge_members)
+        with setting_up("finger_tables_are_right"):
+            ring.judge_tables(model.judge_fingers)
 
 
 @check(
@@ -126,7 +141,15 @@ def keys_survive_changes_under_load(scene: Scene) -> None:
 
 
 def _work(scene: Scene, requests: Requests, done: threading.Event, node: int) -> None:
-    ask = functools.partial(requests.ask, client=Client(scene, f"client of {node}"))
+    client = Client(scene, f"client of {node}")
+
+    def ask(step: Ask) -> Answer:
+        answer = requests.ask(step, client)
+        if answer.success is None and requests.has_hung:
+            done.set()
+            raise Failed(f"{step.command} {answer.key}: True", answer.words)
+        return answer
+
     keys, read = [Key(k, node) for k in range(0, 2**M, 3)], scene.known(Habits).read
     answers = [ask(Ask("save", key, node)) for key in keys]
     while not done.wait(0.1):
@@ -150,6 +173,8 @@ def _come_and_go(ring: Cluster, done: threading.Event) -> None:
             ring.admit(node)
         ring.learn()
         ring.settle()
+        if done.is_set():  # A client has failed, and a ring that hangs is slow to leave.
+            return
         ring.scene.concurrently(*(functools.partial(ring.leave, node) for node in new))
         late.lift()
         ring.settle()

@@ -1,32 +1,58 @@
 """The checks of save, find and remove in a ring that does not change."""
 
 import functools
+import itertools
 
-from labtools.author import Scene, check, require
-from labtools.grading.checks.lab05 import rules, walks
+from labtools.author import Scene, check, require, scenario_of
+from labtools.grading.checks.lab05 import model, steps
 from labtools.grading.checks.lab05.programs import Habits
-from labtools.grading.checks.lab05.walks import judge, main_walk, walked
+from labtools.grading.checks.lab05.steps import Ask
+from labtools.grading.checks.lab05.subject import Ring, setting_up
 
-_BASICS = "save_goes_to_the_owner", "find_is_the_same_everywhere"
-_REMOVES = "removed_key_is_gone", "missing_key_is_not_found"
-_walked = functools.partial(check, requirement="R11", milestone=3, batch="walk", outcome=rules.LOST)
+_SAVES, _REMOVES = "save_goes_to_the_owner", "removed_key_is_gone"
+_MISSES = "missing_key_is_not_found"
+_of_keys = functools.partial(check, requirement="R11", milestone=3, outcome=model.LOST)
+_of_six = functools.partial(_of_keys, batch="six nodes")
+_of_three = functools.partial(_of_keys, batch="three nodes")
 
 
-@_walked(points=9, requirement="R9", name="save stores a key on its owner, whichever node is asked")
+@_of_six(points=9, requirement="R9", name="save stores a key on its owner, whichever node is asked")
 def save_goes_to_the_owner(scene: Scene) -> None:
     """A key belongs to the successor of its id, adler32(key) mod 2^m."""
-    judge(scene, rules.SAVES)
+    ring = Ring(scene, nodes=6)
+    with ring.example() as (key, node):
+        ring.save(key, node)
+    ring.stored_key()
+    for k, node in itertools.product(ring.topology.edges(), ring.nodes):
+        saved = ring.save(key := ring.key(k), node)
+        if ring.owner(key) not in saved.ids:  # Is only the reply wrong, or is the key lost?
+            ring.judge("find", key)
+        ring.judge_owner(saved)
 
 
-@_walked(
+@_of_keys(
     points=5,
     name="Concurrent clients see one dictionary",
-    excused_by=[*_BASICS, *_REMOVES, "second_save_of_a_key_fails", "keys_of_one_id_do_not_collide"],
-    outcome=rules.IMPOSSIBLE_ANSWERS,
+    outcome=model.IMPOSSIBLE_ANSWERS,
+    batch="fingers",  # It loses calls, so it must be the last of its batch.
 )
 def concurrent_clients_see_one_dictionary(scene: Scene) -> None:
     """Clients at different nodes get the answers of one dictionary, however late the calls are."""
-    scene.once(main_walk).require(rules.ONE_DICTIONARY)
+    ring = Ring(scene, nodes=6)
+    ring.stored_key()
+    topology, commands = ring.topology, ("save", ring.read, "remove", "find")
+    ahead = {node: ring.key(topology.middle(topology.successor(node + 1))) for node in ring.nodes}
+    rounds = [[Ask(it, ahead[node], node) for node in ahead] for it in ("save", "remove")]
+    ring.judge_together(steps.CROSSING, rounds)
+    for key in ring.key(), ring.key(ring.nodes[0]):
+        rounds = [[Ask(it, key, node) for node in ring.nodes] for it in commands]
+        mixed = [Ask(it, key, node) for it, node in zip(itertools.cycle(commands), ring.nodes * 3)]
+        ring.judge_together(steps.LATE, [*rounds, mixed])
+    for fault, removes in itertools.product(steps.LOSSES, (False, True)):
+        owner, before = ring.near(key := ring.key())
+        script = [("save", owner), ("remove", before)] if removes else [("save", before)]
+        script += [(ring.read, owner), (ring.read, before)]
+        ring.judge_together(fault, [[Ask(command, key, node)] for command, node in script])
 
 
 @check(
@@ -34,60 +60,141 @@ def concurrent_clients_see_one_dictionary(scene: Scene) -> None:
     requirement="R9",
     milestone=3,
     name="A large ring and a full ring work",
-    excused_by=[*_BASICS, "finger_tables_are_right", "ids_are_those_of_the_example"],
+    excused_by="ids_are_those_of_the_example",  # if the registry gives out impossible ids
 )
 def larger_ring_works(scene: Scene) -> None:
     """Nodes and keys have ids below 2^m, for the m that the registry was given."""
-    for plan in (walks.FULL, walks.FULL._replace(m=scene.random.randint(6, 8))):
-        walked(scene, plan).require(rules.FINGERS, rules.PREDECESSOR, rules.SAVES, rules.FINDS)
+    _judge_whole_ring(Ring(scene, nodes=4, m=7))
 
 
-@_walked(points=6, name="find names the owner, whichever node is asked", excused_by=_BASICS[0])
+@scenario_of(larger_ring_works)
+def every_id_has_a_node(scene: Scene) -> None:
+    _judge_whole_ring(Ring(scene, nodes=4, m=2))
+
+
+def _judge_whole_ring(ring: Ring) -> None:
+    ring.judge_tables(model.judge_fingers)
+    ring.judge_tables(model.judge_predecessor)
+    for k, node in itertools.product(ring.topology.edges(), ring.nodes):
+        ring.judge_owner(ring.save(key := ring.key(k), node))
+        ring.judge_owner(ring.judge("find", key))
+
+
+@_of_six(points=6, name="find names the owner, whichever node is asked", excused_by=_SAVES)
 def find_is_the_same_everywhere(scene: Scene) -> None:
     """find returns True and the id of the node that has the key."""
-    judge(scene, rules.FINDS)
+    ring = Ring(scene, nodes=6)
+    with setting_up():
+        ring.save(ordinary := ring.key())
+    ring.judge_owner(ring.judge("find", ordinary))
+    with ring.example() as (key, node):
+        with setting_up(_SAVES):
+            ring.save(key)
+        ring.judge(ring.read, key, node)
+    for node in ring.nodes:
+        ring.judge_owner(ring.judge("find", ordinary, node))
+    with setting_up(_SAVES):
+        ring.save(key := ring.key(), ring.near(ordinary)[1])
+    ring.judge_owner(ring.judge(ring.read, key))  # That save must have brought its text along.
+    for k in ring.topology.edges():
+        with setting_up(_SAVES):
+            ring.save(key := ring.key(k))
+        for node in *ring.near(key), ring.far(key):
+            ring.judge_owner(ring.judge("find", key, node))
 
 
-@_walked(
+@_of_six(
     points=5,
     name="A removed key is gone and can be saved again",
-    excused_by=[*_BASICS, "missing_key_is_not_found"],
-    outcome=rules.CAME_BACK,
+    outcome=model.CAME_BACK,
+    excused_by=[_SAVES, _MISSES],
 )
 def removed_key_is_gone(scene: Scene) -> None:
     """remove deletes the key, and returns True and the id of its owner."""
-    judge(scene, rules.REMOVES)
+    ring = Ring(scene, nodes=6)
+    ordinary = ring.stored_key()
+    with ring.example() as (key, node):
+        with setting_up(_SAVES):
+            ring.save(key)
+        ring.judge("remove", key, node)
+    unsaved = ring.key()
+    for node in ring.near(ordinary):
+        ring.ask("find", ordinary, node)  # The node must not remember this answer.
+        ring.judge_owner(ring.judge("remove", ordinary, node))
+        for command in "find", ring.read, "remove":
+            with setting_up(_MISSES):
+                ring.judge(command, unsaved, node)
+            ring.judge(command, ordinary, node)
+        ring.judge("save", ordinary)
+        ring.judge(ring.read, ordinary)
+    for k in sorted({*map(ring.topology.middle, ring.nodes)} - {*ring.topology.edges()}):
+        with setting_up(_SAVES):
+            ring.save(key := ring.key(k))
+        ring.judge_owner(ring.judge("remove", key, ring.far(key)))
+    for k, node in zip(ring.topology.edges(), itertools.cycle(ring.nodes)):
+        with setting_up(_SAVES):
+            ring.save(key := ring.key(k), node)
+        ring.judge_owner(ring.judge("remove", key, node))
 
 
-@_walked(
+@_of_three(
     points=4,
     name="A key that was never saved is not found or removed",
-    outcome=rules.IMPOSSIBLE_ANSWERS,
+    outcome=model.IMPOSSIBLE_ANSWERS,
 )
 def missing_key_is_not_found(scene: Scene) -> None:
     """find and remove return False for a key that is not stored."""
-    judge(scene, rules.MISSES)
+    ring = Ring(scene, nodes=3)
+    ring.stored_key()
+    key = ring.key()
+    for node, command in itertools.product(ring.near(key), ("find", ring.read, "remove")):
+        ring.judge(command, key, node)
 
 
-@_walked(points=4, name="A key that exists is not saved again")
-def second_save_of_a_key_fails(scene: Scene) -> None:
-    """save returns False for a key that is stored, and the key keeps its text."""
-    judge(scene, rules.REFUSES)
-    if scene.known(Habits).read != "get" and scene.milestone in (0, 4, 5):
-        walk = walked(scene, walks.REFUSED_TEXT)  # Without `get`, only a handoff shows the text.
-        if rules.REFUSES in walk.broken:
-            walk.require(rules.REFUSES)
-
-
-@check(points=3, requirement="R9", milestone=3, name="A ring of one node works")
-def ring_of_one_works(scene: Scene) -> None:
-    """The only node of a ring owns every key."""
-    walked(scene, walks.ALONE).require(rules.SAVES, rules.FINDS)
-    reply = scene.known(Habits).wrong_get
-    require(not reply, "get of a key that is saved: True and its text (R11)", reply, certain=True)
-
-
-@_walked(points=2, requirement="R9", name="Keys with the same id are all kept")
+@_of_three(
+    points=2,
+    requirement="R9",
+    name="Keys with the same id are all kept",
+    excused_by=[_MISSES, _REMOVES],
+)
 def keys_of_one_id_do_not_collide(scene: Scene) -> None:
     """Different keys may have the same id."""
-    judge(scene, rules.SHARES)
+    ring = Ring(scene, nodes=3)
+    first = ring.stored_key()
+    second, unsaved = ring.key(first.id), ring.key(first.id)
+    if ring.ask("find", ring.key()).success is False:  # Otherwise it finds keys of any id.
+        ring.judge("find", unsaved)
+    ring.judge("save", second)
+    ring.judge(ring.read, first)
+    ring.judge(ring.read, second)
+    with setting_up(_MISSES):
+        ring.judge("remove", ring.key())
+    ring.judge("remove", unsaved)
+    with setting_up(_REMOVES):
+        ring.judge("remove", first)
+    ring.judge(ring.read, second)
+
+
+@_of_three(points=4, name="A key that exists is not saved again")
+def second_save_of_a_key_fails(scene: Scene) -> None:
+    """save returns False for a key that is stored, and the key keeps its text."""
+    ring = Ring(scene, nodes=3)
+    key, refused = ring.stored_key(), []
+    for node in ring.near(key):
+        refused.append(ring.judge("save", key, node).text)
+        ring.judge(ring.read, key)
+    if ring.read != "get" and scene.milestone in (0, 4, 5):  # Only a handoff shows the text.
+        handoff = ring.leave(ring.owner(key))
+        if handoff.texts.get(key) in refused:
+            ring.judge("find", key)
+
+
+@check(points=3, requirement="R9", milestone=3, name="A ring of one node works", batch="growing")
+def ring_of_one_works(scene: Scene) -> None:
+    """The only node of a ring owns every key."""
+    ring = Ring(scene, nodes=1)
+    for key in map(ring.key, ring.topology.edges()):
+        ring.save(key)
+        ring.judge_owner(ring.judge("find", key))
+    reply = scene.known(Habits).wrong_get
+    require(not reply, "get of a key that is saved: True and its text (R11)", reply, certain=True)

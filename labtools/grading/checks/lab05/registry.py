@@ -35,7 +35,7 @@ def ids_are_those_of_the_example(scene: Scene) -> None:
     ring = Cluster(scene, 0)
     ids = list(_populate(ring, 6).values())
     # Only a ring that is filled shows the whole range of the draws, and draws that collide.
-    m = 2 if ring.nodes else scene.random.choice([2, 3, 4])
+    m = 2 if ring.nodes else 4
     drawn = list(_populate(Cluster(scene, 0, m), 2**m).values())
     expected = f"with m={m}, {2**m} nodes get the ids from 0 to {2**m - 1}, each once"
     require(sorted(drawn) == list(range(2**m)), expected, drawn, certain=True)
@@ -71,7 +71,7 @@ def full_ring_takes_no_node(scene: Scene) -> None:
     else:
         call = ring.register(scene.new_port())
     is_refused = is_refusal(call) or re.search(r"(?i)-1|false|full", replied(call))
-    require(is_refused, expected, call.error or replied(call))
+    require(is_refused, expected, call.error or replied(call), certain=bool(call.replies))
     after = ring.listed()
     require(after == before, f"the registry lists its two nodes as before: {before}", after)
     if scene.milestone in (0, 4, 5) and before and _has_deregistered(ring, port := min(before)):
@@ -103,4 +103,5 @@ def unknown_id_is_not_deregistered(scene: Scene) -> None:
 def _check_refusal(ring: Cluster, unknown: int) -> None:
     result = ring.deregister(unknown)
     seen = (result.call and result.call.error) or result.wire or "an empty reply"
-    require(result.success is False, f"deregister({unknown}) returns False", seen)
+    is_answered = bool(result.wire) or seen.startswith("UNKNOWN")  # Its handler has raised.
+    require(result.success is False, f"deregister({unknown}) returns False", seen, is_answered)

@@ -39,13 +39,6 @@ class Requests:
         calls = (it for it in cluster.calls_between_nodes(min(askers)) if not it.done)
         return sum((it.sender, it.receiver, it.requests) == hop for it in calls) > 2 * len(askers)
 
-    def remove_all(self) -> None:
-        """Take the keys out of the ring as far as that works, and spell all keys anew."""
-        for key in list(self.stored):
-            if not self.has_hung:
-                self.ask(Ask("remove", key, self._cluster.topology.successor(key.id)))
-        self.words, self.stored = {}, {}
-
     def ask(self, step: Ask, client: Client | None = None) -> Answer:
         """Give a command. Each save has a text of its own."""
         cluster, node = self._cluster, self._cluster.node(step.node)
@@ -58,7 +51,8 @@ class Requests:
         result = (client or cluster.client).attempt(node.front, step.command, *values)
         self._in_flight.remove((called, key))
         returned, success = time.perf_counter(), result.success
-        self.has_hung |= success is None and returned - called > ANSWER_TIME / 2
+        has_hung = success is None and returned - called > ANSWER_TIME * 0.9
+        self.has_hung |= has_hung
         if step.command == "remove" and success:
             self.stored.pop(step.key, None)
         elif step.command == "save" and (success or step.key in self.stored):
@@ -67,7 +61,6 @@ class Requests:
         answer = Answer(step, key, success, text, frozenset(result.ids), called=called)
         answer.returned, answer.words = returned, _in_words(result)
         answer.has_flag = success is not None and result.flag == success
-        answer.has_error = bool(success is None and result.call and not result.call.replies)
         is_read = step.command in self._habits.direct and result.flag == success
         answer.is_proof = is_read and is_steady and all(it.program.running for it in cluster.nodes)
         answer.asked_registry = any(has_key(call, key) for call in node.polls(called))
@@ -75,6 +68,9 @@ class Requests:
         if result.call and is_steady and returned - called < _TIMEOUT:
             errors = {call.error.partition(":")[0] for call in (result.call, *calls)}
             answer.has_raised = "UNKNOWN" in errors and "DEADLINE_EXCEEDED" not in errors
+        is_clear = success is not None and not answer.is_doubtful
+        is_broken = has_hung or answer.has_raised or answer.has_looped
+        answer.is_certain = cluster.is_orderly and (is_clear or is_broken)
         return answer
 
     def _add_calls(self, answer: Answer, calls: list[Call]) -> None:
@@ -87,6 +83,7 @@ class Requests:
         answer.route = tuple(nodes[lane].id for lane in route)
         chosen = (it for it in hops if nodes[it.receiver].port not in self._told[it.sender])
         answer.hops = tuple((nodes[it.sender].id, nodes[it.receiver].id) for it in chosen)
+        answer.has_hidden_route = bool(among) and not hops
         if answer.success is False:
             wait(lambda: all(call.done for call in calls), timeout=_TIMEOUT)
             has_failed = any(not (call.returned or is_refusal(call)) for call in calls)

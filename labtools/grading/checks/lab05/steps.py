@@ -1,53 +1,25 @@
-"""The steps of a walk, and what the driver sees of each. Nodes are named by their ids."""
+"""The steps of a scenario, and what the driver sees of each. Nodes are named by their ids."""
 
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 CROSSING, LATE = "crossing calls", "late calls"
 LOSSES = LOST_CALL, LOST_REPLY = "a lost call", "a lost reply"
 
 
 class Key(NamedTuple):
-    """A key. The driver spells it anew in each run, so that runs can share a ring."""
+    """A key. The driver spells it, with letters that depend on the seed."""
 
     id: int
     number: int
 
 
 class Ask(NamedTuple):
-    """Give a command to a node. Of one that `is_traced`, the route must be seen."""
+    """Give a command to a node."""
 
     command: str  # save, remove, find or get
     key: Key
     node: int
-    is_traced: bool = False
-
-
-class Table(NamedTuple):
-    """Read a node's finger table."""
-
-    node: int
-
-
-class Join(NamedTuple):
-    """Start a node, and wait until all know of it."""
-
-    number: int  # of the joins and leaves before it
-
-
-class Leave(NamedTuple):
-    """Press Ctrl-C in a node, give `probe` to a neighbour at once, and wait until all know."""
-
-    number: int
-    node: int
-    probe: Ask | None = None
-
-
-class Together(NamedTuple):
-    """Rounds of requests for new keys. In a round, each node has a client, and all work at once."""
-
-    fault: str  # CROSSING, LATE, LOST_CALL or LOST_REPLY
-    rounds: list[list[Ask]]
 
 
 @dataclass
@@ -66,7 +38,8 @@ class Answer:
     is_doubtful: bool = False  # This False may stand for a call that has failed.
     is_proof: bool = True  # `success` was read from a field, in a steady ring.
     has_flag: bool = True  # `success` was read from a field.
-    has_error: bool = False  # The call has ended with an error, or not at all.
+    is_certain: bool = True  # If it is wrong, another try would be no better.
+    has_hidden_route: bool = False  # Nodes have called each other, but no call shows the key.
     has_raised: bool = False  # It has ended at once, since a handler has raised an exception.
     called: float = 0.0
     returned: float = 0.0
@@ -78,17 +51,22 @@ class Answer:
 
 
 @dataclass
-class Seen:
-    """What a step has shown."""
+class Table:
+    """A node's finger table."""
 
-    answers: list[Answer] = field(default_factory=list)
-    # The ids in a table, or that of a new node. None stands for a finger with a wrong address.
-    ids: list[Any] = field(default_factory=list)
-    # The text with which each key came to its new owner, where the handoff could be read.
-    texts: dict[Key, str] = field(default_factory=dict)
-    # The nodes that the registry has last named to a node as its predecessor, if a field says so.
+    node: int
+    ids: list[int | None]  # None stands for a finger with a wrong address.
+    # The nodes that the registry has last named to it as its predecessor, if a field says so.
     predecessors: set[int] | None = None
-    words: str = ""  # the table for a report, or what went wrong in a join or a leave
-    is_steady: bool = True  # All nodes are proven to have learned of the last join or leave.
-    skipped_the_proof: bool = False  # The run has not waited until they are.
-    has_raised: bool = False  # A program has printed an exception that no delay explains.
+    words: str = ""  # for a report
+
+
+@dataclass
+class Change:
+    """What a join or a leave has shown."""
+
+    moved: list[Key]  # the scenario's keys that have a new owner
+    # The text with which each came to that owner, where the handoff could be read.
+    texts: dict[Key, str] = field(default_factory=dict)
+    answers: list[Answer] = field(default_factory=list)  # to a request right after a leave
+    fault: str = ""  # why a leave had to be finished by force

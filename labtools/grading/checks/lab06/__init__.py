@@ -1,14 +1,20 @@
-"""Lab 6, Raft's leader election."""
+"""Lab 6, Raft's leader election.
+
+The checks are in follower, candidate, leader, elections, asking and commands, in the task's order.
+spec.py says what is allowed, and driver/subject.py has the steps that their scenarios take.
+"""
 
 from labtools.author import Lab, Signs
 from labtools.grading.checks.habits import CLIENT_NAMES, SERVER_NAMES
-from labtools.grading.checks.lab06.gate import gate
-from labtools.grading.checks.lab06.settings import Settings
+from labtools.grading.checks.lab06.driver.gate import gate
+from labtools.grading.checks.lab06.programs.settings import Settings
+from labtools.grading.checks.lab06.walk import walk_elections
 
 lab = Lab(
     "6",
     programs={"server": "server.py ID", "client": "client.py"},
     gate=gate,
+    walk=walk_elections,
     exceptions_are_final=True,
     settings=Settings(),
     signs=Signs(

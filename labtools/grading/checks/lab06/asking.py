@@ -1,8 +1,25 @@
 """Lab 6, milestone 4: a server answers GetLeader and Suspend, and prints what it does."""
 
-from labtools.author import Scene, check
-from labtools.grading.checks.lab06 import rules
-from labtools.grading.checks.lab06.walks import commands_walk, judge
+import contextlib
+import re
+from collections.abc import Iterable
+
+from labtools.author import Scene, Spoiled, check, scenario_of
+from labtools.grading.checks.lab06.driver import timing
+from labtools.grading.checks.lab06.driver.sharing import start
+from labtools.grading.checks.lab06.driver.subject import (
+    ADOPTS,
+    GET_LEADER,
+    LEADS,
+    RESETS,
+    STANDS,
+    Subject,
+)
+from labtools.grading.checks.lab06.driver.wire import Command, Step
+from labtools.grading.checks.lab06.spec import ME, AppendEntries, RequestVote
+
+_WAKING = 1.5  # s to answer again after a sleep, since some open their port anew
+_SLEEPS = "suspended_server_is_silent"
 
 
 @check(
@@ -10,11 +27,32 @@ from labtools.grading.checks.lab06.walks import commands_walk, judge
     requirement="R12",
     milestone=4,
     name="A suspended follower or candidate starts no election",
-    batch="commands",
+    excused_by=_SLEEPS,
 )
 def suspended_timer_stands_still(scene: Scene) -> None:
     """The timer does not run during the sleep, and is reset after it."""
-    judge(scene, rules.TIMER_SLEEPS, by=commands_walk)
+    server = start(scene)
+    server.ask(server.ballot(term := server.next_term(), 0))
+    step = server.stand() - term  # That an election adds 1 to the term is for another check.
+    server.refuse()
+    _timer_sleeps(server, step)
+    server.refuse()
+    server.ask(server.ballot(server.next_term(), 0))
+    _timer_sleeps(server, step)
+
+
+def _timer_sleeps(server: Subject, step: int) -> None:
+    wakes = timing.suspend(server)
+    asleep, term = server.link.now(), max(server.peers.term, server.state.term)
+    server.peers.undecided_from = term + 1
+    server.pause(wakes - asleep)
+    if any(asleep < call.time < wakes for call in server.peers.ballots):
+        raise server.missed("no election during its sleep", "it sends RequestVote")
+    with server.setting_up(_SLEEPS):
+        election = server.judge_election("after its sleep")
+    timing.judge_delay(server, election.time - wakes, "the end of its sleep")
+    if server.state.term > term + step:
+        raise server.missed(f"it keeps its term, {term}, in its sleep", "it has raised it")
 
 
 @check(
@@ -22,11 +60,42 @@ def suspended_timer_stands_still(scene: Scene) -> None:
     requirement="R12",
     milestone=4,
     name="A suspended server is silent until its sleep is over",
-    batch="commands",
+    excused_by=LEADS,
 )
 def suspended_server_is_silent(scene: Scene) -> None:
     """For the given seconds a server neither sends nor answers."""
-    judge(scene, rules.SLEEPS, by=commands_walk)
+    server = start(scene)
+    server.ask(server.ballot(server.next_term(), 0))
+    judge_sleep(server)
+    if server.habits.asks_for_votes:
+        server.judge_election("after its sleep")
+
+
+@scenario_of(suspended_server_is_silent)
+def a_leader_sleeps_too(scene: Scene) -> None:
+    server = start(scene)
+    server.lead()
+    judge_sleep(server, longer=2)
+
+
+def judge_sleep(server: Subject, longer: int = 0, more: Iterable[Step] = ()) -> None:
+    """Judge that it neither answers nor sends heartbeats in a sleep, and answers after it."""
+    probes: list[Step] = [RequestVote(0, 0), AppendEntries(0, 0), *more]  # They change nothing.
+    probes += [GET_LEADER] if GET_LEADER.rpc in server.link.rpcs else []
+    wakes, asleep = timing.suspend(server, longer), server.link.now()
+    for probe in probes:
+        answer = server.call(probe, timeout=0.1)
+        # An empty reply is as good as none.
+        has_content = answer.leader is not None if probe == GET_LEADER else (answer.term or 0) > 0
+        if has_content and answer.ended < wakes:
+            raise server.missed("no answer during its sleep", f"it answers {server.words(probe)}")
+    server.pause(wakes - server.link.now())
+    if any(asleep < call.time < wakes for call in server.peers.beats):
+        raise server.missed("no request during its sleep", "it sends AppendEntries")
+    while all(server.call(probe, _WAKING / 2).error for probe in probes):
+        if server.link.now() > wakes + _WAKING:
+            raise server.missed("it answers again after its sleep", "it does not")
+        server.pause(0.03)
 
 
 @check(
@@ -34,11 +103,21 @@ def suspended_server_is_silent(scene: Scene) -> None:
     requirement="R11",
     milestone=4,
     name="GetLeader is the same at every server",
-    batch="walk",
+    excused_by=[ADOPTS, RESETS, STANDS, LEADS],
 )
 def all_know_the_leader(scene: Scene) -> None:
     """GetLeader returns the id and the address of the leader."""
-    judge(scene, rules.NAMES_LEADER)
+    server = start(scene)
+    for leader, vote in (0, 0), (2, 0), (0, 2):
+        server.send(server.ballot(term := server.next_term(), vote))
+        server.ask(server.heartbeat(term, leader))
+        server.judge_leader()
+    if not server.ask(server.heartbeat(term - 1, 2)).result:
+        server.judge_leader()
+    server.lead()
+    server.judge_leader()
+    server.send(server.heartbeat(server.next_term(), 2))
+    server.judge_leader()
 
 
 @check(
@@ -46,20 +125,59 @@ def all_know_the_leader(scene: Scene) -> None:
     requirement="R11",
     milestone=4,
     name="GetLeader names the vote while no leader is known",
-    batch="walk",
+    excused_by=[ADOPTS, RESETS, STANDS],
 )
 def getleader_during_an_election(scene: Scene) -> None:
     """Without a leader in its term, a server names the one that it voted for, or none."""
-    judge(scene, rules.NAMES_VOTE)
+    server = start(scene)
+    for candidate in 0, 2:
+        server.send(server.ballot(server.next_term(), candidate))
+        server.judge_leader()
+        server.follow()  # The leader of this term is none of the next.
+    server.stand()
+    server.refuse([0])
+    server.judge_leader()
 
 
-@check(
-    points=3,
-    requirement="R13",
-    milestone=4,
-    name="A server prints the required lines",
-    batch="commands",
-)
+@scenario_of(getleader_during_an_election)
+def a_new_server_names_none(scene: Scene) -> None:
+    server = start(scene)
+    with contextlib.suppress(Spoiled):  # Some servers answer only after their first election.
+        server.judge_leader()
+
+
+@check(points=3, requirement="R13", milestone=4, name="A server prints the required lines")
 def server_prints_the_required_lines(scene: Scene) -> None:
     """States, votes and commands are printed in the task's words."""
-    judge(scene, rules.PRINTS, by=commands_walk)
+    server, read = start(scene), 0
+    program = server.link.server.program
+
+    def prints(*lines: str) -> None:
+        nonlocal read
+
+        def missing() -> list[str]:
+            return [line for line in lines if not re.search(_pattern(line), program.out[read:])]
+
+        if not server.wait(lambda: not missing(), server.times.soon):
+            raise server.missed(f"it prints: {missing()[0]}", "no such line")
+        read = len(program.out)
+
+    term = server.lead()
+    candidate = "The leader is dead", f"I am a candidate. Term: {term}", f"Voted for node {ME}"
+    prints(*candidate, "Votes received", f"I am a leader. Term: {term}")
+    server.ask(server.heartbeat(term := server.next_term(), 2))
+    named = server.ask(GET_LEADER).leader
+    answer = [] if named is None else [f"{named} {server.link.address(named)}"]
+    prints(f"I am a follower. Term: {term}", "Command from client: getleader", *answer)
+    is_given = server.send(server.ballot(term := server.next_term(), 0)).result
+    prints(f"I am a follower. Term: {term}", *(["Voted for node 0"] if is_given else []))
+    server.send(server.heartbeat(term := server.next_term(), 0))
+    prints(f"I am a follower. Term: {term}")
+    server.note("Suspend(2)")
+    server.link.begin(Command("Suspend", (2,)), timeout=5)
+    prints("Command from client: suspend 2", "Sleeping for 2 seconds")
+
+
+def _pattern(line: str) -> str:
+    """Return a pattern for the words of a line, in any case and with any punctuation."""
+    return r"(?i)" + r"(?:\.0)?[^\w\n]+".join(re.findall(r"\w+", line)) + r"(?!\d)"

@@ -1,12 +1,21 @@
 """Lab 6, milestone 2: the timer, and a candidate that asks for votes."""
 
-from labtools.author import Scene, check, require
-from labtools.grading.checks.lab06 import rules, trials
-from labtools.grading.checks.lab06.spec import FOLLOWER
-from labtools.grading.checks.lab06.timeouts import Stopwatch, in_ms
-from labtools.grading.checks.lab06.walks import Phase, judge, verdict, walked
+from labtools.author import Failed, Scene, check, require, scenario_of
+from labtools.grading.checks.lab06.driver import timing
+from labtools.grading.checks.lab06.driver.sharing import start
+from labtools.grading.checks.lab06.driver.subject import LEADS, Subject, servers
+from labtools.grading.checks.lab06.driver.timing import in_ms
+from labtools.grading.checks.lab06.spec import ME, RequestVote
 
 _CLOCK = 0.02  # s by which a timeout may seem too short: some clocks tick only every 16 ms
+_DRAWS = 9  # a right server draws as many that are not different in 1 run of 15,000
+
+
+def _running(scene: Scene) -> Subject:
+    """Return a new server whose timer runs. Some first give the others time to start."""
+    server = start(scene)
+    server.stand()
+    return server
 
 
 @check(
@@ -17,31 +26,55 @@ _CLOCK = 0.02  # s by which a timeout may seem too short: some clocks tick only 
 )
 def heartbeats_reset_the_timer(scene: Scene) -> None:
     """Each heartbeat restarts the timer, whose timeout lies in the range that the task gives."""
-    phase = Phase(3, [rules.HEARTBEAT_RESETS, rules.STANDS], [rules.PRINTS], (FOLLOWER,), chatter=5)
-    verdict(walked(scene, phase), [rules.HEARTBEAT_RESETS], trials.of_elections)
-    watch, spans = Stopwatch(scene), []
-    shortest, longest, _ = watch.driver.times
-    watch.start()
+    server = _running(scene)
+    server.follow()
+    timing.judge_reset(server, server.heartbeat(server.state.term, 0), "each heartbeat")
+    server.judge_election("after the last heartbeat")
+
+
+@scenario_of(heartbeats_reset_the_timer)
+def timeouts_lie_in_the_range(scene: Scene) -> None:
+    server, spans = _running(scene), []
+    shortest, longest, _ = times = server.times
     for _ in range(10):
-        span = watch.measure()
-        spans.append(watch.least(span) if span > longest else span)
+        span = timing.timeout(server)
+        spans.append(min(span, timing.least_timeout(server)) if span > longest else span)
         require(
-            shortest - _CLOCK < spans[-1] < longest + watch.tick,
+            shortest - _CLOCK < spans[-1] < longest + times.tick,
             f"an election {shortest * 1000:g} to {longest * 1000:g} ms after the last heartbeat",
             f"elections after {in_ms(spans)}",
+            certain=spans[-1] > 2 * longest and not server.peers.has_stalled,
         )
-        watch.lose(spans[-1])
+        server.refuse()
+        timing.expire(server, spans[-1])
 
 
 @check(points=3, requirement="R7", milestone=2, name="The timeout is random")
 def timeout_is_random(scene: Scene) -> None:
     """The timeout is drawn at the start, and again after each failed election."""
-    watch = Stopwatch(scene)
-    watch.start()
-    for occasion, draw in {"failed election": watch.lose, "start": lambda _: watch.start()}.items():
-        spans = watch.until_two_differ(draw)
-        expected = f"a new random timeout after each {occasion}"
-        require(max(spans) - min(spans) > watch.different, expected, f"timeouts of {in_ms(spans)}")
+    _draws_anew(scene, at_each_start=False)
+
+
+@scenario_of(timeout_is_random)
+def each_start_draws_a_timeout(scene: Scene) -> None:
+    _draws_anew(scene, at_each_start=True)
+
+
+def _draws_anew(scene: Scene, at_each_start: bool) -> None:
+    server, spans = _running(scene), []
+    for _ in range(_DRAWS):
+        spans.append(timing.least_timeout(server))
+        if max(spans) - min(spans) > server.times.different:
+            return
+        if at_each_start:
+            server = _running(scene)
+        else:
+            server.refuse()
+            timing.expire(server, spans[-1])
+    expected = f"a new random timeout after each {'start' if at_each_start else 'failed election'}"
+    # Load makes timeouts differ, and never alike. Only chance could be the cause.
+    is_certain = max(spans) - min(spans) < server.times.different / 2
+    raise Failed(expected, f"timeouts of {in_ms(spans)}", certain=is_certain)
 
 
 @check(
@@ -49,35 +82,70 @@ def timeout_is_random(scene: Scene) -> None:
     requirement="R6",
     milestone=2,
     name="A candidate asks every peer, one term after another",
-    batch="walk",
 )
 def candidate_asks_every_peer(scene: Scene) -> None:
     """An election raises the term by one and sends each peer the term and the candidate's id."""
-    judge(scene, rules.STANDS)
+    server = start(scene, size=5)
+    server.judge_election()
+    server.refuse()
+    server.ask(server.ballot(server.next_term(), 0))
+    _asks_every_peer(server, "after it has voted")
+    server.follow()
+    _asks_every_peer(server, "after the last heartbeat")
 
 
-@check(points=1, requirement="R7", milestone=2, name="Giving a vote resets the timer", batch="walk")
-def votes_reset_the_timer(scene: Scene) -> None:
-    """Each vote that a server gives restarts its timer, and so does stepping down. A vote that
-    it refuses does not.
-    """
-    judge(scene, rules.VOTE_RESETS)
+def _asks_every_peer(server: Subject, when: str) -> None:
+    wanted = RequestVote(server.state.term + 1, ME)
+    sent = server.judge_election(when).request
+    if (sent.term, sent.sender) != (wanted.term, ME):
+        raise server.missed(f"it sends {server.words(wanted)}", server.words(sent))
+
+    def unasked() -> set[int]:
+        asked = {it.peer for it in server.peers.ballots if it.request.term == sent.term}
+        return set(server.others) - asked
+
+    server.refuse()
+    if not server.wait(lambda: not unasked(), server.times.soon):
+        raise server.missed("RequestVote to every peer", f"none to {servers(sorted(unasked()))}")
 
 
 @check(
     points=1,
     requirement="R7",
     milestone=2,
-    name="A reset draws no new timeout",
-    excused_by="heartbeats_reset_the_timer",
+    name="Giving a vote resets the timer",
+    excused_by=LEADS,
 )
+def votes_reset_the_timer(scene: Scene) -> None:
+    """Each vote that a server gives restarts its timer, and so does stepping down. A vote that
+    it refuses does not.
+    """
+    server = _running(scene)
+    server.follow()
+    timing.judge_reset(server, server.ballot(server.next_term(), 0), "each vote it gives", rises=2)
+    if not server.ask(second := server.ballot(server.state.term, 2)).result:
+        with server.if_demanded("a vote that it refuses does not"):
+            timing.judge_no_reset(server, second, "a vote that it refuses")
+
+
+@scenario_of(votes_reset_the_timer, milestone=3)
+def stepping_down_resets_the_timer(scene: Scene) -> None:
+    server = start(scene)
+    server.lead()
+    server.pause(timing.longest(server))
+    server.outdate()
+    told = server.peers.beats[-1].time
+    if election := server.next_election(server.times.soon):  # Otherwise it has not stepped down.
+        timing.judge_delay(server, election.time - told, "stepping down")
+
+
+@check(points=1, requirement="R7", milestone=2, name="A reset draws no new timeout")
 def reset_keeps_the_timeout(scene: Scene) -> None:
     """A reset restarts the timer with the timeout that it has."""
-    watch = Stopwatch(scene)
-    watch.start()
-    spans = [watch.measure() for _ in range(5)]
-    if max(spans) - min(spans) > watch.different / 2:  # Load, or a coarse timer, may be the cause.
-        spans += [watch.measure() for _ in range(15)]
-        alike = [span for span in spans if span < min(spans) + watch.tick + 0.01]
+    server = _running(scene)
+    spans = [timing.timeout(server) for _ in range(5)]
+    if max(spans) - min(spans) > server.times.different / 2:  # as with load, or a coarse timer
+        spans += [timing.timeout(server) for _ in range(15)]
+        alike = [span for span in spans if span < min(spans) + server.times.tick + 0.01]
         seen = f"timeouts of {in_ms(spans)}, though no election has failed"
         require(len(alike) >= 0.75 * len(spans), "the same timeout after each reset", seen)

@@ -3,8 +3,13 @@
 import re
 
 from labtools.author import HOST, Failed, GrpcRelay, Program, Scene, check, require
-from labtools.grading.checks.lab06.client import SEPARATORS, Client, FakeServer, start_client
-from labtools.grading.checks.lab06.cluster import Cluster
+from labtools.grading.checks.lab06.programs.client import (
+    SEPARATORS,
+    Client,
+    FakeServer,
+    start_client,
+)
+from labtools.grading.checks.lab06.programs.cluster import Cluster
 
 _START_TIME = 10.0  # s
 
@@ -20,7 +25,7 @@ def client_calls_the_connected_server(scene: Scene) -> None:
     address.
     """
     leader, port = scene.random.randint(3, 9), scene.new_port()
-    replies = {"GetLeader": [leader, f"{HOST}:{port}", port, True], "Suspend": []}
+    replies = {"GetLeader": (leader, f"{HOST}:{port}", port, True), "Suspend": ()}
     first, second = FakeServer(scene, replies), FakeServer(scene, replies)
     try:
         client = Client(scene, first.port, first.calls, "getleader")

@@ -1,13 +1,17 @@
 """Lab 6, milestone 1: a follower that answers requests."""
 
-from labtools.author import HOST, Scene, check, require, wait
+import itertools
+
+from labtools.author import HOST, Scene, check, require, scenario_of, wait
 from labtools.grading.checks.habits import CommandLines
-from labtools.grading.checks.lab06 import rules
-from labtools.grading.checks.lab06.habits import Habits
-from labtools.grading.checks.lab06.invariants import OLD_TERM, TWO_LEADERS
-from labtools.grading.checks.lab06.server import VOTE, Server, choose_ports
+from labtools.grading.checks.lab06.driver import timing
+from labtools.grading.checks.lab06.driver.sharing import start
+from labtools.grading.checks.lab06.driver.subject import ADOPTS, LEADS, RESETS, STANDS
+from labtools.grading.checks.lab06.driver.timing import in_ms
+from labtools.grading.checks.lab06.programs.habits import Habits
+from labtools.grading.checks.lab06.programs.invariants import OLD_TERM, TWO_LEADERS
+from labtools.grading.checks.lab06.programs.server import VOTE, Server, choose_ports
 from labtools.grading.checks.lab06.spec import ME
-from labtools.grading.checks.lab06.walks import judge
 
 
 @check(
@@ -16,11 +20,55 @@ from labtools.grading.checks.lab06.walks import judge
     milestone=1,
     name="A server votes once in a term",
     outcome=TWO_LEADERS,
-    batch="walk",
+    excused_by=[ADOPTS, RESETS, STANDS, LEADS],
 )
 def one_vote_in_a_term(scene: Scene) -> None:
     """The first candidate of a term gets the vote, and no other does."""
-    judge(scene, rules.FIRST_VOTE, rules.ONE_VOTE)
+    server = start(scene)
+    for first, second in (0, 2), (2, 0):  # The id 0 is easily taken for no vote.
+        term = server.next_term()
+        server.judge(server.ballot(term, first))
+        server.judge(server.ballot(term, second), TWO_LEADERS)
+        server.judge(server.ballot(term, first))
+        server.ask(server.heartbeat(term, first))
+        server.judge(server.ballot(term, second), TWO_LEADERS)
+    server.send(server.heartbeat(term := server.next_term(), 0))
+    for candidate in 0, 2:
+        server.judge(server.ballot(term, candidate), TWO_LEADERS)
+
+
+@scenario_of(one_vote_in_a_term, milestone=3)
+def a_winner_keeps_its_own_vote(scene: Scene) -> None:
+    server = start(scene)
+    term = server.stand()
+    server.refuse([0])
+    is_given = server.ask(server.ballot(term, 0)).result
+    server.vote(term, granted=[2])
+    leads = server.leads(term)
+    if is_given:  # This does harm only if the server also counts that vote for itself.
+        expected = "RequestVote returns False: it has voted for itself in this term"
+        if leads:
+            raise server.wrong(expected, "it returns True, and leads by the same vote", TWO_LEADERS)
+        raise server.wrong(expected, "it returns True", certain=False)
+    server.judge(server.ballot(term if leads else server.lead(), 0), TWO_LEADERS)
+
+
+@scenario_of(one_vote_in_a_term, milestone=2)
+def a_loser_keeps_its_own_vote(scene: Scene) -> None:
+    server = start(scene)
+    term = server.stand()
+    server.refuse()
+    server.ask(server.heartbeat(term, 2))
+    server.judge(server.ballot(term, 0))
+    span = timing.timeout(server)
+    server.refuse()
+    timing.expire(server, span)
+    # If its next election has begun, the request is stale, and gets False too.
+    is_given = server.ask(server.ballot(server.state.term, 0)).result
+    expected = "RequestVote returns False: it has voted for itself in this term"
+    server.require(not is_given, expected, "it returns True")
+    server.judge(server.ballot(server.next_term(), 0))
+    scene.is_in_doubt |= server.peers.has_stalled
 
 
 @check(
@@ -67,11 +115,43 @@ def server_tells_where_it_starts(scene: Scene) -> None:
     milestone=1,
     name="A request with a stale term is refused",
     outcome=OLD_TERM,
-    batch="walk",
+    excused_by=[ADOPTS, RESETS, STANDS, LEADS],
 )
 def old_terms_are_refused(scene: Scene) -> None:
     """A request with a stale term changes nothing, and gets False and the server's own term."""
-    judge(scene, rules.STALE)
+    server = start(scene)
+    for opening in server.ballot, server.heartbeat:  # After a heartbeat, its vote is still free.
+        term = server.next_term()
+        server.send(opening(term, 0))
+        for stale, sender in itertools.product(server.requests, [2, 0]):
+            told = server.judge(stale(term - 1, sender), OLD_TERM).term
+            server.require(told != term - 1, f"it stays in term {term}", f"it tells term {told}")
+    is_given = server.send(server.ballot(term := server.next_term(), 0)).result
+    is_followed = server.ask(server.heartbeat(term, 0)).result
+    server.require(is_given or is_followed, "only a stale term gets False", "every request does")
+    if not server.ask(server.ballot(term, 2)).result:  # It keeps its vote, so far.
+        server.judge(server.ballot(term - 1, 2), OLD_TERM)
+        server.judge(server.heartbeat(term - 1, 2), OLD_TERM)
+        server.judge(server.ballot(term, 2), TWO_LEADERS)
+
+
+@scenario_of(old_terms_are_refused, milestone=2)
+def stale_requests_leave_the_timer_alone(scene: Scene) -> None:
+    server = start(scene)
+    server.stand()
+    for stale in server.heartbeat, server.ballot:
+        server.follow()
+        timing.judge_no_reset(server, stale(server.state.term - 1, 2), "a stale request")
+
+
+@scenario_of(old_terms_are_refused, milestone=3)
+def stale_requests_leave_a_leader_alone(scene: Scene) -> None:
+    server = start(scene)
+    server.send(server.ballot(old := server.next_term(), 0))
+    server.lead()
+    server.judge(server.heartbeat(old, 0), OLD_TERM)
+    server.judge(stale := server.ballot(old, 2), OLD_TERM)
+    timing.judge_heartbeats(server, 1.5 * server.times.longest, traffic=stale)
 
 
 @check(
@@ -79,11 +159,23 @@ def old_terms_are_refused(scene: Scene) -> None:
     requirement="R3",
     milestone=1,
     name="A higher term in a request is adopted",
-    batch="walk",
+    excused_by=[RESETS, STANDS],
 )
 def higher_term_of_a_leader_is_adopted(scene: Scene) -> None:
     """A higher term in a request becomes the server's term."""
-    judge(scene, rules.ADOPTS)
+    server = start(scene)
+    server.judge_adoption(server.ballot(server.next_term(), 0))
+    for ahead, request in itertools.product([1, 2, 100], server.requests):
+        server.judge_adoption(request(server.state.term + ahead, 2))
+
+
+@scenario_of(higher_term_of_a_leader_is_adopted, milestone=2)
+def a_candidate_adopts_a_higher_term(scene: Scene) -> None:
+    server = start(scene)
+    for request in server.ballot, server.heartbeat:
+        server.stand()
+        server.refuse()
+        server.judge_adoption(request(server.next_term(), 2))
 
 
 @check(
@@ -91,10 +183,37 @@ def higher_term_of_a_leader_is_adopted(scene: Scene) -> None:
     requirement="R5",
     milestone=1,
     name="Replies carry the new term and the result",
-    batch="walk",
+    excused_by=[ADOPTS, RESETS, STANDS],
 )
 def replies_have_term_and_result(scene: Scene) -> None:
     """A heartbeat of the same or a higher term gets True, and makes a candidate a follower; a
     reply has the term that holds after the request.
     """
-    judge(scene, rules.FOLLOWS, rules.TELLS_TERM)
+    server = start(scene)
+    for request in server.ballot, server.heartbeat:
+        term = server.next_term()
+        answers = [server.send(request(term, 0)), server.judge(server.heartbeat(term, 0))]
+        answers.append(server.ask(server.ballot(term, 2)))
+        stale = server.ask(request(term - 1, 2))
+        if not stale.result and stale.term != term - 1:  # Otherwise it has obeyed a stale term.
+            answers.append(stale)
+        for answer in (it for it in answers if it.term != term and not it.error):
+            server.check_timer(answer, is_wrong=True)
+            expected = f"each reply has the server's term after the request, {term}"
+            raise server.missed(expected, f"one has the term {answer.term}")
+    server.judge(server.heartbeat(server.next_term(), 2))
+
+
+@scenario_of(replies_have_term_and_result, milestone=2)
+def a_candidate_follows_the_leader_of_its_term(scene: Scene) -> None:
+    server = start(scene)
+    span = timing.timeout(server)
+    server.refuse()
+    began = server.judge(server.heartbeat(server.state.term, 2)).began
+    # A candidate needs two timeouts for its next election, and a follower one.
+    waited = server.judge_election("as a follower whose leader has gone").time - began
+    if waited > max(server.times.longest, span + 0.75 * server.times.shortest):
+        expected = "a heartbeat of its term makes a candidate a follower"
+        seen = f"its next election takes {in_ms([waited])}; as a follower it took {in_ms([span])}"
+        raise server.wrong(expected, seen, certain=False)
+    scene.is_in_doubt |= server.peers.has_stalled

@@ -1,31 +1,53 @@
 """Lab 6 as a specification. Read it beside Figure 2 of the Raft paper.
 
-Each action yields all that the task allows: the reason with its requirement, the output, and the
-next state. An action that yields nothing cannot happen in that state.
+For a request, a server's method yields all that the task allows: the reason, the result, and
+the next state. The reply has that result, and the term of that state.
 """
+
+from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
-from enum import Enum
-from typing import Any
+from typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
 
 FOLLOWER, CANDIDATE, LEADER = "follower", "candidate", "leader"
 ME = 1  # the server's id
-Allowed = Iterator[tuple[Enum, Any, Any]]
 
 
-class Why(Enum):
-    STALE = "R3", "the server is in a later term"
-    FIRST_VOTE = "R4", "it has not voted in this term"
-    SAME_VOTE = "R4", "it has voted for this candidate"
-    OTHER_VOTE = "R4", "it has voted for another candidate"
-    OWN_VOTE = "R4", "it has voted for itself"
-    FOLLOWS = "R5", "the sender leads this term"
-    STANDS = "R6", "the timer of a follower has run out"
-    LOSES = "R7", "the timer of a candidate has run out"
-    WINS = "R8", "it has the votes of a majority"
-    KNOWS_LEADER = "R11", "that is the leader of its term"
-    NO_LEADER = "R11", "it knows no leader, so it names its vote, if it has voted"
+class Entry(NamedTuple):
+    """Of lab 6b's log. Lab 6 leaves all fields that are about the log at their defaults."""
+
+    term: int
+    key: str = ""  # An entry without a key changes no store.
+    value: str = ""
+
+
+@dataclass(frozen=True)
+class RequestVote:
+    term: int
+    sender: int
+    last_index: int = 0
+    last_term: int = 0
+
+
+@dataclass(frozen=True)
+class AppendEntries:
+    term: int
+    sender: int
+    previous: int = 0
+    previous_term: int = 0
+    entries: tuple[Entry, ...] = ()
+    commit: int = 0
+
+    @property
+    def last(self) -> int:
+        return self.previous + len(self.entries)
+
+
+Request = RequestVote | AppendEntries
 
 
 @dataclass(frozen=True)
@@ -41,53 +63,56 @@ class Server:
     def majority(self) -> int:
         return self.size // 2 + 1
 
-    def observe(self, term: int) -> Any:
+    def observe(self, term: int) -> Self:
         """Adopt a higher term, from any request or reply (R3)."""
         if term <= self.term:
             return self
         return replace(self, role=FOLLOWER, term=term, voted_for=None, leader=None)
 
-    def request_vote(self, request: Any) -> Allowed:
-        s = self.observe(request.term)
-        if request.term < s.term:
-            yield Why.STALE, (s.term, False), s
-        elif s.voted_for is None:
-            yield Why.FIRST_VOTE, (s.term, True), replace(s, voted_for=request.sender)
-            if s.leader is not None:  # The election is over, so the vote does not matter.
-                yield Why.FIRST_VOTE, (s.term, False), s
-        elif s.voted_for == request.sender:
-            yield from ((Why.SAME_VOTE, (s.term, result), s) for result in (True, False))
+    def answer(self, request: Request) -> Iterator[tuple[str, bool, Self]]:
+        if request.term < self.term:
+            yield f"the server is in a later term, {self.term}", False, self  # R3
+        elif isinstance(request, RequestVote):
+            yield from self.observe(request.term).request_vote(request)
         else:
-            yield Why.OWN_VOTE if s.voted_for == ME else Why.OTHER_VOTE, (s.term, False), s
+            yield from self.observe(request.term).append_entries(request)
 
-    def append_entries(self, request: Any) -> Allowed:
-        s = self.observe(request.term)
-        if request.term < s.term:
-            yield Why.STALE, (s.term, False), s
+    def request_vote(self, request: RequestVote) -> Iterator[tuple[str, bool, Self]]:
+        """Answer a candidate of the server's term (R4)."""
+        if self.voted_for is None:
+            yield "it has not voted in this term", True, replace(self, voted_for=request.sender)
+            if self.leader is not None:
+                yield "the election is over", False, self
+        elif self.voted_for == request.sender:
+            yield "it repeats its vote", True, self
+            yield "it has voted already", False, self
         else:
-            yield Why.FOLLOWS, (s.term, True), replace(s, role=FOLLOWER, leader=request.sender)
+            whom = "itself" if self.voted_for == ME else f"server {self.voted_for}"
+            yield f"it has voted for {whom} in this term", False, self
 
-    def get_leader(self) -> Allowed:
+    def append_entries(self, request: AppendEntries) -> Iterator[tuple[str, bool, Self]]:
+        """Answer the leader of the server's term (R5)."""
+        follower = replace(self, role=FOLLOWER, leader=request.sender)
+        yield "the sender leads this term", True, follower
+
+    def get_leader(self) -> tuple[str, int | None]:
+        """Return the reason, and the server that it names (R11)."""
         if self.leader is None:
-            yield Why.NO_LEADER, self.voted_for, self
-        else:
-            yield Why.KNOWS_LEADER, self.leader, self
+            return "it knows no leader, so it names its vote, if it has voted", self.voted_for
+        return "that is the leader of its term", self.leader
 
-    def reply(self, peer: int, request: Any, term: int, result: bool) -> Any:
-        """Return the state after a peer's reply to a request of the server (R3, R8)."""
+    def stand(self, term: int) -> Self:
+        """Begin the election of a term (R6)."""
+        return replace(self.observe(term), role=CANDIDATE, voted_for=ME, votes=frozenset({ME}))
+
+    def reply(self, peer: int, request: Request, term: int, result: bool) -> Self:
+        """Take a peer's reply to a request of the server (R3, R8)."""
         s = self.observe(term)
-        is_vote = result and (s.role, s.term) == (CANDIDATE, request.term)
-        return replace(s, votes=s.votes | {peer}) if is_vote else s
+        is_vote = result and isinstance(request, RequestVote)
+        if not is_vote or (s.role, s.term) != (CANDIDATE, request.term):
+            return s
+        s = replace(s, votes=s.votes | {peer})
+        return s.lead() if len(s.votes) >= s.majority else s
 
-    def by_itself(self) -> Allowed:
-        """Yield what it may do at any time. A candidate then asks every peer; a leader too (R9)."""
-        if self.role == FOLLOWER:
-            s = replace(self.observe(self.term + 1), role=CANDIDATE, voted_for=ME)
-            yield Why.STANDS, None, replace(s, votes=frozenset({ME}))
-        if self.role == CANDIDATE:
-            yield Why.LOSES, None, replace(self, role=FOLLOWER)
-        if self.role == CANDIDATE and len(self.votes) >= self.majority:
-            yield Why.WINS, None, self.lead()
-
-    def lead(self) -> Any:
+    def lead(self) -> Self:
         return replace(self, role=LEADER, leader=ME)

@@ -3,13 +3,17 @@
 import contextlib
 import re
 
-from labtools.author import Failed, Scene, check, require
-from labtools.grading.checks.lab06.client import Client, FakeServer
-from labtools.grading.checks.lab06.server import Server, choose_ports
-from labtools.grading.checks.lab06b import rules
-from labtools.grading.checks.lab06b.rules import LOSS
-from labtools.grading.checks.lab06b.store import CAUSES, StoreCluster, pair, value_in
-from labtools.grading.checks.lab06b.walks import judge
+from google.protobuf.message import Message
+
+from labtools.author import Call, Failed, Scene, check, require, scenario_of
+from labtools.grading.checks.lab06.programs.client import Client, FakeServer
+from labtools.grading.checks.lab06.programs.messages import value_in
+from labtools.grading.checks.lab06.programs.runs import number_of
+from labtools.grading.checks.lab06.programs.server import Server, choose_ports
+from labtools.grading.checks.lab06b.driver.store import LOSS, StoreCluster, carries, needing, pair
+from labtools.grading.checks.lab06b.driver.subject import LogSubject
+
+_MAJORITY = "majority_is_enough"
 
 
 @check(
@@ -17,22 +21,44 @@ from labtools.grading.checks.lab06b.walks import judge
     requirement="R11",
     milestone=4,
     name="A follower passes SetVal on to the leader",
-    batch="cluster",
-    excused_by=CAUSES,
+    excused_by=_MAJORITY,
 )
 def follower_forwards_setval(scene: Scene) -> None:
     """A follower forwards SetVal, and returns the leader's result."""
     store = StoreCluster(scene)
-    for follower in store.followers:
-        store.set_and_read(*pair(scene), at=follower)
+    with scene.essential():
+        for follower in store.followers:
+            store.set_and_read(*pair(scene), at=follower)
     # Now the leader needs this follower's copy, which it must take while it waits for the result.
     store.cluster.kill(store.followers.pop(0))
+    with needing(_MAJORITY):
+        store.set_and_read(*pair(scene))
     try:
-        store.set_and_read(*pair(scene), at=store.followers[0])
+        with scene.essential():
+            store.set_and_read(*pair(scene), at=store.followers[0])
     except Failed as failed:
         failed.seen += "\nIt works with three servers, and not with two. Does a follower hold its"
         failed.seen += " lock while it waits for the leader?"
         raise
+
+
+@scenario_of(follower_forwards_setval)
+def a_write_goes_to_the_leader_and_not_to_the_vote(scene: Scene) -> None:
+    server = LogSubject(scene)
+    server.ask(server.ballot(term := server.next_term(), 2))
+    server.ask(beat := server.heartbeat(term, 0))
+    write, deadline = server.begin_write(), server.link.now() + server.times.soon
+
+    def is_passed_on() -> bool:
+        calls = (call for call in scene.history.of(Call) if number_of(call.receiver) == 0)
+        return any(carries(call, write.key) for call in calls)
+
+    while not server.wait(is_passed_on, server.times.often):
+        server.check_timer(server.call(beat))
+        if server.link.now() > deadline:
+            answer = server.answer_to(write, 0)
+            seen = answer and answer.error or "no call with that key reaches it"
+            raise server.missed("it passes SetVal on to its leader, server 0", seen)
 
 
 @check(
@@ -40,14 +66,27 @@ def follower_forwards_setval(scene: Scene) -> None:
     requirement="R11",
     milestone=4,
     name="SetVal does not succeed without a leader",
-    batch="walk",
     outcome=LOSS,
 )
 def setval_fails_without_a_leader(scene: Scene) -> None:
     """A server that knows no leader returns False, or waits for one; a follower returns False if
     its leader does.
     """
-    judge(scene, rules.ONLY_THE_LEADER)
+    server = LogSubject(scene)
+
+    def refuses(why: str) -> None:
+        if answer := server.answer_to(server.begin_write(), server.times.soon):
+            expected = f"SetVal returns False, or waits: {why}"
+            server.require(not answer.result, expected, "it returns True", LOSS)
+            server.require(not answer.error or answer.is_late, expected, answer.error)
+
+    server.follow()
+    refuses("its leader returns False")
+    server.ask(server.ballot(server.next_term(), 2))
+    refuses("it knows no leader")
+    server.stand()
+    server.refuse()
+    refuses("it is a candidate")
 
 
 @check(points=5, requirement="R12", milestone=4, name="The client has setval and getval")
@@ -66,7 +105,7 @@ def client_sets_and_gets(scene: Scene) -> None:
     require(re.search("None|False", text), "None for a key without a value", client.program.tail())
 
 
-def _not_found(scene: Scene, key: str) -> object:
+def _not_found(scene: Scene, key: str) -> Message | list[object]:
     """Return its own server's reply for an unknown key. Some put the word None into that."""
     with contextlib.suppress(Failed):
         own = Server(scene, 0, choose_ports(scene, 3))

@@ -174,7 +174,8 @@ class Node(rpc.RaftNodeServicer):
 def main() -> None:
     logging.basicConfig()  # Without this, gRPC hides the exceptions of handlers.
     os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # This turns off the log of gRPC's C core.
-    rows = [line.split() for line in Path("nodes.conf").read_text().splitlines() if line.strip()]
+    lines = Path("nodes.conf").read_text("utf-8-sig", "replace").splitlines()
+    rows = [words for line in lines if (words := line.partition("#")[0].split())]
     addresses = {int(i): f"{host}:{port}" for i, host, port in rows}
     node = Node(int(sys.argv[1]), addresses)
     server = grpc.server(ThreadPoolExecutor(16), options=OPTIONS)

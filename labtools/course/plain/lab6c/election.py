@@ -1,0 +1,253 @@
+"""A server that takes part in Raft's leader election (Raft paper, §5.2): python3 server.py ID
+
+A follower that hears from no leader begins a new term and asks for votes. A server has one vote in
+a term, and a leader needs a majority. Any two majorities share a server, so no term has two
+leaders. Every message carries its sender's term, so a server that is behind finds out.
+"""
+
+import logging
+import os
+import random
+import sys
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import grpc
+import raft_pb2 as pb
+import raft_pb2_grpc as rpc
+from grpc import ServicerContext as Context
+
+HEARTBEAT = 0.05  # s
+CALL_TIMEOUT = 1  # s
+# By default gRPC waits up to two minutes before it tries a peer again that was down.
+OPTIONS = [("grpc.initial_reconnect_backoff_ms", 100), ("grpc.max_reconnect_backoff_ms", 100)]
+OPTIONS += [("grpc.so_reuseport", 0)]  # By default a second server would share the port.
+
+
+class Server(rpc.RaftServicer):
+    def __init__(self, my_id: int, addresses: dict[int, str]) -> None:
+        self.id, self.addresses = my_id, addresses
+        self.majority = len(addresses) // 2 + 1
+        self.peers = {
+            peer: rpc.RaftStub(grpc.insecure_channel(address, OPTIONS))
+            for peer, address in addresses.items()
+            if peer != my_id
+        }
+        self.lock = threading.RLock()  # Handlers, replies and the timer hold it while they work.
+        self.state = "follower"  # or "candidate", or "leader"
+        self.current_term = 0
+        self.voted_for: int | None = None  # in this term
+        self.leader_id: int | None = None  # of this term
+        self.votes: set[int] = set()  # the servers that have voted for this candidate
+        self.timeout = 0.0  # s
+        self.deadline = self.next_heartbeat = self.suspended_until = 0.0  # by time.monotonic()
+
+    # What other servers and clients call
+
+    def RequestVote(self, request: pb.RequestVoteRequest, context: Context) -> pb.RequestVoteReply:
+        with self.lock:
+            self.refuse_if_suspended(context)
+            # Milestone 1: copy your election.py of lab 6b over this file.
+            self.observe(request.term)
+            is_free = self.voted_for in (None, request.candidate_id)
+            result = request.term == self.current_term and is_free
+            if result:
+                self.vote_for(request.candidate_id)
+            return pb.RequestVoteReply(term=self.current_term, result=result)
+            # End.
+
+    def AppendEntries(
+        self, request: pb.AppendEntriesRequest, context: Context
+    ) -> pb.AppendEntriesReply:
+        with self.lock:
+            self.refuse_if_suspended(context)
+            # Milestone 1: copy your election.py of lab 6b over this file.
+            self.observe(request.term)
+            success = request.term == self.current_term
+            if success:
+                if self.state != "follower":
+                    self.become("follower")
+                self.leader_id = request.leader_id
+                self.reset_timer()
+            return pb.AppendEntriesReply(term=self.current_term, success=success)
+            # End.
+
+    def GetLeader(self, request: pb.GetLeaderRequest, context: Context) -> pb.GetLeaderReply:
+        with self.lock:
+            self.refuse_if_suspended(context)
+            # Milestone 1: copy your election.py of lab 6b over this file.
+            print("Command from client: getleader")
+            known = self.voted_for if self.leader_id is None else self.leader_id
+            if known is None:
+                return pb.GetLeaderReply()
+            print(known, self.addresses[known])
+            return pb.GetLeaderReply(leader_id=known, address=self.addresses[known])
+            # End.
+
+    def Suspend(self, request: pb.SuspendRequest, context: Context) -> pb.SuspendReply:
+        with self.lock:
+            self.refuse_if_suspended(context)
+            # Milestone 1: copy your election.py of lab 6b over this file.
+            print(f"Command from client: suspend {request.period}")
+            print(f"Sleeping for {request.period} seconds")
+            self.suspended_until = time.monotonic() + request.period
+            self.deadline = self.suspended_until + self.timeout
+            return pb.SuspendReply()
+            # End.
+
+    def is_suspended(self) -> bool:
+        return time.monotonic() < self.suspended_until
+
+    def refuse_if_suspended(self, context: Context) -> None:
+        if self.is_suspended():
+            context.abort(grpc.StatusCode.UNAVAILABLE, "suspended")
+
+    # Terms, votes and states
+
+    def become(self, state: str) -> None:
+        self.state = state
+        print(f"I am a {state}. Term: {self.current_term}")
+
+    def observe(self, term: int) -> None:
+        """Act on the term of a request or a reply."""
+        # Milestone 1: copy your election.py of lab 6b over this file.
+        if term > self.current_term:
+            if self.state != "follower":
+                self.reset_timer()
+            self.current_term, self.voted_for, self.leader_id = term, None, None
+            self.become("follower")
+        # End.
+
+    def vote_for(self, candidate: int) -> None:
+        # Milestone 1: copy your election.py of lab 6b over this file.
+        self.voted_for = candidate
+        print(f"Voted for node {candidate}")
+        self.reset_timer()
+        # End.
+
+    def start_election(self) -> None:
+        # Milestone 1: copy your election.py of lab 6b over this file.
+        print("The leader is dead")
+        self.current_term += 1
+        self.leader_id, self.votes = None, set()
+        self.become("candidate")
+        self.vote_for(self.id)
+        self.count_vote(self.id, True)
+        for peer in self.peers:
+            self.request_vote(peer)
+        # End.
+
+    def count_vote(self, voter: int, is_granted: bool) -> None:
+        # Milestone 1: copy your election.py of lab 6b over this file.
+        if is_granted and self.state == "candidate":
+            self.votes.add(voter)
+            if len(self.votes) >= self.majority:
+                self.lead()
+        # End. Starter: pass
+
+    def lead(self) -> None:
+        # Milestone 1: copy your election.py of lab 6b over this file.
+        print("Votes received")
+        self.leader_id, self.next_heartbeat = self.id, 0.0
+        self.become("leader")
+        # End.
+
+    # Calls to peers
+
+    def request_vote(self, peer: int) -> None:
+        request = pb.RequestVoteRequest(term=self.current_term, candidate_id=self.id)
+        self.ask(self.peers[peer].RequestVote, request, lambda it: self.count_vote(peer, it.result))
+
+    def append_entries(self, peer: int) -> None:
+        request = pb.AppendEntriesRequest(term=self.current_term, leader_id=self.id)
+        self.ask(self.peers[peer].AppendEntries, request, lambda reply: None)
+
+    def ask(self, method: Callable[..., Any], request: Any, then: Callable[[Any], None]) -> None:
+        """Call a peer in a new thread, so that a silent peer delays nothing else."""
+
+        def call() -> None:
+            try:
+                reply = method(request, CALL_TIMEOUT)
+            except grpc.RpcError:
+                return  # The next heartbeat or election is the retry.
+            with self.lock:
+                if not self.is_suspended():
+                    # Milestone 1: copy your election.py of lab 6b over this file.
+                    self.observe(reply.term)
+                    if request.term == self.current_term:
+                        then(reply)
+                    # End. Starter: pass
+
+        threading.Thread(target=call).start()
+
+    # Time
+
+    def draw_timeout(self) -> None:
+        # Milestone 1: copy your election.py of lab 6b over this file.
+        self.timeout = random.uniform(0.15, 0.3)
+        self.reset_timer()
+        # End. Starter: pass
+
+    def reset_timer(self) -> None:
+        # Milestone 1: copy your election.py of lab 6b over this file.
+        self.deadline = time.monotonic() + self.timeout
+        # End. Starter: pass
+
+    def tick(self, now: float) -> None:
+        """Do what is due."""
+        if self.state == "leader":
+            # Milestone 1: copy your election.py of lab 6b over this file.
+            if now >= self.next_heartbeat:
+                self.next_heartbeat = now + HEARTBEAT
+                for peer in self.peers:
+                    self.append_entries(peer)
+            # End.
+        elif now >= self.deadline:
+            # Milestone 1: copy your election.py of lab 6b over this file.
+            if self.state == "follower":
+                self.start_election()
+            else:
+                self.become("follower")
+                self.draw_timeout()
+            # End. Starter: pass
+
+    def run(self) -> None:
+        while True:
+            time.sleep(0.005)
+            with self.lock:
+                if not self.is_suspended():
+                    self.tick(time.monotonic())
+
+
+def main(kind: type[Server] = Server) -> None:
+    sys.stdout.reconfigure(line_buffering=True)  # type: ignore  # A log gets each line at once.
+    logging.basicConfig()  # Without this, gRPC hides the exceptions of handlers.
+    os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # This turns off the log of gRPC's C core.
+    lines = Path("config.conf").read_text("utf-8-sig", "replace").splitlines()
+    rows = [words for line in lines if (words := line.partition("#")[0].split())]
+    addresses = {int(i): f"{host}:{port}" for i, host, port in rows}
+    raft = kind(int(sys.argv[1]), addresses)
+    server = grpc.server(ThreadPoolExecutor(100), options=OPTIONS)
+    rpc.add_RaftServicer_to_server(raft, server)
+    try:
+        server.add_insecure_port(addresses[raft.id])
+    except RuntimeError:
+        sys.exit(f"Cannot listen on {addresses[raft.id]}. Is the port taken?")
+    # Milestone 1: copy your election.py of lab 6b over this file.
+    print(f"The server starts at {addresses[raft.id]}")
+    raft.become("follower")
+    # End. Starter: pass
+    raft.draw_timeout()
+    server.start()
+    try:
+        raft.run()
+    except KeyboardInterrupt:
+        server.stop(1).wait()
+
+
+if __name__ == "__main__":
+    main()

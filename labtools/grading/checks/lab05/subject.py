@@ -1,0 +1,242 @@
+"""A ring under test. A scenario names its steps, the driver takes them, and the model judges."""
+
+import contextlib
+import itertools
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, replace
+
+from labtools.author import Failed, Scene, Span, Unsafe, failure, require
+from labtools.grading.checks.lab05 import model, wording
+from labtools.grading.checks.lab05.cluster import M
+from labtools.grading.checks.lab05.driver import Driver
+from labtools.grading.checks.lab05.model import Entry
+from labtools.grading.checks.lab05.steps import Answer, Ask, Change, Key, Table
+from labtools.grading.checks.lab05.topology import Topology
+
+_MOST_MISSES = 3  # of the keys that fill a ring, since each may take a timeout
+_LAST_REQUESTS = 5  # that a report shows
+
+
+@dataclass(eq=False)
+class _Step:
+    """A line of a report."""
+
+    words: str
+    span: Span | None  # The start of a ring has none if an earlier check has started it.
+    answer: Answer | None = None
+
+
+@contextlib.contextmanager
+def setting_up(*excuses: str) -> Iterator[None]:
+    """Take steps whose failure caps nothing, and is excused by these checks alone."""
+    try:
+        yield
+    except Failed as cause:
+        failed = Failed(cause.expected, cause.seen)
+        vars(failed).update(vars(cause), harm="", causes=excuses, excusable=bool(excuses))
+        raise failed from cause
+
+
+def _drivers(scene: Scene) -> list[Driver]:
+    return []
+
+
+class Ring:
+    """A settled ring of so many nodes. In a batch, that of the check before serves if it fits."""
+
+    def __init__(self, scene: Scene, nodes: int, m: int = M) -> None:
+        drivers, span = scene.once(_drivers), None
+        if not drivers or not drivers[-1].fits(m, nodes):
+            scene.stop_programs()
+            with scene.steps.unlisted() as span:
+                drivers.append(Driver(scene, m, nodes))
+        self._scene, self._driver = scene, drivers[-1]
+        self.read = self._driver.read  # the command that tells most about a key
+        self.entries: dict[Key, Entry] = {}
+        self.slip = "none"  # the last wrong answer that `fill` has passed over
+        self._keeps_one = False  # A node has refused a second key of an id.
+        ids = ", ".join(map(str, self.nodes))
+        self._story = [_Step(f"start a registry with m={m}, and the nodes {ids}", span)]
+        scene.trace.clear()
+
+    @property
+    def topology(self) -> Topology:
+        return self._driver.topology
+
+    @property
+    def nodes(self) -> tuple[int, ...]:
+        return self.topology.nodes
+
+    def owner(self, key: Key) -> int:
+        return self.topology.successor(key.id)
+
+    def near(self, key: Key) -> tuple[int, int]:
+        """Return the owner and its predecessor, which reach a key in spite of most bugs."""
+        return self.owner(key), self.topology.predecessor(self.owner(key))
+
+    def far(self, key: Key) -> int:
+        """Return the node after the owner, from which a request goes round the whole ring."""
+        return self.topology.successor(self.owner(key) + 1)
+
+    def key(self, k: int | None = None) -> Key:
+        """Return a new key; by default with an unused id inside the most ordinary arc."""
+        ring, keys = self.topology, self._driver.keys
+        if k is None:
+            inner = ring.arc(ring.successor(ring.plainest()))[1:-1] or [ring.plainest()]
+            k = min(inner, key=[key.id for key in keys].count)
+        keys.append(Key(k, len(keys)))
+        return keys[-1]
+
+    @contextlib.contextmanager
+    def judging(self, answer: Answer | None = None) -> Iterator[None]:
+        """Allow a failure no excuse, and give it the steps that bear on this answer."""
+        try:
+            yield
+        except Failed as failed:
+            k = answer.step.key.id if answer else None
+            own = [it for it in self._story if it.answer and it.answer.step.key.id == k]
+            own = own[:1] + own[-_LAST_REQUESTS:]
+            shown = [it for it in self._story if not it.answer or it in own]
+            failed.excusable, failed.steps = False, [it.words for it in shown]
+            failed.spans = {number: it.span for number, it in enumerate(shown, 1) if it.span}
+            failed.picture = wording.picture(self.topology, answer) if answer else None
+            raise
+
+    @contextlib.contextmanager
+    def _step(self, words: str) -> Iterator[_Step]:
+        with self.judging(), self._scene.steps.unlisted() as span:
+            self._story.append(step := _Step(words, span))
+            yield step
+
+    # Keys
+
+    def ask(self, command: str, key: Key, at: int | None = None) -> Answer:
+        """Give a command to a node, by default to the key's owner, and judge nothing."""
+        with self._scene.steps.unlisted() as span:
+            answer = self._driver.ask(Ask(command, key, self.owner(key) if at is None else at))
+        self._story.append(_Step(wording.told(answer), span, answer))
+        return answer
+
+    def judge(self, command: str, key: Key, at: int | None = None) -> Answer:
+        """Give a command; its verdict and its text must be those of one dictionary."""
+        return self._judged(self.ask(command, key, at))
+
+    def _judged(self, answer: Answer) -> Answer:
+        key = answer.step.key
+        entry = self.entries.pop(key, Entry())  # After a wrong answer, nothing is known of the key.
+        with self.judging(answer):
+            model.judge_verdict(entry, answer)
+            model.judge_text(entry, answer)
+        self.entries[key] = entry.after(answer, self.owner(key))
+        return answer
+
+    def judge_owner(self, answer: Answer) -> None:
+        """The reply must name the owner. If the key's save has not, only that save is wrong."""
+        if answer.step.command == "save" or self.entries[answer.step.key].is_placed:
+            with self.judging(answer):
+                model.judge_owner(self.topology, answer)
+
+    def judge_route(self, answer: Answer) -> None:
+        """Each hop must be right. A node may avoid a peer that was slow, so that allows a retry."""
+        with self.judging(answer):
+            model.judge_hops(self.topology, answer, certain=not self._driver.had_a_timeout())
+            expected = f"{wording.command(answer)}: an answer"
+            require(not self._driver.has_hung, expected, wording.outcome(answer), certain=True)
+
+    def save(self, key: Key, at: int | None = None) -> Answer:
+        """Judge a save, but make room for it in a node that keeps only one key of an id."""
+        if self._keeps_one:
+            self._driver.free(key.id)
+        answer = self.ask("save", key, at)
+        if answer.success is False and not self._keeps_one and self._driver.free(key.id):
+            self._keeps_one = True
+            self._story.pop()
+            answer = self.ask("save", key, at)
+        return self._judged(answer)
+
+    def stored_key(self) -> Key:
+        """Save and find an ordinary key at its owner. Without that, a check earns nothing."""
+        with setting_up():
+            self.save(key := self.key())
+            self.judge("find", key)
+        return key
+
+    def fill(self, per_id: int = 1) -> None:
+        """Have keys of every id on their owners. Those that fail are left to other checks."""
+        ring, held, misses = self.topology, [key.id for key in self.entries], 0
+        ids = sorted(range(ring.size), key=lambda k: ring.distance(ring.plainest(), k))
+        for count, k in itertools.product(range(per_id), ids):
+            if held.count(k) > count or misses >= _MOST_MISSES or self._driver.has_hung:
+                continue
+            try:
+                self.judge("save", self.key(k)) if count else self.save(self.key(k))
+                for key in [key for key in self.entries if key.id == k]:
+                    self.judge(self.read, key)
+            except Failed as failed:
+                self.slip, misses = f"{failed.expected}; but: {failed.seen}", misses + 1
+
+    @contextlib.contextmanager
+    def example(self) -> Iterator[tuple[Key, int]]:
+        """Yield the key and the node of the task's example, whose proven failure caps the lab."""
+        try:
+            yield self.key(self.topology.key_id("Kazan")), self.nodes[2]
+        except Failed as failed:
+            last = self._story[-1].answer
+            assert last
+            is_proven = last.has_raised or (last.is_proof and (last.has_flag or last.has_looped))
+            is_unfinished = failure("", "", *self._scene.programs).certain
+            if (
+                failed.harm
+                or failed.excusable
+                or is_unfinished
+                or not (failed.certain and is_proven)
+            ):
+                raise
+            unsafe = Unsafe(failed.expected, failed.seen)
+            vars(unsafe).update(vars(failed), harm=model.EXAMPLE_FAILS)
+            raise unsafe from failed
+
+    def judge_together(self, fault: str, rounds: list[list[Ask]]) -> None:
+        """Give rounds of requests for new keys. In a round, the nodes' clients work at once."""
+        for k in {request.key.id for requests in rounds for request in requests}:
+            self._driver.free(k)
+        with self._step(f"requests of concurrent clients, with {fault} between nodes"):
+            model.judge_concurrent(fault, self._driver.together(fault, rounds))
+
+    # Nodes
+
+    def judge_tables(self, rule: Callable[[Topology, Table], None]) -> None:
+        for node in self.nodes:
+            with self._step(f"get_info at node {node}") as step:
+                table = self._driver.table(node)
+                step.words += f" -> {table.words}"
+                rule(self.topology, table)
+            self._story.pop()
+
+    def join(self) -> Change:
+        """Start a node, and wait until all know of it."""
+        with self._step("start a further node") as step:
+            change = self._driver.join(list(self.entries))
+        step.words += f" -> node {self.nodes[-1]} joins"
+        return self._changed(change)
+
+    def leave(self, node: int, probe: Ask | None = None) -> Change:
+        """Press Ctrl-C in a node, give `probe` as soon as it has ended, and wait until all know."""
+        stored = [key for key, entry in self.entries.items() if entry.text]
+        with self._step(f"press Ctrl-C in node {node}") as step:
+            change = self._driver.leave(node, stored, probe)
+        step.words += "".join(f", and at once {wording.told(it)}" for it in change.answers)
+        return self._changed(change)
+
+    def _changed(self, change: Change) -> Change:
+        for key, entry in self.entries.items():
+            self.entries[key] = replace(entry, carried=change.texts.get(key))
+        return change
+
+    def judge_keys(self, keys: Iterable[Key]) -> None:
+        """Read each key at its owner, which must not leave the answer to another node."""
+        for key in dict.fromkeys(keys):
+            answer = self.judge(self.read, key)
+            # With another hash function, a few saves name the right owner by chance.
+            if answer.hops and all(entry.is_placed for entry in self.entries.values()):
+                self.judge_owner(answer)

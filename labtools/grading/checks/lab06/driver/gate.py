@@ -1,0 +1,96 @@
+"""Labs 6 and 6b: the gate, which learns the habits of the submission's server."""
+
+import contextlib
+from collections.abc import Callable
+
+from labtools.author import Failed, Scene, failure
+from labtools.grading.checks.lab06.driver import timing
+from labtools.grading.checks.lab06.driver.subject import Subject
+from labtools.grading.checks.lab06.driver.wire import Dialect
+from labtools.grading.checks.lab06.programs.client import start_client
+from labtools.grading.checks.lab06.programs.habits import SERVER, Habits
+from labtools.grading.checks.lab06.programs.messages import numbers
+from labtools.grading.checks.lab06.programs.server import times_of
+from labtools.grading.checks.lab06.spec import ME, RequestVote
+
+_TIMER_WAITS = 40.0  # s of the time limit that are for waits for our timeouts
+_EMPTY_LOGS = (0, 0), (-1, -1), (0, -1), (-1, 0)  # the index and the term; some count from -1
+
+
+def gate(scene: Scene, learn_more: Callable[[Subject], None] = lambda server: None) -> None:
+    """A server listens, or at least the client starts."""
+    scene.time_limit += _TIMER_WAITS * (times_of(scene).slowdown - 1)
+    scene.known(Habits).patience = times_of(scene).any_election
+
+    def observe(scene: Scene) -> None:
+        server = _start(scene)
+        with contextlib.suppress(Failed):  # What does not work leaves no habit to follow.
+            _observe_start(server, server.habits)
+            _observe_empty_log(server)
+            if server.habits.asks_for_votes:
+                server = _observe_elections(server, server.habits)
+        learn_more(server)
+
+    if failed := SERVER.learn(scene, observe):
+        client = "client" in scene.scripts and start_client(scene, [scene.new_port()])
+        if not client or client.ends(0.5):
+            raise failed
+        scene.known(Habits).no_server = failed.seen
+
+
+def _start(scene: Scene) -> Subject:
+    try:
+        server = Subject(scene)
+    except Failed as failed:
+        # A server that keeps running has taken its arguments, so others would not help.
+        failed.certain |= any(program.running for program in scene.programs)
+        raise
+    if server.link.server.port in server.link.ports:
+        return server
+    server.habits.fixed_port = min(server.link.ports) - ME
+    return Subject(scene)
+
+
+def _observe_start(server: Subject, habits: Habits) -> None:
+    """Note how soon it stands for election, so that no check waits for one that will not come."""
+    first, latest = server.times.first_election, server.times.any_election
+    if server.call(RequestVote(0, 0)).error and failure("", "", server.link.server.program).certain:
+        habits.patience = first  # It is unfinished.
+    elif server.peers.ballots or server.next_election(first):
+        habits.asks_for_votes, habits.patience = True, latest / 2
+    elif not server.call(RequestVote(1, 0)).error:
+        if habits.fixed_port or server.scene.milestone != 1:  # The timer is later work.
+            habits.asks_for_votes = bool(server.next_election(latest))
+            habits.patience = latest if habits.asks_for_votes else first
+    elif server.next_election(latest):
+        habits.asks_for_votes = habits.starts_late = True
+        remark = "A server answers only some time after its start. The checks wait for that."
+        server.scene.remark(remark)
+    else:
+        habits.patience = first
+
+
+def _observe_empty_log(server: Subject) -> None:
+    wire = server.scene.known(Dialect).wire
+    for call in server.link.calls[:1]:
+        if (end := tuple(numbers(call.requests[0])[2:4])) in _EMPTY_LOGS:
+            wire.empty_ballot = end[0], end[1]
+    for wire.empty_heartbeat in (*_EMPTY_LOGS, _EMPTY_LOGS[0]):
+        if server.call(server.heartbeat(server.next_term(), 0)).result:
+            return
+
+
+def _observe_elections(server: Subject, habits: Habits) -> Subject:
+    """Note what would fail many checks: a slow timer, and refusals that count as votes."""
+    habits.timeout = timing.timeout(server)
+    patience = 8 * habits.timeout / server.times.slowdown
+    habits.patience = min(max(habits.patience, patience), 3 * server.times.any_election)
+    server.refuse()
+    if not server.leads(server.state.term):
+        return server
+    habits.counts_refusals, server = True, Subject(server.scene)
+    try:
+        server.lead()
+    except Failed:
+        habits.counts_only_refusals = True
+    return Subject(server.scene)

@@ -1,0 +1,162 @@
+"""A server's process, the calls to it, and the ports of its peers.
+
+The server's own calls wait in a queue until the scenario's thread answers them. So the grader does
+one thing at a time, and the specification sees all in the order in which it happened.
+"""
+
+import contextlib
+import functools
+import queue
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import Future
+from dataclasses import dataclass
+from typing import NamedTuple
+
+import grpc
+from google.protobuf.message import Message
+
+from labtools.author import HOST, Call, GrpcPeer, Scene, fill, status_of, wait
+from labtools.grading.checks.lab06.driver.wire import Dialect, Step, reply, rpc_of
+from labtools.grading.checks.lab06.programs.habits import Habits
+from labtools.grading.checks.lab06.programs.messages import agrees, numbers, value_in
+from labtools.grading.checks.lab06.programs.server import (
+    APPEND,
+    VOTE,
+    Server,
+    choose_ports,
+    described,
+    offered,
+)
+from labtools.grading.checks.lab06.spec import ME, Request
+
+
+class Answer(NamedTuple):
+    """How a call to the server has ended. Each RPC uses only some of the fields."""
+
+    began: float
+    ended: float
+    term: int | None = None
+    result: bool = False
+    leader: int | None = None
+    value: str | None = None
+    error: str = ""
+    is_late: bool = False  # The error is only that no reply has come.
+
+
+class Reply(NamedTuple):
+    """Of a peer, whose log has `length` entries."""
+
+    term: int
+    result: bool
+    length: int = 0
+
+
+@dataclass(eq=False)
+class PeerCall:
+    """A call of the server. `end` takes its reply, or None to make it fail."""
+
+    time: float
+    deadline: float
+    peer: int
+    request: Request
+    end: Callable[[Reply | None], object]
+
+
+def _links(scene: Scene) -> list["Link"]:
+    return []
+
+
+class Link:
+    """Starts a server in a cluster of this size, in place of the one that the scene has."""
+
+    def __init__(self, scene: Scene, size: int) -> None:
+        while links := scene.once(_links):
+            links.pop()._close()
+        scene.stop_programs()
+        self.calls: list[Call] = []  # of the server, as it has sent them
+        self._scene, self._dialect, self._names = scene, scene.known(Dialect), offered(scene)
+        self.rpcs = set(self._names.values())  # that it has, by the task's names
+        self._inbox: queue.Queue[PeerCall | None] = queue.Queue()
+        self._replies: list[queue.Queue[Reply | None]] = []
+        ports = choose_ports(scene, size)
+        self._peers = [self._listen(peer, port) for peer, port in enumerate(ports) if peer != ME]
+        links.append(self)
+        scene.callback(self._close)
+        self.server = Server(scene, ME, ports)
+        self.ports = self.server.wait()  # on which it listens
+        if (habits := scene.known(Habits)).starts_late:
+            expected, program = "RequestVote when its timer has run out", self.server.program
+            wait(lambda: self.calls, program, timeout=habits.patience, expected=expected)
+
+    def _listen(self, peer: int, port: int) -> GrpcPeer:
+        answer = functools.partial(self._answer, peer)
+        return GrpcPeer(self._scene, port, answer, f"server {ME}", f"grader as server {peer}")
+
+    def _close(self) -> None:
+        for replies in self._replies:
+            replies.put(None)
+        while self._peers:
+            self._peers.pop().close()
+
+    def now(self) -> float:
+        return time.perf_counter()
+
+    def has_ended(self) -> bool:
+        return not self.server.program.running
+
+    def last_words(self) -> str:
+        return self.server.program.tail()
+
+    def address(self, server: int) -> str:
+        return f"{HOST}:{self.server.ports[server]}"
+
+    def receive(self, timeout: float) -> PeerCall | None:
+        """Return the server's next call; None after the timeout, or when a call to it ends."""
+        try:
+            return self._inbox.get(timeout > 0, timeout or None)
+        except queue.Empty:
+            return None
+
+    def begin(self, step: Step, timeout: float) -> Future[Answer]:
+        """Call the server, and return at once."""
+        method, began = described(self._scene, rpc_of(step)), self.now()
+        request = self._dialect.wire.write(method.input_type, step)
+        future: Future[Answer] = Future()
+
+        def call() -> Answer:
+            try:
+                got = self.server.caller.send(method, request, timeout)
+            except grpc.RpcError as error:
+                is_late = error.code().name in ("DEADLINE_EXCEEDED", "UNAVAILABLE")
+                return Answer(began, self.now(), error=status_of(error), is_late=is_late)
+            term, named = next(iter(numbers(got)), None), self.server.named(got)
+            return Answer(began, self.now(), term, agrees(got), named, value_in(got))
+
+        def run() -> None:
+            try:
+                future.set_result(call())
+            except Exception as error:
+                future.set_exception(error)
+            self._inbox.put(None)
+
+        threading.Thread(target=run, daemon=True).start()
+        return future
+
+    def _answer(self, peer: int, call: Call) -> Message | None:
+        kind, wire = call.method.output_type, self._dialect.wire
+        if (name := self._names.get(call.method)) not in (VOTE, APPEND):
+            # A forwarded write gets False, and an RPC of the student's own an empty reply.
+            return None if name == "GetVal" else fill(kind, [])
+        message = call.requests[0]
+        request = wire.read_ballot(message) if name == VOTE else wire.read_entries(message)
+        replies: queue.Queue[Reply | None] = queue.Queue()
+        self._replies.append(replies)
+        self.calls.append(call)
+        self._inbox.put(PeerCall(call.began, call.deadline, peer, request, replies.put))
+        with contextlib.suppress(queue.Empty):
+            if it := replies.get(timeout=min(call.deadline - call.began, self._scene.time_limit)):
+                hints = wire.hints(call, request, it.result, it.length)
+                return reply(kind, peer, it.term, it.result, hints)
+        return None

@@ -1,0 +1,388 @@
+"""The server under test, as a scenario sees it.
+
+A method whose name begins with `judge` is a deciding step: spec.py says what is allowed, and no
+other check excuses a failure. The other methods set a scenario up. They ask only whether their
+state was reached, and if it was not, they name the check that is about that step.
+"""
+
+import contextlib
+import math
+from collections.abc import Callable, Collection, Iterable, Iterator
+
+from labtools.author import Failed, RowsPicture, Scene, Spoiled, Unsafe
+from labtools.grading.checks.lab06.driver.link import Answer, Link, PeerCall, Reply
+from labtools.grading.checks.lab06.driver.peers import Peers
+from labtools.grading.checks.lab06.driver.wire import Command, Step, rpc_of
+from labtools.grading.checks.lab06.programs.habits import Habits
+from labtools.grading.checks.lab06.programs.invariants import TWO_LEADERS
+from labtools.grading.checks.lab06.programs.server import CALL_TIME, times_of
+from labtools.grading.checks.lab06.spec import (
+    CANDIDATE,
+    LEADER,
+    ME,
+    AppendEntries,
+    Request,
+    RequestVote,
+    Server,
+)
+
+# The checks that are about the steps of a set-up.
+ADOPTS = "higher_term_of_a_leader_is_adopted"
+RESETS = "heartbeats_reset_the_timer"
+STANDS = "candidate_asks_every_peer"
+STANDS_AGAIN = "minority_elects_no_leader"
+LEADS = "five_servers_need_three"
+
+GET_LEADER = Command("GetLeader")
+IN_FLIGHT = 0.15  # s in which a call that was made has arrived
+BLOCKS = "does it hold its lock during a call, call its peers in turn, or run out of threads?"
+_BLOCKED = 0.1  # s without a reply, after which the server may be waiting for its own calls
+_ELECTIONS = 3  # for one victory, since a busy machine can make the votes late
+_SET_UP = "to set this check up, "
+
+
+def servers(ids: Collection[int]) -> str:
+    """Return "server 0", or "servers 0, 2"."""
+    return f"{'server' if len(ids) == 1 else 'servers'} {', '.join(map(str, ids))}"
+
+
+class Subject:
+    """A new server with the id ME, in a cluster of this size whose other servers are fake."""
+
+    possible: tuple[Server, ...]  # the states that it may have; they agree on role and term
+
+    def __init__(self, scene: Scene, size: int = 3) -> None:
+        self.scene, self.habits, self.times = scene, scene.known(Habits), times_of(scene)
+        size = min(size, self.habits.largest)
+        self.others = tuple(i for i in range(size) if i != ME)
+        self.possible, self.link = (Server(size),), Link(scene, size)
+        self.peers = Peers(self.link, None if self.habits.counts_refusals else False, self._hear)
+        self._stood: set[int] = set()  # terms of the elections for which the scenario has waited
+        scene.tried[-1] += f", in a cluster of {size} whose other servers are fake"
+
+    @property
+    def state(self) -> Server:
+        return self.possible[0]
+
+    def _become(self, states: Iterable[Server]) -> None:
+        self.possible = tuple(dict.fromkeys(states)) or self.possible
+
+    def _hear(self, call: PeerCall, reply: Reply | None) -> None:
+        # An election for which no step has waited is left to `check_timer`.
+        if reply and (reply.term <= self.state.term or reply.term == self.peers.later_term):
+            self._become(it.reply(call.peer, call.request, *reply[:2]) for it in self.possible)
+
+    # The report
+
+    def note(self, step: str) -> None:
+        self.scene.note_step(step, each_time=True)
+
+    def saw(self, effect: str) -> None:
+        """Add to the latest step what has come of it."""
+        self.scene.tried[-1] += f" -> {effect}"
+
+    def words(self, step: Step) -> str:
+        if isinstance(step, Command):
+            return f"{step.rpc}({', '.join(map(str, step.values))})"
+        who = "candidate" if isinstance(step, RequestVote) else "leader"
+        return f"{rpc_of(step)}(term {step.term}, {who} {step.sender})"
+
+    def picture(self) -> RowsPicture | None:
+        return None
+
+    def wrong(self, expected: str, seen: str, harm: str = "", certain: bool = True) -> Failed:
+        """Return the failure of a deciding step. One with a `harm` caps the lab."""
+        steps, kind = self.scene.tried, Unsafe if harm else Failed
+        failed = kind(expected, seen, "", certain, picture=self.picture(), steps=steps, harm=harm)
+        failed.excusable = False
+        return failed
+
+    def missed(self, expected: str, seen: str) -> Failed:
+        """Return the failure of a long wait. It is tried again only if the machine has stalled."""
+        return self.wrong(expected, seen, certain=not self.peers.has_stalled)
+
+    def require(self, fact: object, expected: str, seen: str, harm: str = "") -> None:
+        if not fact:
+            raise self.wrong(expected, seen, harm)
+
+    def spoiled(self) -> Spoiled:
+        expected, seen = "no election while requests come", "its timer runs out between two steps"
+        spoiled = Spoiled(_SET_UP + expected, seen, steps=self.scene.tried)
+        spoiled.causes = (RESETS,)
+        return spoiled
+
+    @contextlib.contextmanager
+    def setting_up(self, cause: str = "") -> Iterator[None]:
+        """Make steps a part of the set-up. `cause` is the check that may excuse their failure."""
+        try:
+            yield
+        except Failed as own:
+            if own.expected.startswith(_SET_UP):
+                raise
+            failed = Failed(_SET_UP + own.expected, own.seen, "", own.certain, steps=own.steps)
+            failed.causes, failed.excusable = (cause,), bool(cause)
+            raise failed from None
+
+    @contextlib.contextmanager
+    def if_demanded(self, words: str) -> Iterator[None]:
+        """Make a failure of these steps a remark, if the student's task lacked these words."""
+        try:
+            yield
+        except Failed:
+            if not self.scene.waives(words):
+                raise
+
+    # Time
+
+    def wait(self, fact: Callable[[], object], seconds: float) -> bool:
+        """Let the peers answer until a fact holds; tell whether it does in time."""
+        holds = self.peers.serve(fact, seconds)
+        if self.link.has_ended():
+            raise self._crash()
+        return holds
+
+    def _crash(self) -> Failed:
+        return self.wrong("the server keeps running", self.link.last_words())
+
+    def pause(self, seconds: float) -> None:
+        self.wait(lambda: False, seconds)
+
+    # Requests to the server
+
+    def next_term(self) -> int:
+        """Return a new term. It skips one, whose election the server may have just begun."""
+        if self.scene.is_attached:  # It may have held many elections since the last step.
+            self.pause(0)
+        return max(self.peers.term, self.state.term) + 2
+
+    def ballot(self, term: int, candidate: int) -> RequestVote:
+        """Return the request of a candidate that has the empty entry of each earlier leader."""
+        led = {it.request.term for it in self.peers.beats if it.request.term < term}
+        return RequestVote(term, candidate, len(led), max(led, default=0))
+
+    def heartbeat(self, term: int, leader: int) -> AppendEntries:
+        return AppendEntries(term, leader)
+
+    @property
+    def requests(self) -> list[Callable[[int, int], Request]]:
+        return [self.ballot, self.heartbeat]
+
+    def call(self, step: Step, timeout: float = CALL_TIME) -> Answer:
+        """Make a call that the report does not list, whatever comes of it."""
+        if not isinstance(step, Command):
+            self.peers.term = max(self.peers.term, step.term)
+        pending = self.link.begin(step, timeout)
+        while not self.wait(pending.done, _BLOCKED):
+            self.peers.drop()
+        answer = pending.result()
+        if not isinstance(step, Command):
+            allowed = list(self._allowed(step))
+            fitting = [after for _, result, after in allowed if result == answer.result]
+            self._become(fitting or (after for _, _, after in allowed))
+        return answer
+
+    def _allowed(self, request: Request) -> Iterator[tuple[str, bool, Server]]:
+        for state in self.possible:
+            yield from state.answer(request)
+
+    def ask(self, step: Step) -> Answer:
+        """Make a call, whatever comes of it."""
+        self.note(self.words(step))
+        answer = self.call(step)
+        if answer.error:
+            self.saw("no answer")
+        elif step == GET_LEADER:
+            self.saw("no server" if answer.leader is None else f"server {answer.leader}")
+        else:
+            self.saw(f"(term {answer.term}, {answer.result})")
+        return answer
+
+    def send(self, request: Request) -> Answer:
+        """Send a request that gives the server its term. Nothing excuses a failure of the first."""
+        with self.setting_up(ADOPTS if self.state.term else ""):
+            return self.judge_adoption(request)
+
+    def follow(self) -> Answer:
+        """Let server 0 win the next term; return the answer to its first heartbeat."""
+        self.dismiss()
+        self.ask(self.ballot(term := self.next_term(), 0))
+        return self.ask(self.heartbeat(term, 0))
+
+    def check_timer(self, answer: Answer, is_wrong: bool = False) -> None:
+        """Raise Spoiled if the server has begun an election of its own before this answer."""
+
+        def is_earlier(call: PeerCall) -> bool:
+            if answer.term:
+                return call.request.term <= answer.term
+            return call.time < answer.ended + self.times.often
+
+        def has_stood() -> bool:
+            terms = {call.request.term for call in self.peers.ballots if is_earlier(call)}
+            return any(term >= self.state.term for term in terms - self._stood)
+
+        if self.wait(has_stood, IN_FLIGHT if is_wrong else 0):
+            raise self.spoiled()
+
+    def require_answer(self, step: Step, answer: Answer) -> None:
+        if answer.error:
+            fail = self.missed if answer.is_late else self.wrong
+            raise fail(f"an answer to {self.words(step)}", answer.error)
+
+    def judge(self, request: Request, harm: str = "") -> Answer:
+        """Judge the result of a request. `harm` is what the other result would permit."""
+        allowed = list(self._allowed(request))
+        answer = self.ask(request)
+        is_right = not answer.error and any(it == answer.result for _, it, _ in allowed)
+        self.check_timer(answer, is_wrong=not is_right)
+        why, result, _ = allowed[0]
+        expected = f"{rpc_of(request)} returns {result}: {why}"
+        if answer.error:
+            raise (self.missed if answer.is_late else self.wrong)(expected, answer.error)
+        if is_right:
+            return answer
+        # An election that the grader has missed can explain a refusal, but never a True.
+        if result and ((answer.term or 0) > self.state.term or self.peers.has_stalled):
+            raise self.wrong(expected, "it returns False", certain=False)
+        raise self.wrong(expected, f"it returns {answer.result}", harm)
+
+    def judge_adoption(self, request: Request) -> Answer:
+        """Judge whether the server takes the higher term of a request."""
+        answer = again = self.ask(request)
+        if (answer.term or 0) < request.term:  # It may tell the term from before the request.
+            self.require_answer(request, answer)
+            again = self.call(request)
+        self.check_timer(again)
+        has_term = again.term >= request.term if again.term else answer.result
+        expected = f"the server takes the term {request.term}"
+        self.require(has_term, expected, f"its next reply has the term {again.term}")
+        return answer
+
+    def judge_leader(self) -> None:
+        """Judge the reply of GetLeader."""
+        (why, known), answer = self.state.get_leader(), self.ask(GET_LEADER)
+        if answer.error or answer.leader != known:
+            self.check_timer(answer._replace(term=None), is_wrong=True)
+            whom = "no server" if known is None else f"the id and the address of server {known}"
+            named = "no server" if answer.leader is None else f"server {answer.leader}"
+            expected, seen = f"GetLeader returns {whom}: {why}", answer.error or f"it names {named}"
+            is_certain = not (answer.leader == ME or self.peers.has_stalled)
+            raise self.wrong(expected, seen, certain=is_certain)
+
+    # Its own elections
+
+    def dismiss(self) -> None:
+        """Refuse its calls for votes from now on. Some servers do nothing else while one waits."""
+        self.peers.undecided_from = math.inf
+        self.pause(0)
+
+    def next_election(self, seconds: float, keep: bool = False) -> PeerCall | None:
+        """Return the first call of its next election, if that comes in time. Its calls wait.
+
+        Args:
+            keep: those of its last election go on waiting too.
+        """
+        peers, least = self.peers, max(self.state.term, self.peers.decided) + 1
+        peers.undecided_from = min(peers.undecided_from, least) if keep else least
+
+        def first() -> PeerCall | None:
+            return next((it for it in peers.ballots if it.request.term >= least), None)
+
+        self.note("nothing comes")
+        self.wait(first, seconds)
+        if call := first():
+            self.saw(f"it sends {self.words(call.request)}")
+            self._stood.add(call.request.term)
+            self._become(it.stand(call.request.term) for it in self.possible)
+        return call
+
+    def judge_election(self, when: str = "when its timer runs out") -> PeerCall:
+        """Judge that the server begins an election; return the first call of that."""
+        if call := self.next_election(self.scene.allow(self.habits.patience)):
+            return call
+        expected = f"it sends RequestVote for a new term {when}"
+        raise self.missed(expected, f"none in {self.habits.patience:.1f} s")
+
+    def stand(self) -> int:
+        """Wait until it is a candidate whose election has just begun; return the term."""
+        for _ in range(_ELECTIONS):
+            with self.setting_up(STANDS_AGAIN if self.state.role == CANDIDATE else STANDS):
+                if self.judge_election().time > self.link.now() - self.times.shortest / 2:
+                    break
+        return self.state.term
+
+    def vote(
+        self,
+        term: int,
+        granted: Collection[int] = (),
+        refused: Collection[int] = (),
+        lost: Collection[int] = (),
+    ) -> None:
+        """Answer its calls for the votes of a term. The other peers stay silent."""
+        parts = []
+        for ids, result in (granted, True), (refused, False), (lost, None):
+            # So the checks of a leader also reach a server that takes False for a vote.
+            result = result and not self.habits.counts_only_refusals
+            self.peers.votes |= {(term, peer): result for peer in ids}
+            if ids:
+                parts.append(f"{'an error' if result is None else result} from {servers(ids)}")
+        self.note(f"its RequestVote of term {term} gets {'; '.join(parts)}")
+        self.pause(0)
+
+    def refuse(self, peers: Collection[int] = ()) -> None:
+        """Keep the votes of these peers from the candidate, by default those of all."""
+        if self.peers.refusal is None:
+            self.vote(self.state.term, lost=peers or self.others)
+        else:
+            self.vote(self.state.term, refused=peers or self.others)
+        self.pause(0.02)  # Some vote for themselves by a call, after that to server 0.
+
+    def leads(self, term: int) -> bool:
+        """Tell whether it sends heartbeats of this term or a later one before its next election."""
+
+        def beat() -> PeerCall | None:
+            return next((it for it in self.peers.beats if it.request.term >= term), None)
+
+        latest = self.state.term
+        self.wait(lambda: beat() or self.peers.term > latest, self.times.soon)
+        if call := beat():
+            self.saw(f"it sends {self.words(call.request)}")
+        return bool(call)
+
+    def judge_defeat(self, term: int, harm: str = TWO_LEADERS) -> None:
+        """Judge that the answers to its calls of this term make no leader."""
+        if self.leads(term) and (state := self.state).role != LEADER:
+            why = f"it has {len(state.votes)} of {state.size} votes"
+            why = why if state.term == term else f"the votes are for term {term}, which is over"
+            raise self.wrong(f"it does not lead: {why}", "it sends heartbeats", harm)
+        self.scene.is_in_doubt |= self.peers.was_late
+
+    def judge_victory(
+        self, granted: Collection[int], refused: Collection[int] = (), lost: Collection[int] = ()
+    ) -> None:
+        """Judge that these answers make it the leader."""
+        for _ in range(_ELECTIONS):
+            self.vote(term := self.stand(), granted, refused, lost)
+            if self.leads(term):
+                self.peers.undecided_from = math.inf
+                return self._become(it if it.role == LEADER else it.lead() for it in self.possible)
+            if self.peers.term == term:
+                break
+        silent = sorted(set(self.others) - {*granted, *refused, *lost})
+        hint = f" without a reply from {servers(silent)}: {BLOCKS}" if silent else ""
+        expected = f"with {len(granted) + 1} of {self.state.size} votes it leads"
+        raise self.missed(expected, f"it sends no heartbeat{hint}")
+
+    def lead(self) -> int:
+        """Let all peers elect the server; return the term."""
+        with self.setting_up(LEADS):
+            self.judge_victory(self.others)
+        return self.state.term
+
+    def outdate(self) -> int:
+        """Answer its calls with a term that its own elections do not reach soon; return that."""
+        term = self.peers.later_term = self.next_term() + 10
+        self.note(f"its calls get the reply (term {term}, False)")
+        with self.setting_up():
+            if not self.wait(lambda: self.state.term == term, self.habits.patience):
+                raise self.missed("it calls its peers", "it has stopped")
+        return term

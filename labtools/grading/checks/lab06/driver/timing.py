@@ -1,0 +1,156 @@
+"""The steps that measure time. A busy machine makes a timeout longer, but never shorter."""
+
+import itertools
+from collections.abc import Collection
+from dataclasses import replace
+
+from labtools.grading.checks.lab06.driver.link import Answer, PeerCall
+from labtools.grading.checks.lab06.driver.subject import BLOCKS, IN_FLIGHT, STANDS, Subject, servers
+from labtools.grading.checks.lab06.driver.wire import Command
+from labtools.grading.checks.lab06.programs.runs import STRAY
+from labtools.grading.checks.lab06.spec import Request
+
+FALLING_ASLEEP = 0.4  # s; some servers go to sleep at the next turn of their loop
+_MEASUREMENTS = 6  # of one timeout, at most
+
+
+def in_ms(spans: list[float]) -> str:
+    return ", ".join(f"{span * 1000:.0f}" for span in spans) + " ms"
+
+
+def longest(server: Subject) -> float:
+    """Return the longest timeout of the task, or the server's if the gate has seen a longer one."""
+    return max(server.times.longest, server.habits.timeout)
+
+
+def timeout(server: Subject) -> float:
+    """Make it a follower, and return how long it then takes to become a candidate."""
+    server.dismiss()
+    server.pause(0.01)  # A server that still waits for replies would be late for that reason.
+    began = server.follow().began
+    with server.setting_up(STANDS):
+        return server.judge_election("after the last heartbeat").time - began
+
+
+def least_timeout(server: Subject) -> float:
+    """Return the shortest of some measurements. Load seldom makes two long by as much."""
+    spans = sorted(timeout(server) for _ in range(3))
+    while spans[1] - spans[0] > server.times.different / 5 and len(spans) < _MEASUREMENTS:
+        spans = sorted([*spans, timeout(server)])
+    return spans[0]
+
+
+def expire(server: Subject, span: float) -> None:
+    """Wait until the timer of a candidate with this timeout has run out."""
+    server.note(f"nothing comes for {in_ms([span + server.times.tick])}, so its election fails")
+    server.pause(span + server.times.tick)
+
+
+def _repeat(
+    server: Subject, request: Request, seconds: float, rises: int = 0
+) -> tuple[list[Answer], PeerCall | None]:
+    """Send a request again and again; return the answers up to an election, and its first call."""
+    again = "with a higher term each time" if rises else "again and again"
+    server.note(f"{server.words(request)} comes {again}, every {in_ms([server.times.often])}")
+    term, ends = max(server.state.term, request.term), server.link.now() + seconds
+    answers: list[Answer] = []
+
+    def election() -> PeerCall | None:
+        return next((it for it in server.peers.ballots if it.request.term > term), None)
+
+    while server.link.now() < ends and not election():
+        answers.append(server.call(request))
+        server.wait(election, server.times.often)
+        request = replace(request, term=request.term + rises)
+    if call := election():
+        server.saw(f"it sends {server.words(call.request)}")
+        # The timer had run out before any reply with the election's term.
+        answers = [it for it in answers if (it.term or 0) < call.request.term]
+    return answers, call
+
+
+def judge_reset(server: Subject, request: Request, what: str, rises: int = 0) -> None:
+    """Judge that a request resets the timer each time, with a term that `rises` by so much."""
+    answers, election = _repeat(server, request, 1.5 * longest(server), rises)
+    if not election:
+        return
+    # The last request may have crossed the timer, so the one before it has to show the fault.
+    if len(answers) < 2 or election.time - answers[-2].began > 0.8 * server.times.shortest:
+        raise server.spoiled()
+    waited = in_ms([max(election.time - answers[-1].began, 0)])
+    raise server.missed(f"{what} resets the timer", f"it starts an election {waited} after one")
+
+
+def judge_no_reset(server: Subject, request: Request, what: str) -> None:
+    """Judge that a follower's timer runs out, however often a request comes."""
+    if _repeat(server, request, seconds := 3 * longest(server))[1]:
+        return
+    ended = server.link.now()
+    server.stand()
+    if server.link.now() - ended < seconds / 2:  # Otherwise its timer is just slow.
+        seen = f"no election in {seconds:.1f} s of such requests, but one soon after the last"
+        raise server.missed(f"{what} does not reset the timer", seen)
+
+
+def judge_delay(server: Subject, waited: float, what: str) -> None:
+    """Judge that an event has reset the timer, by the time from it to the next election."""
+    if waited < server.times.shortest / 2:
+        seen = f"it starts an election only {in_ms([max(waited, 0)])} later"
+        raise server.missed(f"{what} resets the timer", seen)
+    server.scene.is_in_doubt |= waited < 0.9 * server.times.shortest
+
+
+def judge_heartbeats(
+    server: Subject, seconds: float, silent: Collection[int] = (), traffic: Request | None = None
+) -> list[list[float]]:
+    """Judge that no peer that answers would time out; return when each has got heartbeats."""
+    began, server.peers.silent = server.link.now(), silent
+    fate = f"no reply from {servers(silent)}" if silent else "True"
+    beside = f", while {server.words(traffic)} comes" if traffic else ""
+    server.note(f"for {seconds:.1f} s its heartbeats get {fate}{beside}")
+    while server.link.now() < began + seconds:
+        if traffic:
+            server.call(traffic)
+        server.pause(server.times.heartbeat / 2)
+    found = []
+    for peer in (peer for peer in server.others if peer not in silent):
+        found.append([it.time for it in server.peers.beats if it.peer == peer and it.time > began])
+        gap = max(b - a for a, b in itertools.pairwise([began, *found[-1], began + seconds]))
+        if gap > server.times.longest:
+            expected = f"a heartbeat to server {peer} every {in_ms([server.times.heartbeat])}"
+            hint = f": {BLOCKS}" if silent else ""
+            failed = server.missed(expected, f"none for {gap:.1f} s{hint}")
+            failed.certain &= gap > server.times.soon  # Load may have held up the server alone.
+            raise failed
+    return found
+
+
+def judge_retreat(server: Subject, harm: str = "") -> None:
+    """Judge that a leader which has just heard of a higher term becomes a follower of that."""
+    peers, term, late = server.peers, server.state.term, server.link.now() + IN_FLIGHT
+    peers.undecided_from = term + 1
+
+    def goes_on() -> bool:
+        called = [it.peer for it in peers.beats if it.time > late]
+        return any(called.count(peer) > STRAY for peer in server.others)
+
+    if server.wait(lambda: goes_on() or peers.term > term, server.times.soon) and goes_on():
+        expected = f"it stops leading when it hears of term {term}"
+        seen = f"it goes on with heartbeats of term {peers.beats[-1].request.term}"
+        # After a stall, the calls that it had made before come late and all at once.
+        is_certain = not peers.has_stalled or peers.beats[-1].request.term >= term
+        raise server.wrong(expected, seen, harm if is_certain else "", is_certain)
+    server.judge_election(f"as a follower of term {term}")
+
+
+def suspend(server: Subject, longer: int = 0) -> float:
+    """Put it to sleep for more than a timeout, and so many seconds longer; return when it wakes."""
+    seconds = int(server.times.longest + FALLING_ASLEEP) + 1 + longer
+    step, wakes = Command("Suspend", (seconds,)), server.link.now() + seconds
+    server.dismiss()
+    server.note(server.words(step))
+    pending = server.link.begin(step, seconds + 30)  # Some answer only when they wake.
+    server.pause(FALLING_ASLEEP)
+    if pending.done() and pending.result().error.startswith("UNIMPLEMENTED"):
+        server.require_answer(step, pending.result())
+    return wakes

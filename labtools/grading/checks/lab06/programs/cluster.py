@@ -1,0 +1,281 @@
+"""Labs 6 and 6b: a cluster under test, with a relay on each link between two servers.
+
+Each server has a config.conf of its own, in which the addresses of its peers are relays. So a
+leader is known by its heartbeats, whatever it prints. Servers that ignore config.conf cannot be
+relayed; they are judged by the states that they print.
+"""
+
+import itertools
+import time
+from collections import Counter
+from collections.abc import Callable, Iterable
+from typing import TypeVar
+
+from labtools import author
+from labtools.author import (
+    Call,
+    Failed,
+    Fault,
+    GrpcRelay,
+    Program,
+    Scene,
+    Unobservable,
+    failure,
+    wait,
+)
+from labtools.grading.checks.lab06.programs.habits import Habits
+from labtools.grading.checks.lab06.programs.invariants import one_leader
+from labtools.grading.checks.lab06.programs.messages import agrees
+from labtools.grading.checks.lab06.programs.runs import (
+    Announced,
+    Formed,
+    Killed,
+    Restarted,
+    Sent,
+    number_of,
+    sent,
+)
+from labtools.grading.checks.lab06.programs.server import (
+    APPEND,
+    VOTE,
+    Server,
+    choose_ports,
+    described,
+    offered,
+    patience,
+    times_of,
+)
+from labtools.grading.checks.lab06.programs.settings import Settings
+
+_T = TypeVar("_T")
+_ELECTIONS = 5  # for a favoured candidate, whose votes a busy machine can make late
+
+
+def _refusers(asked: list[Sent]) -> set[int]:
+    return {it.receiver for it in asked if it.call.returned and not agrees(it.call.reply)}
+
+
+class Cluster:
+    """The submission's servers."""
+
+    def __init__(self, scene: Scene, size: int = 3) -> None:
+        self.scene = scene
+        self.relayed = not scene.known(Habits).fixed_port
+        self.ports = choose_ports(scene, size)
+        self.servers: dict[int, Server] = {}  # that run
+        self._read: dict[tuple[int, int], list[Sent]] = {}
+        self._filter: Fault | None = None
+        scene.note_step(f"write {scene.known(Settings).config} with the ports {self.ports}")
+        scene.history.add(Formed(size, offered(scene)))
+        self._all = author.Cluster(scene, "server", size, start=self._start, ports=self.ports)
+        pairs = itertools.permutations(range(size), 2) if self.relayed else ()
+        self.links = {(i, j): self._all.relay(f"server {i}", j) for i, j in pairs}
+
+    def start(self, *ids: int) -> None:
+        """Start servers again that were killed."""
+        self.scene.history.add(Restarted())
+        self._all.start(*ids)
+
+    def _start(self, programs: author.Cluster, i: int) -> Program:
+        self.servers[i] = Server(
+            self.scene, i, programs.ports_for(i) if self.relayed else self.ports
+        )
+        return self.servers[i].program
+
+    def kill(self, *ids: int) -> None:
+        for i in ids:
+            program = self.servers.pop(i).program
+            program.kill()
+            if program.ends(1):
+                self.scene.history.add(Killed(sender=program.lane))
+
+    def others(self, *ids: int) -> list[int]:
+        """Return the ids of all running servers except these."""
+        return [other for other in self.servers if other not in ids]
+
+    def _need_relays(self) -> None:
+        if not self.relayed:
+            raise Unobservable("the servers ignore config.conf, so their calls cannot be relayed")
+
+    def link(self, sender: int, receiver: int) -> GrpcRelay:
+        self._need_relays()
+        relay: GrpcRelay = self.links[sender, receiver]
+        return relay
+
+    # Faults
+
+    def cut(self, sender: int, receivers: Iterable[int]) -> None:
+        """Lose the calls that a server makes to these others."""
+        self._need_relays()
+        others = list(receivers)
+        self.scene.network.lose(
+            lambda call: number_of(call.sender) == sender and number_of(call.receiver) in others,
+            f"the calls of server {sender} to the servers {others} are lost",
+        )
+
+    def isolate(self, i: int) -> None:
+        self._need_relays()
+        self.scene.network.isolate(f"server {i}")
+
+    def allow(self, when: Callable[[Sent], object], what: str) -> None:
+        """Lose all calls but these, in place of what the last `allow` has said."""
+        self._need_relays()
+
+        def is_barred(call: Call) -> bool:
+            return not when(sent(number_of(call.sender), number_of(call.receiver), call))
+
+        earlier, self._filter = self._filter, self.scene.network.lose(is_barred, what)
+        if earlier:
+            earlier.lift()
+
+    def allow_all(self) -> None:
+        """End what `allow` has said, and no other fault."""
+        if self._filter:
+            self._filter.lift()
+
+    def heal(self) -> None:
+        self.scene.network.heal()
+
+    def contest(self, leader: int, term: int) -> None:
+        """Make both followers ask their leader for its vote in the same term."""
+        what = f"only the calls to server {leader} arrive"
+        self.allow(lambda request: request.receiver == leader, what)
+        self._await_candidates(self.others(leader), term)
+
+    def split(self, leader: int, term: int) -> None:
+        """Make both followers stand in the same term, each on its own side of a partition."""
+        self.allow(lambda request: False, "no call arrives")
+        self._await_candidates(self.others(leader), term)
+
+    def _await_candidates(self, ids: list[int], above: int) -> None:
+        def all_stand() -> bool:
+            return {i for term, i in self.elections() if term > above} >= set(ids)
+
+        self.until(all_stand, f"the servers {ids} hear no leader, and start an election")
+
+    def favour(self, candidate: int, voters: list[int]) -> int | None:
+        """Let only this server be elected, by these; return its term, or None if they refuse.
+
+        Until the next `allow` or `heal`, no other call arrives, not even its heartbeats.
+        """
+        vote = described(self.scene, VOTE)
+        self.allow(
+            lambda it: it.sender == candidate and it.receiver in voters and it.call.method is vote,
+            f"only RequestVote of server {candidate} arrives, at the servers {voters}",
+        )
+        for _ in range(_ELECTIONS):
+            asked = self._stand_ahead(candidate, voters)
+            if beats := self._own(APPEND, candidate, asked[0].term - 1):
+                return beats[0].term
+            # A voter that has stood in that term itself has said nothing about the logs.
+            is_contested = any((asked[0].term, voter) in self.elections() for voter in voters)
+            if not is_contested and _refusers(asked) >= set(voters):
+                return None
+        seen = f"it has not in {_ELECTIONS} elections"
+        raise Failed(f"server {candidate} gets an answer to RequestVote, and acts on it", seen)
+
+    def _own(self, name: str, sender: int, above: int) -> list[Sent]:
+        return [it for it in self.sent(name) if it.sender == sender and it.term > above]
+
+    def _stand_ahead(self, candidate: int, voters: list[int]) -> list[Sent]:
+        """Put a server's term far ahead of the others; return the requests of its next election."""
+        ahead, server = max(it.term for it in self.sent(VOTE)) + 20, self.servers[candidate]
+        self.until(
+            lambda: server.attempt(VOTE, ahead, voters[0]) is not None,  # it may be suspended
+            f"{server.lane} answers RequestVote",
+        )
+        server.attempt(VOTE, ahead, voters[0], 1000, ahead - 1)  # Some ignore an older log's term.
+
+        def ended() -> list[Sent]:
+            asked = self._own(VOTE, candidate, ahead)
+            first = [it for it in asked if it.term == asked[0].term]
+            is_over = len(first) < len(asked) or _refusers(first) >= set(voters)
+            return first if is_over or self._own(APPEND, candidate, ahead) else []
+
+        return self.until(ended, f"{server.lane} stands for election")
+
+    # What has happened
+
+    def sent(self, name: str, since: float = 0.0) -> list[Sent]:
+        """Return the requests of one kind so far, also the lost ones."""
+        for (i, j), link in self.links.items():
+            read = self._read.setdefault((i, j), [])
+            read += [sent(i, j, call) for call in link.calls[len(read) :]]
+        method = described(self.scene, name)
+        every = itertools.chain(*self._read.values())
+        return [each for each in every if each.call.method is method and each.call.began >= since]
+
+    def printed(self, state: str) -> set[tuple[int, int]]:
+        """Return each (term, server) that was printed with this state."""
+        return {(t, i) for i, it in self.servers.items() for s, t in it.states() if s == state}
+
+    def reigns(self) -> set[tuple[int, int]]:
+        """Return each (term, leader) so far. Printed lines count only after real elections."""
+        if beats := {(beat.term, beat.sender) for beat in self.sent(APPEND)}:
+            return beats
+        return self.printed("leader") if self.scene.known(Habits).asks_for_votes else set()
+
+    def elections(self) -> set[tuple[int, int]]:
+        """Return each (term, candidate) so far."""
+        if not self.relayed:
+            return self.printed("candidate")
+        return {(asked.term, asked.sender) for asked in self.sent(VOTE)}
+
+    def voters(self, term: int, candidate: int) -> list[int]:
+        """Return the peers that have voted for a candidate."""
+        asked = [it for it in self.sent(VOTE) if (it.term, it.sender) == (term, candidate)]
+        return sorted({it.receiver for it in asked if agrees(it.call.reply)})
+
+    def until(self, fact: Callable[[], _T | None], expected: str, timeout: float = 0.0) -> _T:
+        programs = [server.program for server in self.servers.values()]
+        if found := wait(fact, *programs, timeout=timeout or patience(self.scene), every=0.02):
+            return found
+        counts = Counter(call.method.name for link in self.links.values() for call in link.calls)
+        calls = ", ".join(f"{count} of {name}" for name, count in counts.items()) or "none"
+        seen = f"calls between the servers so far: {calls}" if self.relayed else ""
+        raise failure(expected, seen, *programs)
+
+    def _latest(self, among: list[int], above: int) -> tuple[int, int] | None:
+        term, leader = max(((t, i) for t, i in self.reigns() if i in among), default=(-1, 0))
+        is_over = any(t > term and i in among for t, i in self.elections())
+        return (leader, term) if term > above and not is_over else None
+
+    def leader(
+        self, among: list[int] | None = None, above: int = -1, timeout: float = 0.0
+    ) -> tuple[int, int]:
+        """Wait until one of these servers leads in a term above this one; return (id, term)."""
+        among = among or self.others()
+        self.scene.note_step("wait for a leader")
+        expected = f"one of the servers {among} is elected and sends heartbeats"
+        expected += f" within {timeout:g} s" if timeout else ""
+        return self.until(lambda: self._latest(among, above), expected, timeout)
+
+    def elects(self, above: int) -> bool:
+        """Tell whether a server comes to lead in a term above this one."""
+        return bool(wait(lambda: self._latest(self.others(), above), timeout=patience(self.scene)))
+
+    def settled_leader(self) -> tuple[int, int]:
+        """Return (id, term) of the leader, if possible after all have answered its heartbeats."""
+        if not self.reigns():
+            with self.scene.essential():
+                self.leader()
+        begun = time.perf_counter()
+
+        def is_heard() -> bool:
+            latest = self._latest(self.others(), -1)
+            beats = [it for it in self.sent(APPEND, begun) if (it.sender, it.term) == latest]
+            heard = Counter(it.receiver for it in beats if it.call.replies)
+            return latest is not None and all(heard[i] >= 2 for i in self.others(latest[0]))
+
+        wait(is_heard, timeout=max(2, 4 * times_of(self.scene).heartbeat), every=0.02)
+        return self.leader()
+
+    def check_safety(self) -> None:
+        """Raise Unsafe if a term has had two leaders, also if only printed lines show that."""
+        reigns = set() if self.relayed else self.printed("leader") & self.elections()
+        for term, leader in sorted(reigns):
+            announced = Announced(term, sender=f"server {leader}")
+            self.scene.record(announced, f"has printed that it leads term {term}")
+        if isinstance(violation := one_leader(self.scene.history), Failed):
+            violation.excusable = False
+            raise violation

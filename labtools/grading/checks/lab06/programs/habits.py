@@ -1,0 +1,38 @@
+"""Labs 6 and 6b: the habits of a submission's server, which the gate learns and the checks follow.
+
+The layout of its messages is guessed in messages.py.
+"""
+
+from dataclasses import dataclass
+
+from labtools.grading.checks.habits import Role
+from labtools.grading.checks.lab06.programs.settings import Times
+
+ELECTION_TIME = Times().any_election
+SERVER = Role(
+    "server",
+    forms=("{id}", "{id} config.conf", "config.conf {id}"),
+    ports=(),
+    options={"conf": ["config.conf"], "id|node|server|num|index": ["{id}"]},
+    words=(),
+)
+
+
+@dataclass
+class Habits:
+    """What the gate has seen of one server."""
+
+    no_server: str = ""  # why none listens
+    fixed_port: int = 0  # of server 0, if the servers ignore config.conf
+    patience: float = ELECTION_TIME  # s to wait for an election
+    asks_for_votes: bool = False
+    starts_late: bool = False  # it listens for some time before it answers
+    counts_refusals: bool = False  # as votes
+    counts_only_refusals: bool = False
+    has_log: bool = False  # as in lab 6b
+    timeout: float = 0.0  # of its election timer, as measured once
+
+    @property
+    def largest(self) -> int:
+        """The most servers of a cluster. Addresses that are built in are those of three."""
+        return 3 if self.fixed_port else 5

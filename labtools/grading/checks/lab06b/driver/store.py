@@ -1,0 +1,188 @@
+"""Lab 6b: a cluster under test, used as a key-value store."""
+
+import contextlib
+import string
+from collections.abc import Iterable, Iterator
+
+from labtools.author import Call, Failed, Scene, Unsafe, require, show, wait
+from labtools.grading.checks.lab06.programs.cluster import Cluster
+from labtools.grading.checks.lab06.programs.messages import agrees, value_in
+from labtools.grading.checks.lab06.programs.runs import Sent
+from labtools.grading.checks.lab06.programs.server import APPEND, VOTE, Server, described
+
+APPLY_TIME = 3.0  # s
+BY_INDEX = (
+    "RequestVote compares the last index first. That is accepted, but it can elect a leader"
+    " that lacks committed entries: Raft compares the last term first (section 5.4.1)."
+)
+LOSS = "a write that counts as committed and can still be lost"
+DIVERGENCE = "servers whose logs or stores can disagree"
+Pair = tuple[str, int | str]
+
+
+def pair(scene: Scene) -> tuple[str, int]:
+    """Return a random key and value. A number also fits a .proto that takes no other value."""
+    key = "".join(scene.random.choices(string.ascii_lowercase, k=7))
+    return key, scene.random.randrange(10**6, 10**7)
+
+
+def value_at(server: Server, key: str) -> str | None:
+    """Return the value that a server has for a key."""
+    reply = server.attempt("GetVal", key, timeout=1)
+    return None if reply is None else value_in(reply) or None
+
+
+def carries(call: Call, key: str) -> bool:
+    """Tell whether a request has a key."""
+    return any(key.encode() in request.SerializeToString() for request in call.requests)
+
+
+@contextlib.contextmanager
+def needing(check: str) -> Iterator[None]:
+    """Let only this check excuse a failure of these steps, which set a scenario up."""
+    try:
+        yield
+    except Failed as failed:
+        failed.causes = (check,)
+        raise
+
+
+class StoreCluster:
+    """A cluster that has elected its leader."""
+
+    def __init__(self, scene: Scene) -> None:
+        with scene.essential():
+            described(scene, "SetVal")
+            self.scene, self.cluster = scene, Cluster(scene)
+            self.follow_the_leader()
+
+    # Leaders
+
+    def follow_the_leader(self) -> None:
+        self.leader, self.term = self.cluster.settled_leader()
+        self.followers = self.cluster.others(self.leader)
+
+    def find_leader(self, among: list[int], above: int = -1) -> None:
+        """Look again which of these servers leads: a stall of the machine can cause an election."""
+        self.leader, self.term = self.cluster.leader(among, above)
+        self.followers = [i for i in among if i != self.leader]
+
+    def elect(self, candidate: int, voter: int) -> None:
+        """Make a server the leader whose log is as new as the voter's; see Cluster.favour."""
+        term = self.cluster.favour(candidate, [voter])
+        expected = f"server {voter} votes for server {candidate}, whose log is as new as its own"
+        require(term, expected, "it refuses")
+        self.leader, self.term, self.followers = candidate, term or 0, [voter]
+
+    def bar(self, candidate: int) -> None:
+        """Keep a server from being elected, whatever the others think of its log.
+
+        Its requests still arrive: some leaders notice a peer again only after a new election.
+        """
+        vote, lane = described(self.scene, VOTE), f"server {candidate}"
+        self.scene.network.lose(
+            lambda call: call.sender == lane and call.method is vote,
+            f"the votes for {lane} are lost",
+            replies=True,
+        )
+
+    # Writes
+
+    def begin(self) -> Pair:
+        """Make a first write, without which a check has seen nothing, and let it spread."""
+        with self.scene.essential():
+            key, value = self.set(*pair(self.scene))
+            self.await_entry(key)
+        self.spread(key, value)
+        self.find_leader(self.cluster.others())
+        return key, value
+
+    def set(self, key: str, value: int | str, at: int | None = None) -> Pair:
+        """Set a value, by default at the leader; return the pair."""
+        for _ in range(3):
+            server = self.cluster.servers[self.leader if at is None else at]
+            reply = server.call("SetVal", key, value, timeout=5)
+            if agrees(reply) or all(term <= self.term for term, _ in self.cluster.elections()):
+                break
+            self.find_leader([self.leader, *self.followers])
+        require(agrees(reply), f"SetVal at {server.lane} returns True", show(reply) or "nothing")
+        return key, value
+
+    def set_and_read(self, key: str, value: int | str, at: int | None = None) -> str:
+        """Set a value, and wait until the leader has applied it; return the key."""
+        self.set(key, value, at)
+        self.expect([self.leader], key, value)
+        return key
+
+    def carriers(self, key: str) -> list[Sent]:
+        """Return the AppendEntries that have carried a key."""
+        return [it for it in self.cluster.sent(APPEND) if carries(it.call, key)]
+
+    def await_entry(self, *keys: str) -> None:
+        """Wait until an entry for one of these keys is seen on its way to a follower."""
+        expected = f"AppendEntries carries an entry for {keys[0]}"
+        self.cluster.until(lambda: any(map(self.is_sent, keys)), expected, APPLY_TIME)
+
+    def is_sent(self, key: str) -> bool:
+        """Tell whether AppendEntries has carried a key; if no call shows it, ask a follower."""
+        if any(carries(it, key) for link in self.cluster.links.values() for it in link.calls):
+            return bool(self.carriers(key))
+        return bool(value_at(self.cluster.servers[self.followers[-1]], key))
+
+    # Reads
+
+    def _has(self, i: int, key: str, value: int | str, timeout: float) -> bool:
+        server = self.cluster.servers[i]
+        return bool(wait(lambda: value_at(server, key) == str(value), timeout=timeout, every=0.03))
+
+    def expect(
+        self, ids: list[int], key: str, value: int | str, timeout: float = APPLY_TIME
+    ) -> None:
+        """Wait until these servers have applied a value."""
+        for server in (self.cluster.servers[i] for i in ids):
+            if not self._has(server.id, key, value, timeout):
+                expected = f"GetVal({key}) at {server.lane} returns True and {value!s:.40}"
+                raise Failed(expected, show(server.call("GetVal", key)), server.lane)
+
+    def spread(self, key: str, value: int | str) -> None:
+        """Give a value time to reach all servers, as the set-up of other steps."""
+        all(self._has(i, key, value, APPLY_TIME) for i in self.cluster.others())
+
+    def audit(self, kept: Iterable[Pair] = (), others: Iterable[str] = ()) -> None:
+        """Check that all servers have the kept pairs, and agree on the other keys.
+
+        A new write comes first. A server that shows it has applied all that came before, and a
+        leader commits older entries only with one of its own term.
+        """
+        wanted = {key: str(value) for key, value in kept}
+        keys, last = [*wanted, *others], self.set(*pair(self.scene))
+        stores = {}
+        for i in (self.leader, *self.cluster.others(self.leader)):
+            self.expect([i], *last, timeout=2 * APPLY_TIME)  # Its log may need a long repair.
+            server = self.cluster.servers[i]
+            found = stores[i] = {key: value_in(server.call("GetVal", key)) for key in keys}
+            for key in (key for key, value in wanted.items() if found[key] != value):
+                seen = f"server {i} has {found[key] or 'no value'} for {key}, though it has"
+                seen += f" applied the later write {last[0]}={last[1]}"
+                expected = f"{key}={wanted[key]} is never lost, since SetVal has returned True"
+                raise Unsafe(expected, seen, server.lane, evidence=self._calls(key, i), harm=LOSS)
+            for key, value in stores[self.leader].items():
+                expected = f"GetVal({key}) at server {i} returns {value}, as the leader does"
+                require(found[key] == value, expected, found[key])
+
+    def _calls(self, key: str, reader: int) -> list[Call]:
+        """Return the first SetVal of a key, and the last GetVal at a server."""
+        calls = [it for it in self.scene.history.of(Call) if carries(it, key)]
+        return [calls[0], [it for it in calls if it.receiver == f"server {reader}"][-1]]
+
+    @contextlib.contextmanager
+    def accepting_votes_by_index(self) -> Iterator[None]:
+        """Turn a failure into the task's remark if the votes compare the index first."""
+        try:
+            yield
+        except Failed:
+            voter, candidate = self.cluster.others()[:2]
+            term = max(term for term, _ in self.cluster.elections()) + 100
+            if not agrees(self.cluster.servers[voter].attempt(VOTE, term, candidate, 1000, 0)):
+                raise
+            self.scene.remark(BY_INDEX)

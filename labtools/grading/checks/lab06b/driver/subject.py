@@ -1,0 +1,400 @@
+"""A server with a log, as a scenario sees it. As in lab 6, `judge` begins a deciding step."""
+
+import math
+from collections.abc import Callable, Collection, Iterator
+from concurrent.futures import Future
+from dataclasses import dataclass, replace
+
+from labtools.author import Box, Failed, RowsPicture, Scene, Unobservable
+from labtools.grading.checks.lab06.driver.link import Answer, PeerCall, Reply
+from labtools.grading.checks.lab06.driver.subject import BLOCKS, Subject, servers
+from labtools.grading.checks.lab06.driver.wire import Command, Dialect, Step
+from labtools.grading.checks.lab06.spec import (
+    LEADER,
+    ME,
+    AppendEntries,
+    Entry,
+    Request,
+    RequestVote,
+)
+from labtools.grading.checks.lab06b import spec
+from labtools.grading.checks.lab06b.driver.store import APPLY_TIME, DIVERGENCE, LOSS
+from labtools.grading.checks.lab06b.driver.wire import LogHabits, LogWire
+
+# The checks that are about the steps of a set-up.
+ELECTIONS = "elections_keep_their_rules"
+APPLIES = "followers_apply_in_order"
+
+OUTAGE = 2.6  # s; most servers let a write wait for less
+_WRITE_TIME = 60.0  # s; the task lets a write wait without a limit
+_CRASH = "a crash that takes confirmed entries with it"
+_CAPTION = (
+    "The logs at the wrong step, as the steps require them. t2 x=5 is an entry of term 2 that"
+    " sets x to 5. A box is solid if that server may treat it as committed, and open otherwise."
+)
+
+
+def text_of(entry: Entry) -> str:
+    return f"{entry.key}={entry.value}" if entry.key else "empty"
+
+
+def _shared(one: tuple[Entry, ...], other: tuple[Entry, ...]) -> int:
+    """Return how many entries two logs have in common."""
+    differing = (i for i, pair in enumerate(zip(one, other, strict=False)) if pair[0] != pair[1])
+    return next(differing, min(len(one), len(other)))
+
+
+@dataclass
+class FakeLeader:
+    """A peer that leads a term. Each of its requests is a piece of its log."""
+
+    term: int
+    id: int
+    log: tuple[Entry, ...]
+    commit: int
+
+    def request(self, after: int, count: int = 0) -> AppendEntries:
+        before, entries = self.log[after - 1].term if after else 0, self.log[after : after + count]
+        return AppendEntries(self.term, self.id, after, before, entries, self.commit)
+
+
+class LogSubject(Subject):
+    """A new server of lab 6b, with its clients, and with `leader`, the latest fake one."""
+
+    possible: tuple[spec.Server, ...]
+
+    def __init__(self, scene: Scene, size: int = 3) -> None:
+        super().__init__(scene, size)
+        self.possible = tuple(
+            spec.Server(len(self.others) + 1, index_first=it) for it in (False, True)
+        )
+        self.log_habits, self.leader = scene.known(LogHabits), FakeLeader(0, 2, (), 0)
+        self.writes: dict[Entry, Future[Answer]] = {}
+        self._foreign: list[AppendEntries] = []  # its requests that are no piece of its log
+        self._offered: set[tuple[int, str]] = set()  # (peer, value), in calls that got a reply
+        self._numbers = iter(scene.random.sample(range(100, 900), 800))
+
+    @property
+    def state(self) -> spec.Server:
+        """The first of the possible states in which it has appended most of the writes."""
+        return min(self.possible, key=lambda it: len(it.writes))
+
+    def new_entry(self, term: int, key: str = "") -> Entry:
+        """Return an entry with a value that no other has, and by default with such a key too."""
+        number = next(self._numbers)
+        return Entry(term, key or f"x{number}", f"5{number}")
+
+    def _need_entries(self) -> None:
+        if self.log_habits.unreadable:
+            raise Unobservable(self.log_habits.unreadable)
+        with self.setting_up():
+            is_known = isinstance(self.scene.known(Dialect).wire, LogWire)
+            self.require(is_known, "a leader sends an entry for a write", "it has sent none")
+
+    # The report
+
+    def words(self, step: Step) -> str:
+        if isinstance(step, Command):
+            return super().words(step)
+        if isinstance(step, RequestVote):
+            log = f"last entry {step.last_index} of term {step.last_term}"
+        else:
+            entries = ", ".join(f"t{entry.term} {text_of(entry)}" for entry in step.entries)
+            is_start = step.previous == step.previous_term == 0
+            previous = 0 if is_start else f"{step.previous} of term {step.previous_term}"
+            log = f"after {previous}, [{entries}], commit {step.commit}"
+        return f"{super().words(step)[:-1]}, {log})"
+
+    def picture(self) -> RowsPicture | None:
+        def row(of: spec.Server | FakeLeader) -> list[Box]:
+            numbered = enumerate(of.log, 1)
+            return [
+                Box(f"t{e.term} {text_of(e)}", e.term, solid=i <= of.commit) for i, e in numbered
+            ]
+
+        rows = {f"server {ME}": row(self.state)}
+        if self.leader.term == self.state.term and self.leader.log != self.state.log:
+            rows[f"server {self.leader.id}, the leader"] = row(self.leader)
+        return RowsPicture(_CAPTION, rows) if any(rows.values()) else None
+
+    def _crash(self) -> Failed:
+        has_confirmed = self.state.commit or self.agreed
+        failed = super()._crash()
+        harm = _CRASH if has_confirmed and "NotImplementedError" not in failed.seen else ""
+        return self.wrong(failed.expected, failed.seen, harm)
+
+    # Reads
+
+    def read(self, key: str, timeout: float = APPLY_TIME) -> Answer:
+        """Call GetVal; the report lists only the last of several calls in a row."""
+        step = Command("GetVal", (key,))
+        if self.scene.tried[-1].startswith(self.words(step)):
+            self.scene.tried.pop()
+        self.note(self.words(step))
+        answer = self.call(step, timeout)
+        value = "False" if answer.value is None else f"True, {answer.value!r}"
+        self.saw("no answer" if answer.error else value)
+        return answer
+
+    def judge_value(self, key: str, harm: str = DIVERGENCE) -> str | None:
+        """Judge that GetVal returns no value that the store cannot have now; return the value."""
+        answer = self.read(key)
+        value = answer.value or None  # How it tells that it has none is for another check.
+        allowed = [outcome for state in self.possible for outcome in state.get_val(key)]
+        values = dict.fromkeys(it or "False" for it, _ in allowed)
+        if (value or "False") not in values:
+            self.require_answer(Command("GetVal", (key,)), answer)
+            why = f"the log is committed up to index {self.state.commit}"
+            why += f", and applied up to {self.state.applied}" if self.state.applied else ""
+            expected = f"GetVal({key}) returns {' or '.join(values)}: {why}"
+            raise self.wrong(expected, f"it returns {value or False}", harm)
+        self._become(after for it, after in allowed if it == value)
+        return value
+
+    def judge_applied(self, entry: Entry, meanwhile: Callable[[], object] = lambda: None) -> None:
+        """Judge that the store comes to have the value of a committed entry."""
+        deadline = self.link.now() + APPLY_TIME
+        while (answer := self.read(entry.key)).value != entry.value:
+            if self.link.now() > deadline:
+                expected = f"GetVal({entry.key}) returns the committed {entry.value} within 3 s"
+                raise self.missed(expected, answer.error or f"it returns {answer.value or False}")
+            self.pause(self.times.often)
+            meanwhile()
+
+    # As a follower
+
+    def _allowed(self, request: Request) -> Iterator[tuple[str, bool, spec.Server]]:
+        """Also tolerate the shortcuts that the task does not mention, and that lose no entry."""
+        for state in self.possible:
+            for why, result, after in state.answer(request):
+                yield why, result, after
+                if not isinstance(request, AppendEntries) or request.term < state.term:
+                    continue
+                # It may commit past this request, as far as its entries are indeed the leader's.
+                same = _shared(after.log, self.leader.log)
+                if (commit := min(request.commit, same)) > after.commit:
+                    yield why, result, replace(after, commit=commit)
+                if same < request.previous <= len(state.log):  # That entry is a dead leader's.
+                    yield why, result, replace(after, log=after.log[: request.previous - 1])
+                if request.term == state.term and request.last < same:  # It was overtaken.
+                    yield why, False, state
+
+    def ballot(self, term: int, candidate: int) -> RequestVote:
+        """Return the request of a candidate that has all entries of the server."""
+        return RequestVote(term, candidate, *max(state.end for state in self.possible))
+
+    def new_leader(self, entries: int = 0, keeps: int | None = None) -> FakeLeader:
+        """Let a peer lead the next term, with the server's log or its first `keeps` entries."""
+        self._need_entries()
+        self.dismiss()
+        peer, log = 2 if self.leader.id == 0 else 0, self.state.log[:keeps]
+        self.leader = FakeLeader(self.next_term(), peer, log, self.state.commit)
+        self.append(entries)
+        if keeps is None:
+            self.ask(self.ballot(self.leader.term, peer))
+        return self.leader
+
+    def append(self, count: int = 1, key: str = "") -> None:
+        """Add writes to the log of the fake leader alone."""
+        self.leader.log += tuple(self.new_entry(self.leader.term, key) for _ in range(count))
+
+    @property
+    def agreed(self) -> int:
+        """The index up to which it has the fake leader's log."""
+        return min(_shared(state.log, self.leader.log) for state in self.possible)
+
+    def judge_entries(self) -> None:
+        """Judge that it takes what it lacks of the fake leader's log, one entry at a time."""
+        for after in range(self.agreed, len(self.leader.log)):
+            self.judge(self.leader.request(after, 1))
+
+    def take(self, count: int = 0, key: str = "", cause: str = "") -> None:
+        """Give it the fake leader's log, with so many new writes."""
+        self.append(count, key)
+        with self.setting_up(cause):
+            self.judge_entries()
+
+    def judge_store(self) -> None:
+        """Let the fake leader commit its log; judge that the store comes to have all of it."""
+        leader, keys = self.leader, dict.fromkeys(it.key for it in self.leader.log[-5:] if it.key)
+        leader.commit = len(leader.log)
+        self.judge(beat := leader.request(leader.commit))
+        try:
+            self.judge_applied(leader.log[-1], meanwhile=lambda: self.call(beat))
+        finally:  # A wrong value tells more than a missing one.
+            for key in (leader.log[-1].key, *keys):
+                self.judge_value(key)
+
+    def commit(self, cause: str = "") -> None:
+        """Let the fake leader commit its log, and wait until the server has applied it."""
+        with self.setting_up(cause):
+            self.judge_store()
+
+    def judge_unapplied(self, beat: AppendEntries, harm: str) -> None:
+        """Judge that a repeated request makes it apply no entry that is not committed."""
+        for _ in range(4):  # Some apply their entries only every 100 ms.
+            self.pause(self.times.often)
+            self.call(beat)
+        for entry in self.state.log[self.state.commit :]:
+            self.judge_value(entry.key, harm)
+
+    # As the leader
+
+    def _hear(self, call: PeerCall, reply: Reply | None) -> None:
+        super()._hear(call, reply)
+        self._add_unseen_entries()
+        request = call.request
+        if not isinstance(request, AppendEntries) or request.term != self.state.term:
+            return
+        if reply:
+            self._offered |= {(call.peer, entry.value) for entry in request.entries}
+        elif fitting := [state for state in self.possible if state.may_send(request)]:
+            self._become(fitting)
+        elif self.state.role == LEADER:
+            self._foreign.append(request)
+            likeliest = self.state.log  # Its requests will not tell the order of its writes.
+            self._become(state for state in self.possible if state.log == likeliest)
+
+    def _add_unseen_entries(self) -> None:
+        count = 0
+        while count < len(self.possible):
+            count = len(self.possible)
+            self._become([*self.possible, *(new for it in self.possible for new in it.appends())])
+
+    def lead(self, lacking: int = 0) -> int:
+        """Let all peers elect the server, though each lacks so many of its entries."""
+        log = self.state.log[: len(self.state.log) - lacking]
+        if not self.log_habits.unreadable:
+            self.peers.logs = dict.fromkeys(self.others, log)
+        if lacking:
+            self.note(f"its peers have its log only up to index {len(log)}")
+        return super().lead()
+
+    def reach(self, peers: Collection[int], is_silent: bool = False) -> None:
+        """Let its AppendEntries reach only these peers. The others are down, or else silent."""
+        rest = [peer for peer in self.others if peer not in peers]
+        self.peers.down, self.peers.silent = ((), rest) if is_silent else (rest, ())
+        fate = "get no reply" if is_silent else "fail"
+        self.note(
+            f"its AppendEntries to {servers(rest)} {fate}" if rest else "all peers answer again"
+        )
+        self.pause(0.02)  # The replies so far arrive before the next step.
+
+    def reconnect(self) -> None:
+        """Let all peers answer again. One that the leader has given up brings about an election."""
+        self.reach(self.others)
+        since = len(self.peers.beats)
+
+        def calls_all() -> bool:
+            return {call.peer for call in self.peers.beats[since:]} == set(self.others)
+
+        if not self.wait(calls_all, self.times.soon):
+            self.ask(RequestVote(self.next_term(), 0))
+            super().lead()
+            self.begin_write()  # Only an entry of its new term can commit the older ones.
+
+    def begin_write(self, key: str = "") -> Entry:
+        """Call SetVal, and go on. `writes` has its answer."""
+        entry = self.new_entry(self.state.term, key)
+        step = Command("SetVal", (entry.key, entry.value))
+        self.note(f"{self.words(step)} begins")
+        self._become(replace(state, writes=state.writes | {entry}) for state in self.possible)
+        self._add_unseen_entries()
+        self.writes[entry] = self.link.begin(step, _WRITE_TIME)
+        return entry
+
+    def answer_to(self, write: Entry, seconds: float) -> Answer | None:
+        """Return the answer to a write, if it comes in time."""
+        if not self.wait(self.writes[write].done, seconds):
+            return None
+        answer = self.writes[write].result()
+        end = "fails" if answer.error else f"returns {answer.result}"
+        self.note(f"SetVal({write.key}, {write.value}) {end}")
+        return answer
+
+    def judge_true(self, write: Entry) -> None:
+        """Judge that SetVal returns True for a write that a majority takes."""
+        answer = self.answer_to(write, self.scene.allow(APPLY_TIME))
+        if not answer or not answer.result:
+            seen = answer.error or "it returns False" if answer else "it still waits"
+            raise self.missed("SetVal returns True when a majority has its entry", seen)
+
+    def sent(self) -> list[AppendEntries]:
+        """Return its requests of this term."""
+        requests = (it.request for it in self.peers.beats if it.request.term == self.state.term)
+        return [request for request in requests if isinstance(request, AppendEntries)]
+
+    def index_of(self, write: Entry) -> int:
+        """Return the index at which it has first sent a write in this term, or else 0."""
+        placed = (pair for it in self.sent() for pair in enumerate(it.entries, it.previous + 1))
+        return next((index for index, entry in placed if entry.value == write.value), 0)
+
+    def judge_sent(self, write: Entry) -> None:
+        """Judge that the entry of a write goes to each peer that answers."""
+        self._need_entries()
+        pending, absent = self.writes[write], {*self.peers.down, *self.peers.silent}
+        reached = [peer for peer in self.others if peer not in absent]
+
+        def lacking() -> list[int]:
+            return [peer for peer in reached if (peer, write.value) not in self._offered]
+
+        def error() -> str:
+            return pending.result().error if pending.done() else ""
+
+        seconds = self.scene.allow(APPLY_TIME)
+        self.wait(lambda: not lacking() or error() and not self.index_of(write), seconds)
+        if lacking():
+            seen = f"it does not: {BLOCKS}" if self.peers.silent else error() or "it does not"
+            raise self.missed(f"it sends {text_of(write)} to {servers(lacking())}", seen)
+        self.note(f"it sends {text_of(write)} to {servers(reached)}")
+
+    def has_announced(self, write: Entry) -> bool:
+        """Tell whether it has sent a commit index that covers a write."""
+        return 0 < self.index_of(write) <= max((it.commit for it in self.sent()), default=0)
+
+    def judge_commit(self, write: Entry) -> None:
+        """Judge that a write is sent, and then committed: as its store or its requests show."""
+        self.judge_sent(write)
+        deadline = self.link.now() + APPLY_TIME
+        while not self.wait(lambda: self.has_announced(write), self.times.often / 2):
+            if self.read(write.key).value == write.value:
+                return
+            if self.link.now() > deadline:
+                count = self.state.size - len({*self.peers.down, *self.peers.silent})
+                why = f"{count} of {self.state.size} servers have it"
+                seen = "neither its store nor its commit index shows that"
+                raise self.missed(f"{text_of(write)} is committed: {why}", seen)
+
+    def write(self, key: str = "") -> Entry:
+        """Make an ordinary write, without which a check earns nothing."""
+        self.pause(0.01)  # No reply is in flight when the entry is appended.
+        with self.setting_up():
+            self.judge_commit(write := self.begin_write(key))
+        if not any(Entry(write.term) in request.entries for request in self.sent()):
+            # It would have sent an empty entry by now, so only a wrong index has suggested one.
+            log = tuple(entry for entry in self.state.log if entry != Entry(write.term))
+            self._become(replace(state, log=log, writes=frozenset()) for state in self.possible)
+        return write
+
+    def judge_requests(self) -> None:
+        """Judge that each of its requests so far has had a piece of its log."""
+        if self._foreign:
+            expected = "a request has entries of its log, and the index and term of the one before"
+            raise self.wrong(expected, f"it sends {self.words(self._foreign[0])}")
+
+    def judge_uncommitted(self, entry: Entry, why: str) -> None:
+        """Judge that neither its store nor its next requests show an entry as committed."""
+        self.pause(max(2 * self.log_habits.round, 0.15))
+        # Some leaders ask a majority before they answer, so this read may never return.
+        answer = self.read(entry.key, timeout=0.5)
+        if answer.error and self.call(RequestVote(0, 0), timeout=0.5).error:
+            self.pause(APPLY_TIME)  # A server that has crashed first waits for its threads.
+        states = [state for state in self.possible if entry in state.log]
+        index = max((state.log.index(entry) + 1 for state in states), default=math.inf)
+        if not self._foreign and any(entry in state.log[: state.commit] for state in states):
+            return
+        expected = f"{text_of(entry)} is not committed: {why}"
+        self.require(answer.value != entry.value, expected, "its store has the value", LOSS)
+        for request in (it for it in self.sent() if it.commit >= index):
+            raise self.wrong(expected, f"it sends {self.words(request)}", LOSS)
+        self.scene.is_in_doubt |= self.peers.was_late

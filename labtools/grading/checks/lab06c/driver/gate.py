@@ -1,0 +1,49 @@
+"""Lab 6c: the gate. The .proto is given, so it has no habits to learn."""
+
+from collections.abc import Iterator
+
+from google.protobuf.descriptor import Descriptor
+
+from labtools.author import Scene, require
+from labtools.grading.checks.lab06c.driver.store import Servers
+
+_FIELDS = {  # that the checks use, of each request and its reply; a ? marks an optional one
+    "RequestVote": ("term candidate_id last_log_index last_log_term", "term result"),
+    "AppendEntries": (
+        "term leader_id prev_log_index prev_log_term leader_commit entries.term entries.key"
+        " entries.value entries.client_id entries.sequence",
+        "term success",
+    ),
+    "SetVal": ("key value client_id sequence", "success"),
+    "GetVal": ("key", "success value confirmed"),
+    "CompareAndSet": ("key expected? value? client_id sequence", "success swapped"),
+}
+
+
+def gate(scene: Scene) -> None:
+    """The .proto has all that the starter's has, and a server listens."""
+    lack = lack_of_proto(scene)
+    require(not lack, "the raft.proto of lab 6c's starter", lack, certain=True)
+    Servers(scene, down=[1, 2])
+
+
+def lack_of_proto(scene: Scene) -> str:
+    """Return why the submission's .proto is not one of this lab, or else nothing."""
+    methods = {method.name: method for method in scene.services.methods}
+    for name, wanted in _FIELDS.items():
+        if name not in methods:
+            return scene.services.complaint or f"there is no RPC {name}"
+        kinds = methods[name].input_type, methods[name].output_type
+        for kind, fields in zip(kinds, wanted, strict=True):
+            if absent := sorted(set(fields.split()).difference(_fields_of(kind))):
+                return f"{kind.name} lacks {', '.join(absent).replace('?', ' (optional)')}"
+    return ""
+
+
+def _fields_of(kind: Descriptor) -> Iterator[str]:
+    for field in kind.fields:
+        yield field.name
+        if field.has_presence:
+            yield f"{field.name}?"
+        if field.message_type:
+            yield from (f"{field.name}.{inner.name}" for inner in field.message_type.fields)

@@ -1,0 +1,47 @@
+"""Lab 6c: the one dictionary that a cluster must look like to its clients (R6 to R10)."""
+
+from typing import Any, NamedTuple
+
+from labtools.author import IMPOSSIBLE
+
+
+class State(NamedTuple):
+    """The items of two dictionaries, in a form that the search for an order can hash."""
+
+    values: frozenset[tuple[str, str | None]] = frozenset()  # None stands for a deleted key.
+    sessions: frozenset[tuple[int, tuple[int, bool]]] = frozenset()  # last sequence and result
+
+
+def apply(operation: Any, state: State | None) -> object:
+    """Return the state after an operation, or IMPOSSIBLE if its reply does not fit."""
+    state, request, reply = state or State(), operation.request, operation.reply
+    values, sessions = dict(state.values), dict(state.sessions)
+    if operation.name == "GetVal":
+        return state if reply is None or value_in(reply) == values.get(request.key) else IMPOSSIBLE
+
+    compares = operation.name == "CompareAndSet"
+    last, swapped = sessions.get(request.client_id, (0, False))
+    if not request.client_id or request.sequence > last:
+        swapped = not compares or values.get(request.key) == _optional(request, "expected")
+        if swapped:
+            values[request.key] = _optional(request, "value") if compares else request.value
+        sessions[request.client_id] = request.sequence, swapped
+    elif request.sequence < last:
+        return state
+    if compares and reply is not None and reply.swapped != swapped:
+        return IMPOSSIBLE
+    return State(frozenset(values.items()), frozenset(sessions.items()))
+
+
+def has_result(reply: Any) -> bool:
+    """Tell whether a read is confirmed, or a write has succeeded. Other replies promise nothing."""
+    return bool(getattr(reply, "confirmed", reply.success))
+
+
+def value_in(reply: Any) -> str | None:
+    """Return what a reply of GetVal says of its key."""
+    return reply.value if reply.success else None
+
+
+def _optional(request: Any, field: str) -> str | None:
+    return getattr(request, field) if request.HasField(field) else None

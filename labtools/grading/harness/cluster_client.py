@@ -1,0 +1,148 @@
+"""A client of a gRPC cluster: it retries, records its operations, and judges their order."""
+
+import itertools
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+import grpc
+
+from labtools.grading.harness.calls import Call, Caller
+from labtools.grading.harness.cluster import Cluster
+from labtools.grading.harness.grpc_server import method_named, request_of
+from labtools.grading.harness.linearizability import FOREVER, conflicting
+from labtools.grading.harness.patience import failure
+from labtools.grading.harness.program import HOST
+from labtools.grading.harness.protos import show, status_of
+from labtools.grading.harness.scene import Scene
+from labtools.grading.harness.verdicts import Failed, Unsafe
+
+_TRY_TIME = 3.0  # s for one reply
+_PAUSE = 0.05  # s before a retry
+
+
+@dataclass(eq=False)
+class Operation:
+    """A request with all its tries. It has a reply only if the client has accepted one."""
+
+    name: str
+    request: Any
+    reply: Any = None
+    called: float = field(default_factory=time.perf_counter)
+    returned: float = FOREVER
+    sender: str = ""
+    receiver: str = ""  # of the last try
+    tries: int = 0
+    answer: str = ""  # to the last try, in words
+    last_try: Call | None = None  # that has got the reply
+
+    def __str__(self) -> str:
+        retries = f" (try {self.tries})" if self.tries > 1 else ""
+        call = f"{self.sender} calls {self.name}({show(self.request)})"
+        return f"{call} at {self.receiver}{retries} -> {self.answer}".removesuffix(" -> ")
+
+
+def unexplained(operations: list[Operation]) -> str:
+    """Return the result of `conflicting` in words."""
+    return f"no order of the operations explains: {'; and '.join(map(str, operations))}"
+
+
+class ClusterClient:
+    """Calls the programs of a cluster, past the faults of the network. Threads may share it.
+
+    Each operation is one step of the report, however many tries it takes.
+
+    Args:
+        accepts: tells whether a reply has a result. After any other, the outcome is unknown.
+        timeout: the seconds after which `call` begins no further try.
+    """
+
+    def __init__(
+        self,
+        scene: Scene,
+        cluster: Cluster,
+        accepts: Callable[[Any], object] = lambda reply: True,
+        lane: str = "client",
+        timeout: float = 10.0,
+    ) -> None:
+        self._scene, self._cluster = scene, cluster
+        self._accepts, self._lane, self._timeout = accepts, lane, timeout
+
+    def call(self, name: str, ids: Sequence[int] = (), /, **fields: object) -> Any:
+        """Send one request to these programs in turn, until it accepts a reply; return that.
+
+        The default is all programs that the check has not killed. Raise Failed at the timeout.
+        """
+        ids = ids or self._cluster.alive
+        if not ids:
+            raise ValueError(f"no program of the cluster is left to answer {name}")
+        operation = self._perform(name, ids, fields, self._scene.allow(self._timeout))
+        if operation.reply is None:
+            raise self._failure(operation, ids)
+        return operation.reply
+
+    def attempt(self, name: str, number: int, /, **fields: object) -> Any:
+        """Send a request once; return the reply if it accepts that, or else None."""
+        return self._perform(name, [number], fields, 0).reply
+
+    def require_order(
+        self, apply: Callable[[Any, Any], object], expected: str, harm: str = ""
+    ) -> None:
+        """Raise Unsafe unless the operations of all clients of this cluster are linearizable.
+
+        Args:
+            apply: as in `can_be_ordered`. If an operation's `reply` is None, any result fits.
+        """
+        if wrong := conflicting(self._cluster.operations, apply):
+            seen = unexplained(wrong)
+            steps, calls = self._scene.tried, [it.last_try for it in wrong if it.last_try]
+            raise Unsafe(expected, seen, wrong[-1].receiver, evidence=calls, steps=steps, harm=harm)
+
+    def _perform(
+        self, name: str, ids: Sequence[int], fields: dict[str, object], timeout: float
+    ) -> Operation:
+        request = request_of(method_named(self._scene.services, name), (), fields)
+        operation = Operation(name, request, sender=self._lane)
+        operation.receiver = self._cluster.lanes[ids[0]]
+        self._cluster.operations.append(operation)
+        reword = self._scene.steps.begin(str(operation))
+        for number in itertools.cycle(ids):
+            self._try(operation, number)
+            reword(str(operation))
+            if operation.reply is not None:
+                break
+            if self._is_broken(number):
+                raise self._failure(operation, [number])
+            if time.perf_counter() >= operation.called + timeout:
+                break
+            time.sleep(_PAUSE)
+        return operation
+
+    def _try(self, operation: Operation, number: int) -> None:
+        operation.receiver = self._cluster.lanes[number]
+        operation.tries += 1
+        # A connection from before a restart could still be backing off, so each try has its own.
+        address = f"{HOST}:{self._cluster.ports[number]}"
+        caller = Caller(address, self._scene, operation.receiver, self._lane)
+        try:
+            method = method_named(self._scene.services, operation.name)
+            reply = caller.send(method, operation.request, _TRY_TIME)
+        except grpc.RpcError as error:
+            operation.answer = status_of(error)
+            return
+        finally:
+            caller.close()
+        operation.answer = show(reply) or "an empty reply"
+        if self._accepts(reply):
+            operation.returned, operation.reply = time.perf_counter(), reply
+            calls = reversed(self._scene.history.of(Call))
+            operation.last_try = next(call for call in calls if call.reply is reply)
+
+    def _is_broken(self, number: int) -> bool:
+        program = self._cluster[number]
+        return program.crashed or (self._scene.exceptions_are_final and program.has_own_error)
+
+    def _failure(self, operation: Operation, ids: Sequence[int]) -> Failed:
+        expected = f"{operation.name} gets a result within {self._timeout:g} s"
+        return failure(expected, str(operation), *(self._cluster[number] for number in ids))

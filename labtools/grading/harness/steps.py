@@ -1,0 +1,85 @@
+"""The steps of a check, each with its time and with what the programs have printed during it."""
+
+import contextlib
+import math
+import threading
+import time
+from collections import deque
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from difflib import SequenceMatcher
+
+from labtools.grading.common.trace import MAX_TEXT
+
+_KEPT = 20  # printed lines of a step: the last ones
+
+
+@dataclass
+class Span:
+    """The time of one step."""
+
+    began: float = field(default_factory=time.perf_counter)
+    ended: float = math.inf
+    printed: deque[tuple[str, str]] = field(default_factory=lambda: deque(maxlen=_KEPT))
+    count: int = 0  # of all printed lines; `printed` has the lane and the text of some
+
+
+class Steps(list[str]):
+    """A list that notes when each step is appended. A check may reword or remove the last ones.
+
+    Args:
+        announce: is called with each step before that begins.
+        catch_up: reads what the programs have printed so far.
+    """
+
+    def __init__(self, announce: Callable[[str], None], catch_up: Callable[[], None]) -> None:
+        self._announce, self._catch_up = announce, catch_up
+        self._unlisted: Span | None = None
+        self._spans: dict[int, Span] = {}
+        self._lock = threading.Lock()
+
+    def append(self, step: str) -> None:
+        self.begin(step)
+
+    def begin(self, step: str) -> Callable[[str], None]:
+        """Append a step; return a function that rewords it, as when its answer has come."""
+        self._announce(step)
+        self._catch_up()
+        with self._lock:
+            place = len(self)
+            if before := self._spans.get(place - 1):
+                before.ended = time.perf_counter()
+            span = self._spans[place] = Span()
+            super().append(step)
+
+        def reword(words: str) -> None:
+            if place < len(self) and self._spans.get(place) is span:  # It may have been removed.
+                self[place] = words
+
+        return reword
+
+    @contextlib.contextmanager
+    def unlisted(self) -> Iterator[Span]:
+        """Yield the span of a step that gets its words only if it is shown, as in a walk."""
+        span = self._unlisted = Span()
+        try:
+            yield span
+        finally:
+            self._catch_up()
+            span.ended, self._unlisted = time.perf_counter(), None
+
+    def hear(self, lane: str, line: str) -> None:
+        """Add a printed line to the latest step."""
+        for span in filter(None, [self._spans.get(len(self) - 1), self._unlisted]):
+            span.printed.append((lane, line[:MAX_TEXT]))
+            span.count += 1
+
+    def forget_spans(self) -> None:
+        """Keep only the words of the steps so far."""
+        self._spans = {}
+
+    def spans(self, shown: list[str]) -> dict[int, Span]:
+        """Return the spans of a failure's steps by their numbers, for those that this list has."""
+        blocks = SequenceMatcher(None, shown, list(self)).get_matching_blocks()
+        pairs = ((there + k, here + k) for there, here, size in blocks for k in range(size))
+        return {there + 1: self._spans[here] for there, here in pairs if here in self._spans}

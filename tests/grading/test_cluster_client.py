@@ -1,0 +1,106 @@
+"""A cluster's client retries, and names the answers that no order explains."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from labtools.author import (
+    FOREVER,
+    IMPOSSIBLE,
+    ClusterClient,
+    Failed,
+    GrpcPeer,
+    Scene,
+    Unsafe,
+    fill,
+)
+from labtools.grading.common.jobs import Job
+from labtools.grading.harness.linearizability import conflicting
+from labtools.grading.harness.protos import Services
+from labtools.grading.sandbox.plain import Sandbox
+
+PROTO = """
+syntax = "proto3";
+service Counter { rpc Add(Number) returns (Number); }
+message Number { int32 n = 1; }
+"""
+
+
+class FakeCluster(list):
+    """Nodes that give these totals in turn. None fails the call, and 0 stands for a refusal."""
+
+    def __init__(self, scene, *totals):
+        self.alive, self.lanes, self.operations = [0, 1], ["node 0", "node 1"], []
+        self.ports, answers = [scene.new_port(), scene.new_port()], iter(totals)
+
+        def answer(call):
+            total = next(answers, 0)
+            return None if total is None else fill(call.method.output_type, [total])
+
+        for port, lane in zip(self.ports, self.lanes, strict=True):
+            GrpcPeer(scene, port, answer)
+            self.append(SimpleNamespace(lane=lane, running=True, crashed=False, err="", tail=str))
+
+
+@pytest.fixture(scope="module")
+def services(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("proto")
+    (folder / "counter.proto").write_text(PROTO)
+    return Services(folder)
+
+
+@pytest.fixture
+def scene(tmp_path, services):
+    job = Job(1, "check", "", {}, home=str(tmp_path))
+    with Scene(Sandbox(job), job) as scene:
+        scene.services = services
+        yield scene
+
+
+def add(operation, total):
+    total = (total or 0) + operation.request.n
+    return total if operation.reply is None or operation.reply.n == total else IMPOSSIBLE
+
+
+def test_all_tries_of_a_call_are_one_step(scene):
+    client = ClusterClient(scene, FakeCluster(scene, None, 0, 0, 2), lambda reply: reply.n)
+    assert client.call("Add", n=2).n == 2
+    assert scene.tried == ["client calls Add(n=2) at node 1 (try 4) -> n=2"]
+
+
+def test_a_call_fails_at_its_timeout_with_the_last_answer(scene):
+    client = ClusterClient(scene, FakeCluster(scene), lambda reply: reply.n, timeout=0.1)
+    with pytest.raises(Failed) as failed:
+        client.call("Add", [1], n=2)
+    assert "at node 1" in failed.value.seen and failed.value.seen.endswith("-> n=0")
+
+
+def test_an_attempt_without_an_answer_may_count_once_but_not_twice(scene):
+    nodes = FakeCluster(scene, None, 11, 22)
+    one, other = ClusterClient(scene, nodes), ClusterClient(scene, nodes, lane="other")
+    assert one.attempt("Add", 0, n=10) is None
+    other.call("Add", n=1)
+    one.require_order(add, "totals add up")
+    other.call("Add", n=1)
+    with pytest.raises(Unsafe) as unsafe:
+        one.require_order(add, "totals add up")
+    assert unsafe.value.seen.endswith("explains: other calls Add(n=1) at node 0 -> n=22")
+    assert [call.reply.n for call in unsafe.value.evidence] == [22]
+
+
+@pytest.mark.parametrize(
+    "history, named",
+    [
+        ([(0, 3, 2), (1, 2, 1)], []),
+        ([(0, 1, 1), (2, 4, 2), (3, 5, 2), (6, 7, 4)], [2, 3]),
+        ([(0, 1, 2), (2, 3, 3)], [0]),
+        ([(0, FOREVER, None), (1, 2, 2), (3, 4, 2)], [1, 3]),
+    ],
+)
+def test_only_the_first_answers_that_conflict_are_named(history, named):
+    one = SimpleNamespace(n=1)
+    operations = [
+        SimpleNamespace(called=begin, returned=end, request=one, reply=n and SimpleNamespace(n=n))
+        for begin, end, n in history
+    ]
+    assert [it.called for it in conflicting(operations, add)] == named

@@ -1,0 +1,385 @@
+"""A failure leads to the student's own line: by prints, by a traced run, and in a debugger."""
+
+import contextlib
+import json
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+from dataclasses import replace
+from types import SimpleNamespace as Fake
+
+import pytest
+
+from labtools.catalog import PLAIN
+from labtools.grading import reports
+from labtools.grading.commands import check_lab
+from labtools.grading.common.jobs import Outcome
+from labtools.grading.common.results import as_json, from_json
+from labtools.grading.engine import grade
+from labtools.grading.harness.steps import Span, Steps
+from labtools.grading.harness.verdicts import Failed
+from labtools.grading.loader import known
+from labtools.grading.reports import own_lines
+from labtools.grading.runner import source
+from labtools.grading.runner.lines import Tracing
+from tests.grading.samples import put
+from tests.grading.scripted import ScriptedMachine, python
+
+CHECKS = """
+from labtools.author import *
+from labtools.grading.harness import grpc_server
+
+lab = Lab("store", programs={"server": "server.py PORT"})
+
+@check(points=1)
+def overwrites(scene):
+    pass
+
+@scenario_of(overwrites)
+def twice(scene):
+    server = scene.serve_grpc("server")
+    if scene.is_attached:
+        grpc_server.ANSWER_TIME = 1e-9  # No reply could meet this deadline.
+    for text in "old", "new":
+        server.call("Put", text)
+        if not scene.is_attached:
+            server.program.expect(f"got {text}")
+    require(server.call("Get").text == "new", "Get returns new", "old", certain=True)
+"""
+PROTO = """syntax = "proto3";
+message Text { string text = 1; }
+service Store { rpc Put(Text) returns (Text); rpc Get(Text) returns (Text); }
+"""
+ASYNCIO = """import asyncio, concurrent.futures, sys, time, grpc, store_pb2, store_pb2_grpc
+values = {}
+class Store:
+    async def Put(self, request, context):
+        print("got", request.text)
+        values.setdefault("<k>", request.text)
+        return request
+    async def Get(self, request, context):
+        breakpoint()
+        await asyncio.sleep(0.1)
+        if not values:
+            return request
+        return store_pb2.Text(text=values["<k>"])
+async def main():
+    server = grpc.aio.server(concurrent.futures.ThreadPoolExecutor())
+    store_pb2_grpc.add_StoreServicer_to_server(Store(), server)
+    server.add_insecure_port(f"127.0.0.1:{sys.argv[1]}")
+    await server.start()
+    while True:
+        await asyncio.sleep(0.01)
+asyncio.run(main())
+"""
+THREADS = re.sub(r"async |await |\.aio|asyncio.run", "", ASYNCIO).replace("asyncio.", "time.")
+LINES = """
+    Your lines that ran for Get in step 4:
+      server.py:9 in Get
+          9  breakpoint()
+         10  {}.sleep(0.1)
+         11  if not values:
+         13  return store_pb2.Text(text=values["<k>"])
+    What they depend on was last changed here:
+      server.py:6 in Put, step 3
+          6  values.setdefault("<k>", request.text)
+"""
+RAN = {"file": "a.py", "function": "f", "number": 1, "text": "secret", "weight": 0}
+FAILED = Outcome(
+    "failed", "new", "old", ["Get"], certain=True, has_calls=True, printed=[["secret"]]
+)
+TRACED = replace(FAILED, lines=dict(rpc="Get", step=1, ran=[RAN], origins=[], functions=[]))
+
+
+@pytest.fixture
+def folders(tmp_path, monkeypatch):
+    monkeypatch.setattr(known, "_loaded", dict(known._loaded))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    put(tmp_path, {"lab/checks.py": CHECKS, "work/store.proto": PROTO, "work/server.py": THREADS})
+    return [str(tmp_path / "lab"), str(tmp_path / "work")]
+
+
+@pytest.fixture
+def graded(folders, tmp_path):
+    """Grade with these outcomes of the first and the second run."""
+    put(tmp_path, {"lab/checks.py": CHECKS.partition("@scenario_of")[0]})
+    lab = known.load(tmp_path / "lab")
+
+    def run(*outcomes, **options):
+        machine = ScriptedMachine(overwrites=list(outcomes))
+        options = grade.Options([lab.id], lab.rubric(), {lab.id: "."}, **options)
+        (result,) = grade.Grader(machine, options).grade(tmp_path / "work")
+        return result, [job.is_traced for job in machine.jobs["overwrites"]]
+
+    return run
+
+
+@pytest.mark.parametrize(
+    "server, sleeper",
+    [(ASYNCIO, "await asyncio"), pytest.param(THREADS, "time", marks=pytest.mark.slow)],
+    ids=["asyncio", "threads"],
+)
+def test_a_wrong_reply_shows_prints_and_lines_in_a_teachers_lab(folders, tmp_path, server, sleeper):
+    put(tmp_path, {"work/server.py": server})
+    text, page = tmp_path / "report.md", tmp_path / "report.html"
+    options = "-x", "--only", "overwrites", "--report", text, "--report", page
+    out = python("labtools", "check", *folders, *options).stdout
+    for report in out, text.read_text():
+        assert re.search(r"2\. .*\n +\| got old\n +3\. .*\n +\| got new\n +4\. ", report)
+        assert LINES.format(sleeper) in report and report.count("| got old") == 1
+        assert "The breakpoint() at server.py:9 was ignored" in report
+    html = page.read_text()
+    assert re.findall(r'<mark class="ran">&gt; +(\d+)', html) == ["9", "10", "11", "13"]
+    assert "\n   12             return request\n" in html and "<k>" not in html
+
+
+@pytest.mark.parametrize(
+    "second, has_lines",
+    [
+        (TRACED, True),
+        (Outcome("passed"), False),
+        (replace(TRACED, seen="none", status="unsafe"), False),
+        (replace(TRACED, tried=["Put"]), False),
+    ],
+)
+def test_the_second_run_changes_only_the_lines_and_only_if_it_is_alike(graded, second, has_lines):
+    lab, traced = graded(FAILED, second)
+    assert traced == [False, True] and bool(lab.results[0].lines) == has_lines
+    assert [replace(lab.results[0], lines={})] == graded(FAILED, hurried=True)[0].results
+
+
+def test_other_keys_and_further_polls_do_not_make_the_second_run_another(graded):
+    first = replace(FAILED, tried=["Put a", "Get a -> old"])
+    second = replace(TRACED, tried=["Put b", "poll", "Get b -> old"])
+    second.lines = TRACED.lines | {"step": 3, "origins": [RAN | {"step": 1}]}
+    lines = graded(first, second)[0].results[0].lines
+    assert (lines["step"], lines["origins"][0]["step"]) == (2, 0)
+
+
+def test_a_line_of_an_unlisted_step_gets_no_number(graded):
+    second = replace(TRACED, lines=TRACED.lines | {"origins": [RAN | {"step": 0}]})
+    assert graded(FAILED, second)[0].results[0].lines["origins"][0]["step"] == 0
+
+
+def test_there_is_no_second_run_if_time_is_short_or_without_grpc(graded):
+    assert graded(FAILED, hurried=True)[1] == [False]
+    assert graded(replace(FAILED, seconds=20))[1] == [False]
+    assert graded(replace(FAILED, has_calls=False))[1] == [False]
+
+
+def test_what_a_hidden_check_has_seen_is_in_no_report(graded):
+    lab, _ = graded(FAILED, TRACED)
+    (own,) = lab.results
+    assert reports.markdown("ann", [lab]).count("secret") == 2
+    hidden = replace(own, test=replace(own.test, test="other", visibility="hidden"))
+    lab.results = [replace(own, status="unsafe", witness="other"), hidden]
+    shown = [it for it in reports.gradescope([lab], "")["tests"] if it["visibility"] == "visible"]
+    assert "secret" not in f"{shown}{reports.markdown('ann', [lab])}{reports.html('ann', [lab])}"
+
+
+def test_results_open_with_and_without_the_lines(graded):
+    lab, _ = graded(FAILED, TRACED)
+    stored = json.loads(json.dumps(as_json([lab])))
+    assert from_json(stored) == [lab]
+    (row,) = stored["labs"][0]["results"]
+    del row["lines"], row["printed"]
+    assert "1. Get" in reports.markdown("ann", from_json(stored))
+
+
+def test_prints_stay_with_a_step_that_is_reworded_and_a_flood_is_cut():
+    steps = Steps(print, lambda: None)
+    for step in "start", "flood", "call":
+        steps.append(step)
+        for _ in range(1000 if step == "flood" else 1):
+            steps.hear("server", step)
+    steps[-1] += " -> True"
+    spans = steps.spans(["foreign", *steps[1:]])
+    assert list(spans) == [2, 3] and list(spans[3].printed) == [("server", "call")]
+    assert (spans[2].count, len(spans[2].printed)) == (1000, 20)
+
+
+def test_the_terminal_has_a_dozen_lines_with_the_weightiest_and_the_last():
+    ran = [RAN | {"number": number, "weight": number == 1} for number in range(1, 31)]
+    text = "\n".join(own_lines.as_text(TRACED.lines | {"ran": ran}, brief=True))
+    assert list(map(int, re.findall(r"(\d+)  secret", text))) == [1, *range(20, 31)]
+    assert "18 more in f" in text
+
+
+@pytest.mark.parametrize(
+    "line, writes",
+    [
+        ("del self.log[n:]", ["log"]),
+        ("state['term'] += 1", ["term"]),
+        ("term, local = 1, 2", ["term"]),
+        ("node.log.append(\n1)", ["log"]),
+        ("reply.term = self.log[0]", []),
+    ],
+)
+def test_state_is_known_in_the_usual_styles(tmp_path, line, writes):
+    put(tmp_path, {"a.py": f"def f(self, reply):\n global term\n {line}"})
+    assert source.statements(tmp_path / "a.py", "a.py")[3].writes == writes
+
+
+def explained(tmp_path, code, rows, caller, seen=""):
+    """Explain a trace of (time, RPC, line) whose last step begins at the time 10."""
+    put(tmp_path, {"work/node.py": code, "startup/empty": ""})
+    calls = [
+        Fake(sender=sender, receiver="peer", method=Fake(name=rpc), began=11, returned=0)
+        for sender, rpc in [(caller, "Get"), ("node", "Table")]
+    ]
+    with contextlib.ExitStack() as scene:
+        scene.folder, scene.sandbox = tmp_path / "work", Fake(home=tmp_path, environment={})
+        scene.services, scene.history = Fake(methods=[]), Fake(of=lambda kind: calls)
+        scene.programs = [Fake(lane="node", ports=lambda: {5001})]
+        tracing = Tracing(scene, [])
+        log = "".join(f"{time}\t{rpc}\t{time}\tnode.py\t{line}\n" for time, rpc, line in rows)
+        (tmp_path / "lines").write_text(log)
+        return tracing.explain(Failed("2", seen), [*"abc"], {2: Span(2, 3), 3: Span(10)})
+
+
+NODE = """def Table(self, request): return 1
+def poll(self, stub): self.table = stub.Table()
+def run(self): self.poll(stub)
+def Get(self, request): return self.table
+def lead(self): self.leads = True
+"""
+
+
+@pytest.mark.parametrize(
+    "caller, seen, ran, origins",
+    [
+        ("grader", "1", ["Get"], ["run", "Table", "poll"]),
+        ("node", "it leads", ["Get", "lead"], ["run", "Table", "poll"]),
+        ("node", "it sends Table()", ["poll"], []),
+    ],
+    ids=["a wrong reply", "an act of its own", "a wrong request"],
+)
+def test_lines_lead_back_through_calls_and_unlisted_steps(tmp_path, caller, seen, ran, origins):
+    rows = (1, "", 3), (5, "Table", 1), (6, "", 2), (12, "Get", 4), (13, "", 5)
+    lines = explained(tmp_path, NODE, rows, caller, seen)
+    assert [it["function"] for it in lines["ran"]] == ran
+    assert [(it["function"], it["step"]) for it in lines["origins"]] == [(f, 0) for f in origins]
+
+
+def test_of_the_state_behind_a_change_the_latest_changes_are_shown(tmp_path):
+    code = "".join(f"def add{k}(self): self.items.append(1)\n" for k in range(5))
+    code += "def limit(self): self.most = 1\n"
+    code += "def cut(self): self.kept = self.items[: self.most]\ndef Get(self): return self.kept"
+    rows = [*((line, "", line) for line in range(1, 8)), (12, "Get", 8)]
+    origins = explained(tmp_path, code, rows, "grader")["origins"]
+    assert [it["function"] for it in origins] == ["add2", "add3", "add4", "limit", "cut"]
+
+
+def test_an_act_of_its_own_leads_to_its_condition_and_to_what_that_reads(tmp_path):
+    code = "def arm(self): self.due = 1\ndef tick(self):\n if self.due:\n  act()"
+    lines = explained(tmp_path, code, [(9, "", 1), (9.99, "", 3), (10.01, "", 4)], "node")
+    assert lines["step"] == 3
+    assert [it["number"] for it in lines["origins"] + lines["ran"]] == [1, 3, 4]
+
+
+@contextlib.contextmanager
+def running(*words, **options):
+    pipes = dict(stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    with subprocess.Popen([sys.executable, "-u", *words], **pipes, **options) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def read_until(process, text):
+    seen = ""
+    while text not in seen:
+        seen += (line := process.stdout.readline())
+        assert line, seen
+    return seen
+
+
+def as_told(check):
+    """Start the server as the check asks for it."""
+    told = re.search(r"  cd (.*)\n  python (.*)", read_until(check, "Waiting until"))
+    (cwd,) = shlex.split(told[1])
+    return running(*shlex.split(told[2]), cwd=cwd, env={})
+
+
+def test_attach_waits_at_a_breakpoint_in_the_failing_scenario_and_gives_no_mark(folders):
+    with running("-m", "labtools", "check", *folders, "--only", "overwrites", "--attach") as check:
+        assert "It fails at step 4" in read_until(check, "timers")
+        with as_told(check) as server:
+            read_until(check, "4. grader calls Get")
+            read_until(server, "server.py(")  # This is pdb.
+            assert check.poll() is None
+            print("continue", file=server.stdin, flush=True)
+            rest = check.stdout.read()
+            assert check.wait() == 1 and server.poll() is None
+    assert "Expected: Get returns new" in rest and "points" not in rest
+
+
+def planted(folder, lab, name, right, wrong):
+    path = shutil.copytree(PLAIN / f"lab{lab}", folder / "planted") / name
+    assert right in path.read_text("utf-8")
+    path.write_text(path.read_text("utf-8").replace(right, wrong), "utf-8")
+    return path.parent
+
+
+@pytest.mark.slow
+def test_a_ring_has_prints_and_leads_from_a_read_to_the_faulty_write(folders, tmp_path):
+    wrong = "self.texts[key] = print('emptied') or ''"
+    work = planted(tmp_path, 5, "Node.py", "del self.texts[key]", wrong)
+    out = python("labtools", "check", "5", work, "--only", "removed_key_is_gone").stdout
+    assert re.search(r"\| node \d+: emptied", out) and wrong in out.partition("last changed")[2]
+
+
+@pytest.mark.slow
+def test_the_start_and_a_leave_of_a_ring_have_their_prints_and_lines(folders, tmp_path):
+    work = planted(tmp_path, 5, "Node.py", "texts=self.texts", "texts=print('forgot')")
+    out = python("labtools", "check", "5", work, "--only", "keys_move_from_a_node_that").stdout
+    assert re.search(r"1\. start a registry.*\n( +\|.*\n)* +\| node \d+: assigned", out)
+    leave = re.search(r"(\d+)\. press Ctrl-C in (node \d+)\n +\| \2: forgot", out)
+    assert f"in take_over, step {leave[1]}" in out
+
+
+@pytest.mark.slow
+def test_a_request_shows_a_wrong_term_before_the_first_entry(folders, tmp_path):
+    work = planted(tmp_path, "6b", "server.py", "self.log[request.prev_log_index].term", "77")
+    out = python("labtools", "check", "6b", work, "--only", "value_is_set_and_read").stdout
+    assert "after 0 of term 77," in " ".join(out.split())
+
+
+@pytest.mark.slow
+def test_attach_warns_if_the_failure_does_not_come_again(folders, tmp_path):
+    with running("-m", "labtools", "check", *folders, "--only", "overwrites", "--attach") as check:
+        read_until(check, "timers")
+        fixed = THREADS.replace("setdefault", "__setitem__").replace("breakpoint()", "pass")
+        put(tmp_path, {"work/server.py": fixed})
+        with as_told(check):
+            rest = " ".join(check.stdout.read().split())
+            assert check.wait() == 0
+    assert "timing hides it here" in rest and "All steps were right" in rest
+
+
+@pytest.mark.slow
+def test_attach_begins_again_if_rafts_timer_ran_out_at_an_early_breakpoint(folders, tmp_path):
+    head = "-> pb.RequestVoteReply:\n"
+    work = planted(tmp_path, 6, "server.py", head, f"{head}        breakpoint()\n")
+    with running("-m", "labtools", "check", "6", work, "--only", "one_vote", "--attach") as check:
+        with as_told(check) as server:
+            read_until(server, "server.py(")
+            for _ in range(4):
+                read_until(server, "I am a candidate")
+            print("continue", file=server.stdin, flush=True)
+            assert "timer" in read_until(check, "Stop your server")
+        code = (PLAIN / "lab6/server.py").read_text("utf-8")
+        put(work, {"server.py": code.replace("0.15, 0.3", "600, 601")})
+        with as_told(check):
+            assert "All steps were right" in check.stdout.read() and check.wait() == 0
+
+
+def test_attach_needs_one_check_of_one_server(folders, machine, capsys):
+    machine.outcomes["overwrites"] = [replace(FAILED, servers=3)] * 2
+    assert check_lab.main([*folders, "--attach"]) == 2
+    assert "one server, but overwrites starts 3" in capsys.readouterr().err
+    assert check_lab.main(["4", str(PLAIN / "lab4"), "--attach"]) == 2
+    assert "name it with --only" in capsys.readouterr().err

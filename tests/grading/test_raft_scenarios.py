@@ -1,0 +1,211 @@
+"""The scenarios and walks of labs 6 and 6b, with a server in memory."""
+
+import functools
+import inspect
+import random
+
+import pytest
+
+from labtools.author import Unsafe
+from labtools.catalog import REPLICATION
+from labtools.grading.loader import known
+from tests.grading.memory_raft import MemoryLink, core, failure_of
+from tests.support.marks import seeds
+
+RIGHT = core()
+NO_EMPTY_ENTRY = "        self.log.append([Entry(term)])\n", ""
+NEED_A_PROCESS = "Cluster(", "Cluster.", "Server(", "client", ".program", ".history"
+
+
+@functools.cache
+def needs_a_process(steps):
+    source = inspect.getsource(steps)
+    return any(word in source for word in NEED_A_PROCESS)
+
+
+def scenarios(lab):
+    """Yield the check and the function of each scenario that a lab has of its own."""
+    for name, check in known.get(lab).checks.items():
+        for steps in map(check.steps, range(len(check.scenarios) + 1)):
+            is_own = steps.__module__.split(".")[3] == check.function.__module__.split(".")[3]
+            if is_own and not needs_a_process(steps):
+                yield name, steps
+
+
+def failures(lab, kind, seed=0, link=MemoryLink):
+    found = ((name, failure_of(steps, kind, seed, link)) for name, steps in scenarios(lab))
+    return [(name, failed) for name, failed in found if failed]
+
+
+def told(found):
+    return "\n".join(f"{name}: {it.expected}; {it.seen}; {it.steps[-4:]}" for name, it in found)
+
+
+@pytest.mark.parametrize("seed", seeds(8))
+@pytest.mark.parametrize(
+    "lab, edits", [(6, []), (REPLICATION, []), (REPLICATION, [NO_EMPTY_ENTRY])]
+)
+def test_a_right_server_passes_every_scenario_and_the_walk(lab, edits, seed):
+    kind = core(*edits)
+    assert len(list(scenarios(lab))) > 20
+    assert not (found := failures(lab, kind, seed)), told(found)
+    assert not (failed := failure_of(known.get(lab).lab.walk, kind, seed)), told([("walk", failed)])
+
+
+@pytest.mark.parametrize("seed", seeds(20))
+@pytest.mark.parametrize("lab", [6, REPLICATION])
+def test_a_grader_that_is_held_up_is_never_certain_of_a_right_server_s_fault(lab, seed):
+    rng = random.Random(seed)
+
+    class Late(MemoryLink):
+        def begin(self, step, timeout):
+            self.stall(0.08)
+            return super().begin(step, timeout)
+
+        def receive(self, timeout):
+            self.stall(0.005)
+            return super().receive(timeout)
+
+        def stall(self, chance):
+            for _ in range(rng.randrange(8, 90) if rng.random() < chance else 0):
+                self._pass(0.01)
+
+    walked = "walk", failure_of(known.get(lab).lab.walk, RIGHT, seed, Late)
+    found = [*failures(lab, RIGHT, seed, Late), walked]
+    final = [(name, it) for name, it in found if it and (it.certain or isinstance(it, Unsafe))]
+    assert not final, told(final)
+
+
+@pytest.mark.parametrize(
+    "old, new, check, is_harmful",
+    [
+        (" and self.voted_for is None", "", "one_vote_in_a_term", True),
+        (
+            "request.term == self.current_term and self.voted_for",
+            "self.voted_for",
+            "old_terms_are_refused",
+            True,
+        ),
+        ("len(members) // 2 + 1", "(len(members) + 1) // 2", "five_servers_need_three", True),
+        (
+            "len(self.votes) < self.quorum",
+            "len(self.votes) <= self.quorum",
+            "clusters_of_one_and_five_elect",
+            False,
+        ),
+        (" and self._vote_counts(call.request)", "", "late_votes_do_not_count", True),
+        ("self.current_term += 1", "self.current_term += 2", "candidate_asks_every_peer", False),
+        (
+            "= request.candidate_id\n            self.restart_timer(now)",
+            "= request.candidate_id",
+            "votes_reset_the_timer",
+            False,
+        ),
+        (
+            "        if request.term < self.current_term:\n",
+            "        self.restart_timer(now)\n        if request.term < self.current_term:\n",
+            "old_terms_are_refused",
+            False,
+        ),
+        (
+            "        if request.term < self.current_term:\n",
+            "        self.leader_id = request.leader_id\n"
+            "        if request.term < self.current_term:\n",
+            "all_know_the_leader",
+            False,
+        ),
+        (
+            "        self._become_follower(now)  # also",
+            "        # also",
+            "replies_have_term_and_result",
+            False,
+        ),
+        (
+            "self.voted_for = self.leader_id = self._incoming",
+            "self.voted_for = self._incoming",
+            "getleader_during_an_election",
+            False,
+        ),
+        (
+            "HEARTBEAT_INTERVAL = 0.050",
+            "HEARTBEAT_INTERVAL = 0.1",
+            "heartbeats_are_sent_every_50_ms",
+            False,
+        ),
+    ],
+)
+def test_a_bug_of_elections_fails_its_check_alone(old, new, check, is_harmful):
+    found = failures(6, core((old, new)))
+    assert {name for name, _ in found} == {check}, told(found)
+    assert any(isinstance(it, Unsafe) for _, it in found) == is_harmful
+
+
+@pytest.mark.parametrize(
+    "old, new, check",
+    [
+        (
+            "own = (self.log.last_term, self.log.last_index)",
+            "own = (self.log.term(self.commit_index), self.commit_index)",
+            "no_vote_for_a_shorter_log",
+        ),
+        (
+            "and not self.log.holds(prev, prev_term):",
+            "and not self.log.holds(prev, prev_term):\n"
+            "            self.replica.commit(min(request.leader_commit, self.log.last_index))",
+            "follower_commits_only_confirmed_entries",
+        ),
+        (
+            "min(request.leader_commit, last_new_index)",
+            "min(request.leader_commit, self.log.last_index)",
+            "follower_commits_only_confirmed_entries",
+        ),
+        (
+            "min(request.leader_commit, last_new_index)",
+            "last_new_index",
+            "no_commit_without_a_majority",
+        ),
+        (
+            "        last_new_index = request",
+            "        self.log.truncate(max(self.commit_index, prev + len(request.entries)) + 1)\n"
+            "        last_new_index = request",
+            "repeated_request_deletes_nothing",
+        ),
+        (
+            "reverse=True)[self.quorum - 1]",
+            "reverse=True)[self.quorum - 2]",
+            "no_commit_without_a_majority",
+        ),
+        (
+            "request.prev_log_index + len(request.entries))\n        elif",
+            "self.log.last_index)\n        elif",
+            "reply_counts_only_for_what_was_sent",
+        ),
+    ],
+)
+def test_a_bug_of_the_log_shows_its_harm_in_its_check(old, new, check):
+    kind = core((old, new))
+    found = [failure_of(steps, kind) for name, steps in scenarios(REPLICATION) if name == check]
+    assert any(isinstance(it, Unsafe) for it in found)
+
+
+def test_a_server_that_never_leads_earns_nothing_for_the_rules_of_a_leader():
+    found = dict(failures(6, core(("len(self.votes) < self.quorum", "True"))))
+    checks = known.get(6).checks
+    for name in "five_servers_need_three", "late_votes_do_not_count":
+        assert not set(found[name].causes) & set(checks[name].excused_by)
+    assert found["one_vote_in_a_term"].causes == ("five_servers_need_three",)
+
+
+def test_a_crash_does_harm_once_it_takes_confirmed_entries_with_it():
+    gap = "and not self.log.holds(prev, prev_term):"
+    kind = core((gap, f"{gap}\n            self.has_crashed = True"))
+    check = known.get(REPLICATION).checks["follower_refuses_a_gap"]
+    with_entries, without = (failure_of(check.steps(number), kind) for number in (0, 1))
+    assert "crash" in with_entries.harm and not without.harm
+
+
+def test_the_walk_finds_what_no_scenario_tries_and_shows_only_its_last_steps():
+    kind = core((" and self.voted_for is None", " and self.voted_for in (None, 3)"))
+    assert not failures(6, kind)
+    failed = failure_of(known.get(6).lab.walk, kind)
+    assert failed.causes == ("one_vote_in_a_term",) and len(failed.steps) < 20

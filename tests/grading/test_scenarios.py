@@ -1,0 +1,121 @@
+"""A check with several scenarios, a lab's walk, and results that come while a batch goes on."""
+
+import threading
+from dataclasses import replace
+
+import pytest
+
+from labtools.author import check, scenario_of
+from labtools.grading import submissions
+from labtools.grading.common.jobs import WALK, Outcome
+from labtools.grading.engine import grade
+from labtools.grading.loader import known
+from labtools.grading.reports.words import to_repeat
+from labtools.grading.runner.machine import Machine
+from tests.grading.samples import put
+from tests.grading.scripted import ScriptedMachine
+
+CHECKS = """
+from labtools.author import *
+
+lab = Lab("several", programs={"server": "server.py"}, walk=lambda scene: None)
+
+@check(points=1, milestone=1, batch="both")
+def basic(scene):
+    expect(1, 1)
+
+@check(points=2, milestone=1, batch="both")
+def endless(scene):
+    pass_time(200)
+
+@check(points=4, milestone=1, outcome="a loss", excused_by=basic)
+def rule(scene):
+    scene.counts["starts"] += 1
+    if scene.counts["starts"] < 3:
+        raise Spoiled("no timer", "a timer")
+
+@scenario_of(rule)
+def second(scene):
+    scene.remark("from the second")
+
+@scenario_of(rule, milestone=2)
+def third(scene):
+    raise Failed("the third", "nothing", certain=True)
+"""
+LATE = Outcome("failed", "late", delayed=True)
+OWN = Outcome("failed", "own", certain=True, excusable=False)
+SET_UP = Outcome("failed", "set-up", certain=True, causes=["basic"])
+UNSAFE = Outcome("unsafe", "harm", certain=True, excusable=False)
+FOUND = replace(UNSAFE, causes=["rule"])
+
+
+class ByScenario(ScriptedMachine):
+    def run(self, job, *turn, **hooks):
+        return super().run(replace(job, test=f"{job.test}{job.scenario or ''}"), *turn)
+
+
+@pytest.fixture
+def graded(tmp_path, monkeypatch):
+    monkeypatch.setattr(known, "_loaded", dict(known._loaded))
+    put(tmp_path, {"lab/checks.py": CHECKS, "work/server.py": "print()"})
+    lab, work = known.load(tmp_path / "lab"), tmp_path / "work"
+
+    def run(machine, listener=None, chosen=slice(None), **options):
+        grader = grade.Grader(machine, grade.Options([lab.id], lab.rubric(), **options), listener)
+        found = submissions.find_lab(work, lab.id)
+        return grader.grade_lab(lab.id, found, work, lab.rubric()[chosen])
+
+    return run
+
+
+@pytest.mark.parametrize(
+    "outcomes, status, expected",
+    [
+        ({"rule": [OWN], "rule2": [UNSAFE]}, "unsafe", "harm"),
+        ({"rule": [SET_UP], "basic": [OWN]}, "excused", "set-up"),
+        ({"rule": [SET_UP]}, "failed", "set-up"),
+        ({"rule": [SET_UP], "rule1": [OWN], "basic": [OWN]}, "failed", "own"),
+    ],
+)
+def test_the_gravest_scenario_decides(graded, outcomes, status, expected):
+    result = graded(ByScenario(**outcomes)).results[-1]
+    assert (result.status, result.expected) == (status, expected)
+
+
+def test_only_the_late_scenario_is_repeated_and_none_of_a_later_milestone_runs(graded):
+    machine = ByScenario(rule1=[LATE])
+    assert graded(machine, milestone=1).score == 7
+    assert [len(machine.jobs[name]) for name in ("rule", "rule1", "rule2")] == [1, 2, 0]
+
+
+@pytest.mark.parametrize("hunts, seed", [(False, 0), (True, 5)])
+def test_the_walk_fails_the_check_that_it_names_and_only_a_hunt_varies_it(graded, hunts, seed):
+    lab = graded(machine := ByScenario(**{WALK: [FOUND]}), seed=5, hunts=hunts)
+    assert lab.capped_by.test.test == "rule" and machine.jobs[WALK][0].seed == seed
+    assert to_repeat(lab, lab.capped_by) == f"labs check several --repeat 1 --seed {seed}"
+
+
+def test_the_walk_counts_neither_beside_a_failure_nor_for_a_part_of_the_lab(graded):
+    assert graded(ByScenario(basic=[OWN], **{WALK: [FOUND]})).score == 6
+    assert graded(ByScenario(**{WALK: [FOUND]}), chosen=slice(2, 3)).score == 4
+
+
+def test_each_result_comes_while_a_batch_still_runs_and_a_spoiled_scenario_begins_again(graded):
+    class Stopper(grade.Listener):
+        first = threading.Semaphore()
+
+        def judged(self, result):
+            if not self.first.acquire(blocking=False):
+                machine.stop("two results are enough")
+
+    with Machine(4) as machine:
+        basic, endless, rule = graded(machine, Stopper()).results
+    assert (basic.status, endless.status) == ("passed", "unjudged")
+    assert rule.expected == "the third" and rule.remarks == ["from the second"]
+    assert rule.counts == {"starts": 3}
+
+
+@pytest.mark.parametrize("owner", ["a name", check(points=1, batch="a")(lambda scene: None)])
+def test_a_scenario_needs_a_check_with_a_scene_of_its_own(owner):
+    with pytest.raises(TypeError, match="scenario_of takes"):
+        scenario_of(owner)
