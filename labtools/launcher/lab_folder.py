@@ -104,7 +104,7 @@ def configuration(found: Found) -> Path | None:
 def server_ports(config: Path) -> dict[int, int]:
     """Return each server's port by its id, from a config.conf."""
     lines = config.read_text("utf-8-sig", "replace").splitlines()
-    rows = [line.split() for line in lines if line.strip() and not line.startswith("#")]
+    rows = [words for line in lines if (words := line.partition("#")[0].split())]
     try:
         ports = {int(number): int(port) for number, _, port in rows}
     except ValueError:

@@ -14,8 +14,8 @@ from labtools.common import system
 from labtools.common.ports import listens
 from labtools.grading.checks.habits import CommandLines, Role, changed_copy
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY
-from labtools.grading.checks.lab06.habits import SERVER
-from labtools.grading.checks.lab06.server import configure
+from labtools.grading.checks.lab06.programs.habits import SERVER
+from labtools.grading.checks.lab06.programs.server import configure
 from labtools.grading.common.files import sources
 from labtools.grading.runner import stray_imports
 from labtools.grading.submissions import Found

@@ -1,5 +1,6 @@
 """`labs ring --watch` and `labs cluster --watch`, without a browser."""
 
+import itertools
 import re
 
 import psutil
@@ -9,7 +10,7 @@ from labtools.__main__ import main
 from labtools.common.ports import free_port, listens
 from labtools.common.waiting import pass_time, wait_until
 from tests.support.live_page import do
-from tests.tools.watched import PASSES_THE_ID, plain, watching
+from tests.tools.watched import PASSES_THE_ID, VOTES_TWICE, plain, watching
 
 pytestmark = pytest.mark.slow
 
@@ -49,6 +50,8 @@ def test_other_sites_and_wrong_requests_are_refused(watch, tmp_path):
         ("press", kill | {"button": "leave"}),
         ("cut", {"one": "client"}),
         ("cut", {"one": "server 0", "other": "server 0"}),
+        ("send", {"lane": "server 0", "method": "RequestVote", "fields": {}}),
+        ("send", {"lane": "server 0", "method": "Suspend", "fields": {"period": "long"}}),
         ("lose", {"amount": "5"}),
         ("delay", {"amount": float("nan")}),
     ]:
@@ -58,10 +61,15 @@ def test_other_sites_and_wrong_requests_are_refused(watch, tmp_path):
 
 def test_a_server_that_does_not_start_shows_its_exception(watch, tmp_path):
     broken = "server.py", "    server.start()", "    raise NotImplementedError('TODO')"
-    run = watch("cluster", plain(tmp_path, "lab6", broken), count=1)
+    run = watch("cluster", folder := plain(tmp_path, "lab6", broken), count=1)
     run.shows("rows", r'Traceback .* File "server.py".* NotImplementedError: TODO')
     run.shows("verdict", "Server 0 had an exception at .* NotImplementedError: TODO")
     run.shows("programs", "Restart")
+    request = {"lane": "server 0", "method": "GetLeader", "fields": {}}
+    assert "server 0 is not running" in str(do(run.page, "send", request))
+    (folder / "server.py").write_text("def (\n")
+    do(run.page, "press", {"button": "restart", "lane": "server 0"})
+    run.shows("verdict", "at server.py:1: SyntaxError")
 
 
 def test_servers_that_ignore_the_configuration_get_lanes_and_no_faults(watch, tmp_path):
@@ -96,6 +104,34 @@ def test_true_from_a_leader_without_a_majority_breaks_r2(watch, tmp_path):
     run.do("cut", one=leader)
     run.client(int(leader[-1])).send("setval river Volga")
     run.shows("findings", f"R2 of lab 6b is broken: {leader} has returned True for river=Volga")
+
+
+def test_lab_6c_keeps_a_swap_over_restarts_and_breaks_no_rule(watch, tmp_path):
+    run = watch("cluster", plain(tmp_path, "lab6c"))
+    take = {"key": "lock", "expected": "", "value": "Ada", "client_id": "7", "sequence": "1"}
+
+    def answers(method, wanted, **fields):
+        wait_until(lambda: wanted in run.send(run.leader()[0], method, **fields))
+
+    answers("CompareAndSet", "swapped=True", **take)
+    for button, number in itertools.product(["kill", "restart"], range(3)):
+        run.do("press", button=button, lane=f"server {number}")
+    answers("GetVal", "'Ada' confirmed=True", key="lock")
+    answers("CompareAndSet", "swapped=True", **take)
+    pass_time(1)
+    assert not run.text("findings")
+
+
+def test_a_confirmed_read_of_a_deposed_leader_breaks_lab_6c(watch, tmp_path):
+    unasked = "server.py", "and self.confirm()", "or True"
+    run = watch("cluster", plain(tmp_path, "lab6c", unasked))
+    old, _ = run.leader()
+    run.do("cut", one=old)
+    other = f"server {(int(old[-1]) + 1) % 3}"
+    write = {"key": "river", "value": "Volga", "client_id": "7", "sequence": "1"}
+    wait_until(lambda: "True" in run.send(other, "SetVal", **write))
+    run.send(old, "GetVal", key="river")
+    run.shows("findings", f"of lab 6c is broken: no order .* GetVal.* at {old}")
 
 
 def test_a_candidate_that_forgets_its_own_vote_breaks_r4(watch, tmp_path):
@@ -164,8 +200,8 @@ def test_a_cut_also_ends_polls_that_are_streams(watch, tmp_path):
 def test_a_right_cluster_breaks_no_rule_whatever_is_done_to_it(watch, tmp_path, lab):
     run = watch("cluster", lab and plain(tmp_path, lab))
     run.shows("state", "follows.*follows")
-    run.client(0).send("setval river Volga")
-    run.shows("state", r"(river Volga.*){3}")
+    run.write("river", "Volga")
+    run.shows("state", "river Volga")
     _, term = run.leader()
     run.do("delay", amount=300)
     run.do("lose", amount=20)
@@ -176,6 +212,9 @@ def test_a_right_cluster_breaks_no_rule_whatever_is_done_to_it(watch, tmp_path, 
     pass_time(1.5)
     run.do("heal")
     run.leader(above=term)
+    for lane in ("server 0", "server 1", "server 2"):
+        run.send(lane, "GetVal", key="river")
+    pass_time(1)
     assert not run.text("findings")
 
 
@@ -193,3 +232,112 @@ def test_a_right_ring_shows_its_routes_and_breaks_no_rule(watch, tmp_path, lab):
     clients[0].send("find b")  # Its id is 3.
     run.shows("state", "its owner is node 16.* route 24 (→ 2 )?→ 16")
     assert not run.text("findings") and not re.search(r"(?i)batch", run.text("rows"))
+
+
+def test_an_extra_rpc_with_a_similar_name_is_not_taken_for_the_task_s(watch, tmp_path):
+    poll, register = "reply = self.registry.populate", "    def register("
+    edits = [
+        ("chord.proto", "rpc register(", "rpc unregistered(Empty) returns (Empty); rpc register("),
+        ("Registry.py", register, f"    def unregistered(self, it, _): return it\n{register}"),
+        ("Node.py", poll, f"self.registry.unregistered(pb.Empty()); {poll}"),
+    ]
+    run = watch("ring", plain(tmp_path, "lab5", *edits), count=1)
+    run.shows("rows", "assigned node_id=24")
+    run.client(1).send("find b")
+    run.shows("state", "its owner is node 24")
+
+
+def test_two_clients_whose_keys_begin_with_the_same_word_break_no_rule(watch, tmp_path):
+    run = watch("ring", plain(tmp_path, "lab5"), count=4)
+    run.shows("verdict", "Nothing found")
+    clients = [run.client(1), run.client(1)]
+    for client, letters in zip(
+        clients, ("abcdefghijklmnopqrstuvwxy", "yxwvutsrqponmlkjihgfedcba"), strict=True
+    ):
+        for letter in letters + "z":
+            client.send(f'save "old {letter}" text')
+    for client in clients:
+        client.expect("old z", timeout=30)
+    pass_time(1)
+    assert not run.text("findings")
+
+
+@pytest.mark.parametrize("button", ["leave", "kill"])
+def test_a_key_may_be_lost_in_a_crash_but_not_in_a_leave(watch, tmp_path, button):
+    run = watch("ring", plain(tmp_path, "lab5", ("Node.py", ", texts=self.texts", "")), count=2)
+    owner, other = (f"node on {run.port + n}" for n in (1, 2))
+    run.shows("verdict", "Nothing found")
+    assert "True" in run.send(other, "save", key="a", text="river")
+    run.send(other, "find", key="a")
+    run.shows("rows", "find reply")
+    pass_time(0.5)
+    run.do("press", button=button, lane=owner)
+    run.shows("verdict", "(?i)nothing is judged")
+    run.shows("verdict", "Nothing found|does not cover a crash")
+    assert "True" not in run.send(other, "find", key="a")
+    if button == "leave":
+        run.shows("findings", 'R11 is broken: find a .* False .* earlier: save "a" river')
+    else:
+        run.shows("verdict", "find of a was not judged")
+        assert not run.text("findings")
+
+
+def test_a_vote_for_an_older_log_breaks_r10(watch, tmp_path):
+    blind = "server.py", "(request.last_log_term, request.last_log_index) < own", "False"
+    run = watch("cluster", plain(tmp_path, "lab6b", blind))
+    run.write("river", "Don")
+    old = "server 1" if run.leader()[0] == "server 0" else "server 0"
+    run.do("cut", one=old)
+    # Its term must be far ahead, or its peer has voted for itself when a late request arrives.
+    run.shows("state", rf"{old} candidate term [2-9]\d")
+    run.write("river", "Volga")
+    run.shows("state", rf"{old} (t\d+ (True |river Don )?)*\?")
+    run.do("press", button="kill", lane=run.leader()[0])
+    run.do("delay", amount=400)  # No election ends, so its log stays old.
+    run.do("heal", fault=f"no calls to or from {old}")
+    run.shows("findings", f"R10 of lab 6b is broken: .* has voted for {old}, whose log ends")
+
+
+def test_a_log_that_is_not_truncated_breaks_r9_and_its_stale_value_r5(watch, tmp_path):
+    keeps = "server.py", " or self.log[index].term != entry.term", ""
+    run = watch("cluster", plain(tmp_path, "lab6b", keeps, ("election.py", "0.15, 0.3", "1, 2")))
+    run.write("river", "Don")
+    old, term = run.leader()
+    run.do("cut", one=old)
+    assert "False" in run.send(old, "SetVal", key="river", value="Oka")
+    run.leader(above=term)
+    run.do("heal")
+    run.shows("findings", f"R9 of lab 6b is broken: {old} has returned True")
+    wait_until(lambda: "Oka" in run.send(old, "GetVal", key="river"))
+    run.shows("findings", f"R5 of lab 6b is broken: {old} has answered Oka")
+
+
+def test_a_read_may_be_stale_until_the_server_has_known_of_the_commit_for_3_s(watch, tmp_path):
+    deaf = "server.py", "if entry.key:", "if entry.key and self.id:"
+    run = watch("cluster", plain(tmp_path, "lab6b", deaf))
+    run.do("cut", one="server 0")
+    run.write("река", "Волга")
+    pass_time(4)
+    assert "False" in run.send("server 0", "GetVal", key="река")
+    pass_time(1)
+    assert not run.text("findings")
+    run.do("heal")
+    found = wait_until(lambda: run.send("server 0", "GetVal", key="река") and run.text("findings"))
+    assert "R5 of lab 6b is broken: server 0 has answered no value for река" in found
+
+
+def test_the_page_says_when_no_leader_comes(watch, tmp_path):
+    run = watch("cluster", plain(tmp_path, "lab6", (*VOTES_TWICE[:2], "False")), count=2)
+    run.shows("verdict", r"No leader has kept a majority for \d+ s \(new terms: [1-9]")
+    assert "Nothing found" not in run.text("verdict")
+
+
+def test_the_threads_of_delayed_calls_end_with_them(watch, tmp_path):
+    run = watch("cluster", plain(tmp_path, "lab6"))
+    run.shows("state", "follows.*follows")
+    threads = psutil.Process(run.script.pid).num_threads
+    before = threads()
+    run.do("delay", amount=3000)
+    wait_until(lambda: threads() > before + 60)
+    run.do("heal")
+    wait_until(lambda: threads() < before + 30)

@@ -111,7 +111,7 @@ def test_a_link_is_cut_and_calls_are_lost_and_delayed_until_all_is_healed(open_p
     page.click("Lose")
     page.shows("#rows .lost", "populate_finger_table id=24")
     page.click("Heal all")
-    page.shows("#verdict", "no broken rule")
+    page.shows("#verdict", "judges only: fingers.* Nothing found so far")
 
 
 def test_a_node_joins_and_another_leaves(open_page):
@@ -202,3 +202,41 @@ def test_some_finds_lead_to_a_finger_that_passes_the_id(open_page):
     assert "R10 is broken: node 24 has sent a request for the id 2 to node 16" in found
     assert "route 24 → 16 Thick red: hop 1 is wrong" in page.text("#findings .ring")
     page.shows("#pause", "Follow the run")
+
+
+def test_a_request_shows_the_line_of_an_exception_and_a_restart_runs_the_fix(open_page):
+    right, wrong = "self.values.get(request.key)", "self.values[request.key]"
+    no_logging = "election.py", "logging.basicConfig()", "pass"
+    page = open_page("lab6b", ("server.py", right, wrong), no_logging, count=1)
+    page.shows("#rows", "I am a leader")
+    page.choose(method="GetVal")
+    page.browser.find_element("css selector", "#request input:enabled").send_keys("river\n")
+    page.shows("#reply", "failed: UNKNOWN")
+    page.shows("#verdict", r"server.py:\d+, in GetVal: KeyError: 'river' ?value = self.values\[")
+    source = page.run.folder / "server.py"
+    source.write_text(source.read_text("utf-8").replace(wrong, right), "utf-8")
+    page.click("Kill")
+    page.click("Restart")
+    page.shows("#rows", "killed.*I am a leader")
+    wait_until(lambda: "success" in page.run.send("server 0", "GetVal", key="river"))
+    page.click("Send")
+    page.shows("#reply", "success=False")
+    assert "exception" not in page.text("#verdict")
+    (page.run.folder / "raft.proto").write_text("")
+    page.click("Kill")
+    page.click("Restart")
+    page.shows("#status", "the .proto has changed")
+
+
+def test_on_a_laptop_heal_is_in_view_and_kill_is_a_few_tabs_away_and_keeps_the_focus(open_page):
+    from selenium.webdriver import ActionChains, Keys
+
+    page = open_page("lab5", count=6)
+    chromium.look(page.browser, 1366, 650)  # what a browser leaves of 768 pixels
+    page.shows("#programs", "node 25")
+    page.run.do("delay", amount=1)
+    page.shows("#faults", "Heal")
+    ends = "[...document.querySelectorAll('button')].map((it) => it.getBoundingClientRect().bottom)"
+    assert max(page.value(ends)) < 650
+    ActionChains(page.browser).send_keys(Keys.TAB * 5, Keys.ENTER).perform()
+    page.shows("#programs .ended :focus", "Restart")

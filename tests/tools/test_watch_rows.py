@@ -8,7 +8,7 @@ import pytest
 
 from labtools.author import Call
 from labtools.grading.common.trace import Event
-from labtools.launcher.live.timeline import MAX_ROWS, Timeline
+from labtools.launcher.live.timeline import MAX_ROWS, PAGE_ROWS, Timeline
 
 LANES = ["client", "server 0", "server 1"]
 
@@ -62,6 +62,12 @@ def test_endless_elections_are_folded_after_the_first_ones():
     assert [row.kind for row in shown] == ["message"] * 3 + ["fold"]
 
 
+@pytest.mark.parametrize("form", ["index {}", "timeout 0.{}"])
+def test_printed_lines_that_differ_in_a_number_are_all_shown(form):
+    events = [Event(n / 5, "printed", "server 0", form.format(n)) for n in range(20)]
+    assert [row.text for row in rows(events)] == [event.text for event in events]
+
+
 def test_a_traceback_is_one_row_though_another_program_prints_meanwhile():
     lines = "Traceback (most recent call last):", "  f()", "KeyError: 3"
     events = [Event(0, "printed", lane, line) for line in lines for lane in LANES[1:]]
@@ -77,6 +83,7 @@ def test_a_long_run_keeps_its_last_rows_and_a_page_gets_only_the_changed_ones():
     words = map("".join, itertools.product(string.ascii_lowercase, repeat=3))
     timeline = timeline_of(beat(time, next(words)) for time in range(MAX_ROWS + 100))
     assert timeline.dropped == 100 and len(timeline.since(0)[1]) == MAX_ROWS
+    assert len(timeline.since(0, timeline.first_on_page)[1]) == PAGE_ROWS
     version = timeline.version
     timeline.add([(beat(10_000, "news"), None)])
     first, changed = timeline.since(version)

@@ -42,7 +42,7 @@ class Watched:
 
     def text(self, part):
         """Return the text of a part of the page, or of its rows."""
-        view = self.do("view", version=0)
+        view = self.do("view", version=0 if part == "rows" else None)
         marked_up = view["rows"] if part == "rows" else view["parts"][part]
         return " ".join(html.unescape(re.sub("<[^>]*>", " ", marked_up)).split())
 
@@ -50,13 +50,24 @@ class Watched:
         return wait_until(lambda: re.search(pattern, self.text(part)), f"{pattern} in {part}")
 
     def leader(self, above=0):
-        """Return the lane and the term of a leader that sends heartbeats in a term above this."""
+        """Return lane and term of the latest leader that sends heartbeats, above this term."""
 
         def found():
             leaders = re.findall(r"(server \d) leader term (\d+) sends", self.text("state"))
-            return next(((lane, int(term)) for lane, term in leaders if int(term) > above), None)
+            term, lane = max(((int(term), lane) for lane, term in leaders), default=(0, ""))
+            return term > above and (lane, term)
 
         return wait_until(found, f"a leader after term {above}")
+
+    def send(self, lane, method, **fields):
+        """Make a call as the page's form does; return the reply."""
+        return self.do("send", lane=lane, method=method, fields=fields)["reply"]
+
+    def write(self, key, value, above=0):
+        """Set a value at a leader of a term above this."""
+        wait_until(
+            lambda: "True" in self.send(self.leader(above)[0], "SetVal", key=key, value=value)
+        )
 
     def client(self, number):
         """Return the lab's client, connected to the usual port of a program."""

@@ -1,5 +1,6 @@
 """A watched Chord ring: start its registry, and let nodes join and leave."""
 
+import re
 import time
 from collections.abc import Iterator
 
@@ -8,9 +9,12 @@ from labtools.common.ports import listens
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY
 from labtools.grading.harness.scene import START_TIME
 from labtools.launcher.live.chord_state import Ring
+from labtools.launcher.live.edits import Edits
 from labtools.launcher.live.programs import Programs
 from labtools.launcher.live.recording import Batch
 from labtools.launcher.rehearsal import Trial
+
+_REQUESTS = "^save", "^find", "^get$", "^remove", "^get.*finger", "chord_?info"
 
 
 class Chord:
@@ -23,7 +27,14 @@ class Chord:
         self._waiting = len(trial.ports) - 1  # nodes that are still to be started
         self._started_at = time.monotonic()
         self._has_restarted = False
-        self.not_judged = ""
+        self._lanes: set[str] = set()  # that have been started
+        self._not_judged = ""
+        self._edits = Edits(trial.found.folder)
+        self.judged = ["fingers", "hops", "owners", "lost, changed and returning keys"]
+        methods = trial.scene.services.methods
+        self.requests = [
+            it for name in _REQUESTS for it in methods if re.search(name, it.name, re.I)
+        ]
         self.programs = Programs(
             trial.scene, "node", [], self._start, swaps_ports=True, forwards=True
         )
@@ -32,6 +43,9 @@ class Chord:
 
     def _start(self, cluster: Cluster, number: int) -> Program:
         lane, port = cluster.lanes[number], cluster.ports[number]
+        if lane in self._lanes:
+            self._edits.copy_to(self._scene.folder)
+        self._lanes.add(lane)
         self._has_restarted |= lane in self.state.ids or (not number and len(cluster.lanes) > 1)
         self._started_at = time.monotonic()
         if not number:
@@ -47,24 +61,41 @@ class Chord:
         if button == "leave":
             self.programs[lane].press_ctrl_c()
         else:
+            self._edits.copy_to(self._scene.folder)
             self._waiting += 1
 
     def read(self, batch: Batch, has_faults: bool) -> Iterator[tuple[str, Unsafe]]:
         self._start_next()
-        self.not_judged = self._why_not_judged(has_faults)
-        yield from self.state.read(batch, is_disturbed=bool(self.not_judged))
+        disturbances = dict(self._disturbances(has_faults))
+        self._not_judged = next(iter(disturbances.values()), "")
+        yield from self.state.read(batch, disturbances)
 
-    def _why_not_judged(self, has_faults: bool) -> str:
+    def notes(self) -> Iterator[str]:
+        if self._not_judged:
+            yield self._not_judged
+        elif self._waiting or not self.state.is_steady(time.perf_counter()):
+            yield "The ring is settling. Nothing is judged until each node has polled twice."
+        for lane in self.programs.lanes[2:]:
+            if lane not in self.programs.names:
+                yield f"The {lane} has not registered."
+        yield from self.state.keys.notes()
+
+    def _disturbances(self, has_faults: bool) -> Iterator[tuple[str, str]]:
+        """Yield each cause for which nothing is judged now, with a sentence for the page."""
         if self._has_restarted:
-            return "The task does not cover a restart, so this run is no longer judged."
-        for lane in ("registry", *self.state.ids):
+            yield "restart", "The task does not cover a restart, so this run is no longer judged."
+        for lane in self.programs.ports:
             name, state = self.programs.name(lane).capitalize(), self.programs.state(lane)
-            if self.programs[lane].interrupted:
-                return f"{name} is to leave (R15). Nothing is judged until it has deregistered."
-            if state == "ended":
-                return f"{name} has ended. The task does not cover a crash, so nothing is judged."
+            is_member = lane in ("registry", *self.state.ids)
+            if self.programs[lane].interrupted and (is_member or state != "ended"):
+                text = "is to leave (R15). Nothing is judged until it has deregistered and ended."
+                yield f"{lane} leaves", f"{name} {text}"
+            elif is_member and state == "ended":
+                text = "has ended. The task does not cover a crash, so nothing is judged."
+                yield "crash", f"{name} {text}"
             has_faults |= state == "paused"
-        return "A node may avoid a peer that fails, so nothing is judged now." if has_faults else ""
+        if has_faults:
+            yield "fault", "A node may avoid a peer that fails, so nothing is judged now."
 
     def _start_next(self) -> None:
         """Start a node when the last program is up: the task lets only one join at a time."""

@@ -7,19 +7,33 @@ the last join, leave or fault.
 import re
 import time
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 
 from labtools.author import Call, RingPicture, Unsafe
 from labtools.grading.checks.lab05 import answers
+from labtools.grading.checks.lab05.steps import Ask, Key
 from labtools.grading.checks.lab05.topology import Topology
 from labtools.grading.checks.lab05.traffic import route_of
+from labtools.grading.harness.protos import plain_name
+from labtools.launcher.live.chord_keys import Keys
 from labtools.launcher.live.recording import Batch
 from labtools.launcher.live.timeline import CLIENT
 
 _Findings = Iterator[tuple[str, Unsafe]]
 _SLOWEST_POLL = 12.0  # s after which a ring is steady anyway; some nodes poll every 10 s
+_TIMEOUT = 0.9  # s after which a False may mean that a node has given up on a call
+_COMMANDS = "save", "find", "remove", "get"
 _MAX_CALLS = 200  # of one request; a loop goes on for thousands
+_RPCS = {  # by the task's name: what a submission's name for it contains
+    "deregister": "(de|un)regist|^leave",
+    "register": "(?<!de)(?<!un)regist(?!ry)|^join",
+    "populate_finger_table": "finger",
+    "save": "save",
+    "find": "find",
+    "remove": "remove",
+    "get": "^get$",
+}
 
 
 @dataclass
@@ -39,12 +53,18 @@ class _Request:
     @property
     def hops(self) -> list[Call]:
         """Its calls for the key, from nodes that it has reached: an earlier one may still loop."""
-        word, reached, hops = self.key.split()[0], {self.call.receiver}, []
+        reached, hops = {self.call.receiver}, []
         for it in self.calls:
-            if it.sender in reached and it.request and answers.is_about(it.request, word):
+            if it.sender in reached and self._is_for_key(it):
                 reached.add(it.receiver)
                 hops.append(it)
         return hops
+
+    def _is_for_key(self, call: Call) -> bool:
+        """Another client's key may begin with the same word, and its text may equal this key."""
+        if not call.request or not answers.is_about(call.request, self.key.split()[0]):
+            return False
+        return key == self.key if (key := _key_of(call)) else self.key in answers.asked(call)
 
     def way_to(self, hop: Call) -> list[Call]:
         """Return the hops that have brought it to the sender of a hop, and then that hop."""
@@ -61,6 +81,9 @@ class Ring:
         self._m, self._names = m, names
         self._changed = time.perf_counter()
         self._polls: Counter[str] = Counter()  # since that time, by lane
+        self._causes: set[str] = set()  # of the changes since the ring was last steady
+        self._failed = 0.0  # when a call between nodes last did
+        self.keys = Keys()
         self._request: _Request | None = None
         self._route: RingPicture | None = None
         # The ports that nodes have named to a node, which follows them in an iterative lookup.
@@ -76,27 +99,26 @@ class Ring:
         if self._route or not self.ids:
             return self._route
         return RingPicture(
-            "Try some keys in your client, to see their routes.",
+            "Try some keys, to see their routes.",
             1 << self._m,
             [*self.ids.values()],
             None,
         )
 
-    def read(self, batch: Batch, is_disturbed: bool) -> _Findings:
-        if is_disturbed:
-            self._change()
+    def read(self, batch: Batch, disturbances: Iterable[str]) -> _Findings:
+        for cause in disturbances:
+            self._change(cause)
         for call in batch.begun:
-            if call.sender == CLIENT and call.receiver in self.ids and (key := _key_of(call)):
-                yield from self._follow(is_over=False)
-                is_judged = self._is_steady(call.began) and not re.search("[\"'“”]", key)
-                self._request = _Request(call, key, self._ring, is_judged)
+            if call.sender == CLIENT and call.receiver != "registry":
+                yield from self._begin(call)
             elif self._request and {call.sender, call.receiver} <= self.ids.keys():
                 self._request.calls += [call][: _MAX_CALLS - len(self._request.calls)]
-            elif call.receiver == "registry" and re.search("regist|^join|^leave", _name(call)):
-                self._change()
+            elif call.receiver == "registry" and (move := _move_of(call)):
+                self._change(move)
         for call in batch.ended:
             if call.receiver == "registry" and call.sender != CLIENT and call.returned:
                 yield from self._read_registry(call)
+        yield from self._judge_answers(batch.ended)
         is_over = self._request is not None and self._request.call in batch.ended
         yield from self._follow(is_over)
         if is_over:
@@ -104,20 +126,24 @@ class Ring:
 
     # The ring
 
-    def _change(self) -> None:
+    def _change(self, cause: str) -> None:
+        """Keys must outlast one join, one leave or faults of the network, but not two at once."""
+        self._causes = {cause} if self.is_steady(time.perf_counter()) else {cause, *self._causes}
+        if len(self._causes) > 1 or not self.ids:
+            self.keys.forget_all()
         self._changed, self._polls = time.perf_counter(), Counter()
         if self._request:
             self._request.is_judged = False
 
-    def _is_steady(self, when: float) -> bool:
+    def is_steady(self, when: float) -> bool:
         have_polled = all(self._polls[lane] >= 2 for lane in self.ids)
         return when > self._changed + (0 if have_polled else _SLOWEST_POLL)
 
     def _read_registry(self, call: Call) -> _Findings:
         name, lane, text = _name(call), call.sender, answers.replied(call)
-        if re.search("(de|un)regist|^leave$", name):
+        if name == "deregister":
             self.ids.pop(lane, None)
-        elif re.search("regist(?!ry)|^join$", name):
+        elif name == "register":
             named = answers.numbers_named("id", call.reply) or set()
             told = [*named] if len(named) == 1 else answers.ids_in(text)
             if told and not re.match(r"\D*-1\b", text):
@@ -125,10 +151,10 @@ class Ring:
                 self._ports[lane] = answers.ports_in(call.requests)
         else:
             self._polls[lane] += call.began > self._changed
-            if "finger" in name and lane in self.ids and self._is_steady(call.began):
+            if name == "populate_finger_table" and lane in self.ids and self.is_steady(call.began):
                 yield from self._judge_fingers(call, text)
             return
-        self._change()
+        self._change(_move_of(call))
         self._route = None
 
     def _judge_fingers(self, poll: Call, text: str) -> _Findings:
@@ -142,6 +168,31 @@ class Ring:
             yield "R6", Unsafe(expected, seen, evidence=[poll])
 
     # Requests
+
+    def _begin(self, call: Call) -> _Findings:
+        """Take a client's call to a node."""
+        key, command = _key_of(call), _name(call)
+        if not key or command not in _COMMANDS or call.receiver not in self.ids:
+            self.keys.forget(*filter(None, [key]))  # It may write that key.
+            return
+        last = self._request
+        yield from self._follow(is_over=last is not None and 0 < last.call.answered < call.began)
+        is_steady = self.is_steady(call.began)
+        self._request = _Request(call, key, self._ring, is_steady and not re.search("[\"'“”]", key))
+        step = Ask(command, Key(self._request.id, 0), self.ids[call.receiver])
+        self.keys.begin(call, step, key, is_steady)
+
+    def _judge_answers(self, ended: list[Call]) -> _Findings:
+        now = time.perf_counter()
+        for call in ended:
+            if call.sender != CLIENT and not call.returned and not answers.is_refusal(call):
+                self._failed = now
+        for call in (it for it in ended if it.sender == CLIENT):
+            # A node may answer False because a call of its own has failed.
+            is_smooth = self._failed < call.began and call.answered < call.began + _TIMEOUT
+            is_clear = is_smooth or bool(answers.Result("", call).flag)
+            for failure in self.keys.end(call, is_clear and self.is_steady(call.began), now):
+                yield "R11", failure
 
     def _follow(self, is_over: bool) -> _Findings:
         """Draw the route of the request so far, and judge it."""
@@ -194,13 +245,29 @@ class Ring:
 
 
 def _name(call: Call) -> str:
-    return call.method.name.lower().replace("_", "")
+    """Return the task's name for a call, or "". An exact name rules out the similar ones."""
+    name = plain_name(call.method.name)
+    declared = {plain_name(method.name) for method in call.method.containing_service.methods}
+    for rpc, similar in _RPCS.items():
+        exact = plain_name(rpc)
+        if name == exact or (exact not in declared and re.search(similar, name)):
+            return rpc
+    return ""
+
+
+def _move_of(call: Call) -> str:
+    """Return the join or leave that a call to the registry asks for, if any."""
+    move = {"register": "joins", "deregister": "leaves"}.get(_name(call))
+    return f"{call.sender} {move}" if move else ""
 
 
 def _key_of(call: Call) -> str:
-    """Return the key of a save, find, get or remove. Some send it in one text with the value."""
+    """Return the key of a request. Some send it in one text with the value."""
+    named = getattr(call.request, "key", None)
+    if isinstance(named, str) and len(call.method.input_type.fields) > 1:
+        return named if named.strip() else ""
     texts = [value for value in answers.asked(call) if isinstance(value, str) and value.strip()]
-    if not texts or not re.search("save|find|remove|^get$", _name(call)):
+    if not texts or _name(call) not in _COMMANDS:
         return ""
-    is_joined = "save" in _name(call) and len(call.method.input_type.fields) == 1
+    is_joined = _name(call) == "save" and len(call.method.input_type.fields) == 1
     return texts[0].split()[0] if is_joined and len(texts) == 1 else texts[0]

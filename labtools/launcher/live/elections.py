@@ -4,9 +4,9 @@ import functools
 from collections.abc import Callable, Iterator
 
 from labtools.author import History, Unsafe
-from labtools.grading.checks.lab06.invariants import one_leader
-from labtools.grading.checks.lab06.messages import stated_term
-from labtools.grading.checks.lab06.runs import Run, Sent, is_student, runs
+from labtools.grading.checks.lab06.programs.invariants import one_leader
+from labtools.grading.checks.lab06.programs.messages import stated_term
+from labtools.grading.checks.lab06.programs.runs import Run, Sent, is_student, runs
 
 _SELF_CALL = 0.1  # s; some candidates ask themselves by a call, which another can overtake
 

@@ -46,6 +46,8 @@ class Faults:
         for each in [it for it in self.active if text in ("", it)]:
             self.active.pop(each).lift()
             self._scene.trace.fault(GRADER, f"healed: {each}")
+        if not self.active:
+            self._scene.network.heal()  # It drops the rules of the lifted faults.
 
     def forget(self) -> None:
         """Drop the faults' records of the calls that they have met."""

@@ -5,7 +5,11 @@ every address that the user sees is the usual one.
 """
 
 import re
+import threading
 from collections.abc import Callable, Sequence
+from concurrent.futures import Executor, Future
+from pathlib import Path
+from typing import Any
 
 from google.protobuf.message import Message
 
@@ -16,25 +20,49 @@ from labtools.launcher.live.timeline import CLIENT
 
 _OUTPUT = 50_000  # bytes a second that are taken from a program
 _ROUNDS = 10  # of a request that goes round in circles; each holds a thread in every relay
+_IN_FLIGHT = 200  # calls on a link; without a deadline they pile up before a paused program
+_FRAME = re.compile(r' +File "(.+)", line (\d+)(.*)(?:\n {4,}(.+))?')
+
+
+class _ThreadPerCall(Executor):
+    """A pool would keep, for each link, as many threads as its worst fault has ever needed."""
+
+    def submit(self, fn: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Future[Any]:
+        future: Future[Any] = Future()
+
+        def run() -> None:
+            try:
+                future.set_result(fn(*args, **kwargs))
+            except Exception as error:
+                future.set_exception(error)
+
+        threading.Thread(target=run, daemon=True).start()
+        return future
 
 
 class _Cluster(Cluster):
+    """Its links lose a request when they are full."""
+
     def await_port(self, program: Program) -> None:
         """Do not wait: the page shows what becomes of a program that does not start."""
 
-
-class _LoopFreeCluster(_Cluster):
-    """Its links lose a request of which they carry many already."""
-
     def _new_relay(self, port: int, lane: str, number: int) -> GrpcRelay:
         relay: GrpcRelay = super()._new_relay(port, lane, number)
-
-        def loops(call: Call) -> bool:
-            in_flight = [it for it in relay.calls if it.method == call.method and not it.done]
-            return sum(it.requests == call.requests for it in in_flight) > _ROUNDS
-
-        relay.loses_request = loops
+        relay.loses_request = lambda call: self._is_full(
+            [it for it in relay.calls if not it.done], call
+        )
         return relay
+
+    def _is_full(self, in_flight: list[Call], call: Call) -> bool:
+        return len(in_flight) > _IN_FLIGHT
+
+
+class _LoopFreeCluster(_Cluster):
+    """Its links also lose a request of which they carry many already."""
+
+    def _is_full(self, in_flight: list[Call], call: Call) -> bool:
+        rounds = sum((it.method, it.requests) == (call.method, call.requests) for it in in_flight)
+        return rounds > _ROUNDS or super()._is_full(in_flight, call)
 
 
 class _Front(GrpcRelay):
@@ -73,6 +101,7 @@ class Programs:
         self.names: dict[str, str] = {}  # for lanes that are known by another name meanwhile
         self.ports: dict[str, int] = {}  # the usual ones, by lane
         self._scene = scene
+        scene.executor = _ThreadPerCall()
         self._fronts: dict[str, _Front] = {}
         self._paused: set[Program] = set()
         own = () if is_relayed else ports
@@ -115,6 +144,20 @@ class Programs:
         if not self[lane].running:
             return "ended"
         return "paused" if self[lane] in self._paused else "runs"
+
+    def exception(self, lane: str) -> tuple[str, str, str] | None:
+        """Return a program's last exception, with the place and the text of its last own line."""
+        output = self[lane].out_stream
+        lines, last = output.traceback[1:], output.last_lines()
+        if not lines and last and _FRAME.match(last[0]):
+            lines = last  # Python prints a script's SyntaxError without the word "Traceback".
+        lines = list(map(self.public, lines))
+        if not (error := next((line for line in lines if line[:1].strip()), None)):
+            return None
+        for file, number, function, code in reversed(_FRAME.findall("\n".join(lines))):
+            if file.endswith(".py") and "_pb2" not in file and not Path(file).is_absolute():
+                return error, f"{file}:{number}{function}", code
+        return error, "", ""
 
     def buttons(self, lane: str) -> list[str]:
         """Return those of `press` that a program takes now."""

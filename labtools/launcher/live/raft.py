@@ -1,21 +1,25 @@
 """A watched Raft cluster: start its servers, and judge their calls."""
 
 import time
-from collections import Counter, defaultdict, deque
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from pathlib import Path
 
-from labtools.author import Call, Cluster, History, Program, Unsafe, flat, unfold
-from labtools.grading.checks.lab06.habits import SERVER
-from labtools.grading.checks.lab06.invariants import one_leader
-from labtools.grading.checks.lab06.messages import stated_result
-from labtools.grading.checks.lab06.runs import STRAY, Formed, Sent, number_of, sent
-from labtools.grading.checks.lab06.server import APPEND, VOTE, configure, offered
-from labtools.grading.checks.lab06b.store import carries
-from labtools.grading.checks.lab06b.wire import items
+from labtools.author import Call, Cluster, History, Program, Unsafe
+from labtools.grading.checks.lab06.programs.habits import SERVER
+from labtools.grading.checks.lab06.programs.invariants import one_leader
+from labtools.grading.checks.lab06.programs.runs import STRAY, Formed, Sent, number_of, sent
+from labtools.grading.checks.lab06.programs.server import APPEND, VOTE, configure, offered
+from labtools.grading.checks.lab06c.driver.gate import lack_of_proto
+from labtools.launcher.lab_folder import code_of
 from labtools.launcher.live import elections
+from labtools.launcher.live.edits import Edits
 from labtools.launcher.live.programs import Programs
+from labtools.launcher.live.raft_entries import Append, Entries
+from labtools.launcher.live.raft_logs import Findings, Logs
+from labtools.launcher.live.raft_order import Order
 from labtools.launcher.live.raft_state import Servers
+from labtools.launcher.live.raft_store import Store
 from labtools.launcher.live.recording import Batch
 from labtools.launcher.live.timeline import CLIENT
 from labtools.launcher.rehearsal import Trial
@@ -29,7 +33,10 @@ _INVARIANTS = {
     one_leader: "R10",
 }
 _TERMS = 10  # the latest, whose calls are kept for the invariants
-_CARRIERS, _WRITES = 2000, 10  # the latest requests with entries, and writes, that are kept for R2
+_LAST_CALLS = 0.2  # s after a restart in which a relay may still record calls of the old process
+_JUDGED = ["stale terms", "one vote in a term", "majorities", "one leader in a term"]
+_JUDGED_LOG = ["votes for older logs", "what a server says of its log", "True from SetVal", "reads"]
+_JUDGED_DISK = ["votes and logs after a restart", "the order of writes and confirmed reads"]
 
 
 class Raft:
@@ -46,37 +53,64 @@ class Raft:
         self._counts: dict[int, Counter[object]] = defaultdict(Counter)
         self._floor = -1  # the last term that is no longer judged
         self._broken: dict[object, int] = {}  # by invariant: the last term that has violated it
-        self._restarted = 0.0  # when a server last was
-        self._carriers: deque[Call] = deque(maxlen=_CARRIERS)
-        self._writes: list[Call] = []  # that have returned True, and are not judged yet
+        self._restarted = 0.0  # when a server without a disk last was
+        self._started: dict[str, float] = defaultdict(float)  # when each was restarted
+        self._edits = Edits(trial.found.folder)
+        self._entries, self._logs = Entries(), Logs(len(ports))
+        self._store = Store(self._entries, self._logs)
+        self._appends: dict[Call, Append] = {}  # in flight
         self.has_log = "SetVal" in self._names.values()
-        self.state = Servers()
+        takes_a_folder = b"--data-dir" in code_of(trial.found.folder)
+        self._is_lab_6c = takes_a_folder and not lack_of_proto(trial.scene)
+        self._order = Order()
+        judged = _JUDGED + _JUDGED_LOG * self.has_log + _JUDGED_DISK * self._is_lab_6c
+        self.judged = judged * self._is_relayed
+        self.requests = [it for it, name in self._names.items() if name not in (VOTE, APPEND)]
+        self.requests.sort(key=lambda it: not self._names[it].endswith("Val"))
+        if self._is_lab_6c:
+            self.requests.insert(2, trial.scene.services.find("compare", "the RPC CompareAndSet"))
+        self.state = Servers(len(ports))
         self.programs = Programs(
             trial.scene, "server", ports, self._start, is_relayed=self._is_relayed
         )
 
     def _start(self, cluster: Cluster, number: int) -> Program:
         if number in self._folders:
-            # It has forgotten its votes, so Raft promises nothing for the terms that it has seen.
-            self._floor, self._restarted = self.state.highest_term, time.perf_counter()
-            self.state.forget(cluster.lanes[number])
+            self._edits.copy_to(self._folders[number])
+            self._restart(cluster.lanes[number])
         else:
             self._folders[number] = self._scene.copy_folder()
         ports = cluster.ports_for(number) if self._is_relayed else cluster.ports
         configure(self._scene, self._folders[number], ports)
         lane, folder = cluster.lanes[number], self._folders[number]
+        if self._is_lab_6c:
+            arguments = number, "--data-dir", cluster.data(number)
+            return self._scene.start("server", *arguments, lane=lane, folder=folder)
         return SERVER.start(self._scene, lane=lane, folder=folder, id=number)
 
-    @property
-    def not_judged(self) -> str:
+    def _restart(self, lane: str) -> None:
+        if not self._is_lab_6c:
+            # It has forgotten its votes, so Raft promises nothing for the terms that it has seen.
+            self._floor, self._restarted = self.state.highest_term, time.perf_counter()
+        self._started[lane] = time.perf_counter() + _LAST_CALLS
+        self.state.restart(lane)
+        self._logs.restart(lane, has_disk=self._is_lab_6c)
+        self._store.restart(lane)
+
+    def notes(self) -> Iterator[str]:
         if not self._is_relayed:
-            return "Your servers ignore config.conf (R1), so their calls cannot be seen or cut."
-        if self._restarted:
-            return (
+            yield "Your servers ignore config.conf (R1), so their calls cannot be seen or cut."
+        elif self._formed.size == 1:
+            yield "A single server calls no peer, so next to nothing is judged."
+        else:
+            yield from self.state.notes()
+            yield from self._store.notes()
+            yield from self._order.notes()
+        if self._restarted and self._is_relayed:
+            yield (
                 "A restarted server has forgotten its vote and its log, which the task does not"
-                f" cover. So only the terms after {self._floor} are judged."
+                f" cover. So only the elections after term {self._floor} are judged."
             )
-        return ""
 
     def buttons(self, lane: str) -> list[str]:
         return []
@@ -84,24 +118,22 @@ class Raft:
     def press(self, button: str, lane: str) -> None:
         """A cluster has no buttons of its own."""
 
-    def read(self, batch: Batch, has_faults: bool) -> Iterator[tuple[str, Unsafe]]:
+    def read(self, batch: Batch, has_faults: bool) -> Findings:
         is_new = False
         for name, it in self._between_servers(batch.begun):
             self.state.read(name, it)
-            if name == APPEND and items(it.call.request):
-                self._carriers.append(it.call)
             if it.call.began < self._restarted:  # The server may have voted in this term.
                 self._floor = max(self._floor, it.term)
         for name, it in self._between_servers(batch.ended):
             self.state.read(name, it)
             is_new |= self._keep(name, it)
-        for call in batch.ended:
-            is_write = self._names.get(call.method) == "SetVal" and call.sender == CLIENT
-            if is_write and stated_result(call.reply):
-                self._writes.append(call)
         if is_new:
             yield from self._judge_elections()
-        yield from self._judge_writes()
+        if self.has_log:
+            for requirement, failure in self._judge_replication(batch):
+                yield f"{requirement} of lab 6b", failure
+        if self._is_lab_6c and self._is_relayed:
+            yield from self._order.read(batch)
 
     def _between_servers(self, calls: list[Call]) -> Iterator[tuple[str, Sent]]:
         for call in calls:
@@ -119,7 +151,7 @@ class Raft:
             self._terms[it.term].append(it.call)
         return counts[alike] <= STRAY + 1
 
-    def _judge_elections(self) -> Iterator[tuple[str, Unsafe]]:
+    def _judge_elections(self) -> Findings:
         self._floor = max([self._floor, *sorted(self._terms)[:-_TERMS]])
         for term in [term for term in self._terms if term <= self._floor]:
             del self._terms[term], self._counts[term]
@@ -132,20 +164,47 @@ class Raft:
                 self._broken[invariant] = max(shown, default=self.state.highest_term)
                 yield f"{requirement} of lab 6", found
 
-    def _judge_writes(self) -> Iterator[tuple[str, Unsafe]]:
-        """Judge each True of SetVal, once its entry has been seen in a request."""
-        for write in self._writes[-_WRITES:]:
-            key, value = map(str, [*flat(unfold(write.request)), "", ""][:2])
-            seen = [it for it in self._carriers if it.began > write.began]
-            seen = [it for it in seen if carries(it, key) and carries(it, value)]
-            if not seen:
-                continue
-            self._writes.remove(write)
-            timely = [it for it in seen if 0 < it.delivered < write.answered]
-            holders = {seen[0].sender, *(it.receiver for it in timely)}
-            if len(holders) <= self._formed.size // 2:
-                said = f"{write.receiver} has returned True for {key}={value}, which at most"
-                said += f" {len(holders)} of {self._formed.size} servers had"
-                expected = "SetVal returns True only when a majority has its entry"
-                yield "R2 of lab 6b", Unsafe(expected, said, evidence=[write, seen[0]])
-        del self._writes[:-_WRITES]
+    def _judge_replication(self, batch: Batch) -> Findings:
+        for call in batch.begun:
+            if call.sender == CLIENT and call.request:
+                self._store.asked(self._names.get(call.method, ""), call)
+            elif call.sender != CLIENT and call.method not in self._names:
+                self._logs.fed.add(call.receiver)
+        for name, it in self._between_servers(batch.begun):
+            yield from self._read_request(name, it)
+        for name, it in self._between_servers(batch.ended):
+            yield from self._read_reply(name, it)
+        for call in (it for it in batch.ended if it.sender == CLIENT and it.answered):
+            if self._names.get(call.method) == "SetVal":
+                self._store.written(call)
+            elif self._names.get(call.method) == "GetVal" and self._is_current(call.receiver, call):
+                is_ordered = self._is_lab_6c and getattr(call.reply, "confirmed", False)
+                yield from () if is_ordered else self._store.judge_read(call)
+        yield from self._store.judge_writes()
+
+    def _read_request(self, name: str, it: Sent) -> Findings:
+        if name == VOTE:
+            yield from self._logs.asked(it)
+        elif append := self._entries.read(it):
+            self._appends[it.call] = append
+            # After a restart a term can have two leaders, and then no longer names an entry.
+            self._logs.has_lost |= self._entries.is_ambiguous and bool(self._restarted)
+            yield from self._logs.sent(append)
+            self._claim(it.call.sender, append)
+
+    def _read_reply(self, name: str, it: Sent) -> Findings:
+        if name == VOTE and it.result:
+            yield from self._logs.granted(it)
+        elif (append := self._appends.pop(it.call, None)) and it.call.answered:
+            yield from self._logs.answered(append)
+            if it.result:
+                self._claim(it.call.receiver, append)
+
+    def _claim(self, lane: str, append: Append) -> None:
+        if self._is_current(lane, append.call):
+            for part in (self.state, self._logs, self._store):
+                part.claim(lane, append)
+
+    def _is_current(self, lane: str, call: Call) -> bool:
+        """Tell whether a call is from after a server's last restart."""
+        return call.began > self._started[lane]

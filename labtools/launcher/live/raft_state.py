@@ -1,24 +1,20 @@
 """What the calls between Raft servers prove of each one's term, role and log."""
 
-import re
 import time
 from collections import defaultdict
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from labtools.author import Box
-from labtools.grading.checks.lab06.messages import numbers, stated_term
-from labtools.grading.checks.lab06.runs import Sent
-from labtools.grading.checks.lab06.server import APPEND
-from labtools.grading.checks.lab06b.wire import items
+from labtools.grading.checks.lab06.programs.messages import stated_term
+from labtools.grading.checks.lab06.programs.runs import Sent
+from labtools.grading.checks.lab06.programs.server import APPEND
+from labtools.launcher.live.raft_entries import Append, Entry
 
-_SHOWN, _KEPT = 6, 100  # the last entries of a log
-_TERM = re.compile(r"(?i)term\w*\W+(\d+)")
-
-
-class _Entry(NamedTuple):
-    term: int  # 0 if it does not say
-    text: str
+_SHOWN = 6  # the last entries of a log
+_REIGN = 1.0  # s for which a leader must keep a majority, to count as one that has come
+_PATIENCE = 5.0  # s without such a leader, after which the page says so
 
 
 @dataclass
@@ -29,8 +25,9 @@ class Server:
     role: str = ""
     why: str = "no message yet"
     time: float = 0.0
-    log: dict[int, _Entry] = field(default_factory=dict)
-    commit: int = 0
+    last: Entry | None = None  # that it has sent, or has answered True to
+    sent: set[Entry] = field(default_factory=set)
+    commit: int = 0  # that it has sent
 
     @property
     def age(self) -> float:
@@ -44,17 +41,28 @@ class _Logs(NamedTuple):
     columns: list[int]
     rows: dict[str, list[Box | None]]
     kind: str = "rows"
+    blank: str = "?"
 
 
 class Servers:
     """`by_lane` has what is known of each server."""
 
-    def __init__(self) -> None:
+    def __init__(self, size: int) -> None:
         self.by_lane: dict[str, Server] = defaultdict(Server)
         self.highest_term = 0
-        self._empty: tuple[int, int] | None = None  # the index and the commit index of no entries
+        self._size = size
+        self._followed: dict[str, tuple[int, float, float]] = {}  # a term, since and until when
+        self._led = time.perf_counter(), 0  # when a leader last had a majority, and the term then
 
-    def forget(self, lane: str) -> None:
+    def notes(self) -> Iterator[str]:
+        seconds, terms = time.perf_counter() - self._led[0], self.highest_term - self._led[1]
+        if seconds > _PATIENCE:
+            yield (
+                f"No leader has kept a majority for {seconds:.0f} s (new terms: {terms}). One must"
+                " come if a majority runs and its calls arrive in time (R10 of lab 6)."
+            )
+
+    def restart(self, lane: str) -> None:
         self.by_lane[lane] = Server(time=time.perf_counter())
 
     def read(self, name: str, it: Sent) -> None:
@@ -62,55 +70,61 @@ class Servers:
         call, is_append = it.call, name == APPEND
         self.highest_term = max(self.highest_term, it.term)
         role, why = ("leader", "sends heartbeats") if is_append else ("candidate", "asks for votes")
-        if self._note(call.sender, call.began, it.term, role, why) and is_append:
-            self._copy(call.sender, it)
+        self._note(call.sender, call.began, it.term, role, why)
         if it.result:
             why = f"follows {call.sender}" if is_append else f"voted for {call.sender}"
-            if self._note(call.receiver, call.delivered, it.term, "follower", why) and is_append:
-                self._copy(call.receiver, it)
+            self._note(call.receiver, call.delivered, it.term, "follower", why)
         elif (term := stated_term(call.reply) or 0) > self.by_lane[call.receiver].term and term:
             self._note(call.receiver, call.delivered, term, "", f"refused {call.sender}")
+        if is_append and (it.result or stated_term(call.reply) == it.term):
+            self._follow(call.receiver, it.term, call.delivered)
 
-    def _note(self, lane: str, when: float, term: int, role: str, why: str) -> bool:
+    def _follow(self, lane: str, term: int, now: float) -> None:
+        before, since, _ = self._followed.get(lane, (term, now, now))
+        self._followed[lane] = term, since if before == term else now, now
+        followers = sum(
+            its == term and first < now - _REIGN < last
+            for its, first, last in self._followed.values()
+        )
+        if followers >= self._size // 2:
+            self._led = now, self.highest_term
+
+    def _note(self, lane: str, when: float, term: int, role: str, why: str) -> None:
         """Note what a message shows, unless a later one is known."""
         server = self.by_lane[lane]
-        if is_latest := when >= server.time:
+        if when >= server.time:
             server.time, server.term, server.role, server.why = when, term, role, why
-        return is_latest
 
-    def _copy(self, lane: str, it: Sent) -> None:
-        """Put a request's entries into the log of its sender, or of a server that took them."""
-        values, texts = numbers(it.call.requests[0]), items(it.call.request)
-        if len(values) < 5 or not (texts or self._empty):
+    def claim(self, lane: str, it: Append) -> None:
+        """Note that a server has sent or accepted a request."""
+        server = self.by_lane[lane]
+        if not it.last or it.term < server.term:
             return
-        # Some count from -1 or 1. The first entries of a run follow no entry, and no commit.
-        empty = self._empty = self._empty or (values[2], values[4])
-        server, previous = self.by_lane[lane], values[2] - empty[0]
-        for index, entry in enumerate(map(_entry, texts), previous + 1):
-            if server.log.get(index, entry) != entry:
-                server.log = {earlier: it for earlier, it in server.log.items() if earlier < index}
-            server.log[index] = entry
-        for index in sorted(server.log)[:-_KEPT]:
-            del server.log[index]
-        commit, last = values[4] - empty[1], previous + len(texts)
-        server.commit = max(server.commit, commit if lane == it.call.sender else min(commit, last))
+        if not server.last or it.last not in server.last.back_to(it.last.index - 1):
+            server.last = it.last
+        if lane == it.call.sender:
+            server.sent.update(it.entries)
+            server.commit = max(server.commit, it.commit)
 
     def logs(self) -> _Logs | None:
         servers = sorted(self.by_lane.items(), key=lambda pair: (len(pair[0]), pair[0]))
-        columns = sorted({index for _, server in servers for index in server.log})[-_SHOWN:]
-        rows = {lane: [_box(server, index) for index in columns] for lane, server in servers}
-        caption = "The last entries that each server has sent or accepted. Solid: committed."
-        return _Logs(caption, columns, rows) if columns else None
+        ends = {server.last.index for _, server in servers if server.last}
+        if not ends:
+            return None
+        # The end of each log has a column, however far it lags.
+        others = [it for it in range(max(ends), 0, -1)[:_SHOWN] if it not in ends]
+        columns = sorted([*ends, *others][: max(_SHOWN, len(ends))])
+        rows = {lane: _boxes(server, columns) for lane, server in servers}
+        caption = "Entries that a server has sent as leader; solid if it has called them committed."
+        caption += " “True”: it has only said that it has the entry. “?”: no message tells."
+        return _Logs(caption, columns, rows)
 
 
-def _entry(text: str) -> _Entry:
-    term = _TERM.search(text)
-    words = re.findall(r'"((?:[^"\\]|\\.)*)"', text)
-    return _Entry(int(term[1]) if term else 0, " ".join(words) if words or term else text)
-
-
-def _box(server: Server, index: int) -> Box | None:
-    if not (entry := server.log.get(index)):
-        return None
-    text = f"t{entry.term}\n" * bool(entry.term) + entry.text[:16]
-    return Box(text, entry.term, solid=index <= server.commit)
+def _boxes(server: Server, columns: list[int]) -> list[Box | None]:
+    boxes: dict[int, Box] = {}
+    for entry in server.last.back_to(columns[0] - 1) if server.last else ():
+        if entry.index in columns:
+            is_sent = entry in server.sent
+            text = f"t{entry.term}\n{entry.text[:16] if is_sent else 'True'}"
+            boxes[entry.index] = Box(text, entry.term, is_sent and entry.index <= server.commit)
+    return [boxes.get(index) for index in columns]

@@ -29,6 +29,7 @@ from labtools.launcher.live import web_server
 from labtools.launcher.live.faults import Faults
 from labtools.launcher.live.programs import Programs
 from labtools.launcher.live.recording import Batch, Recording
+from labtools.launcher.live.request_form import RequestForm
 from labtools.launcher.live.timeline import Timeline
 from labtools.launcher.rehearsal import Trial
 
@@ -43,10 +44,11 @@ class Subject(Protocol):
 
     kind: str  # live.html draws its `state` by this
     programs: Programs
+    judged: list[str]  # what the page can find wrong
+    requests: list[MethodDescriptor]  # that a client makes
 
-    @property
-    def not_judged(self) -> str:
-        """Why the run is not judged in full, if so."""
+    def notes(self) -> Iterator[str]:
+        """Yield what is not judged now, and what looks wrong but is not proven to be."""
 
     def buttons(self, lane: str) -> list[str]:
         """Return its own buttons for a program."""
@@ -73,6 +75,7 @@ class _Session:
         self.subject = start(trial)
         self.programs = self.subject.programs
         self.faults = Faults(trial.scene, self.programs)
+        self.form = RequestForm(self.subject.requests)
         self.timeline = Timeline(self.programs.lanes, self.programs.public)
         self.findings: dict[str, _Finding] = {}  # the first violation of each requirement
         self._renewed = 0.0
@@ -115,13 +118,14 @@ class _Session:
     def view(self, request: dict[str, Any]) -> dict[str, Any]:
         """Return the page's parts; with a `version`, also the rows that have changed since then."""
         macros = vars(self._templates.get_template("panels.html").module)
-        parts = "heads", "findings", "verdict", "state", "programs", "ends", "faults"
+        parts = "heads", "findings", "verdict", "state", "programs", "ends", "faults", "targets"
         view: dict[str, Any] = {"parts": {it: words.plain(macros[it](self)) for it in parts}}
         view |= {"findings": len(self.findings), "run": os.getpid()}
         if isinstance(version := request.get("version"), int):
-            first, rows = self.timeline.since(version)
+            oldest = self.timeline.first_on_page
+            first, rows = self.timeline.since(version, oldest)
             view |= {"first": first, "rows": words.plain(macros["rows"](self, rows))}
-            view |= {"version": self.timeline.version, "dropped": self.timeline.dropped}
+            view |= {"version": self.timeline.version, "dropped": oldest}
         return view
 
     def press(self, request: dict[str, Any]) -> dict[str, Any]:
@@ -142,6 +146,13 @@ class _Session:
     def heal(self, request: dict[str, Any]) -> dict[str, Any]:
         self.faults.heal(str(request.get("fault", "")))
         return {}
+
+    def send(self, request: dict[str, Any]) -> dict[str, Any]:
+        lane = self._lane(request.get("lane"))
+        if self.programs.state(lane) == "ended":
+            return {"reply": f"not sent: {self.programs.name(lane)} is not running"}
+        port = self.programs.ports[lane]
+        return {"reply": self.form.send(port, str(request.get("method")), request.get("fields"))}
 
     def save(self, request: dict[str, Any]) -> dict[str, Any]:
         return {"html": self.html(is_live=False)}
@@ -166,7 +177,8 @@ def serve(trial: Trial, start: Callable[[Trial], Subject], port: int) -> int:
             **{kind: functools.partial(run.disturb, kind) for kind in ("cut", "lose", "delay")},
         }
         in_turn = {name: functools.partial(_in_turn, worker, it) for name, it in actions.items()}
-        with _server(port, run.html(is_live=True), in_turn) as server:
+        # A request may wait for seconds, so it does not take the turn of the others.
+        with _server(port, run.html(is_live=True), {**in_turn, "send": run.send}) as server:
             threading.Thread(target=server.serve_forever, args=[0.1], daemon=True).start()
             show("all", f"ports for your client: {_ports(run.subject.kind, trial)}")
             print(f"Open http://{HOST}:{server.port}", flush=True)

@@ -1,11 +1,12 @@
 """The rows of a sequence diagram that grows while the programs run.
 
 A report folds a run that is over. Here each event is shown or folded as it comes, and only the
-latest rows are kept. An event is folded if it is equal to a recent one, if several were equal to it
-but for their numbers, or if its lane has had too many rows in that second.
+latest rows are kept. An event is folded if it is equal to a recent one, or if its lane has had too
+many rows of its kind in that second. So is a message if several were equal but for their numbers.
 """
 
 import bisect
+import itertools
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, replace
@@ -19,12 +20,12 @@ from labtools.grading.reports.diagram import Row, Tally, shape_of
 
 CLIENT = "client"  # the lane of all that connects to the usual ports
 MAX_ROWS = 5000  # that are kept, with those in folds
+PAGE_ROWS = 1000  # of those, that the page holds; each costs a browser tens of kB
 _MAX_FOLDED = 16  # rows that a fold shows when it is opened
 _MAX_ALIKE, _MAX_RATE = 3, 24  # rows that differ only in numbers; rows of a lane in a second
 _MAX_LINES, _MAX_FIELDS = 30, 1500  # lines that are printed at once; characters of a message
 _AT_ONCE = 0.01  # s within which printed lines are one row
 _FRACTION = re.compile(r"\d+\.\d+(e-\d+)?|\de-\d+")  # such as a time, which is never the same
-_ERROR = re.compile(r"(?m)^[\w.]+(?:: .*)?$")  # the line of a traceback that names the exception
 _RECENT = 12.0  # s; some nodes poll every 10 s
 _PAUSE = 0.5  # s without a new row that end a fold; until then it stays below the new rows
 
@@ -41,7 +42,7 @@ class _Repeats:
 
     def __init__(self) -> None:
         self._seen: dict[tuple[str, object], tuple[int, float]] = {}  # how often, and when last
-        self._rates: dict[int, list[float]] = {}  # by column: the times of its last new rows
+        self._rates: dict[tuple[int, str], list[float]] = {}  # the times of the last new rows
         self._shown: WeakSet[Call] = WeakSet()
 
     def is_repeat(self, row: Row, call: Call | None) -> bool:
@@ -60,6 +61,8 @@ class _Repeats:
 
     def _is_old(self, row: Row, call: Call | None) -> bool:
         """A request is as new as its reply, if that has come. So the two are shown together."""
+        if row.kind != "message":  # The numbers in a line are what it was printed for.
+            return self._count("equal", (row.start, row.text), row.time) > 1
         row = replace(row, text=_FRACTION.sub("", row.text))
         count = self._count("equal", (row.start, row.end, row.lost, row.text), row.time)
         if call and len(call.events) == 2:
@@ -68,8 +71,8 @@ class _Repeats:
         return count > 1 or self._count("alike", shape_of(row), row.time) > _MAX_ALIKE
 
     def _is_flood(self, row: Row) -> bool:
-        times = [it for it in self._rates.get(row.start, []) if row.time - it < 1]
-        self._rates[row.start] = [*times, row.time][:_MAX_RATE]
+        times = [it for it in self._rates.get((row.start, row.kind), []) if row.time - it < 1]
+        self._rates[row.start, row.kind] = [*times, row.time][:_MAX_RATE]
         return len(times) == _MAX_RATE
 
     def _count(self, kind: str, key: object, now: float) -> int:
@@ -91,15 +94,21 @@ class Timeline:
     def __init__(self, lanes: list[str], public: Callable[[str], str]) -> None:
         self.version = 0  # rises with each change
         self.dropped = 0  # old rows
-        self.exceptions: dict[int, tuple[float, str]] = {}  # by column: the last, with its time
         self._lanes, self._public = lanes, public
         self._items: list[_Item] = []
         self._repeats = _Repeats()
         self._tally: Tally | None = None  # of the last row, while that is a fold which still grows
 
-    def since(self, version: int) -> tuple[int, list[Row]]:
+    @property
+    def first_on_page(self) -> int:
+        """The number of the oldest row that the page is to hold."""
+        sizes = itertools.accumulate(1 + len(it.row.folded) for it in reversed(self._items))
+        return self.dropped + sum(size > PAGE_ROWS for size in sizes)
+
+    def since(self, version: int, oldest: int = 0) -> tuple[int, list[Row]]:
         """Return the first row to have changed since a version: its number, and all from it on."""
         first = bisect.bisect(self._items, version, key=lambda item: item.version)
+        first = max(first, oldest - self.dropped)
         return self.dropped + first, [item.row for item in self._items[first:]]
 
     def add(self, events: list[tuple[Event, Call | None]]) -> None:
@@ -107,9 +116,6 @@ class Timeline:
             if event.marked:  # `mark` has been ahead of it.
                 continue
             row = self._row(event, call)
-            if row.kind == "exception":
-                error = _ERROR.findall(row.text)[-1:] or [""]
-                self.exceptions[row.start] = row.time, error[0]
             if self._repeats.is_repeat(row, call):
                 self._fold(row, call)
                 continue

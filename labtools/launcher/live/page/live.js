@@ -8,6 +8,7 @@ const timeline = $("timeline");
 const rows = $("rows");
 
 const shown = {}; // the HTML of each part
+const chosen = {}; // the value of each select that the user has changed
 let version = 0; // of the rows
 let dropped = 0; // the number of the first row
 let findings = 0;
@@ -31,13 +32,23 @@ function setPaused(value) {
   $("pause").textContent = value ? "Follow the run" : "Pause the page";
 }
 
+// Replace a part, but keep what the user has chosen there, and the place of the focus: Restart takes
+// the place of Kill in its row.
+function redraw(part, html) {
+  const focused = document.activeElement;
+  const controls = () =>
+    [...part.querySelectorAll("button, select, summary")].filter((it) => it.dataset.lane === focused.dataset.lane);
+  const place = controls().indexOf(focused);
+  part.innerHTML = html;
+  for (const select of part.querySelectorAll("select")) select.value = chosen[select.id] ?? select.value;
+  if (place >= 0) (controls()[place] ?? controls()[0] ?? document.querySelector("#network button"))?.focus();
+}
+
 function drawParts(parts) {
   for (const [id, html] of Object.entries(parts)) {
     // The inferred state belongs to the rows, so it stands still with them.
     if (!$(id) || shown[id] === html || (isPaused && id === "state")) continue;
-    const chosen = [...$(id).querySelectorAll("select")].map((select) => [select.id, select.value]);
-    $(id).innerHTML = shown[id] = html;
-    for (const [select, value] of chosen) $(select).value = value;
+    redraw($(id), (shown[id] = html));
   }
   timeline.style.setProperty("--lanes", $("heads").querySelectorAll("b").length);
 }
@@ -46,6 +57,7 @@ function drawRows(view) {
   for (; dropped < view.dropped; dropped++) rows.firstElementChild?.remove();
   while (rows.children.length > view.first - dropped) rows.lastElementChild.remove();
   rows.insertAdjacentHTML("beforeend", view.rows);
+  $("earlier").hidden = !dropped;
   version = view.version;
   timeline.scrollTop = timeline.scrollHeight;
   lastTop = timeline.scrollTop;
@@ -84,7 +96,7 @@ async function act(action, request) {
 // Return the page as a file, for a run that can no longer be asked for one.
 function copyOfPage() {
   const copy = document.documentElement.cloneNode(true);
-  const live = "script, button, #lost, #status, #stopped, #ends, #network";
+  const live = "script, button, #lost, #status, #stopped, #ends, #network, #request, #earlier";
   for (const element of copy.querySelectorAll(live)) element.remove();
   return `<!DOCTYPE html>\n${copy.outerHTML}`;
 }
@@ -95,7 +107,35 @@ function setZoom(factor) {
   timeline.style.setProperty("--zoom", zoom);
 }
 
-document.querySelector("aside").onclick = ({ target }) => {
+// Show the inputs of the chosen RPC. A key that was typed for another one stays.
+function showFields() {
+  const typed = new FormData($("request"));
+  for (const fields of document.querySelectorAll("fieldset")) {
+    fields.disabled = fields.name !== $("method").value;
+    for (const input of fields.elements) input.value = typed.get(input.name) ?? input.value;
+  }
+}
+
+async function send(event) {
+  event.preventDefault();
+  setPaused(false);
+  const fields = Object.fromEntries(new FormData($("request")));
+  const request = { lane: $("target").value, method: $("method").value, fields };
+  // The next request removes this text, so a late reply cannot be taken for its own.
+  const text = new Text("waiting…");
+  $("reply").replaceChildren(text);
+  text.data = await ask("send", request).then((answer) => answer.reply, (error) => error.message);
+}
+
+if ($("request")) {
+  $("request").onsubmit = send;
+  $("method").onchange = showFields;
+  showFields();
+}
+document.onchange = ({ target }) => {
+  chosen[target.id] = target.value;
+};
+document.onclick = ({ target }) => {
   const { action, ...request } = target.dataset;
   if (!action) return;
   const link = { one: $("one")?.value, other: $("other")?.value, amount: $(action)?.valueAsNumber };

@@ -1,0 +1,115 @@
+"""Judge what the clients of a ring were told against what they read later (R11, R13, R14).
+
+The rule is the grader's: the answers about a key are those of one dictionary. The task promises
+that only in a steady ring, so a key is no longer judged once it was written at another time.
+"""
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import replace
+
+from labtools.author import Call, Unsafe
+from labtools.grading.checks.lab05 import answers
+from labtools.grading.checks.lab05.concurrency import contradictions
+from labtools.grading.checks.lab05.steps import Answer, Ask
+
+_WRITES = "save", "remove"
+_NAMED = 5  # keys in a note
+
+
+class Keys:
+    """The requests of all clients, by key."""
+
+    def __init__(self) -> None:
+        self._answers: dict[str, dict[Call, Answer]] = defaultdict(dict)
+        self._in_flight: dict[Call, Answer] = {}
+        self._unknown: dict[str, None] = {}  # keys that are no longer judged, the latest last
+        self._broken: set[str] = set()
+        self._skipped = ""  # the latest request, if it was a read that could not be judged
+        self._is_readable = True
+
+    def notes(self) -> Iterator[str]:
+        if not self._is_readable:
+            yield "Answers are not judged: save must get the bare key and the text in two fields."
+        elif self._unknown:
+            keys = ", ".join(key[:20] for key in list(self._unknown)[-_NAMED:])
+            yield (
+                f"Keys that are no longer judged: {'…, ' * (len(self._unknown) > _NAMED)}{keys}. "
+                "They were written or moved before the ring had settled, or a write got no clear "
+                "True or False. Use new keys."
+            )
+        if self._skipped:
+            yield f"{self._skipped} was not judged: the ring had not settled, or no answer came."
+
+    def forget(self, *keys: str) -> None:
+        for key in keys:
+            self._unknown[key] = None
+            self._answers.pop(key, None)
+
+    def forget_all(self) -> None:
+        self.forget(*self._answers)
+
+    def begin(self, call: Call, step: Ask, key: str, is_steady: bool) -> None:
+        text = ""
+        if step.command == "save":
+            texts = [it for it in answers.asked(call) if isinstance(it, str)]
+            self._is_readable &= len(texts) > 1 and key == _bare(key)
+            text = _bare(next((it for it in texts[:2] if it != key), key))
+        is_proof = is_steady and key == _bare(key)
+        self._in_flight[call] = Answer(step, key, None, text, is_proof=is_proof, called=call.began)
+
+    def end(self, call: Call, is_certain: bool, now: float) -> Iterator[Unsafe]:
+        """Take a call that has ended, and judge its key unless other calls for it are in flight."""
+        if not (answer := self._in_flight.pop(call, None)) or not self._is_readable:
+            return
+        key, command, result = answer.key, answer.step.command, answers.Result("", call)
+        answer.success, answer.returned = result.flag, call.returned or now
+        answer.words = result.wire.strip()[:100] or f"{call.error} {call.details}"
+        answer.text = answer.text if command == "save" else result.wire
+        self._skipped = ""
+        if key in self._unknown or key in self._broken:
+            return
+        if is_certain and answer.is_proof and answer.success is not None:
+            self._answers[key][call] = answer
+        elif command in _WRITES:
+            self.forget(_bare(key))
+        else:
+            self._skipped = f"The last {command} of {key[:20]}"
+        if all(it.key != key for it in self._in_flight.values()):
+            yield from self._judge(key)
+
+    def _judge(self, key: str) -> Iterator[Unsafe]:
+        told = self._answers.pop(key, {})
+        writes = {
+            call: it for call, it in told.items() if it.success and it.step.command in _WRITES
+        }
+        for expected, seen, _ in contradictions([*told.values()]):
+            self._broken.add(key)
+            expected += ", also after a join (R13) or a leave (R14)"
+            yield Unsafe(expected, seen.replace("\n", "; "), evidence=list(told)[-4:])
+            return
+        # A save that has come after all other writes tells the state by itself.
+        for call, it in list(writes.items())[-1:]:
+            others = (other for other in writes.values() if other is not it)
+            if it.step.command == "save" and all(other.returned < it.called for other in others):
+                writes = {call: it}
+        if writes:
+            self._answers[key] = writes
+        yield from _refusals(told)
+
+
+def _refusals(told: dict[Call, Answer]) -> Iterator[Unsafe]:
+    """Judge each False of save that gives the reason that the key is stored."""
+    for call, it in told.items():
+        reason = it.words.replace(f" {it.key} ", " ")
+        if it.step.command == "save" and not it.success and re.search("(?i)already|exist", reason):
+            found = replace(it, step=it.step._replace(command="find"), success=True)
+            if any(contradictions([*told.values(), found])):
+                seen = f"node {it.step.node} has refused to save {it.key}, which is not stored"
+                yield Unsafe("save stores a new key", seen, evidence=[*list(told)[-3:], call])
+
+
+def _bare(text: str) -> str:
+    """Return a key or a text without the quotes and blanks that a node may take off."""
+    return text.strip(" \t\"'“”")

@@ -1,0 +1,125 @@
+"""Read the entries in the AppendEntries of a run, in whichever form the servers send them.
+
+An index and a term name one entry, and also all before it (Raft paper, §5.3). So the entries of all
+leaders form a tree, and each log is a path from its root.
+"""
+
+import codecs
+import itertools
+import re
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from labtools.author import Call
+from labtools.grading.checks.lab06.programs.messages import numbers
+from labtools.grading.checks.lab06.programs.runs import Sent
+from labtools.grading.checks.lab06b.driver.wire import items
+
+Write = tuple[str, str]  # a key and a value
+_TERM = re.compile(r'(?i)\b\w*term\w*(?:\\")?: (?:\\?")?(\d+)')
+_INDEX = re.compile(r'(?i)\b\w*index\w*(?:\\")?: \d+')
+_STRING = re.compile(r'"((?:[^"\\]|\\.)*)"')
+_LABEL = re.compile(r'\w+"?(: | \{)')
+_WORD = re.compile(r"""[^\s"'=:;,|(){}\[\]]+""")
+
+
+@dataclass(eq=False)
+class Entry:
+    index: int
+    term: int
+    text: str
+    write: Write | None  # None if it is empty, or if it is not clear which write it has
+    before: "Entry | None"
+    first: Call  # that has carried it
+    carriers: dict[str, list[Call]] = field(default_factory=dict)  # by receiver
+
+    def note(self, call: Call) -> None:
+        """Remember a request with this entry, unless its receiver has got an earlier one."""
+        calls = [it for it in self.carriers.get(call.receiver, []) if it.delivered or not it.done]
+        if not any(0 < it.delivered < call.began for it in calls):
+            self.carriers[call.receiver] = [*calls, call]
+
+    def holders(self, when: float) -> set[str]:
+        """Return the servers that may have had it at a time."""
+        calls = itertools.chain(*self.carriers.values())
+        return {self.first.sender, *(it.receiver for it in calls if 0 < it.delivered < when)}
+
+    def back_to(self, index: int) -> Iterator["Entry"]:
+        """Yield this entry and those before it, as long as their index is above this one."""
+        entry: Entry | None = self
+        while entry and entry.index > index:
+            yield entry
+            entry = entry.before
+
+
+class Append(NamedTuple):
+    """An AppendEntries. Indexes count from 1, as in the task."""
+
+    call: Call
+    term: int
+    previous: Entry | None
+    entries: list[Entry]
+    commit: int
+
+    @property
+    def last(self) -> Entry | None:
+        return self.entries[-1] if self.entries else self.previous
+
+
+class Entries:
+    """`by_write` has each write that a client has asked for, with its entries."""
+
+    def __init__(self) -> None:
+        self.by_write: dict[Write, list[Entry]] = {}
+        self._by_index: dict[int, dict[str, Entry]] = defaultdict(dict)  # and by text
+        self.is_ambiguous = False  # Two entries have had the same index and term.
+        self._empty: tuple[int, int] | None = None  # the index and the commit index of no entries
+
+    def read(self, it: Sent) -> Append | None:
+        """Take a request that has begun. Return None if it says nothing of a log."""
+        values, texts = numbers(it.call.requests[0]), items(it.call.requests[0])
+        if len(values) < 5:
+            return None
+        # Some count from -1 or 1. The first entries of a run follow no entry, and no commit.
+        if texts and not self._empty and min(values[2:4]) <= 0:
+            self._empty = values[2], values[4]
+        if not self._empty:
+            return None
+        start, entries = values[2] - self._empty[0], list[Entry]()
+        known = reversed(self._by_index.get(start, {}).values())
+        previous = next((entry for entry in known if entry.term == values[3]), None)
+        for index, text in enumerate(texts, start + 1):
+            entries.append(self._entry(index, text, entries[-1] if entries else previous, it))
+            entries[-1].note(it.call)
+        return Append(it.call, it.term, previous, entries, values[4] - self._empty[1])
+
+    def _entry(self, index: int, text: str, before: Entry | None, it: Sent) -> Entry:
+        known = self._by_index[index]
+        if text not in known:
+            # The first request with an entry is of that entry's term.
+            term = int(named[1]) if (named := _TERM.search(text)) else it.term
+            write = self._write_in(_INDEX.sub("", _TERM.sub("", text)))
+            words = " ".join(write or map(_unescaped, _STRING.findall(text)))
+            self.is_ambiguous |= any(old.term == term for old in known.values())
+            # The text of an entry can change, as when it has a flag for its commit.
+            same = (old for old in known.values() if (old.term, old.write) == (term, write))
+            known[text] = next(same, Entry(index, term, words, write, before, it.call))
+            if write:
+                self.by_write[write].append(known[text])
+        known[text].before = known[text].before or before  # A leader may send that one only later.
+        return known[text]
+
+    def _write_in(self, text: str) -> Write | None:
+        """Find a key with its value: in two fields, or else in a command such as "set x 1"."""
+        strings = list(map(_unescaped, _STRING.findall(text)))
+        for parts in strings, _WORD.findall(_LABEL.sub("", _unescaped(text))):
+            if len(found := {it for it in itertools.pairwise(parts) if it in self.by_write}) == 1:
+                return found.pop()
+        return None
+
+
+def _unescaped(text: str) -> str:
+    """Undo the escapes of protobuf's text format, which stand for the bytes of UTF-8."""
+    return codecs.decode(text, "unicode_escape").encode("latin-1").decode(errors="replace")

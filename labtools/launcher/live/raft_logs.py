@@ -1,0 +1,151 @@
+"""Hold each server of lab 6b to what it has said about its log (R7, R9, R10).
+
+A log cannot be seen. But a server that sends an entry, or answers True to it, claims to have that
+entry and all before it, and only a later leader can take them away.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterator
+
+from labtools.author import Unsafe
+from labtools.grading.checks.lab06.programs.messages import numbers, stated_result, stated_term
+from labtools.grading.checks.lab06.programs.runs import Sent
+from labtools.grading.checks.lab06b import spec
+from labtools.launcher.live.raft_entries import Append, Entry
+
+Findings = Iterator[tuple[str, Unsafe]]
+_TERMS = 10  # the latest, of which a server's claims are kept
+
+
+class Logs:
+    """The claims of each server, and the entries that leaders have called committed."""
+
+    def __init__(self, size: int) -> None:
+        self.size = size
+        self.committed: dict[int, Entry] = {}  # by index
+        self.has_lost = False  # Committed entries may be gone, so stores may differ from now on.
+        self.excuse = ""  # why the task would allow that
+        self.fed: set[str] = set()  # servers that may get entries by another RPC, as in a snapshot
+        self._commit: Append | None = None  # the request that has committed the last entry
+        self._claims: dict[str, dict[int, tuple[Entry, Append]]] = defaultdict(dict)  # by term
+        self._offers: dict[str, dict[int, float]] = defaultdict(dict)  # a term's first entries
+        self._empty_ballot: int | None = None  # the last index of an empty log
+
+    def restart(self, lane: str, has_disk: bool = False) -> None:
+        claims = self._claims.pop(lane, {})
+        if has_disk:  # A leader may send an entry before it saves it, so only each True holds.
+            self._claims[lane] = {t: it for t, it in claims.items() if it[1].call.sender != lane}
+        else:
+            self.excuse = "a restart"
+
+    def holders(self, entry: Entry, when: float) -> set[str]:
+        return entry.holders(when) | self.fed
+
+    # AppendEntries
+
+    def sent(self, it: Append) -> Findings:
+        """Take a request that has begun."""
+        call = it.call
+        if it.entries and (call.delivered or not call.done):
+            self._offers[call.receiver].setdefault(it.term, call.began)
+        if not it.last or self.has_lost:
+            return
+        top = next(reversed(self.committed), 0)
+        path = list(it.last.back_to(min(top, it.last.index - len(it.entries)) - 1))[::-1]
+        if rival := next((new for new in path if self.committed.get(new.index, new) != new), None):
+            yield from self._judge_rival(rival, it)
+        elif new := {each.index: each for each in path if top < each.index <= it.commit}:
+            self.committed |= new
+            self._commit = it
+
+    def _judge_rival(self, rival: Entry, it: Append) -> Findings:
+        """Judge a request that has another entry at the index of a committed one."""
+        assert self._commit
+        if self.excuse:
+            self.has_lost = True
+        elif it.term >= self._commit.term or it.commit >= rival.index:  # Else it is an old leader.
+            self.has_lost, old = True, self.committed[rival.index]
+            seen = f"{_named(old)} is committed, but {it.call.sender} leads with {_named(rival)}"
+            expected = "every later leader has each committed entry (see also R4 and R9)"
+            yield "R10", Unsafe(expected, seen, evidence=[old.first, self._commit.call, it.call])
+
+    def answered(self, it: Append) -> Findings:
+        """Take a request that has got its reply."""
+        call, lane, result = it.call, it.call.receiver, stated_result(it.call.reply)
+        if not it.previous or self.has_lost:
+            return
+        if result and lane not in self.holders(it.previous, call.answered):
+            seen = f"{lane} has returned True, though it never got {_named(it.previous)}"
+            yield (
+                "R7",
+                Unsafe("False from a follower without the previous entry", seen, evidence=[call]),
+            )
+        is_mismatch = result is False and stated_term(call.reply) == it.term
+        if is_mismatch and it.term in self._claims[lane]:
+            entry, claim = self._claims[lane][it.term]
+            is_earlier = claim.call.sender == call.sender and claim.call.answered < call.delivered
+            if is_earlier and it.previous.index <= entry.index:
+                seen = f"{lane} has returned True for its log up to {_named(entry)}, and then"
+                seen += f" False to a request that follows entry {it.previous.index}"
+                expected = "a follower replaces entries that conflict, and keeps all others"
+                yield "R9", Unsafe(expected, seen, evidence=[claim.call, call])
+
+    def claim(self, lane: str, it: Append) -> None:
+        """Note that a server has sent or accepted a request."""
+        claims = self._claims[lane]
+        if it.last and (it.term not in claims or claims[it.term][0].index < it.last.index):
+            claims[it.term] = it.last, it
+        if len(claims) > _TERMS:
+            del claims[min(claims)]
+
+    # RequestVote
+
+    def asked(self, vote: Sent) -> Findings:
+        """Take a request that has begun: it tells where the candidate's log ends."""
+        call, end = vote.call, self._end_in(vote)
+        if end and (claimed := self._claimed(call.sender, vote.term, call.began)):
+            entry, claim = claimed
+            if end[0] < entry.index or end[1] < entry.term:
+                seen = f"{call.sender} has had {_named(entry)}, but asks for votes with a log that"
+                seen += f" ends at index {end[0]}, term {end[1]}"
+                expected = "RequestVote names the last entry, and no stale one stays in a log (R9)"
+                yield "R10", Unsafe(expected, seen, evidence=[claim.call, call])
+
+    def granted(self, vote: Sent) -> Findings:
+        """Take a request that has got True."""
+        call, end = vote.call, self._end_in(vote)
+        if not end or not (claimed := self._claimed(call.receiver, vote.term, call.answered)):
+            return
+        entry, claim = claimed
+        if self._may_grant(entry, vote, end, index_first=False):
+            return
+        if self._may_grant(entry, vote, end, index_first=True):
+            self.excuse = "a vote that compared the index first"
+        else:
+            seen = f"{call.receiver} has {_named(entry)}, but has voted for {call.sender}, whose"
+            seen += f" log ends at index {end[0]}, term {end[1]}"
+            yield "R10", Unsafe("no vote for an older log", seen, evidence=[claim.call, call])
+
+    def _may_grant(self, last: Entry, vote: Sent, end: tuple[int, int], index_first: bool) -> bool:
+        log = (spec.Entry(last.term),) * last.index  # Only its end matters for a vote.
+        request = spec.RequestVote(vote.term, vote.sender, *end)
+        allowed = spec.Server(self.size, index_first=index_first, log=log).request_vote(request)
+        return any(result for _, result, _ in allowed)
+
+    def _end_in(self, vote: Sent) -> tuple[int, int] | None:
+        """Return the index and the term of a candidate's last entry. The first one has none."""
+        if len(values := numbers(vote.call.requests[0])) < 4:
+            return None
+        if self._empty_ballot is None:
+            self._empty_ballot = values[2]
+        return values[2] - self._empty_ballot, values[3]
+
+    def _claimed(self, lane: str, term: int, when: float) -> tuple[Entry, Append] | None:
+        """Return a server's last claim before a term, unless a later leader may have undone it."""
+        last = max((it for it in self._claims[lane] if it < term), default=0)
+        is_undone = any(it > last and began < when for it, began in self._offers[lane].items())
+        return None if is_undone or self.has_lost else self._claims[lane].get(last)
+
+
+def _named(entry: Entry) -> str:
+    return f"entry {entry.index} of term {entry.term}"

@@ -1,0 +1,85 @@
+"""Judge the writes and the confirmed reads of lab 6c's clients: are they linearizable?"""
+
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import Any
+
+from labtools.author import Call, Unsafe, show
+from labtools.grading.checks.lab06c import spec
+from labtools.grading.harness.cluster_client import Operation, unexplained
+from labtools.grading.harness.linearizability import conflicting
+from labtools.launcher.live.raft_logs import Findings
+from labtools.launcher.live.recording import Batch
+from labtools.launcher.live.timeline import CLIENT
+
+_WRITES, _READ = ("SetVal", "CompareAndSet"), "GetVal"
+_OF_THE_TASK = *_WRITES, _READ, "GetLeader", "Suspend"
+# The page waits for the search, which each write without a result can make twice as long.
+_MOST, _MOST_OPEN = 200, 4  # operations on one key
+
+
+class Order:
+    """The operations on each key. All tries of a write are one operation."""
+
+    def __init__(self) -> None:
+        self._operations: dict[str, list[Operation]] = defaultdict(list)
+        self._in_flight: dict[Call, Operation] = {}
+        self._dropped: dict[str, str] = {}  # why a key is no longer judged
+        self._foreign = ""  # an RPC that the task lacks, which may have written any key
+
+    def notes(self) -> Iterator[str]:
+        if self._foreign:
+            yield f"A client has called {self._foreign}, so the order is no longer judged."
+        for key, why in list(self._dropped.items())[-1:]:
+            yield f"The order of the operations on {key[:20]} is no longer judged: {why}."
+
+    def read(self, batch: Batch) -> Findings:
+        for call in (it for it in batch.begun if it.sender == CLIENT):
+            if call.method.name not in _OF_THE_TASK:
+                self._foreign = call.method.name
+            elif call.method.name in _WRITES and self._is_judged(call):
+                self._in_flight[call] = self._operation_of(call)
+        for key in {key for call in batch.ended if (key := self._end(call))}:
+            yield from self._judge(key)
+
+    def _is_judged(self, call: Call) -> bool:
+        key = getattr(call.request, "key", "")
+        return bool(key) and key not in self._dropped and not self._foreign
+
+    def _operation_of(self, call: Any) -> Operation:
+        operations = self._operations[call.request.key]
+        for earlier in operations if getattr(call.request, "client_id", 0) else ():
+            if earlier.reply is None and earlier.request == call.request:
+                return earlier
+        operations.append(Operation(call.method.name, call.request, called=call.began))
+        return operations[-1]
+
+    def _end(self, call: Any) -> str:
+        """Take a call that has ended; return its key if it has a result to judge."""
+        operation = self._in_flight.pop(call, None)
+        if call.sender != CLIENT or not call.answered or not self._is_judged(call):
+            return ""
+        if not spec.has_result(call.reply):
+            return ""
+        if not operation or operation.reply is not None:
+            operation = self._operation_of(call)
+        operation.reply, operation.returned = call.reply, call.answered
+        operation.sender, operation.receiver = call.sender, call.receiver
+        operation.answer, operation.last_try = show(call.reply), call
+        return str(call.request.key)
+
+    def _judge(self, key: str) -> Findings:
+        operations = self._operations[key]
+        if len(operations) > _MOST:
+            self._drop(key, f"there are more than {_MOST}")
+        elif sum(it.reply is None for it in operations) > _MOST_OPEN:
+            self._drop(key, "too many have no result")
+        elif wrong := conflicting(operations, spec.apply):
+            self._drop(key, "it is broken")
+            expected = "writes and confirmed reads answer as one dictionary would"
+            seen, evidence = unexplained(wrong), [it.last_try for it in wrong]
+            yield "One of R6 to R12 of lab 6c", Unsafe(expected, seen, evidence=evidence)
+
+    def _drop(self, key: str, why: str) -> None:
+        self._dropped[key] = why
+        del self._operations[key]

@@ -1,0 +1,181 @@
+"""Judge what the clients of lab 6b were told against what they read later (R2, R5, R6).
+
+The task allows stale reads. A server must show a write only when it has known of the commit for
+3 s, or when it has shown that write or a later one before.
+"""
+
+import itertools
+import time
+from collections import defaultdict, deque
+from collections.abc import Iterator
+
+from labtools.author import Call, Unsafe, flat, unfold
+from labtools.grading.checks.lab06.programs.messages import stated_result
+from labtools.grading.checks.lab06b import spec
+from labtools.launcher.live.raft_entries import Append, Entries, Entry, Write
+from labtools.launcher.live.raft_logs import Findings, Logs
+
+# The 3 s of R5 are counted in requests, so that a pause or a busy machine does not use them up.
+_STEP, _STEPS = 0.25, 13  # s between two requests that count, and how many make 3 s
+_PENDING = 100  # the latest writes that have returned True, and whose commit is not seen yet
+_SENDING_TIME = 2.0  # s after a True, by which its entry should have been seen
+
+
+class Store:
+    """The writes and reads of all clients."""
+
+    def __init__(self, entries: Entries, logs: Logs) -> None:
+        self._writes, self._logs = entries.by_write, logs
+        self._pending: deque[Call] = deque(maxlen=_PENDING)
+        self._told: dict[Entry, Call] = {}  # the SetVal that has returned True for an entry
+        # By term: the time of the last such True, and its index.
+        self._promised: dict[int, tuple[float, int]] = {}
+        # By server: (time, index) of commits that it knew of, and of the last entry that it showed.
+        self._known: dict[str, deque[tuple[float, int]]] = defaultdict(lambda: deque(maxlen=99))
+        self._shown: dict[str, tuple[float, int]] = {}
+        self._odd: set[str] = set()  # keys of writes that the task does not cover
+        self._has_sessions = False  # If so, the entry of a retry may change no store.
+        self._skipped = ""  # the key of the latest read, if that could not be judged
+
+    def notes(self) -> Iterator[str]:
+        if self._logs.has_lost:
+            why = f"The logs differ after {self._logs.excuse}, which the task allows"
+            why = why if self._logs.excuse else "A committed entry is lost"
+            yield f"{why}. Logs and reads are no longer judged."
+            return
+        due = time.perf_counter() - _SENDING_TIME
+        if unseen := [it for it in self._pending if it.answered < due and not self._entries_of(it)]:
+            write = "=".join(_write_of(unseen[-1]))[:40]
+            yield f"SetVal has returned True for {write}, but no AppendEntries shows such an entry."
+        if self._skipped:
+            yield f"The last read of {self._skipped[:20]} could not be judged."
+
+    def restart(self, lane: str) -> None:
+        self._known.pop(lane, None)
+        self._shown.pop(lane, None)
+        self._promised.clear()  # The terms may begin again.
+
+    def claim(self, lane: str, it: Append) -> None:
+        """Note that a server has sent or accepted a request, and so knows its commit index."""
+        known, when = self._known[lane], it.call.answered or it.call.began
+        if it.last and (not known or when >= known[-1][0] + _STEP):
+            # A leader that has returned True must send that commit from then on.
+            since, promised = self._promised.get(it.term, (0, 0))
+            commit = max(it.commit, promised) if since < it.call.began else it.commit
+            known.append((when, min(commit, it.last.index)))
+
+    # Writes
+
+    def asked(self, name: str, call: Call) -> None:
+        """Take a client's call that has begun. One that the task does not have may write, too."""
+        if name == "SetVal":
+            key, value = _write_of(call)
+            self._writes.setdefault((key, value), [])
+            self._has_sessions |= any(flat(unfold(call.request))[2:])
+            if f"{key} {value}".split() != [key, value]:
+                self._odd |= {key, *key.split()}
+        elif not name:
+            self._odd |= set(map(str, flat(unfold(call.request))))
+
+    def written(self, call: Call) -> None:
+        if stated_result(call.reply) and _write_of(call)[0] not in self._odd:
+            self._pending.append(call)
+
+    def _entries_of(self, write: Call) -> list[Entry]:
+        return self._writes.get(_write_of(write), [])
+
+    def judge_writes(self) -> Findings:
+        """Judge each True of SetVal, from when its entry is seen until that index is committed."""
+        logs = self._logs
+        for call in list(self._pending):
+            entries = self._entries_of(call)
+            if not self._has_sessions:  # An equal write may have been made before.
+                entries = [it for it in entries if it.first.began > call.began] or entries
+            if not entries or logs.has_lost:
+                continue
+            copies = max(len(logs.holders(it, call.answered)) for it in entries)
+            kept = [it for it in entries if logs.committed.get(it.index, it) is it]
+            if kept and copies > logs.size // 2:
+                if len(kept) == 1 and not self._has_sessions:
+                    self._told[entry := kept[0]] = call
+                    self._promised[entry.term] = call.answered, entry.index
+                if any(it.index in logs.committed for it in kept):
+                    self._pending.remove(call)
+                continue
+            self._pending.remove(call)
+            if not kept and logs.excuse:
+                logs.has_lost = True
+                continue
+            seen = f"{call.receiver} has returned True for {'='.join(_write_of(call))[:40]}, which "
+            seen += f"at most {copies} of {logs.size} servers had" if kept else "was replaced"
+            expected = "SetVal returns True only when its entry is committed"
+            yield "R2", Unsafe(expected, seen, evidence=[call, entries[-1].first])
+
+    # Reads
+
+    def judge_read(self, call: Call) -> Findings:
+        key, lane, reply = _write_of(call)[0], call.receiver, flat(unfold(call.reply))
+        flags = [it for it in reply if isinstance(it, bool)]
+        values = [str(it) for it in reply if not isinstance(it, bool)]
+        value = values[0] if values and all(flags[:1]) else None
+        if value in ("", "None") and (key, value) not in self._writes:
+            value = None
+        entries = None if value is None else self._writes.get((key, value))
+        self._skipped = key if not flags or key in self._odd or entries == [] else ""
+        if self._skipped or key in self._odd or self._logs.has_lost:
+            return
+        log = self._log_of(key, call.answered)
+        applied = self._applied(log, call)
+        if counts := _counts(log, applied, key, value):
+            entry = log[counts[0] - 1] if counts[0] else None
+            if entry and entry.index > self._shown.get(lane, (0, 0))[1]:
+                self._shown[lane] = call.answered, entry.index
+            return
+        seen = f"{lane} has answered {'no value' if value is None else value[:40]} for {key[:40]}"
+        if value is not None and not entries:
+            expected = "GetVal returns the value of a write"
+            yield "R6", Unsafe(expected, f"{seen}, which no client has written", evidence=[call])
+        elif entries and not set(entries) & set(log):
+            expected = "a server applies only committed entries, and deletes replaced ones (R9)"
+            seen += ", whose entry is not committed"
+            yield "R5", Unsafe(expected, seen, evidence=[entries[-1].first, call])
+        else:
+            due = log[applied - 1]
+            expected = "a server applies committed entries in their order, within 3 s"
+            seen += f", though it must have applied entry {due.index}: {due.text[:40]}"
+            yield "R5", Unsafe(expected, seen, evidence=[self._told.get(due, due.first), call])
+
+    def _log_of(self, key: str, when: float) -> list[Entry]:
+        """Return the entries of a key that may have been committed at a time."""
+        logs = self._logs
+        own = itertools.chain(*(it for write, it in self._writes.items() if write[0] == key))
+        kept = (it for it in own if logs.committed.get(it.index, it) is it or logs.excuse)
+        held = (it for it in kept if len(logs.holders(it, when)) > logs.size // 2)
+        return sorted(held, key=lambda it: it.index)
+
+    def _applied(self, log: list[Entry], read: Call) -> int:
+        """Return how many of these entries the server must have applied before a read."""
+        known = [index for when, index in self._known[read.receiver] if when < read.delivered]
+        due = min(known[-_STEPS:]) if len(known) >= _STEPS else 0
+        when, shown = self._shown.get(read.receiver, (0, 0))
+        due = max(due, shown) if when < read.delivered else due
+        for count, entry in reversed(list(enumerate(log, 1))):
+            is_committed = entry in self._told or self._logs.committed.get(entry.index) is entry
+            is_retry = self._has_sessions and any(
+                it.write == entry.write for it in log[: count - 1]
+            )
+            if entry.index <= due and is_committed and not is_retry:
+                return count
+        return 0
+
+
+def _counts(log: list[Entry], applied: int, key: str, value: str | None) -> list[int]:
+    """Return the numbers of applied entries with which the specification gives this answer."""
+    entries = tuple(spec.Entry(it.term, *it.write) for it in log if it.write)
+    server = spec.Server(1, log=entries, commit=len(log), applied=applied)
+    return [after.applied for answer, after in server.get_val(key) if answer == value]
+
+
+def _write_of(call: Call) -> Write:
+    key, value = [*flat(unfold(call.request)), "", ""][:2]
+    return str(key), str(value)
