@@ -12,7 +12,7 @@ import threading
 from pathlib import Path
 
 import pytest
-from hypothesis import HealthCheck, settings
+from hypothesis import HealthCheck, is_hypothesis_test, settings
 
 from labtools.catalog import LABS, ROOT
 from labtools.common.processes import STATE, leftovers, spawning
@@ -83,9 +83,12 @@ def row_of(item):
     """Return what a test has in common with the tests that should run in a row with it."""
     if "browser" in item.fixturenames:
         return "browser"
-    if "shared_spawn" in item.fixturenames:
+    if "shared_spawn" in item.fixturenames or item.get_closest_marker("in_a_row"):
         return item.path
-    return item.path.parent if "shared" in item.fixturenames else item
+    if "shared" in item.fixturenames:
+        return item.path.parent
+    # Hypothesis searches all our modules for constants, once in each worker that uses it.
+    return "hypothesis" if is_hypothesis_test(item.obj) else item
 
 
 @pytest.hookimpl(trylast=True)  # when `-m` has left some tests out

@@ -26,6 +26,7 @@ OF_A_SCENE = (
     "labtools.grading.harness.protos:Services",
     "labtools.grading.common.trace:Trace",
 )
+SPECIAL = "__enter__", "__exit__", "__aenter__", "__aexit__", "__getitem__"
 
 
 def parameters(thing):
@@ -47,7 +48,8 @@ def modules_in(folder):
         return [each.name for each in pkgutil.iter_modules([str(folder)])]
     version = getattr(importlib.import_module("labtools"), "__version__", "1.1.0")
     if tuple(map(int, version.split("."))) >= (1, 3):
-        return ["labtools.author"]  # the older names are compared with the older releases
+        # The older names are compared with the older releases. 1.3.0 has no clients to look up.
+        return ["labtools.author", "labtools.clients"]
     return ["labtools", *(each.name for each in pkgutil.walk_packages([str(folder)], "labtools."))]
 
 
@@ -56,7 +58,9 @@ def shown_members(root):
     pages = "".join(page.read_text("utf-8") for page in root.glob("docs/authoring*.md"))
     text = re.sub(r"(?s)```.*?```", "", pages)
     code = " ".join(re.findall("`(.*?)`", text))
-    found = re.findall(r"(?: |scene|scene\.\w+)\.([a-z_]+)(?=[( ])", f" {code} ")
+    found = re.findall(
+        r"(?: |scene|scene\.(?:network|services|trace))\.([a-z_]+)(?=[( ])", f" {code} "
+    )
     return sorted(set(found) - {"conf", "proto", "py"})  # These are the endings of files.
 
 
@@ -96,6 +100,16 @@ def fields(thing):
     return dict.fromkeys([*names, *getattr(thing, "__dataclass_fields__", ())])
 
 
+def members(kind):
+    """Return the public members of a class, with those that it inherits from private modules.
+
+    A base class in a public module is compared under its own name.
+    """
+    hidden = [base for base in kind.__mro__ if "._" in base.__module__]
+    names = [*(name for base in (kind, *hidden) for name in vars(base)), *fields(kind)]
+    return [name for name in names if name[0] != "_" or name in SPECIAL]
+
+
 def own_names(module):
     """Yield "module:name" for its public functions, classes and constants, and their members."""
     exported = vars(module).get("__all__", ())
@@ -105,8 +119,10 @@ def own_names(module):
         if (is_defined or name in offered) and not name.startswith("_"):
             yield f"{module.__name__}:{name}"
             if inspect.isclass(thing) and (is_defined or name in exported):
-                members = vars(thing) | fields(thing)
-                yield from (f"{module.__name__}:{name}.{key}" for key in members if key[0] != "_")
+                yield from (f"{module.__name__}:{name}.{key}" for key in members(thing))
+            elif inspect.ismodule(thing) and name in exported:
+                inner = (each.partition(":")[2] for each in own_names(thing))
+                yield from (f"{module.__name__}:{name}.{path}" for path in inner)
 
 
 def member(thing, name):
@@ -191,7 +207,7 @@ def surface(folder, release=None):
     sys.path[0] = str(folder.parent if is_package else folder)
     modules = look_up(release["modules"] if release else modules_in(folder))
     own = (name for module in modules.values() for name in own_names(module))
-    shown = shown_members(folder.parent) if list(modules) == ["labtools.author"] else []
+    shown = shown_members(folder.parent) if is_package and "labtools" not in modules else []
     offered = [f"{kind}.{name}" for kind in OF_A_SCENE for name in shown]
     names = look_up(release["names"] if release else [*own, *offered])
     of_scripts = (flag for module in modules.values() for flag in script_flags(module))

@@ -23,9 +23,10 @@ RELEASES = {
     "fd99408": "1.1.0",
     "6aaaec8": "1.2.0",
     "4223893": "1.3.0",
+    "16cfb94": "1.4.0",
 }
 SURFACE = Path(__file__).with_name("surface.py")
-PAGE = (ROOT / "docs/compatibility.md").read_text("utf-8")
+UPGRADING = (ROOT / "docs/upgrading.md").read_text("utf-8")
 
 
 def python(*arguments, cwd=ROOT, stdin=""):
@@ -71,7 +72,7 @@ def lost_since(release, folder):
 
 def withdrawn(release, lab):
     """Return the names of a release's lab that the page lists as not kept."""
-    section = PAGE.partition(f"### Parts of {RELEASES[release]} ")[2].partition("\n#")[0]
+    section = UPGRADING.partition(f"### Parts of {RELEASES[release]} ")[2].partition("\n#")[0]
     rows = re.findall(rf"(?ms)^- Labs? [\d, ]*{lab[4]}[\d, ]*:(.*?)Instead:", section)
     return re.findall("`(.*?)`", "".join(rows))
 
@@ -92,8 +93,8 @@ def test_a_lab_keeps_its_names_flags_and_wire_but_for_what_the_page_lists(lab, r
 
 
 def test_the_page_gives_each_release_its_number():
-    assert all(f"| {number} | {commit}" in PAGE for commit, number in RELEASES.items())
-    assert f"| {__version__} | this tree |" in PAGE
+    assert all(f"| {number} | {commit}" in UPGRADING for commit, number in RELEASES.items())
+    assert f"| {__version__} | this tree |" in UPGRADING
 
 
 @pytest.mark.slow
@@ -104,16 +105,26 @@ def test_labtools_keeps_its_commands_flags_modules_and_names(release):
 
 
 @pytest.mark.slow
-def test_1_3_promises_just_what_authors_import_and_what_their_page_offers():
-    root = unpacked("4223893")
-    names = json.loads(offered_by("4223893", "labtools"))["names"]
+@pytest.mark.parametrize("release, more", [("4223893", []), ("16cfb94", ["Network.delay"])])
+def test_authors_are_promised_just_what_they_import_and_what_their_pages_offer(release, more):
+    root = unpacked(release)
+    names = json.loads(offered_by(release, "labtools"))["names"]
     exported = python("-c", "from labtools import author; print(*author.__all__)", cwd=root).split()
     own = {name for name in names if name.startswith("labtools.author:")}
     assert {re.match(r"[\w.]+:(\w+)", name)[1] for name in own} == set(exported)
     faults = [f"Network.{name}" for name in ("cut", "disturb", "heal", "hold", "isolate", "lose")]
-    others = {name.partition(":")[2] for name in names.keys() - own}
-    assert others == {*faults, "Services.find", "Trace.message"}
+    others = {name.partition(":")[2] for name in names.keys() - own if ".clients:" not in name}
+    assert others == {*faults, *more, "Services.find", "Trace.message"}
     assert set(shown_members(root)) <= {name.rpartition(".")[2] for name in names}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("library", ["chord_client", "raft_client"])
+def test_the_client_libraries_are_compared_with_their_inherited_methods(library):
+    names = json.loads(offered_by("16cfb94", "labtools"))["names"]
+    wanted = "OutcomeUnknown", "Client.get", "Client.close", "AsyncClient.__aenter__"
+    assert {f"labtools.clients:{library}.{name}" for name in wanted} <= names.keys()
+    assert names[f"labtools.clients:{library}.Client"][-1][0] == "timeout"
 
 
 @pytest.mark.slow
@@ -130,7 +141,7 @@ def test_make_keeps_its_targets_and_variables(release):
         targets = " ".join(re.findall(r"^([a-z][a-z %-]*):", text, re.M)).split()
         return {*targets, *re.findall(r"^(\w+) \?=", text, re.M)}
 
-    assert "demo" in offered(unpacked(release)) <= offered(ROOT)
+    assert "demo" in offered(unpacked(release, "Makefile")) <= offered(ROOT)
 
 
 @pytest.mark.parametrize(

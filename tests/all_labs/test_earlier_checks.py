@@ -12,7 +12,7 @@ from tests.support.releases import unpacked
 from tests.tools.commands import labs, score
 
 pytestmark = pytest.mark.slow
-V1_2, V1_3 = "6aaaec8", "4223893"
+RELEASES = V1_2, V1_3, V1_4 = "6aaaec8", "4223893", "16cfb94"
 CHECKS = """
 import dataclasses, pathlib, sys
 
@@ -40,7 +40,7 @@ def teacher_s_lab(release, lab, folder):
     return folder
 
 
-@pytest.mark.parametrize("release", [V1_2, V1_3])
+@pytest.mark.parametrize("release", RELEASES)
 @pytest.mark.parametrize("lab", ["1", "2", "3", "4", "5", "6", "6b"])
 def test_the_checks_of_a_release_give_its_plain_solution_all_points(lab, release, tmp_path):
     plain = unpacked(release) / f"labtools/course/plain/lab{lab}"

@@ -13,7 +13,7 @@ from tests.support.releases import unpacked
 from tests.tools.commands import labs, python, score
 
 pytestmark = pytest.mark.slow
-RELEASES = V1_1, V1_2, V1_3 = "fd99408", "6aaaec8", "4223893"
+RELEASES = V1_1, V1_2, V1_3, V1_4 = "fd99408", "6aaaec8", "4223893", "16cfb94"
 # `labs grade` on the machine of that tree's own tests, on which every check passes.
 SCRIPTED = """
 import contextlib, sys
@@ -75,9 +75,10 @@ def test_a_teacher_s_lab_is_still_sound(release, tmp_path):
     assert done.returncode == 0 and "passes every check: 100" in done.stdout, done.stdout
 
 
-def test_a_teacher_s_variation_gives_its_solution_the_same_mark(tmp_path):
+@pytest.mark.parametrize("release", RELEASES[2:])
+def test_a_teacher_s_variation_gives_its_solution_the_same_mark(release, tmp_path):
     lab = tmp_path / "mylab"
-    assert labs("author", "new", lab, "--example", "raft", cwd=unpacked(V1_3)).returncode == 0
+    assert labs("author", "new", lab, "--example", "raft", cwd=unpacked(release)).returncode == 0
     for path in lab / "checks.py", lab / "solution/node.py":  # Its own timeouts take minutes.
         assert "(2, 4), 0.5" in (source := path.read_text())
         path.write_text(source.replace("(2, 4), 0.5", "(0.4, 0.8), 0.1"))

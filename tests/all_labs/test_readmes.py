@@ -34,6 +34,7 @@ ABOUT_USERS_FILES = {
     "platforms.md",
     "reports.md",
     "submissions.md",
+    "upgrading.md",
 }
 PORT = re.compile(r"(?<![\d.])(?:12300|5\d{3}|5000\d)(?!\d)")
 START = re.compile(r"(?<!\S)\$ python3 ")

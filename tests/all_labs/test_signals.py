@@ -151,6 +151,7 @@ builtins.print = interrupted
         target = f"127.0.0.1:{server.getsockname()[1]}"
         client = spawn(f"{lab}/client.py", target, *more, cwd=tmp_path, env=environment)
         if more:
+            server.settimeout(30)
             server.recv(65535)
             client.interrupt()
         assert client.wait() == 130

@@ -84,6 +84,7 @@ FULL = "os.dup2(os.open('/dev/full', os.O_WRONLY), 1)"
 FILLING = """
 import resource
 os.dup2(os.open("log", os.O_WRONLY | os.O_APPEND), 1)
+os.environ["PYTHONDONTWRITEBYTECODE"] = "1"  # The limit would cut the .pyc files of later tests.
 resource.setrlimit(resource.RLIMIT_FSIZE, (1040, 1040))
 """
 

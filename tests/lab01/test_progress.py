@@ -16,19 +16,22 @@ from tests.lab01.peers import CLIENT
 from tests.support.harness import load
 
 
-def test_progress_is_shown_on_a_terminal_only(raw_server, upload):
-    client = upload(b"x" * 4000, tty=True)
+@pytest.mark.parametrize("tty", [True, False])
+def test_progress_is_shown_on_a_terminal_only(raw_server, upload, tty):
+    client = upload(b"x" * 4000, tty=tty)
     raw_server.answer(b"a | 1 | 1008")
     for k in range(2, 5):
         raw_server.receive()
         if k == 3:
             raw_server.receive()  # sent again: half a second has passed
         raw_server.answer(b"a | %d" % k)
-    client.expect(r"\d+ %  \d+/4000 bytes  [\d.]+ MB/s  \d+ s left")
+    if tty:
+        client.expect(r"\d+ %  \d+/4000 bytes  [\d.]+ MB/s  \d+ s left")
     raw_server.receive()
     raw_server.answer(b"a | 5")
     assert raw_server.end(client) == 0
     assert re.search("Sent a: 4000 bytes in .* [1-9] retransmissions", client.out)
+    assert ("%" in client.out + client.err) == tty
 
 
 @pytest.mark.parametrize("columns, width", [(41, 40), (0, 79)])  # 0: the terminal does not say

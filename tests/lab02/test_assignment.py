@@ -7,6 +7,7 @@ import socket
 import pytest
 
 from labtools.common.ports import free_port
+from labtools.common.waiting import wait_until
 from tests.lab02.clients import ANSWERS, CLIENT, SERVER, ask, connect
 
 # Runs in the server before its own code, and prints which thread uses a queue of multiprocessing.
@@ -126,5 +127,5 @@ def test_the_server_listens_on_the_port_of_its_command_line(spawn):
 def test_the_main_thread_puts_a_connection_into_a_queue_and_a_worker_takes_it(spawn, patched):
     server = spawn(SERVER, 0, env=patched(TRACE_QUEUE))
     ask(server.port())
-    server.expect_err("put by the main thread")
-    assert "get by a worker" in server.err
+    steps = "put by the main thread", "get by a worker"  # Either may be printed first.
+    wait_until(lambda: all(step in server.err for step in steps), "the put and the get")

@@ -15,9 +15,9 @@ from labtools.catalog import ROOT
 
 
 @functools.cache
-def unpacked(commit: str) -> Path:
-    """Return a temporary folder with a release; skip the test where the history is missing."""
-    command = ["git", "archive", "--format=zip", "-0", commit]
+def unpacked(commit: str, *paths: str) -> Path:
+    """Return a temporary folder with a release, or these paths of it; skip without the history."""
+    command = ["git", "archive", "--format=zip", "-0", commit, *paths]
     try:
         archive = subprocess.run(command, cwd=ROOT, capture_output=True, check=True).stdout
     except (OSError, subprocess.CalledProcessError):

@@ -77,6 +77,48 @@ def test_the_lab_is_sound_after_all_steps_of_the_guide(counter):
     assert done.returncode == 0 and "passes every check: 140" in done.stdout, done.stdout
 
 
+REPLICAS_PROTO = """
+syntax = "proto3";
+service Counter { rpc Add(Amount) returns (Sum); rpc Replicate(Amount) returns (Sum); }
+message Amount { int64 n = 1; int64 id = 2; }
+message Sum { int64 total = 1; }
+"""
+REPLICA = """
+import concurrent.futures, contextlib, sys, grpc, counter_pb2 as pb, counter_pb2_grpc as rpc
+peers, amounts = sys.argv[2].split(","), {}
+
+class Counter:
+    def Replicate(self, request, context):
+        amounts[KEY] = request.n
+        return pb.Sum(total=sum(amounts.values()))
+
+    def Add(self, request, context):
+        for peer in peers:
+            with contextlib.suppress(grpc.RpcError):
+                rpc.CounterStub(grpc.insecure_channel(peer)).Replicate(request, 1)
+        return self.Replicate(request, context)
+
+server = grpc.server(concurrent.futures.ThreadPoolExecutor(8))
+rpc.add_CounterServicer_to_server(Counter(), server)
+server.add_insecure_port(peers.pop(int(sys.argv[1])))
+server.start()
+server.wait_for_termination()
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("key, points", [("request.id", 10), ("len(amounts)", 0)])
+def test_the_last_step_of_the_guide_finds_a_retry_that_counts_twice(tmp_path, key, points):
+    files = {
+        "TASK.md": "# Replicas",
+        "checks.py": re.findall(r"(?s)```python\n(.*?)```", PAGE)[-1],
+        "given/counter.proto": REPLICAS_PROTO,
+    }
+    write_missing(files, tmp_path / "replicas")
+    write_missing({"node.py": REPLICA.replace("KEY", key)}, tmp_path / "mine")
+    assert score(labs("check", tmp_path / "replicas", tmp_path / "mine")) == (points, 10)
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("flushes, points", [(True, 20), (False, 0)])
 def test_a_kill_shows_a_missing_flush_but_no_missing_fsync(counter, tmp_path, flushes, points):

@@ -32,7 +32,7 @@ def test_each_command_is_listed_and_has_help_with_an_example(capsys, name):
     [
         ("chek", "no command 'chek'"),
         ("run 4 rpc", "only client, server"),
-        ("new 7 here", "from 1 to 6, or 6b"),
+        ("new 7 here", "from 1 to 6, 6b or 6c"),
         ("new 1 mine.json", "cannot write"),
         ("kit", "name the folder"),
         ("kit .", "already there"),
@@ -76,4 +76,4 @@ def test_pytest_with_labs_grades_the_folders_that_are_there(tmp_path):
 def test_the_version_is_the_one_that_the_docs_give_this_tree(capsys):
     assert main(["--version"]) == 0
     number = re.fullmatch(r"labs (\d+\.\d+\.\d+) \(Python 3\..+\)\n", capsys.readouterr().out)[1]
-    assert f"| {number} | this tree |" in (ROOT / "docs/compatibility.md").read_text()
+    assert f"| {number} | this tree |" in (ROOT / "docs/upgrading.md").read_text()

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from labtools.__main__ import main
-from labtools.catalog import REPLICATION, REQUIRED, label
+from labtools.catalog import OPTIONAL, REQUIRED, label
 from labtools.course import gaps
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
@@ -14,7 +14,7 @@ from tests.tools.commands import labs, score
 
 RUBRIC = read_rubric(DEFAULT_RUBRIC)
 STAGES = sorted({(test.lab, test.milestone) for test in RUBRIC})
-each_lab = pytest.mark.parametrize("lab", [*REQUIRED, REPLICATION], ids=label)
+each_lab = pytest.mark.parametrize("lab", [*REQUIRED, *OPTIONAL], ids=label)
 
 
 def rows(lab):

@@ -104,3 +104,29 @@ def test_make_says_in_one_line_that_python_is_too_old(tmp_path):
     assert make.stderr.splitlines()[0] == (
         "Needs Python 3.10 or later, not Python 3.9.2: make PYTHON=python3.12"
     )
+
+
+# It makes a venv of itself, and says what pip is asked for. The file `offline` makes pip fail.
+FAKE_PYTHON = """#!/bin/sh
+case "$2" in
+    venv) mkdir -p "$3/bin" && cp "$0" "$3/bin/python" && echo did: venv;;
+    pip) case "$*" in *--editable*) echo did: all;; *) echo did: few;; esac; test ! -e offline;;
+esac
+"""
+
+
+def test_make_installs_little_for_the_demo_and_starts_over_after_a_broken_install(tmp_path):
+    def make(target):
+        command = ["make", "-f", ROOT / "Makefile", target, "PYTHON=./python3"]
+        done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=20)
+        return re.findall("did: (.*)", done.stdout)
+
+    (tmp_path / "python3").write_text(FAKE_PYTHON)
+    (tmp_path / "python3").chmod(0o755)
+    (tmp_path / "requirements.txt").touch()
+    assert make("demo") == ["venv", "few"]
+    (tmp_path / "offline").touch()
+    assert make("test") == ["all"]
+    (tmp_path / "offline").unlink()
+    assert make("test") == ["venv", "few", "all"]
+    assert make("demo") == make("venv") == []

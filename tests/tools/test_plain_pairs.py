@@ -35,7 +35,7 @@ def full(lab):
     return ROOT / LABS[int(lab[0]) - 1]
 
 
-@pytest.mark.parametrize("lab", ["4", "5", "6", "6b"])
+@pytest.mark.parametrize("lab", ["4", "5", "6", "6b", "6c"])
 def test_a_plain_proto_is_a_subset_of_the_full_one(lab, tmp_path):
     plain, whole = declarations(PLAIN / f"lab{lab}", tmp_path), declarations(full(lab), tmp_path)
     shared = {name: part for name, part in plain.items() if not HANDOFF.fullmatch(name)}
@@ -43,12 +43,13 @@ def test_a_plain_proto_is_a_subset_of_the_full_one(lab, tmp_path):
 
 
 @pytest.mark.parametrize("upto", [0, 9], ids=["starter", "solution"])
-def test_the_elections_of_lab_6b_are_the_server_of_lab_6(upto):
+def test_labs_6b_and_6c_have_the_servers_of_the_labs_before(upto):
     def code(path):
         source = gaps.solved((PLAIN / path).read_text("utf-8"), upto)
         return re.sub(r"milestone \d.*", "", source)
 
-    assert code("lab6b/election.py") == code("lab6/server.py")
+    assert code("lab6b/election.py") == code("lab6c/election.py") == code("lab6/server.py")
+    assert code("lab6c/replication.py") == code("lab6b/server.py")
 
 
 @pytest.fixture(params=["plain client", "plain server"])
@@ -162,9 +163,10 @@ def test_lab_6_names_its_leader_stores_and_sleeps(pair, tmp_path, lab):
 
 
 @pytest.fixture
-def three(spawn, tmp_path):
-    """Start the plain lab 6b; return its servers, their ports, and a function to start more."""
-    folder, ports = compiled("6b", tmp_path), [free_port() for _ in range(3)]
+def three(request, spawn, tmp_path):
+    """Start a plain lab 6b or 6c; return its servers, their ports, and a function to start more."""
+    folder = compiled(getattr(request, "param", "6b"), tmp_path)
+    ports = [free_port() for _ in range(3)]
     lines = (f"{i} 127.0.0.1 {port}\n" for i, port in enumerate(ports))
     (folder / "config.conf").write_text("".join(lines))
 
@@ -196,6 +198,22 @@ def test_lab_6b_shows_a_write_whose_leader_has_gone_to_sleep_at_once(three):
     client.expect("True")
     for port in set(ports) - {ports[leader]}:
         answers(client, port, "getval river", "Volga")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("three", ["6c"], indirect=True)
+def test_two_clients_of_lab_6c_count_exactly_while_each_server_is_killed(three):
+    servers, _, start = three
+    clients = start("client.py"), start("client.py")
+    for number, server in enumerate(servers):
+        for client in clients:
+            client.send("count total 1\ncount total 4\ngetval nothing")
+        clients[0].expect(r"\d\n")
+        server.kill()
+        for client in clients:
+            client.expect("None")
+        start("server.py", number)
+    ask(clients[0], "getval total", "30")
 
 
 @pytest.mark.slow

@@ -1,10 +1,11 @@
-"""The servers of the plain solutions, starters and examples: a taken port, and a log in a file."""
+"""The servers of the plain solutions, starters and examples: a taken port, a log, a config file."""
 
 import pytest
 
 from labtools.common.ports import free_port, listens
 from labtools.common.waiting import wait_until
 from labtools.course import gaps
+from labtools.launcher.lab_folder import server_ports
 from tests.support.plain import compiled
 
 pytestmark = pytest.mark.slow
@@ -38,7 +39,7 @@ def start(spawn, tmp_path, name, upto):
     def start():
         return spawn(folder / script, *arguments)
 
-    start.port = port
+    start.port, start.folder = port, folder
     return start
 
 
@@ -57,3 +58,13 @@ def test_a_second_server_on_a_port_ends_with_one_line(start, name):
 )
 def test_a_line_reaches_the_log_while_the_server_runs(start):
     start().expect("Listening|assigned|The server starts")
+
+
+@pytest.mark.parametrize("name, upto", [("6", 9), ("6b", 9), ("raft", 9)])
+def test_a_config_may_have_comments_blank_lines_and_a_byte_order_mark(start):
+    (config,) = start.folder.glob("*.conf")
+    text = f"# id address port\r\n\r\n  # indented\r\n0 127.0.0.1 {start.port}  # the only one\r\n"
+    config.write_bytes(text.encode("utf-8-sig") + "# Казань".encode("cp1251"))
+    server = start()
+    wait_until(lambda: listens(start.port) or not server.running, "the server")
+    assert server.running and server_ports(config) == {0: start.port}

@@ -1,5 +1,6 @@
 """The plain labs 1 and 2: where their servers listen, how they stop, and what a client reports."""
 
+import signal
 import socket
 from contextlib import ExitStack
 
@@ -78,4 +79,5 @@ def test_lab_2_ends_with_its_workers_when_it_has_no_descriptor_left(spawn_after)
         with pytest.raises(ConnectionError):
             while True:
                 clients.enter_context(socket.create_connection(address))
-        assert server.wait() == 1 and "Too many open files" in server.err
+        # The status is not always 1: glibc aborts if it cannot open libgcc to end a daemon thread.
+        assert server.wait() in (1, -signal.SIGABRT) and "Too many open files" in server.err

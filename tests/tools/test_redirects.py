@@ -53,5 +53,13 @@ def test_a_command_runs_at_its_earlier_place(module):
 
 
 @pytest.mark.parametrize("module", ["demo", "launcher"])
-def test_a_module_that_has_become_a_package_still_runs(module):
-    assert python("-m", f"labtools.{module}").returncode == 0
+def test_a_module_that_has_become_a_package_keeps_its_main_function(module, capsys):
+    with pytest.raises(SystemExit, match="0"):
+        importlib.import_module(f"labtools.{module}").main(["--help"])
+    assert capsys.readouterr().out.startswith("usage: ")
+
+
+@pytest.mark.parametrize("module", ["demo", "launcher"])
+def test_python_m_accepts_such_a_package_and_does_nothing_as_with_the_module(module):
+    done = python("-m", f"labtools.{module}")
+    assert (done.returncode, done.stdout, done.stderr) == (0, "", "")

@@ -3,7 +3,7 @@
 import pytest
 
 from labtools.__main__ import main
-from labtools.catalog import PLAIN
+from labtools.catalog import DURABILITY, PLAIN
 from labtools.grading.common.files import Unusable
 from labtools.grading.loader import known
 from tests.tools.commands import labs, score
@@ -24,17 +24,17 @@ def vary(tmp_path, monkeypatch):
 
 
 def test_it_has_the_chosen_checks_with_their_points_and_only_their_excuses(vary):
-    own = '@check(points=1, excused_by="leader_stays")\ndef mine(scene): ...'
-    chosen = {"leader_stays": (30, "R7"), "one_vote_in_a_term": 69}
+    own = '@check(points=1, excused_by="one_vote_in_a_term")\ndef mine(scene): ...'
+    chosen = {"candidate_asks_every_peer": (30, "R7"), "one_vote_in_a_term": 69}
     lab = known.load(vary(f"Variation(6, {chosen})", more=own))
     rows = [(row.test, row.points, row.requirement, row.cap) for row in lab.rubric()]
     assert rows == [
         ("one_vote_in_a_term", 69, "R4", 70),
-        ("leader_stays", 30, "R7", None),
+        ("candidate_asks_every_peer", 30, "R7", None),
         ("mine", 1, "", None),
     ]
-    assert lab.checks["leader_stays"].excused_by == ("one_vote_in_a_term",)
-    assert known.get(6).checks["leader_stays"].points == 4
+    assert lab.checks["one_vote_in_a_term"].excused_by == ("candidate_asks_every_peer",)
+    assert known.get(6).checks["candidate_asks_every_peer"].points == 4
 
 
 def test_without_a_choice_it_has_all_our_checks(vary):
@@ -45,7 +45,7 @@ def test_without_a_choice_it_has_all_our_checks(vary):
     "variation, complaint",
     [
         ("6", r"varies takes a Variation"),
-        ("Variation(9)", "a lab from 1 to 6, or 6b, not '9'"),
+        ("Variation(9)", "a lab from 1 to 6, 6b or 6c, not '9'"),
         ("Variation(6, ['leader_stays'])", "checks has points by name"),
         ("Variation(6, {'leader_stay': 1})", "no check leader_stay; it has leader_stays"),
         ("Variation(6, {'leader_stays': '1'})", "takes its points"),
@@ -96,7 +96,7 @@ def test_the_varied_raft_gives_its_solution_all_points(raft):
 def test_the_varied_raft_may_have_another_line_in_its_configuration(raft):
     for name, old, new in [
         ("checks.py", "{id} {host} {port}", "{id}={host}={port}"),
-        ("solution/node.py", "line.split()", 'line.split("=")'),
+        ("solution/node.py", "[0].split()", '[0].split("=")'),
     ]:
         assert old in (source := (raft / name).read_text())
         (raft / name).write_text(source.replace(old, new))
@@ -111,3 +111,11 @@ def test_the_varied_raft_finds_a_double_vote(raft):
     done = labs("check", raft, raft / "solution", "--only", "R2", "--milestone", 1)
     words = " ".join(done.stdout.split())
     assert score(done) == (0, 15) and "False: it has voted for" in words, done.stdout
+
+
+def test_a_teacher_s_folder_that_is_called_6c_comes_before_our_lab(vary, monkeypatch):
+    folder = vary('Variation("6c")')
+    monkeypatch.chdir(folder.parent)
+    assert known.parse_lab("6c") == DURABILITY
+    folder = folder.rename(folder.with_name("6c"))
+    assert known.get(known.parse_lab("6c")).folder == folder

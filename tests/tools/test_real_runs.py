@@ -1,0 +1,35 @@
+"""The quick suite's real runs of the tools: one check of each lab, and one start of `--watch`."""
+
+import pytest
+
+from labtools.catalog import PLAIN
+from tests.tools.commands import labs, score
+from tests.tools.watched import plain, watching
+
+# These checks are short. One with a long walk would take many seconds.
+CHECKS = {
+    "1": "client_sends_start",
+    "2": "client_prints_all_results",
+    "3": "isprime_is_answered",
+    "4": "server_reverses",
+    "5": "command_lines_are_as_assigned",
+    "6": "server_tells_where_it_starts",
+    "6b": "values_are_words",
+    "6c": "term_is_saved",
+}
+
+
+@pytest.mark.parametrize("lab", CHECKS)
+def test_a_plain_solution_passes_the_gate_and_a_check(lab):
+    done = labs("check", lab, PLAIN / f"lab{lab}", "--only", CHECKS[lab])
+    assert done.returncode == 0, done.stdout + done.stderr
+    points, most = score(done)
+    assert points == most > 0
+
+
+def test_the_live_page_shows_a_server_s_output_and_a_client_s_call(spawn, tmp_path):
+    with watching(spawn) as watch:
+        run = watch("cluster", plain(tmp_path, "lab6"), count=1)
+        run.shows("rows", f"The server starts at 127.0.0.1:{run.port}")
+        run.client(0).send("getleader")
+        run.shows("rows", "client calls server 0")
