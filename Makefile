@@ -2,16 +2,17 @@
 PYTHON ?= python3
 VENV := .venv
 RUN := $(VENV)/bin/python
+INSTALL := $(RUN) -m pip install --quiet --disable-pip-version-check
 
 # Most targets start the same scripts hundreds of times: let Python keep them compiled.
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: venv demo ring cluster watch test test-slow test-install test-all test-short test-lossy test-windows copies lint sim sim-chord sim-picture mutants soak bench bench-grader bench-peers grade zoo pictures clean
 
-# Install the packages. In a terminal, `. .venv/bin/activate` then gives them and `labs`.
+# Install all packages. In a terminal, `. .venv/bin/activate` then gives them and `labs`.
 venv: $(VENV)/ready
 
-demo: $(VENV)/ready
+demo: $(VENV)/demo
 	$(RUN) -m labtools demo
 
 # Start lab 5's ring, lab 6's cluster, or both with live pages, until Ctrl-C:
@@ -32,9 +33,9 @@ FROM ?= wheel
 test-install: $(VENV)/ready
 	bash .ci/install $(RUN) $(FROM)
 
-# The whole suite.
+# The whole suite, with as few workers as test-slow.
 test-all: $(VENV)/ready
-	$(RUN) -m pytest -m "slow or not slow"
+	$(RUN) -m pytest -m "slow or not slow" -n 3
 
 # The cores and one script of each lab: a short suite for each further version of Python.
 SHORT := tests/lab0*/test_core.py \
@@ -84,7 +85,7 @@ mutants: $(VENV)/mutants
 		--sample $(SAMPLE) --seed $(SEED)
 
 $(VENV)/mutants: $(VENV)/ready tests/mutants/requirements.txt
-	$(RUN) -m pip install --quiet --disable-pip-version-check -r tests/mutants/requirements.txt
+	$(INSTALL) -r tests/mutants/requirements.txt
 	touch $@
 
 # Plant the listed faults in a lab, one at a time; a test must find each: make mutants-raft
@@ -150,27 +151,37 @@ clean:
 	rm -rf $(VENV)
 
 # Make .venv again when its Python no longer finds the packages: Python upgraded, folder moved.
-ifneq ($(shell test -x $(RUN) && $(RUN) -c 'import pytest, ruff' 2>&1 || echo no),)
-.PHONY: $(VENV)/ready
+ifneq ($(shell test -x $(RUN) && $(RUN) -c 'import psutil' 2>&1 || echo no),)
+.PHONY: $(VENV)/demo
 endif
 
 # The same when PYTHON is given and names another Python than that of .venv.
 WHICH := 'import sys; print(sys.base_prefix, sys.version_info[:3])'
 ifneq ($(origin PYTHON),file)
 ifneq ($(shell $(PYTHON) -c $(WHICH) 2>&1),$(shell test -x $(RUN) && $(RUN) -c $(WHICH)))
-.PHONY: $(VENV)/ready
+.PHONY: $(VENV)/demo
 endif
 endif
 
-$(VENV)/ready: requirements.txt $(wildcard labtools/requirements.txt)
+# A new .venv has only what the demo needs, so that the demo starts soon.
+DEMO_PACKAGES := pyzmq grpcio grpcio-tools protobuf psutil
+$(VENV)/demo: requirements.txt $(wildcard labtools/requirements.txt)
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 10))' || \
 		{ echo "Needs Python 3.10 or later, not $$($(PYTHON) --version 2>&1): make PYTHON=python3.12" >&2; exit 1; }
-	rm -rf $(VENV)
-	$(PYTHON) -m venv $(VENV) || { rm -rf $(VENV); echo "On Debian and Ubuntu: apt install python3-venv" >&2; exit 1; }
-	$(RUN) -m pip install --quiet --disable-pip-version-check -r requirements.txt --editable .
-	touch $@
+	@echo "Making $(VENV) with only what the demo needs: $(DEMO_PACKAGES) ..."
+	@rm -rf $(VENV)
+	@$(PYTHON) -m venv $(VENV) || { rm -rf $(VENV); echo "On Debian and Ubuntu: apt install python3-venv" >&2; exit 1; }
+	@$(INSTALL) --constraint labtools/requirements.txt $(DEMO_PACKAGES)
+	@touch $@
+
+# The first stamp is away while pip works, so that an interrupted install starts over.
+$(VENV)/ready: $(VENV)/demo
+	@echo "Adding the labs command, the grader's packages, the test tools and the linters ..."
+	@rm $<
+	@$(INSTALL) -r requirements.txt --editable .
+	@touch $< $@
 
 # One by one: a package that this Python cannot install must not stop the others.
 $(VENV)/bench: $(VENV)/ready tests/benchmarks/requirements.txt
-	-grep -v '^#' tests/benchmarks/requirements.txt | xargs -n 1 $(RUN) -m pip install --quiet --disable-pip-version-check
+	-grep -v '^#' tests/benchmarks/requirements.txt | xargs -n 1 $(INSTALL)
 	touch $@
