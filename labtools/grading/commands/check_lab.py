@@ -50,7 +50,7 @@ class Lines(Listener):
     ) -> None:
         self._machine, self._stop_at_failure = machine, stop_at_failure
         self._brief, self._command = brief, command
-        self.explanation = ""  # of the first failure
+        self.explained: Result | None = None  # the first failure
         self._lock = threading.Lock()
         self._has_failed = False
 
@@ -70,9 +70,9 @@ class Lines(Listener):
 
     def changed(self, lab: LabResult) -> None:
         lost = [result for result in lab.results if result.status in LOST]
-        if lost and not self.explanation:
-            self.explanation = console.explanation(lab, lost[:1], self._brief, self._command)
-            self._print(f"\n{self.explanation}\n")
+        if lost and not self.explained:
+            self.explained = lost[0]
+            self._print(f"\n{console.explanation(lab, lost[:1], self._brief, self._command)}\n")
 
     def _print(self, line: str) -> None:
         with self._lock:
@@ -177,7 +177,7 @@ def check(args: argparse.Namespace) -> int:
     result.results = [row for row in result.results if not row.seen.startswith(STOPPED)]
     last_failures.remember(top, result)
     most = None if args.verbose else EXPLAINED
-    _say(reports.terminal(result, most, _command(args), lines.explanation))
+    _say(reports.terminal(result, most, _command(args), lines.explained))
     if left := len(chosen) - len(result.results):
         _say(f"{STOPPED.capitalize()}: {left} of {len(chosen)} checks have not run.")
     _write_reports(args, top.name, result)

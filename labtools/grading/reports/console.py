@@ -62,13 +62,15 @@ def line(result: Result) -> str:
     return plain(f"\n{'':15}".join(lines))
 
 
-def terminal(lab: LabResult, most: int | None = None, command: str = "", above: str = "") -> str:
+def terminal(
+    lab: LabResult, most: int | None = None, command: str = "", above: Result | None = None
+) -> str:
     """Return the closing report of one lab. The points and the next step come last.
 
     Args:
         most: explain at most so many failures, and briefly, the largest cause first.
         command: how the commands that repeat a failure begin, if with more than the lab.
-        above: an `explanation` that has been printed already, and so is only referred to.
+        above: a failure whose `explanation` has been printed already, and is only referred to.
     """
     fault = f"No check was run:\n{indent(lab.fault, '    ')}"
     blocks = [fault] if lab.fault else _details(lab, most, command, above)
@@ -97,7 +99,7 @@ def explanation(lab: LabResult, alike: list[Result], brief: bool, command: str) 
     return plain(f"{test.name} ({test.test})\n{indent(text, '    ')}")
 
 
-def _details(lab: LabResult, most: int | None, command: str, above: str) -> list[str]:
+def _details(lab: LabResult, most: int | None, command: str, above: Result | None) -> list[str]:
     """Return a block for each failure; checks that end in the same gap of a starter share one."""
     due = groups = words.to_explain(lab)
     if most and sum(map(len, groups)) > most and words.is_unfinished(lab):
@@ -107,8 +109,8 @@ def _details(lab: LabResult, most: int | None, command: str, above: str) -> list
     for alike in due[:most]:
         if most and "\n".join(blocks).count("\n") > _ENOUGH:
             break
-        if told := [it for it in alike if explanation(lab, [it], bool(most), command) == above]:
-            blocks.append(f'"{told[0].test.name}" is explained above.{words.same_gap(alike)}')
+        if above and above in alike:
+            blocks.append(f'"{above.test.name}" is explained above.{words.same_gap(alike)}')
         else:
             blocks.append(explanation(lab, alike, bool(most), command))
         if own := words.lines_of(alike[0], bool(most)):
