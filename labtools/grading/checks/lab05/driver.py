@@ -134,23 +134,30 @@ class Driver:
         answers: list[Answer] = []
         for requests in rounds:
             if not self.has_hung:
-                answers += self._at_once(requests, are_crossing=kind == steps.CROSSING)
+                answers += self._at_once(requests, kind)
         fault.lift()
         return answers
 
-    def _at_once(self, requests: list[Ask], are_crossing: bool) -> list[Answer]:
+    def _at_once(self, requests: list[Ask], kind: str) -> list[Answer]:
         cluster, nodes = self._cluster, {request.node for request in requests}
-        start = threading.Barrier(len(nodes))
+        start, held = threading.Barrier(len(nodes)), None
 
         def run(node: int) -> list[Answer]:
             own = [request for request in requests if request.node == node]
-            if not start.wait() and are_crossing:
+            if not start.wait() and held:
                 threading.Timer(0.2, held.lift).start()
             return [self._requests.ask(request, self._clients[node]) for request in own]
 
         for command, _, node in requests:
             self._clients[node].prepare(cluster.node(node).front, command)
-        if are_crossing:
+        if kind == steps.CROSSING:
             held = self._scene.network.hold(cluster.is_between_nodes, "all calls wait")
+        elif kind == steps.MEETING:
+            # The routes to one key meet before its owner, so a node has several calls in flight.
+            owner = cluster.node(self.topology.successor(requests[0].key.id)).lane
+            held = self._scene.network.hold(
+                lambda call: cluster.is_between_nodes(call) and call.receiver == owner,
+                "the calls to the key's owner wait",
+            )
         done = self._scene.concurrently(*(functools.partial(run, node) for node in nodes))
         return [answer for answers in done for answer in answers]

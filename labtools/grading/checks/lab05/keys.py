@@ -44,6 +44,8 @@ def concurrent_clients_see_one_dictionary(scene: Scene) -> None:
     ahead = {node: ring.key(topology.middle(topology.successor(node + 1))) for node in ring.nodes}
     rounds = [[Ask(it, ahead[node], node) for node in ahead] for it in ("save", "remove")]
     ring.judge_together(steps.CROSSING, rounds)
+    key = ring.key()
+    ring.judge_together(steps.MEETING, [[Ask(it, key, n) for n in ring.nodes] for it in commands])
     for key in ring.key(), ring.key(ring.nodes[0]):
         rounds = [[Ask(it, key, node) for node in ring.nodes] for it in commands]
         mixed = [Ask(it, key, node) for it, node in zip(itertools.cycle(commands), ring.nodes * 3)]

@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-CROSSING, LATE = "crossing calls", "late calls"
+CROSSING, MEETING, LATE = "crossing calls", "overlapping calls", "late calls"
 LOSSES = LOST_CALL, LOST_REPLY = "a lost call", "a lost reply"
 
 
