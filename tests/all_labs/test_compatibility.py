@@ -15,16 +15,8 @@ from labtools import __version__
 from labtools.catalog import LABS, ROOT
 from labtools.common.ports import free_port
 from tests.all_labs.surface import shown_members
-from tests.support.releases import unpacked
+from tests.support.releases import RELEASES, since, unpacked
 
-RELEASES = {
-    "a784c89": "1.0.0",
-    "cab5e79": "1.0.1",
-    "fd99408": "1.1.0",
-    "6aaaec8": "1.2.0",
-    "4223893": "1.3.0",
-    "16cfb94": "1.4.0",
-}
 SURFACE = Path(__file__).with_name("surface.py")
 UPGRADING = (ROOT / "docs/upgrading.md").read_text("utf-8")
 
@@ -98,15 +90,17 @@ def test_the_page_gives_each_release_its_number():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release", list(RELEASES)[2:])  # the first two had no labtools
+@pytest.mark.parametrize("release", since("1.1.0"))  # the first two had no labtools
 def test_labtools_keeps_its_commands_flags_modules_and_names(release):
     lost = lost_since(release, "labtools")
     assert not lost, "\n".join(lost)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release, more", [("4223893", []), ("16cfb94", ["Network.delay"])])
-def test_authors_are_promised_just_what_they_import_and_what_their_pages_offer(release, more):
+@pytest.mark.parametrize("release", since("1.3.0"))
+def test_authors_are_promised_just_what_they_import_and_what_their_pages_offer(release):
+    more = ["Network.delay"] if release in since("1.4.0") else []
+    more += ["Network.once", "Trace.name"] if release in since("1.5.0") else []
     root = unpacked(release)
     names = json.loads(offered_by(release, "labtools"))["names"]
     exported = python("-c", "from labtools import author; print(*author.__all__)", cwd=root).split()
@@ -120,8 +114,9 @@ def test_authors_are_promised_just_what_they_import_and_what_their_pages_offer(r
 
 @pytest.mark.slow
 @pytest.mark.parametrize("library", ["chord_client", "raft_client"])
-def test_the_client_libraries_are_compared_with_their_inherited_methods(library):
-    names = json.loads(offered_by("16cfb94", "labtools"))["names"]
+@pytest.mark.parametrize("release", since("1.4.0"))
+def test_the_client_libraries_are_compared_with_their_inherited_methods(release, library):
+    names = json.loads(offered_by(release, "labtools"))["names"]
     wanted = "OutcomeUnknown", "Client.get", "Client.close", "AsyncClient.__aenter__"
     assert {f"labtools.clients:{library}.{name}" for name in wanted} <= names.keys()
     assert names[f"labtools.clients:{library}.Client"][-1][0] == "timeout"

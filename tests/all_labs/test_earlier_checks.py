@@ -8,11 +8,10 @@ import shutil
 
 import pytest
 
-from tests.support.releases import unpacked
+from tests.support.releases import labs_since, since, unpacked
 from tests.tools.commands import labs, score
 
 pytestmark = pytest.mark.slow
-RELEASES = V1_2, V1_3, V1_4 = "6aaaec8", "4223893", "16cfb94"
 CHECKS = """
 import dataclasses, pathlib, sys
 
@@ -29,7 +28,7 @@ def teacher_s_lab(release, lab, folder):
     shutil.copytree(package / f"lab0{lab}", folder)
     (folder / "__init__.py").rename(folder / "declaration.py")
     modules = ", ".join(sorted(path.stem for path in folder.glob("*.py")))
-    if release != V1_2:
+    if release in since("1.3.0"):
         # From 1.3.0 on, the modules of our checks are no interface: a teacher copies those too.
         shutil.copytree(package, folder / "helpers/copied_checks")
         for path in folder.rglob("*.py"):
@@ -40,8 +39,7 @@ def teacher_s_lab(release, lab, folder):
     return folder
 
 
-@pytest.mark.parametrize("release", RELEASES)
-@pytest.mark.parametrize("lab", ["1", "2", "3", "4", "5", "6", "6b"])
+@pytest.mark.parametrize("lab, release", labs_since("1.2.0"))
 def test_the_checks_of_a_release_give_its_plain_solution_all_points(lab, release, tmp_path):
     plain = unpacked(release) / f"labtools/course/plain/lab{lab}"
     done = labs("check", teacher_s_lab(release, lab, tmp_path / "copied"), plain, "--seed", 1)

@@ -9,11 +9,10 @@ from labtools.catalog import label
 from labtools.grading.submissions import read_rubric
 from tests.grading.samples import put
 from tests.grading.term.works import RUBRIC, canvas
-from tests.support.releases import unpacked
+from tests.support.releases import labs_since, since, unpacked
 from tests.tools.commands import labs, python, score
 
 pytestmark = pytest.mark.slow
-RELEASES = V1_1, V1_2, V1_3, V1_4 = "fd99408", "6aaaec8", "4223893", "16cfb94"
 # `labs grade` on the machine of that tree's own tests, on which every check passes.
 SCRIPTED = """
 import contextlib, sys
@@ -37,24 +36,23 @@ def scores(out):
     return {p.parent.name: json.loads(p.read_bytes())["score"] for p in out.glob("*/results.json")}
 
 
-@pytest.mark.parametrize("release", RELEASES)
-@pytest.mark.parametrize("lab", ["1", "2", "3", "4", "5", "6", "6b"])
+@pytest.mark.parametrize("lab, release", labs_since("1.1.0"))
 def test_a_plain_solution_has_all_points_of_its_first_milestone(lab, release, tmp_path):
     folder = unpacked(release) / "labtools/grading/rubric"  # Later ones have no such folder.
-    rubric = folder if release == V1_1 else rubric_of(release, tmp_path)
+    rubric = rubric_of(release, tmp_path) if release in since("1.2.0") else folder
     done = labs("check", lab, plain(release, lab), "--rubric", rubric, "--milestone", 1)
     points, most = score(done)
     assert done.returncode == 0 and points == most > 0, done.stdout
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", since("1.1.0"))
 def test_a_rubric_keeps_each_of_its_checks_with_its_points(release, tmp_path):
     path = rubric_of(release, tmp_path)
     written = {(str(r["lab"]), r["test"]): r["points"] for r in json.loads(path.read_bytes())}
     assert {(label(row.lab), row.test): row.points for row in read_rubric(path)} == written
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", since("1.1.0"))
 def test_work_in_a_kit_gets_the_same_mark_from_the_kit_and_from_today_s_grader(release, tmp_path):
     kit, old = tmp_path / "class/ann", unpacked(release)
     rows = [{"lab": 4, "test": f"{side}_reverses", "points": 3} for side in ("server", "client")]
@@ -68,14 +66,14 @@ def test_work_in_a_kit_gets_the_same_mark_from_the_kit_and_from_today_s_grader(r
     assert scores(tmp_path / "out") == {"ann": 6}
 
 
-@pytest.mark.parametrize("release", RELEASES[1:])
+@pytest.mark.parametrize("release", since("1.2.0"))
 def test_a_teacher_s_lab_is_still_sound(release, tmp_path):
     assert labs("author", "new", tmp_path / "mylab", cwd=unpacked(release)).returncode == 0
     done = labs("author", "check", tmp_path / "mylab")
     assert done.returncode == 0 and "passes every check: 100" in done.stdout, done.stdout
 
 
-@pytest.mark.parametrize("release", RELEASES[2:])
+@pytest.mark.parametrize("release", since("1.3.0"))
 def test_a_teacher_s_variation_gives_its_solution_the_same_mark(release, tmp_path):
     lab = tmp_path / "mylab"
     assert labs("author", "new", lab, "--example", "raft", cwd=unpacked(release)).returncode == 0
@@ -86,7 +84,7 @@ def test_a_teacher_s_variation_gives_its_solution_the_same_mark(release, tmp_pat
     assert score(done) == (100, 100), done.stdout
 
 
-@pytest.mark.parametrize("release", RELEASES[1:])
+@pytest.mark.parametrize("release", since("1.2.0"))
 def test_a_term_goes_on_with_the_marks_and_overrides_of_its_record(release, tmp_path):
     def grade(week, **where):
         words = tmp_path / week, tmp_path / "out", "--rubric", tmp_path / "rubric.csv"

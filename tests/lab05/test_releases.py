@@ -5,7 +5,7 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests.lab05.ring import Ring, assert_all_found, load, save_some
-from tests.support.releases import unpacked
+from tests.support.releases import since, unpacked
 
 pytestmark = pytest.mark.slow
 
@@ -21,11 +21,10 @@ def of(spawn):
     return of
 
 
-@pytest.mark.parametrize(
-    "first, second",
-    [("cab5e79", "today"), ("today", "cab5e79"), ("16cfb94", "today"), ("today", "16cfb94")],
-)
-def test_a_ring_changes_its_release_node_by_node_and_loses_nothing(of, rpc, first, second):
+@pytest.mark.parametrize("release", ["cab5e79", *since("1.4.0")])
+@pytest.mark.parametrize("way", ["upgrade", "rollback"])
+def test_a_ring_changes_its_release_node_by_node_and_loses_nothing(of, rpc, way, release):
+    first, second = (release, "today") if way == "upgrade" else ("today", release)
     ring = Ring(of(first), 3)
     keys = save_some(rpc, ring)
     ring.spawn = of(second)

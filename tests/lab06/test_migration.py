@@ -15,7 +15,7 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests.lab06.disks import MEMBERS, Disk, Snapshot, StorageError, protocol, storage, unsaved
-from tests.lab06.released import LATER_VALUES, VALUES, printed, unpack
+from tests.lab06.released import LATER_VALUES, VALUES, printed, swap, unpack
 
 FILES = {"format1": "raft-0.sqlite3", "format2/0": "raft.sqlite3", "format3/0": "raft-0.sqlite3"}
 STORED = {"format1": VALUES, "format2/0": LATER_VALUES, "format3/0": LATER_VALUES}
@@ -69,6 +69,21 @@ def test_a_cluster_goes_on_in_the_shared_directory_of_format_1(start, tmp_path):
         wait_until(lambda n=n: cluster.value(n, "new"))
         assert server.lines[1] == f"I am a follower. Term: {printed('format1', n)[0]}"
         assert ({key: cluster.value(n, key) for key in VALUES}, server.err) == (VALUES, "")
+
+
+def test_a_cluster_goes_on_with_the_values_and_the_results_of_format_4(start, tmp_path):
+    for n in range(3):
+        unpack(f"format4/{n}", tmp_path / "data")
+    cluster = start(3, "--data-dir", tmp_path / "data")
+    cluster.write("new", "1")
+    for n, server in enumerate(cluster.servers):
+        wait_until(lambda n=n: cluster.value(n, "new"))
+        assert server.lines[1] == f"I am a follower. Term: {printed('format4', n)[0]}"
+        assert {key: cluster.value(n, key) for key in LATER_VALUES} == LATER_VALUES
+        assert (cluster.value(n, "lock"), server.err) == (None, "")
+    cluster.write("lock", "b")  # Swaps that were applied again would now have other results.
+    swap(cluster, client=8)
+    swap(cluster, client=9)
 
 
 # A migration that is interrupted

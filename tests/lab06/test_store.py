@@ -10,7 +10,7 @@ from labtools.clients import raft_client
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import CLIENT, SERVER, TROUBLED, Cluster, messages
 from tests.support.harness import load
-from tests.support.releases import unpacked
+from tests.support.releases import since, unpacked
 
 
 def client_of(cluster, kind=raft_client.Client, timeout=30):
@@ -158,6 +158,20 @@ def check_refusals(cluster):
 @pytest.mark.parametrize("release", ["4223893", "16cfb94"])
 def test_an_old_cluster_refuses_the_new_commands_with_the_reason(start, release):
     check_refusals(start(1, script=unpacked(release) / SERVER))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("release", since("1.5.0"))
+def test_swaps_go_on_while_a_cluster_is_upgraded_server_by_server(start, release):
+    cluster = start(3, "--data-dir", "data", script=unpacked(release) / SERVER)
+    await_upgrade(cluster)
+    cluster.script = SERVER
+    with client_of(cluster) as store:
+        store.set("upgraded", "0")
+        for n in range(3):
+            cluster.break_down(n, "kill")()
+            assert store.compare_and_set("upgraded", str(n), str(n + 1))
+            wait_until(lambda n=n: cluster.value(n, "upgraded") == str(n + 1))
 
 
 @pytest.mark.slow

@@ -13,6 +13,29 @@ import pytest
 
 from labtools.catalog import ROOT
 
+RELEASES = {
+    "a784c89": "1.0.0",
+    "cab5e79": "1.0.1",
+    "fd99408": "1.1.0",
+    "6aaaec8": "1.2.0",
+    "4223893": "1.3.0",
+    "16cfb94": "1.4.0",
+    "8452a99": "1.5.0",
+}
+LATEST = list(RELEASES)[-1]
+
+
+def since(version: str) -> list[str]:
+    """Return the commits of this release and of all later ones."""
+    return list(RELEASES)[list(RELEASES.values()).index(version) :]
+
+
+def labs_since(version: str) -> list[tuple[str, str]]:
+    """Return (lab, commit) for each lab of the course, in this release and in all later ones."""
+    labs = "1", "2", "3", "4", "5", "6", "6b"
+    pairs = [(lab, commit) for lab in labs for commit in since(version)]
+    return pairs + [("6c", commit) for commit in since(version) if commit in since("1.5.0")]
+
 
 @functools.cache
 def unpacked(commit: str, *paths: str) -> Path:

@@ -10,7 +10,7 @@ from labtools.grading.term import basis
 from tests.grading.scripted import scores
 from tests.grading.term.test_migration import SCRIPTED
 from tests.grading.term.works import RUBRIC, canvas
-from tests.support.releases import unpacked
+from tests.support.releases import since, unpacked
 from tests.tools.commands import labs, python
 
 
@@ -58,8 +58,9 @@ def test_a_change_by_the_student_or_the_teacher_gets_the_new_mark(upgraded, chan
 
 @pytest.mark.slow
 @pytest.mark.parametrize("rubric", ["", "rubric.csv", "rubric.json"])
-@pytest.mark.parametrize("release", ["fd99408", "6aaaec8", "4223893", "16cfb94"])
-def test_an_out_of_an_earlier_release_keeps_its_marks(teacher, release, rubric):
+@pytest.mark.parametrize("release", since("1.1.0"))
+def test_an_out_of_an_earlier_release_keeps_its_marks(teacher, release, rubric, monkeypatch):
+    monkeypatch.setattr(basis, "edition", lambda: "next")  # The release may have today's checks.
     subs = teacher.download("week1.zip", canvas("ann_1", 10, 1, 60), canvas("bob_2", 11))
     old, own = unpacked(release), ["--rubric", teacher.folder / rubric] if rubric else []
     if rubric == "rubric.json":

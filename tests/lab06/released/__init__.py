@@ -3,6 +3,7 @@
     format1/     a784c89: three servers in one directory, with VALUES
     format2/N/   cab5e79: server N of three, with LATER_VALUES, partly in its snapshot
     format3/N/   16cfb94: the same
+    format4/N/   8452a99: the same, and SWAPS of client 8 in its snapshot and of client 9 in its log
     idle2/N/     cab5e79: after an election, without any value
 
 All servers were killed, so their write-ahead logs are not merged. printed.json has the term and the
@@ -13,9 +14,14 @@ import json
 import zipfile
 from pathlib import Path
 
+from labtools.common.waiting import wait_until
+from tests.lab06.cluster import Cluster, messages
+
 ARCHIVE = Path(__file__).with_name("directories.zip")
 VALUES = {f"key{n}": f"значение-{n}" for n in range(50)}
 LATER_VALUES = {"long" * 100: "key", "filler": "small", **dict.fromkeys(VALUES, "later")}
+# (expected, value, whether it swaps), in turn on one key, which is absent before and after.
+SWAPS = [(None, "a", True), ("b", "c", False), ("a", None, True), ("a", "d", False)]
 
 
 def unpack(name: str, directory: Path) -> Path:
@@ -25,6 +31,20 @@ def unpack(name: str, directory: Path) -> Path:
         for file in zipfile.Path(archive, f"{name}/").iterdir():
             (directory / file.name).write_bytes(file.read_bytes())
     return directory
+
+
+def swap(cluster: Cluster, client: int) -> None:
+    """Send a client's SWAPS, and check their results."""
+    for sequence, (expected, value, swaps) in enumerate(SWAPS, 1):
+        request = messages.CompareAndSetRequest(
+            key="lock", expected=expected, value=value, client_id=client, sequence=sequence
+        )
+
+        def committed(request=request):
+            reply = cluster.call(cluster.leader(), "CompareAndSet", request)
+            return reply and reply.success and reply
+
+        assert wait_until(committed).swapped == swaps
 
 
 def printed(name: str, server: int) -> tuple[int, int | None]:

@@ -9,8 +9,8 @@ from pathlib import Path
 from labtools.common.processes import spawning
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import SERVER, Cluster
-from tests.lab06.released import ARCHIVE, LATER_VALUES, VALUES
-from tests.support.releases import unpacked
+from tests.lab06.released import ARCHIVE, LATER_VALUES, VALUES, swap
+from tests.support.releases import since, unpacked
 
 FILLERS = [("filler", "x" * 20_000)] * 210  # more than 4 MB, so the log is compacted
 
@@ -31,9 +31,13 @@ def record(archive, name: str, release: str, data_dir: str, commands: list) -> l
         script = unpacked(release) / SERVER
         cluster = Cluster(spawn, Path(folder), 3, "--data-dir", data_dir, script=script)
         cluster.roles()
+        if can_swap := release in since("1.5.0"):
+            swap(cluster, client=8)
         for number, command in enumerate(commands, 1):
             session = {"client_id": 7, "sequence": number}
             wait_until(lambda c=command, s=session: cluster.setval(cluster.leader(), *c, **s))
+        if can_swap:
+            swap(cluster, client=9)
         if commands:
             key, value = commands[-1]
             wait_until(lambda: all(cluster.value(n, key) == value for n in range(3)))
@@ -52,6 +56,7 @@ def main() -> None:
         "format1": ("a784c89", "..", list(VALUES.items())),
         "format2": ("cab5e79", ".", commands),
         "format3": ("16cfb94", ".", commands),
+        "format4": ("8452a99", ".", commands),
         "idle2": ("cab5e79", ".", []),
     }
     with zipfile.ZipFile(ARCHIVE, "w", zipfile.ZIP_DEFLATED, compresslevel=9) as archive:
