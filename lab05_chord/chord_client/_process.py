@@ -15,6 +15,8 @@ import weakref
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
+import grpc
+
 T = TypeVar("T")
 Closer = Callable[[], Coroutine[Any, Any, None]]
 
@@ -118,16 +120,28 @@ class Background:
         self._loop = asyncio.new_event_loop()
         self._loop.set_exception_handler(_report)
         self._last: asyncio.Future[Closer] = self._loop.create_future()
-        thread = threading.Thread(target=self._run, daemon=True)
+        hold = self._loop.create_task(_hold_grpc())  # The thread keeps its result until it ends.
+        thread = threading.Thread(target=self._run, args=[hold], daemon=True)
         thread.start()
         self._thread = thread
 
-    def _run(self) -> None:
+    def _run(self, hold: asyncio.Task[grpc.aio.Channel]) -> None:
+        self._loop.run_until_complete(hold)
         last = self._loop.run_until_complete(self._last)
         self._loop.run_until_complete(last())
         if unfinished := asyncio.all_tasks(self._loop):
             self._loop.run_until_complete(asyncio.wait(unfinished))
         self._loop.close()
+
+
+async def _hold_grpc() -> grpc.aio.Channel:
+    """Return a channel that never connects, and keeps gRPC running as long as it exists.
+
+    The thread that frees the last channel shuts gRPC down, and takes gRPC's socket out of the loops
+    of all other threads without a lock. That is safe only for a loop that is closed.
+    """
+    async with grpc.aio.insecure_channel("127.0.0.1:0") as channel:
+        return channel
 
 
 def _report(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:

@@ -99,6 +99,21 @@ def test_threads_make_their_first_clients_at_once(run):
     """) == [" ".join(["None"] * 8)]
 
 
+def test_grpc_shuts_down_only_after_the_loop_of_a_client_is_closed(run):
+    """Otherwise the test above fails now and then: one thread changes the loop of another."""
+    assert run("""
+        import gc
+        def tell():
+            gc.collect()
+            print(library._process._is_grpc_running())
+        close = asyncio.SelectorEventLoop.close
+        asyncio.SelectorEventLoop.close = lambda loop: (tell(), close(loop))
+        with library.Client(address) as client:
+            client.get("key")
+        tell()
+    """) == ["True", "False"]
+
+
 def test_a_client_may_be_closed_while_python_exits(run):
     assert run("""
         class Holder:
