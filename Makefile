@@ -1,13 +1,14 @@
-# Every target first makes .venv, if it is missing, or older than requirements.txt, or of another Python.
+# Every target first makes .venv, if it is missing, or older than the requirements, or of another Python.
 PYTHON ?= python3
 VENV := .venv
+REQUIREMENTS := requirements-dev.txt
 RUN := $(VENV)/bin/python
 INSTALL := $(RUN) -m pip install --quiet --disable-pip-version-check
 
 # Most targets start the same scripts hundreds of times: let Python keep them compiled.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: venv demo ring cluster watch test test-slow test-install test-all test-short test-lossy test-windows copies lint sim sim-chord sim-picture mutants soak bench bench-grader bench-peers grade zoo pictures clean
+.PHONY: venv demo ring cluster watch browser test test-ci test-release test-slow test-install test-all test-short test-lossy test-windows copies lint sim sim-chord sim-picture mutants soak bench bench-grader bench-peers grade zoo pictures clean
 
 # Install all packages. In a terminal, `. .venv/bin/activate` then gives them and `labs`.
 venv: $(VENV)/ready
@@ -24,9 +25,22 @@ ring cluster watch: $(VENV)/ready
 test: $(VENV)/ready
 	$(RUN) -m pytest
 
+# The slow tests that .ci/run runs for every commit.
+test-ci: $(VENV)/ready
+	$(RUN) -m pytest -m "slow and ci" -n 3
+
+# Before a release: all tests that .ci/run leaves out.
+test-release:
+	@bash .ci/run release
+
 # What `make test` leaves out. Many of these compute, so six at once would starve the labs' timers.
-test-slow: $(VENV)/ready
-	$(RUN) -m pytest -m slow -n 3
+MARKS := slow
+test-slow: $(VENV)/dask
+	$(RUN) -m pytest -m "$(MARKS)" -n 3
+
+$(VENV)/dask: $(VENV)/ready tests/grading/requirements.txt
+	$(INSTALL) -r tests/grading/requirements.txt
+	touch $@
 
 # Build the package, and try it in a new environment: make test-install FROM="wheel sdist git"
 FROM ?= wheel
@@ -34,7 +48,7 @@ test-install: $(VENV)/ready
 	bash .ci/install $(RUN) $(FROM)
 
 # The whole suite, with as few workers as test-slow.
-test-all: $(VENV)/ready
+test-all: $(VENV)/dask
 	$(RUN) -m pytest -m "slow or not slow" -n 3
 
 # The cores and one script of each lab: a short suite for each further version of Python.
@@ -101,17 +115,25 @@ soak: $(VENV)/ready
 bench: $(VENV)/bench
 	$(RUN) -m tests.benchmarks $(BENCH)
 
-# Only the grader, beside that of version 1.2.0: make bench-grader, or make bench-grader BENCH=class CLASS=6
+# Only the grader, beside that of the latest release: make bench-grader, or make bench-grader BENCH=class CLASS=6
 bench-grader: $(VENV)/ready
 	$(RUN) -m tests.benchmarks grader --only "$(BENCH)"
 
+SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
+define apt_install
+@command -v apt-get >/dev/null || { echo "There is no apt-get here; install yourself: $(1)" >&2; exit 1; }
+$(SUDO) apt-get update --quiet
+$(SUDO) apt-get install --yes --no-install-recommends $(1)
+endef
+
 # Install the programs to compare with that are not on PyPI.
 DEBIAN_PEERS := tftpd-hpa atftp curl etcd-server
-SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 bench-peers: $(VENV)/bench
-	@command -v apt-get >/dev/null || { echo "There is no apt-get here; install yourself: $(DEBIAN_PEERS)" >&2; exit 1; }
-	$(SUDO) apt-get update --quiet
-	$(SUDO) apt-get install --yes --no-install-recommends $(DEBIAN_PEERS)
+	$(call apt_install,$(DEBIAN_PEERS))
+
+# Install the browser for the tests of the pages.
+browser:
+	$(call apt_install,chromium chromium-driver)
 
 # Grade a folder of submissions: make grade SUBS=submissions OUT=grades, or with JOBS=4
 JOBS ?=
@@ -175,10 +197,10 @@ $(VENV)/demo: requirements.txt $(wildcard labtools/requirements.txt)
 	@touch $@
 
 # The first stamp is away while pip works, so that an interrupted install starts over.
-$(VENV)/ready: $(VENV)/demo
-	@echo "Adding the labs command, the grader's packages, the test tools and the linters ..."
+$(VENV)/ready: $(VENV)/demo $(wildcard $(REQUIREMENTS))
+	@echo "Adding the labs command and the packages of $(REQUIREMENTS) ..."
 	@rm $<
-	@$(INSTALL) -r requirements.txt --editable .
+	@$(INSTALL) -r $(REQUIREMENTS) --editable .
 	@touch $< $@
 
 # One by one: a package that this Python cannot install must not stop the others.

@@ -20,6 +20,7 @@ from labtools.common.waiting import Failure, wait_until
 from tests.support import chromium, namespaces
 from tests.support.sharing import SharedServers
 
+pytest_plugins = ["tests.support.failures"]
 SHARED = SharedServers(ROOT)  # each worker of xdist has its own
 
 # The suite starts the same scripts hundreds of times: let Python keep them compiled, also in a

@@ -8,6 +8,7 @@ import pytest
 from labtools.catalog import LABS, ROOT
 
 
+@pytest.mark.timeout(3600)  # Work with many bugs takes long, and must still get its report.
 @pytest.mark.parametrize("lab", LABS)
 def test_the_lab_gets_all_points(pytestconfig, lab):
     folder = pytestconfig.invocation_params.dir / pytestconfig.getoption("--labs") / lab

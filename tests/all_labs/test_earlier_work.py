@@ -46,6 +46,7 @@ def test_a_plain_solution_has_all_points_of_its_first_milestone(lab, release, tm
 
 
 @pytest.mark.parametrize("release", since("1.1.0"))
+@pytest.mark.ci
 def test_a_rubric_keeps_each_of_its_checks_with_its_points(release, tmp_path):
     path = rubric_of(release, tmp_path)
     written = {(str(r["lab"]), r["test"]): r["points"] for r in json.loads(path.read_bytes())}
@@ -53,6 +54,7 @@ def test_a_rubric_keeps_each_of_its_checks_with_its_points(release, tmp_path):
 
 
 @pytest.mark.parametrize("release", since("1.1.0"))
+@pytest.mark.ci
 def test_work_in_a_kit_gets_the_same_mark_from_the_kit_and_from_today_s_grader(release, tmp_path):
     kit, old = tmp_path / "class/ann", unpacked(release)
     rows = [{"lab": 4, "test": f"{side}_reverses", "points": 3} for side in ("server", "client")]
@@ -67,6 +69,7 @@ def test_work_in_a_kit_gets_the_same_mark_from_the_kit_and_from_today_s_grader(r
 
 
 @pytest.mark.parametrize("release", since("1.2.0"))
+@pytest.mark.ci
 def test_a_teacher_s_lab_is_still_sound(release, tmp_path):
     assert labs("author", "new", tmp_path / "mylab", cwd=unpacked(release)).returncode == 0
     done = labs("author", "check", tmp_path / "mylab")
@@ -85,6 +88,7 @@ def test_a_teacher_s_variation_gives_its_solution_the_same_mark(release, tmp_pat
 
 
 @pytest.mark.parametrize("release", since("1.2.0"))
+@pytest.mark.ci
 def test_a_term_goes_on_with_the_marks_and_overrides_of_its_record(release, tmp_path):
     def grade(week, **where):
         words = tmp_path / week, tmp_path / "out", "--rubric", tmp_path / "rubric.csv"

@@ -7,7 +7,7 @@ from tests.grading.failures import logs, routing_loop
 from tests.grading.samples import a_class, lab, result, write_reports
 from tests.support.chromium import browsing, look, needs_browser, texts
 
-pytestmark = [needs_browser(), pytest.mark.slow]
+pytestmark = [needs_browser(), pytest.mark.slow, pytest.mark.ci]
 
 
 @pytest.fixture(scope="module")

@@ -1,6 +1,6 @@
 """The rubric and the zoo fit the checks, and the zoo notices a wrong verdict."""
 
-import re
+import shlex
 
 import pytest
 
@@ -85,18 +85,16 @@ def test_the_zoo_checks_all_labs_or_the_named_ones(arguments, labs):
     assert [specimen.lab for specimen in chosen] == labs
 
 
-def test_each_commit_draws_its_own_sample_and_its_seed_draws_it_again(monkeypatch):
-    def drawn(commit, *options):
-        monkeypatch.setattr("subprocess.check_output", lambda *_, **__: commit)
-        return zoo.choose(zoo.parse_args(["--sample", "10", *options]))
+def test_only_the_seed_decides_a_sample():
+    def drawn(*options):
+        return [each.title for each in zoo.choose(zoo.parse_args(["--sample", "10", *options]))]
 
-    first, second = drawn(b"6aaaec8f\n"), drawn(b"fd994080\n")
-    assert {each.title for each in first} != {each.title for each in second}
-    assert drawn(b"6aaaec8f\n") == first == drawn(b"fd994080\n", "--seed", str(first[0].seed))
+    assert drawn() == drawn() != drawn("--seed", "2")
 
 
-def test_a_sample_prints_its_seed_also_outside_a_clone(monkeypatch, tmp_path, capsys):
-    monkeypatch.setenv("GIT_DIR", str(tmp_path))
-    monkeypatch.setattr(zoo, "examine", lambda specimen, *_: (True, f"ran with {specimen.seed}"))
-    assert not zoo.main(["--sample", "1"])
-    assert re.search(r"--seed (\d+) to repeat.*\nok +ran with \1\n", capsys.readouterr().out)
+def test_a_miss_is_not_retried_and_the_last_line_repeats_it(monkeypatch, capsys):
+    examined = []
+    monkeypatch.setattr(zoo, "examine", lambda it, *_: (bool(examined.append(it)), it.title))
+    assert zoo.main(["--sample", "1", "--seed", "7", "-k", "bug:"])
+    arguments = shlex.split(capsys.readouterr().out.splitlines()[-1])[3:]
+    assert zoo.choose(zoo.parse_args(arguments)) == examined

@@ -60,6 +60,7 @@ def answer(browser):
 
 
 @chromium.needs_browser()
+@pytest.mark.ci
 def test_the_page_draws_the_ring_and_the_walk_to_a_key(spawn, browser):
     from selenium.webdriver import ActionChains, Keys
 

@@ -14,6 +14,7 @@ from tests.lab05.sim.ring import Ring
 from tests.lab05.sim.scenarios import QUIET, play, scenario
 from tests.support.marks import seeds
 
+pytestmark = pytest.mark.ci
 SEEDS = seeds(8)
 
 

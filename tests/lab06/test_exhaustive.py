@@ -8,6 +8,8 @@ from tests.lab06.explore_raft import TransitionTable, explore, raft
 from tests.lab06.reduction import Reduction
 from tests.lab06.sim_core.properties import Violation
 
+pytestmark = pytest.mark.ci
+
 
 @pytest.mark.slow
 def test_no_order_of_events_gives_one_term_two_leaders_or_one_server_two_votes():

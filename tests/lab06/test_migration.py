@@ -17,6 +17,7 @@ from labtools.common.waiting import wait_until
 from tests.lab06.disks import MEMBERS, Disk, Snapshot, StorageError, protocol, storage, unsaved
 from tests.lab06.released import LATER_VALUES, VALUES, printed, swap, unpack
 
+pytestmark = pytest.mark.ci
 FILES = {"format1": "raft-0.sqlite3", "format2/0": "raft.sqlite3", "format3/0": "raft-0.sqlite3"}
 STORED = {"format1": VALUES, "format2/0": LATER_VALUES, "format3/0": LATER_VALUES}
 each_format = pytest.mark.parametrize("name", FILES)

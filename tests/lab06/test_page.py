@@ -1,5 +1,7 @@
 """Lab 6's live page in a browser."""
 
+import pytest
+
 from labtools.common.waiting import wait_until
 from tests.lab06.page import watch
 from tests.support import chromium
@@ -73,6 +75,7 @@ def press(browser, button: str) -> str:
 
 
 @chromium.needs_browser()
+@pytest.mark.ci
 def test_the_page_shows_a_leaders_end_and_the_next_leader(with_page, browser):
     cluster, _, port = with_page()
     browser.get(f"http://127.0.0.1:{port}/")

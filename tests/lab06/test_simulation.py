@@ -5,6 +5,7 @@ import pytest
 from tests.lab06 import broken
 from tests.lab06.sim_core.cluster import Cluster, raft, violation
 
+pytestmark = pytest.mark.ci
 ENOUGH = 5000  # seeds within which a mutant must be found; most take a few dozen
 
 

@@ -99,8 +99,7 @@ class Copy:
         A run that does not end, or that breaks off, counts as a failure of the first file.
         """
         command = [sys.executable, "-m", "pytest", "-x", "-q", "-n", "0", "--tb=line", "-rfE"]
-        command += ["-o", f"faulthandler_timeout={TEST_TIMEOUT}"]
-        command += ["-o", "faulthandler_exit_on_timeout=true"]
+        command += [f"--timeout={TEST_TIMEOUT}"]
         environment = {**os.environ, "COLUMNS": "1000"}
         environment.pop("PYTHONDONTWRITEBYTECODE", None)
         try:

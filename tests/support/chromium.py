@@ -1,6 +1,7 @@
 """A headless Chromium that a test drives, where one is installed (Debian: chromium-driver)."""
 
 import contextlib
+import importlib.util
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
@@ -23,7 +24,9 @@ FLAGS = (
 
 
 def needs_browser():
-    """Return the mark of tests that are skipped where there is no browser."""
+    """Return the mark of tests that are skipped where there is no browser, or no selenium."""
+    if not importlib.util.find_spec("selenium"):
+        return pytest.mark.skip(reason="needs selenium: pip install -r requirements-dev.txt")
     found = shutil.which("chromium") and shutil.which("chromedriver")
     return pytest.mark.skipif(not found, reason="no browser: apt install chromium-driver")
 

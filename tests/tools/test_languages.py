@@ -204,7 +204,9 @@ def test_work_is_preferred_to_an_untouched_starter(lab, tmp_path):
 
 @pytest.mark.slow
 def test_similarity_sees_through_new_names_and_comments_in_c():
-    pytest.importorskip("copydetect")
+    pytest.importorskip(
+        "copydetect", reason="needs copydetect: pip install -r requirements-dev.txt"
+    )
     copy = C.replace("listener", "fd").replace("double it", "mine")
     assert similarity._fingerprint("a.c", C).hashes == similarity._fingerprint("b.c", copy).hashes
 

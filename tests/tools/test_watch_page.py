@@ -204,6 +204,7 @@ def test_some_finds_lead_to_a_finger_that_passes_the_id(open_page):
     page.shows("#pause", "Follow the run")
 
 
+@pytest.mark.ci
 def test_a_request_shows_the_line_of_an_exception_and_a_restart_runs_the_fix(open_page):
     right, wrong = "self.values.get(request.key)", "self.values[request.key]"
     no_logging = "election.py", "logging.basicConfig()", "pass"

@@ -19,7 +19,7 @@ SITE_PACKAGES = PYTHON / "Lib" / "site-packages"
 PACKAGES = (
     *("pyzmq", "grpcio", "grpcio-tools", "protobuf"),
     *("jinja2", "pyyaml", "tqdm", "psutil"),
-    *("pytest", "pytest-xdist", "hypothesis"),
+    *("pytest", "pytest-timeout", "pytest-xdist", "hypothesis"),
 )
 # pip evaluates `sys_platform == "win32"` for the system that it runs on, also with --platform.
 WINDOWS_ONLY = ("colorama", "tzdata")

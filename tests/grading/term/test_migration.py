@@ -11,7 +11,7 @@ from tests.grading.term.works import canvas, moodle, work
 from tests.support import releases
 from tests.tools import commands
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.ci]
 # A release with the machine of its own tests, on which every check passes.
 SCRIPTED = """
 import contextlib, sys

@@ -23,7 +23,9 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture
 def teacher(teacher, monkeypatch):
-    pytest.importorskip("copydetect", reason="needs the extra `similarity`")
+    pytest.importorskip(
+        "copydetect", reason="needs copydetect: pip install -r requirements-dev.txt"
+    )
     monkeypatch.setattr(similarity, "is_available", lambda: True)
     return teacher
 

@@ -13,6 +13,8 @@ from tests.grading.term.works import RUBRIC, canvas
 from tests.support.releases import since, unpacked
 from tests.tools.commands import labs, python
 
+pytestmark = pytest.mark.ci
+
 
 @pytest.fixture
 def upgraded(teacher, monkeypatch):

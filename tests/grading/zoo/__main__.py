@@ -5,14 +5,14 @@ The plain and full solutions must have all points. specimens.py describes the ot
 
 import argparse
 import random
-import subprocess
+import shlex
 import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import replace
 from pathlib import Path
 
-from labtools.catalog import OPTIONAL, REQUIRED, ROOT, label, parse_lab
+from labtools.catalog import OPTIONAL, REQUIRED, label, parse_lab
 from labtools.grading import reports, submissions
 from labtools.grading.engine import grade
 from labtools.grading.reports.words import status
@@ -59,15 +59,6 @@ def choose(args: argparse.Namespace) -> list[Specimen]:
     return [replace(each, seed=args.seed + k) for k in range(args.seeds) for each in found]
 
 
-def _seed_of_commit() -> int:
-    """Return a seed that each commit changes; outside a git clone, a random one."""
-    command = ["git", "rev-parse", "HEAD"]
-    try:
-        return int(subprocess.check_output(command, cwd=ROOT, stderr=subprocess.DEVNULL)[:7], 16)
-    except (OSError, subprocess.CalledProcessError):
-        return random.randrange(16**7)
-
-
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.grading.zoo", description=__doc__)
     add = parser.add_argument
@@ -76,7 +67,7 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("-v", "--verbose", action="store_true", help="print each report")
     add("--whole", action="store_true", help="run all tests, not only those that a row names")
     add("--once", action="store_true", help="do not repeat a failed test")
-    add("--seed", type=int, help="default: 1, or with --sample a number from the commit")
+    add("--seed", type=int, default=1, help="default: 1")
     add("--seeds", type=int, default=1, metavar="N", help="run each with so many seeds")
     add("--only", action="append", metavar="TEST", help="this test, and the one that must fail")
     add("--sample", type=int, metavar="N", help="only so many programs, drawn by the seed")
@@ -84,43 +75,34 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("--jobs", type=int, help="most tests at a time")
     add("--bugs", action="store_true", help="leave the solutions out")
     args = parser.parse_args(argv)
-    if args.seed is None:
-        args.seed = _seed_of_commit() if args.sample else 1
     if not choose(args):
         parser.error("no title has these words")
     return args
 
 
-def _tell(good: bool, text: str) -> bool:
-    """Print a verdict; return whether it is a miss."""
-    print("ok  " if good else "MISS", text, flush=True)
-    return not good
+def repeat_command(specimen: Specimen) -> str:
+    words = label(specimen.lab), "-k", specimen.title, "--seed", str(specimen.seed)
+    return shlex.join(["python", "-m", "tests.grading.zoo", *words])
 
 
 def main(argv: list[str] | None = None) -> int:
     args = parse_args(argv)
-    if args.sample:
-        print(f"seed {args.seed}: add --seed {args.seed} to repeat this sample", flush=True)
     if args.once:
         grade.TRIES = 1
     rubric = submissions.read_rubric(submissions.DEFAULT_RUBRIC)
-    missed = 0
+    missed = []
     with Machine(args.jobs) as machine, ThreadPoolExecutor(machine.budget.most) as executor:
         try:
             tasks = {executor.submit(examine, it, machine, rubric, args): it for it in choose(args)}
-            again = []
             for task in as_completed(tasks):
                 good, text = task.result()
-                # Load can hide a bug of timing. A right program that is accused gets no second run.
-                if not good and args.sample and not tasks[task].is_right:
-                    print("once more, alone:", text.partition("\n")[0], flush=True)
-                    again.append(tasks[task])
-                else:
-                    missed += _tell(good, text)
-            missed += sum(_tell(*examine(each, machine, rubric, args)) for each in again)
+                print("ok  " if good else "MISS", text, flush=True)
+                if not good:
+                    missed.append(repeat_command(tasks[task]))
         finally:
             machine.stop("the run was interrupted")
-    print(f"{missed} missed" if missed else "the grader finds them all")
+    verdict = f"{len(missed)} missed; to repeat:" if missed else "the grader finds them all"
+    print(verdict, *missed, sep="\n  ")
     return bool(missed)
 
 

@@ -1,0 +1,34 @@
+"""The zoo's programs that run for every commit: each lab's plain solution, and one of its bugs."""
+
+import pytest
+
+from tests.tools.commands import python
+
+# The grader uses all processors for one program, so these take turns.
+pytestmark = [pytest.mark.slow, pytest.mark.ci, pytest.mark.in_a_row]
+# None of these bugs is a matter of timing, which a busy machine could hide.
+BUGS = {
+    "1": "appends duplicates",
+    "2": "squares of primes are prime",
+    "3": "a gcd may be negative",
+    "4": "ignores the delimiter",
+    "5": "data is not moved on leave",
+    "6": "votes twice in a term",
+    "6b": "keeps a conflicting entry",
+    "6c": "a vote for server 0 is loaded as none",
+}
+
+
+def check_verdict(lab, title):
+    done = python("-m", "tests.grading.zoo", lab, "-k", title)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("lab", BUGS)
+def test_a_plain_solution_passes_every_check(lab):
+    check_verdict(lab, "plain solution")
+
+
+@pytest.mark.parametrize("lab", BUGS)
+def test_a_bug_fails_its_check_and_spares_unrelated_ones(lab):
+    check_verdict(lab, f"bug: {BUGS[lab]}")

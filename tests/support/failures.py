@@ -1,0 +1,73 @@
+"""A plugin of pytest that ends every hang, and closes a failed run with the command to repeat it.
+
+At a test's time limit, pytest-timeout raises an exception in it, so that its fixtures clean up. But
+a test can hang on, as when it then joins a thread that is stuck. Such a test ends its whole worker
+a little later; xdist reports it as failed, and starts another worker for the remaining tests.
+"""
+
+import contextlib
+import faulthandler
+import os
+import shlex
+import sys
+
+import psutil
+import pytest
+import pytest_timeout
+
+GRACE = 1.25  # times the limit, until the worker ends
+MOST_NAMED = 10  # failed tests, so that they fit on one screen
+STDERR = pytest.StashKey[int]()
+LIMIT = pytest.StashKey[pytest_timeout.Settings]()
+
+
+def pytest_configure(config):
+    # During a test, descriptor 2 is a file of pytest's, which a worker that ends takes with it.
+    config.stash[STDERR] = os.dup(2)
+    config.add_cleanup(lambda: os.close(config.stash[STDERR]))
+
+
+def pytest_timeout_set_timer(item, settings):
+    item.stash[LIMIT] = settings
+    if not pytest_timeout.is_debugging():
+        stderr = item.config.stash[STDERR]
+        faulthandler.dump_traceback_later(settings.timeout * GRACE, file=stderr, exit=True)
+
+
+def pytest_timeout_cancel_timer():
+    faulthandler.cancel_dump_traceback_later()
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_exception_interact(node):
+    """Limit the teardown of a failed test too: pytest-timeout has just stopped its timer."""
+    if LIMIT in node.stash:
+        node.ihook.pytest_timeout_set_timer(item=node, settings=node.stash[LIMIT])
+
+
+def pytest_testnodedown(node, error):
+    """Kill the processes that a crashed worker has left. They have inherited its variables."""
+    its_own = {
+        "PYTEST_XDIST_TESTRUNUID": node.workerinput["testrunuid"],
+        "PYTEST_XDIST_WORKER": node.workerinput["workerid"],
+    }
+    for process in psutil.process_iter() if error else ():
+        with contextlib.suppress(psutil.Error):
+            if its_own.items() <= process.environ().items():
+                process.kill()
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_terminal_summary(terminalreporter, config):
+    """Name the failed tests after pytest's own summary, which in CI has their whole messages."""
+    yield
+    reports = terminalreporter.getreports("failed") + terminalreporter.getreports("error")
+    failed = sorted({config.cwd_relative_nodeid(report.nodeid) for report in reports})
+    if not failed or config.getoption("--labs", None):
+        return
+    python = sys.executable.removeprefix(f"{config.invocation_params.dir}{os.sep}")
+    command = shlex.join([python, "-m", "pytest"])
+    terminalreporter.section("to repeat the failed tests")
+    terminalreporter.line(" \\\n  ".join([command, *map(shlex.quote, failed[:MOST_NAMED])]))
+    if len(failed) > MOST_NAMED:
+        terminalreporter.line(f"Or all {len(failed)} of them: {command} --last-failed")
