@@ -168,7 +168,9 @@ def test_a_command_line_in_a_readme_is_one_that_its_script_takes(
     page, script, text, tmp_path, monkeypatch
 ):
     monkeypatch.chdir(tmp_path)
-    file = next(file for file in ((ROOT / page).parent / script, ROOT / script) if file.exists())
+    entered = re.findall(r"(?m)^    cd (lab\w+)$", (ROOT / page).read_text())
+    places = (ROOT / folder / script for folder in (Path(page).parent, "", *entered))
+    file = next(filter(Path.exists, places))
     arguments = shlex.split(text)
     if "." in "".join(arguments[1:2]):  # a file to send
         (tmp_path / arguments[1]).touch()
