@@ -1,4 +1,4 @@
-"""The grader beside that of an earlier release, on the same files, each with its own rubric.
+"""The grader beside that of the latest release, on the same files, each with its own rubric.
 
 Right work is that release's plain solutions. Work with bugs has the zoo's first bug in each lab.
 Processor time is that of the whole machine, since the grader's programs are not its children.
@@ -22,8 +22,8 @@ from labtools.common.waiting import Failure
 from tests.benchmarks.measure import Goal, Row
 from tests.benchmarks.processes import earlier_release, folder
 from tests.grading.zoo import specimens
+from tests.support.releases import LATEST
 
-RELEASE = "6aaaec8"
 CLASS_SIZE = int(os.environ.get("CLASS", 30))  # make bench-grader CLASS=6 is quicker
 RIGHT = {5: (13, 20), 6: (0, 12), REPLICATION: (0, 12)}  # goals in s, and in s of a processor
 LATE_BUGS = {1: "client_gives_up", 5: "keys_move_from_a_node_that_leaves"}  # of the last milestones
@@ -37,7 +37,7 @@ class Run(NamedTuple):
 
 def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
     def row(what, unit, better, work, *goals, **limits):
-        contestants = {"ours": lambda: work(ROOT), RELEASE: lambda: work(earlier_release(RELEASE))}
+        contestants = {"ours": lambda: work(ROOT), LATEST: lambda: work(earlier_release(LATEST))}
         contestants |= {name: lambda limit=limit: limit for name, limit in limits.items()}
         return Row("grader", what, unit, better, contestants, list(goals), rounds=1)
 
@@ -95,7 +95,7 @@ def memory_of(pid: int) -> int:
 @functools.cache
 def check_right(lab: int, root: Path) -> Run:
     with folder() as scratch:
-        work = specimens.plant({"lab": lab, "base": RELEASE}, scratch)
+        work = specimens.plant({"lab": lab, "base": LATEST}, scratch)
         return labs(root, "check", label(lab), work)
 
 
@@ -129,14 +129,14 @@ def graded_class(root: Path) -> Run:
         subs, out = scratch / "subs", scratch / "out"
         for student in range(CLASS_SIZE):
             for lab in REQUIRED:
-                right = {"lab": lab, "base": RELEASE}
+                right = {"lab": lab, "base": LATEST}
                 row = specimens.read("bugs", [lab])[0] if student % 3 == 0 else right
                 work = specimens.plant(row, subs / f"student{student:03}")
                 (work / "NAME").write_text(str(student))  # or the grader could skip a twin
         run = labs(root, "grade", subs, out, sample_memory=True)
         paths = sorted(out.glob("student*/results.json"))
         marks = [json.loads(path.read_bytes())["score"] for path in paths]
-    print(f"class, {'ours' if root == ROOT else RELEASE}: points", *marks, flush=True)
+    print(f"class, {'ours' if root == ROOT else LATEST}: points", *marks, flush=True)
     wanted = [marks[0] if k % 3 == 0 else 100 * len(REQUIRED) for k in range(CLASS_SIZE)]
     if root == ROOT and marks != wanted:
         raise Failure("equal work has got different marks, so the time does not count")
