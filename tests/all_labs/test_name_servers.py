@@ -1,7 +1,6 @@
 """Scripts that wait for a name server which does not answer: Ctrl-C, and `exit`."""
 
 import sys
-import time
 from pathlib import Path
 
 import pytest
@@ -10,12 +9,16 @@ from labtools.common.waiting import wait_until
 from tests.all_labs.scripts import ONE_SHOT_LABS
 from tests.support.namespaces import with_file
 
+SILENT = "nameserver 10.9.9.9\n"
+# A query then takes a minute, so a script that waits for its end fails `wait`.
+PATIENT = SILENT + "options timeout:30 attempts:2\n"
+
 
 @pytest.fixture
 def query(network, spawn, tmp_path):
     """Start a script that asks a silent name server; return it when it does."""
     (tmp_path / "source").touch()
-    (tmp_path / "resolv.conf").write_text("nameserver 10.9.9.9\n")
+    (tmp_path / "resolv.conf").write_text(PATIENT)
     (tmp_path / "config.conf").write_text("0 server.example 5555\n")
     network.router.ip("route add blackhole 10.9.9.9/32")
     mounted = with_file(tmp_path / "resolv.conf", "/etc/resolv.conf")
@@ -39,10 +42,8 @@ def interrupted_query(query):
 
     def start(script, *arguments):
         process = query(script, *arguments)
-        begun = time.monotonic()
         process.interrupt()
         process.wait()
-        assert time.monotonic() - begun < 4.0  # it would wait for 5 s at least
         return process
 
     return start
@@ -80,10 +81,10 @@ def test_ctrl_c_ends_an_interactive_client_that_waits_for_a_name_server(interrup
 
 
 @pytest.mark.slow
-def test_exit_does_not_wait_for_a_name_server(query):
+def test_exit_does_not_wait_for_a_name_server(query, tmp_path):
+    (tmp_path / "resolv.conf").write_text(SILENT)  # The prompt comes only after the first query.
     client = query("lab03_zmq/client.py", 5555, 5556, "--host", "server.example")
+    (tmp_path / "resolv.conf").write_text(PATIENT)
     client.expect("not reachable", 60)
-    begun = time.monotonic()
     client.send("exit")
     assert (client.wait(), client.err) == (0, "")
-    assert time.monotonic() - begun < 4.0  # it would wait for 5 s at least

@@ -3,9 +3,9 @@
 import contextlib
 import os
 import shutil
-import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import grpc
 import pytest
@@ -14,11 +14,10 @@ from labtools.catalog import ROOT
 from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
 from tests.support.harness import load
-from tests.support.relays import TcpRelay
+from tests.support.relays import TcpRelay, turn_away
 
 rpc = load(ROOT / "lab04_grpc/rpc.py")
 SERVER, CLIENT = "lab04_grpc/server.py", "lab04_grpc/client.py"
-RECOVERY = 5.0  # s
 PORT = 5555
 
 # --- Connections that die silently ---
@@ -50,17 +49,11 @@ def connected_client(near, far, spawn):
 def test_a_command_over_a_dead_connection_is_answered_over_a_new_one(network, hosts, spawn, idle):
     near, far = hosts
     client = connected_client(near, far, spawn)
-
-    def recovers_in_time():
-        network.forget_connections()
-        began = time.monotonic()
-        if idle:
-            wait_until(lambda: not connections(near), "the dead connection to be closed")
-        client.send("isprime 11")
-        assert client.expect("11 is prime|unavailable|not answer")[0] == "11 is prime"
-        return time.monotonic() - began < RECOVERY
-
-    assert any(recovers_in_time() for _ in range(3))  # a busy machine may be late
+    network.forget_connections()
+    if idle:
+        wait_until(lambda: not connections(near), "the dead connection to be closed")
+    client.send("isprime 11")
+    assert client.expect("11 is prime|unavailable|not answer")[0] == "11 is prime"
 
 
 def test_a_machine_that_vanished_and_came_back_is_found_again(network, hosts, spawn):
@@ -70,7 +63,6 @@ def test_a_machine_that_vanished_and_came_back_is_found_again(network, hosts, sp
     client.send("isprime 11")
     client.expect("unavailable|not answer")
     network.forget_connections()
-    began = time.monotonic()
     far.reappear()
 
     def answered():
@@ -78,7 +70,6 @@ def test_a_machine_that_vanished_and_came_back_is_found_again(network, hosts, sp
         return client.expect("13 is prime|unavailable|not answer")[0] == "13 is prime"
 
     wait_until(answered, "an answer over a new connection")
-    assert time.monotonic() - began < RECOVERY
 
 
 @pytest.mark.slow
@@ -136,23 +127,20 @@ def test_a_large_message_on_a_slow_link_is_not_taken_for_silence(hosts, spawn):
     assert time.monotonic() - began > 2 * (rpc.KEEPALIVE_INTERVAL + rpc.KEEPALIVE_TIMEOUT) / 1000
 
 
-@pytest.mark.parametrize("absence", [0.0, 4.5], ids=["for a moment", "for long"])
-def test_a_server_that_comes_back_is_found_at_once(absence):
-    """After a long absence, a growing back-off would take more than a second."""
+def test_a_channel_keeps_trying_without_a_growing_back_off_until_its_server_is_back():
     port = free_port()
     with rpc.open_channel(f"127.0.0.1:{port}") as channel:
-        echo = channel.unary_unary("/test.Echo/echo")
-        deadline = time.monotonic() + absence
-        while True:
-            with pytest.raises(grpc.RpcError):
-                echo(b"", timeout=20)
-            if time.monotonic() >= deadline:
-                break
-            pass_time(0.05)
+        answer = channel.unary_unary("/test.Echo/echo").future(b"here", wait_for_ready=True)
+        turn_away(port, attempts=20)  # By then gRPC's own back-off would be two minutes.
         with echo_server(port):
-            began = time.monotonic()
-            assert echo(b"here", timeout=20, wait_for_ready=True) == b"here"
-            assert time.monotonic() - began < 0.7
+            assert answer.result(20) == b"here"
+
+
+def test_the_options_give_up_a_dead_connection_in_4_s_and_reconnect_in_100_ms():
+    """gRPC's timers cannot run in virtual time. The tests above show that the options work."""
+    ms = dict(rpc.CHANNEL_OPTIONS)
+    assert ms["grpc.keepalive_time_ms"] + ms["grpc.keepalive_timeout_ms"] <= 4000
+    assert ms["grpc.initial_reconnect_backoff_ms"] <= ms["grpc.max_reconnect_backoff_ms"] <= 100
 
 
 def test_each_channel_has_a_connection_of_its_own():
@@ -165,24 +153,21 @@ def test_each_channel_has_a_connection_of_its_own():
             assert relay.connections == 2
 
 
-@pytest.mark.parametrize("silence, answered", [(1.6, True), (3.0, False)])
-def test_failed_attempts_to_connect_are_repeated_within_the_timeout(silence, answered):
-    """An attempt takes 1.5 s."""
+def test_failed_attempts_to_connect_are_repeated_within_the_timeout():
     with (
         echo_server() as port,
         TcpRelay(port) as relay,
         rpc.open_channel(f"127.0.0.1:{relay.port}") as channel,
+        ThreadPoolExecutor() as pool,
     ):
         relay.hold()
-        end_of_silence = threading.Timer(silence, relay.release)
-        end_of_silence.start()
         echo = channel.unary_unary("/test.Echo/echo")
-        if answered:
-            assert rpc.insist(echo, b"here", 5) == b"here"
-        else:
-            with pytest.raises(grpc.RpcError):
-                rpc.insist(echo, b"here", 2)
-        end_of_silence.cancel()
+        patient = pool.submit(rpc.insist, echo, b"here", 30)
+        with pytest.raises(grpc.RpcError):
+            rpc.insist(echo, b"here", 2)
+        wait_until(lambda: relay.connections > 1, "a second attempt")
+        relay.release()
+        assert patient.result() == b"here"
 
 
 def test_a_server_on_another_continent_is_reached():
@@ -195,11 +180,12 @@ def test_a_server_on_another_continent_is_reached():
         assert channel.unary_unary("/test.Echo/echo")(b"here", timeout=20) == b"here"
 
 
-def test_a_call_to_a_port_where_no_process_listens_fails_at_once():
-    began = time.monotonic()
-    with rpc.open_channel(f"127.0.0.1:{free_port()}") as channel, pytest.raises(grpc.RpcError):
-        rpc.insist(channel.unary_unary("/test.Echo/echo"), b"here", 20)
-    assert time.monotonic() - began < 10
+def test_a_call_to_a_port_where_no_process_listens_is_not_repeated():
+    with rpc.open_channel(f"127.0.0.1:{free_port()}") as channel:
+        echo = mock.Mock(wraps=channel.unary_unary("/test.Echo/echo"))
+        with pytest.raises(grpc.RpcError):
+            rpc.insist(echo, b"here", 20)
+    assert echo.call_count == 1
 
 
 # --- Files ---

@@ -10,7 +10,6 @@ from labtools.common.waiting import wait_until
 from tests.support.namespaces import with_file
 
 SERVER, CLIENT = "lab04_grpc/server.py", "lab04_grpc/client.py"
-RECOVERY = 5.0  # s
 PORT = 5555
 LISTENERS = ["lab04_grpc/server.py", "lab06_raft/server.py"]  # the second one uses grpc.aio
 
@@ -107,7 +106,7 @@ def test_a_server_that_comes_back_with_another_address_is_found_soon(network, sp
         client.send("reverse xyz")
         return client.expect("zyx|unavailable|not answer")[0] == "zyx"
 
-    wait_until(answered, "an answer", RECOVERY)
+    wait_until(answered, "an answer")  # By default, gRPC resolves a name again after 30 s.
 
 
 def test_a_link_local_address_keeps_its_interface(network, spawn):

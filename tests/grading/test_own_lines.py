@@ -5,14 +5,13 @@ import json
 import re
 import shlex
 import shutil
-import subprocess
 import sys
 from dataclasses import replace
 from types import SimpleNamespace as Fake
 
 import pytest
 
-from labtools.catalog import PLAIN
+from labtools.catalog import PLAIN, ROOT
 from labtools.grading import reports
 from labtools.grading.commands import check_lab
 from labtools.grading.common.jobs import Outcome
@@ -279,42 +278,28 @@ def test_an_act_of_its_own_leads_to_its_condition_and_to_what_that_reads(tmp_pat
     assert [it["number"] for it in lines["origins"] + lines["ran"]] == [1, 3, 4]
 
 
-@contextlib.contextmanager
-def running(*words, **options):
-    pipes = dict(stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-    with subprocess.Popen([sys.executable, "-u", *words], **pipes, **options) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
+def attached(spawn, *words):
+    command = sys.executable, "-u", "-m", "labtools", "check", *words, "--attach"
+    return spawn(*command, interpreter=(), cwd=ROOT)
 
 
-def read_until(process, text):
-    seen = ""
-    while text not in seen:
-        seen += (line := process.stdout.readline())
-        assert line, seen
-    return seen
-
-
-def as_told(check):
-    """Start the server as the check asks for it."""
-    told = re.search(r"  cd (.*)\n  python (.*)", read_until(check, "Waiting until"))
+def as_told(spawn, check):
+    """Start the server as the check asks for it, without any environment."""
+    told = check.expect(r"  cd (.*)\n  python (.*)", timeout=100)  # A usual run comes first.
     (cwd,) = shlex.split(told[1])
-    return running(*shlex.split(told[2]), cwd=cwd, env={})
+    return spawn(*shlex.split(told[2]), cwd=cwd, interpreter=("env", "-i", sys.executable, "-u"))
 
 
-def test_attach_waits_at_a_breakpoint_in_the_failing_scenario_and_gives_no_mark(folders):
-    with running("-m", "labtools", "check", *folders, "--only", "overwrites", "--attach") as check:
-        assert "It fails at step 4" in read_until(check, "timers")
-        with as_told(check) as server:
-            read_until(check, "4. grader calls Get")
-            read_until(server, "server.py(")  # This is pdb.
-            assert check.poll() is None
-            print("continue", file=server.stdin, flush=True)
-            rest = check.stdout.read()
-            assert check.wait() == 1 and server.poll() is None
-    assert "Expected: Get returns new" in rest and "points" not in rest
+def test_attach_waits_at_a_breakpoint_in_the_failing_scenario_and_gives_no_mark(spawn, folders):
+    check = attached(spawn, *folders, "--only", "overwrites")
+    server = as_told(spawn, check)
+    assert "It fails at step 4" in check.out
+    check.expect(r"4\. grader calls Get")
+    server.expect(r"server\.py\(")  # This is pdb.
+    assert check.running
+    server.send("continue")
+    assert check.wait() == 1 and server.running
+    assert "Expected: Get returns new" in check.out and "points" not in check.out
 
 
 def planted(folder, lab, name, right, wrong):
@@ -324,18 +309,30 @@ def planted(folder, lab, name, right, wrong):
     return path.parent
 
 
+@pytest.fixture
+def unhurried(monkeypatch, capsys):
+    """Return the output of `labs check`, whose traced run gets all the time that it needs."""
+    monkeypatch.setattr(check_lab, "_ONLY_TIME", 600.0)
+
+    def check(*words):
+        assert check_lab.main([*map(str, words)]) == 1
+        return capsys.readouterr().out
+
+    return check
+
+
 @pytest.mark.slow
-def test_a_ring_has_prints_and_leads_from_a_read_to_the_faulty_write(folders, tmp_path):
+def test_a_ring_has_prints_and_leads_from_a_read_to_the_faulty_write(unhurried, tmp_path):
     wrong = "self.texts[key] = print('emptied') or ''"
     work = planted(tmp_path, 5, "Node.py", "del self.texts[key]", wrong)
-    out = python("labtools", "check", "5", work, "--only", "removed_key_is_gone").stdout
+    out = unhurried(5, work, "--only", "removed_key_is_gone")
     assert re.search(r"\| node \d+: emptied", out) and wrong in out.partition("last changed")[2]
 
 
 @pytest.mark.slow
-def test_the_start_and_a_leave_of_a_ring_have_their_prints_and_lines(folders, tmp_path):
+def test_the_start_and_a_leave_of_a_ring_have_their_prints_and_lines(unhurried, tmp_path):
     work = planted(tmp_path, 5, "Node.py", "texts=self.texts", "texts=print('forgot')")
-    out = python("labtools", "check", "5", work, "--only", "keys_move_from_a_node_that").stdout
+    out = unhurried(5, work, "--only", "keys_move_from_a_node_that")
     assert re.search(r"1\. start a registry.*\n( +\|.*\n)* +\| node \d+: assigned", out)
     leave = re.search(r"(\d+)\. press Ctrl-C in (node \d+)\n +\| \2: forgot", out)
     assert f"in take_over, step {leave[1]}" in out
@@ -349,32 +346,33 @@ def test_a_request_shows_a_wrong_term_before_the_first_entry(folders, tmp_path):
 
 
 @pytest.mark.slow
-def test_attach_warns_if_the_failure_does_not_come_again(folders, tmp_path):
-    with running("-m", "labtools", "check", *folders, "--only", "overwrites", "--attach") as check:
-        read_until(check, "timers")
-        fixed = THREADS.replace("setdefault", "__setitem__").replace("breakpoint()", "pass")
-        put(tmp_path, {"work/server.py": fixed})
-        with as_told(check):
-            rest = " ".join(check.stdout.read().split())
-            assert check.wait() == 0
-    assert "timing hides it here" in rest and "All steps were right" in rest
+def test_attach_warns_if_the_failure_does_not_come_again(spawn, folders, tmp_path):
+    check = attached(spawn, *folders, "--only", "overwrites")
+    check.expect("timers", timeout=100)
+    fixed = THREADS.replace("setdefault", "__setitem__").replace("breakpoint()", "pass")
+    put(tmp_path, {"work/server.py": fixed})
+    as_told(spawn, check)
+    assert check.wait() == 0
+    said = " ".join(check.out.split())
+    assert "timing hides it here" in said and "All steps were right" in said
 
 
 @pytest.mark.slow
-def test_attach_begins_again_if_rafts_timer_ran_out_at_an_early_breakpoint(folders, tmp_path):
+def test_attach_begins_again_if_rafts_timer_ran_out_at_an_early_breakpoint(spawn, tmp_path):
     head = "-> pb.RequestVoteReply:\n"
     work = planted(tmp_path, 6, "server.py", head, f"{head}        breakpoint()\n")
-    with running("-m", "labtools", "check", "6", work, "--only", "one_vote", "--attach") as check:
-        with as_told(check) as server:
-            read_until(server, "server.py(")
-            for _ in range(4):
-                read_until(server, "I am a candidate")
-            print("continue", file=server.stdin, flush=True)
-            assert "timer" in read_until(check, "Stop your server")
-        code = (PLAIN / "lab6/server.py").read_text("utf-8")
-        put(work, {"server.py": code.replace("0.15, 0.3", "600, 601")})
-        with as_told(check):
-            assert "All steps were right" in check.stdout.read() and check.wait() == 0
+    check = attached(spawn, 6, work, "--only", "one_vote")
+    server = as_told(spawn, check)
+    server.expect(r"server\.py\(")
+    for _ in range(4):
+        server.expect("I am a candidate")
+    server.send("continue")
+    assert "timer" in check.expect("(?s)has left the state.*Stop your server")[0]
+    server.kill()
+    code = (PLAIN / "lab6/server.py").read_text("utf-8")
+    put(work, {"server.py": code.replace("0.15, 0.3", "600, 601")})
+    as_told(spawn, check)
+    assert check.wait() == 0 and "All steps were right" in check.out
 
 
 def test_attach_needs_one_check_of_one_server(folders, machine, capsys):

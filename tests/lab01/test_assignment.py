@@ -52,12 +52,12 @@ def test_a_lost_data_message_is_sent_again(raw_server, upload):
 
 def test_the_client_gives_up_after_six_datagrams_in_three_seconds(raw_server, spawn, tmp_path):
     (tmp_path / "a").write_bytes(b"abc")
+    begun = time.monotonic()
     client = spawn(CLIENT, f"127.0.0.1:{raw_server.port}", "a", "a", cwd=tmp_path)
     first = raw_server.receive()
-    begun = time.monotonic()
     received = [first, *raw_server.collect(client)]
     assert client.wait() != 0
-    assert 2.0 < time.monotonic() - begun < 5.0  # 3 s, if neither is late
+    assert time.monotonic() - begun >= 3.0  # test_core.py has the exact times.
     assert received == [b"s | 0 | a | 3"] * (len(received) if LOSSY else 6)
 
 

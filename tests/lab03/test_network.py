@@ -1,14 +1,13 @@
 """Lab 3 on networks that fail: real scripts, real sockets."""
 
 import sys
-import time
 from pathlib import Path
 
 import pytest
 import zmq
 
 from labtools.common.waiting import wait_until
-from tests.lab03.parts import CLIENT, PRIME, RECOVERY, SERVER, Peer
+from tests.lab03.parts import CLIENT, PRIME, SERVER, Peer
 from tests.support.namespaces import with_file
 
 PORTS = [5555, 5556, 5557, 5558]
@@ -27,9 +26,9 @@ def hosts(network, spawn):
     return far, work, client
 
 
-def recovers(client):
-    """Tell whether commands are answered again within RECOVERY."""
-    began, numbers = time.monotonic(), iter(range(3, 10_000))
+def await_answer(client):
+    """Send commands until one is answered."""
+    numbers = iter(range(3, 10_000))
 
     def answered():
         number = next(numbers)
@@ -37,12 +36,11 @@ def recovers(client):
         return client.expect(rf"^{number} is|isprime {number}\b|not reachable")[0].endswith("is")
 
     wait_until(answered, "an answer over new connections")
-    return time.monotonic() - began < RECOVERY
 
 
 def test_all_parts_replace_connections_that_have_died(network, hosts):
     network.forget_connections()
-    assert recovers(hosts[2])
+    await_answer(hosts[2])
 
 
 @pytest.mark.slow
@@ -57,7 +55,7 @@ def test_a_server_whose_machine_vanished_and_came_back_is_found_again(network, h
     wait_until(is_reported)
     network.forget_connections()
     far.reappear()
-    assert recovers(client)
+    await_answer(client)
 
 
 @pytest.mark.slow
@@ -69,7 +67,7 @@ def test_a_worker_that_has_vanished_is_no_worker_any_more(hosts):
         client.send("isprime 7")
         return "no worker" in client.expect("no worker|No answer|does not confirm")[0]
 
-    wait_until(told, "the server to notice", RECOVERY)
+    wait_until(told, "the server to notice")
 
 
 def test_a_client_ends_although_its_last_line_could_not_be_sent(parts):

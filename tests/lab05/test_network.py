@@ -201,9 +201,7 @@ def test_connections_that_a_firewall_has_forgotten_are_made_anew(spawn, network)
     for client in clients:
         wait_until(lambda client=client: finds_all(client), "all to be in sync")
     network.forget_connections()
-    begun = time.monotonic()
-    wait_until(lambda: all([finds_all(client) for client in clients]), "all to serve", 20)
-    assert time.monotonic() - begun < 6  # s; and one of these for a busy machine
+    wait_until(lambda: all([finds_all(client) for client in clients]), "all to serve")
 
 
 @pytest.mark.slow

@@ -2,15 +2,17 @@
 
 import contextlib
 import threading
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from labtools.catalog import ROOT
-from labtools.common.waiting import Failure, pass_time, wait_until
+from labtools.common.waiting import pass_time, wait_until
 from tests.lab06.cluster import TROUBLED, messages, rpc, services
 from tests.support.harness import load
+from tests.support.relays import turn_away
+
+peers = load(ROOT / "lab06_raft/peers.py")
 
 
 @pytest.mark.slow
@@ -63,35 +65,29 @@ def test_a_line_that_comes_back_with_its_old_connections_dead_is_used_again(star
     cluster.isolate(follower)
     cluster.write("k", "1", through=[leader, other])
     cluster.heal(old_connections=False)  # as after a power cut: no side is told
-    wait_until(lambda: cluster.value(follower, "k") == "1", "the value at the follower", 10)
+    wait_until(lambda: cluster.value(follower, "k") == "1", "the value at the follower")
 
 
 @pytest.mark.slow
-def test_a_restarted_server_hears_from_the_leader_at_once(start):
+def test_a_restarted_server_is_found_without_a_growing_back_off(start):
     cluster = start(2)  # with a third one, a new leader might make new connections
-    leader, (follower,) = cluster.roles()
-    cluster.write("k", "1", through=[leader])
+    cluster.write("k", "1")
+    (follower,) = cluster.followers()
     cluster.servers[follower].kill()
-    quiet = cluster.servers[leader]
-    quiet.out_stream.cursor = len(quiet.out)
-    with pytest.raises(Failure):  # it goes on to lead while gRPC's own back-off would grow to 4 s
-        quiet.expect("I am a follower", timeout=5.5)
+    turn_away(cluster.ports[follower], attempts=20)  # gRPC's own back-off would reach two minutes.
     cluster.start(follower).expect("I am a follower. Term: 0")
-    begin = time.monotonic()
     wait_until(lambda: cluster.value(follower, "k") == "1", "the value at the restarted server")
-    assert time.monotonic() - begin < 1.5
 
 
 @pytest.mark.slow
 def test_a_suspended_follower_stands_for_no_election(start):
     cluster = start(3)
     server = cluster.servers[follower := cluster.followers()[0]]
-    cluster.break_down(follower, "suspend")
-    server.expect("Sleeping for 2 seconds")
-    before = server.out
+    cluster.ask(follower, "suspend 600")
+    server.expect("Sleeping for 600 seconds")
     assert cluster.getval(follower, "k") is None
-    wait_until(lambda: cluster.getval(follower, "k"), "an answer again")
-    assert "The leader is dead" not in server.out.removeprefix(before)
+    pass_time(1)  # This is three times the longest election timeout.
+    assert server.lines[-1] == "Sleeping for 600 seconds"
 
 
 @contextlib.contextmanager
@@ -160,11 +156,18 @@ def test_a_leader_that_sends_but_receives_nothing_is_replaced(start, relay):
     cluster.followers()
     old = cluster.leader()
     cluster.deafen(old)
-    cluster.leader(other_than=old, timeout=3)  # the pings of other connections would take 4 s
+    cluster.leader(other_than=old)
 
 
-def test_an_idle_connection_for_heartbeats_that_has_died_is_given_up_soon(relay):
-    peers, states = load(ROOT / "lab06_raft/peers.py"), []
+def test_the_options_give_up_a_dead_connection_for_heartbeats_in_two_election_timeouts():
+    """gRPC's timers cannot run in virtual time. The tests beside this show that they work."""
+    ms = peers.SMALL_OPTIONS
+    for timeout in "grpc.keepalive_timeout_ms", "grpc.http2.ping_timeout_ms":
+        assert ms["grpc.keepalive_time_ms"] + ms[timeout] <= 600
+
+
+def test_an_idle_connection_for_heartbeats_that_has_died_is_given_up(relay):
+    states = []
     ready = rpc.grpc.ChannelConnectivity.READY
     with contextlib.ExitStack() as stack:
         pool = stack.enter_context(ThreadPoolExecutor(1))
@@ -177,9 +180,7 @@ def test_an_idle_connection_for_heartbeats_that_has_died_is_given_up_soon(relay)
         stack.enter_context(channel).subscribe(states.append, try_to_connect=True)
         wait_until(lambda: ready in states, "the connection")
         line.hold()
-        begin = time.monotonic()
         wait_until(lambda: states[-1] is not ready, "its end")
-        assert time.monotonic() - begin < 3
 
 
 @pytest.mark.slow
@@ -211,7 +212,7 @@ def test_a_server_that_is_interrupted_with_calls_under_way_ends_at_once_and_sile
         write = stub.SetVal.future(messages.SetValRequest(key="a", value="1"))
         wait_until(lambda: any(state.last_index > 1 for state in next(reports).states))
         cluster.servers[leader].interrupt()
-        assert cluster.servers[leader].wait(5) == 0
+        assert cluster.servers[leader].wait() == 0
         assert write.exception().code() is rpc.grpc.StatusCode.UNAVAILABLE
     assert cluster.servers[leader].err == ""
     for follower in followers:

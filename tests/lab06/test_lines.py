@@ -1,7 +1,6 @@
 """Lab 6: the assignment's lines that a server prints when its role, term or vote changes."""
 
 import threading
-import time
 
 import pytest
 
@@ -42,20 +41,19 @@ def test_lines_without_a_reader_do_not_fill_the_memory(monkeypatch):
 
 
 def test_a_server_writes_its_last_lines_before_it_ends(capfd):
-    def writes_all() -> bool:
-        printer = server.Printer()
-        printer.print(*["line"] * 500)
-        printer.close()
-        return capfd.readouterr().out == "line\n" * 500
-
-    assert any(writes_all() for _ in range(5))  # a busy machine may need longer than it waits
+    printer = server.Printer()
+    join = printer._thread.join
+    printer._thread.join = lambda timeout: join()  # A slow machine must not look like a hang.
+    printer.print(*["line"] * 500)
+    printer.close()
+    assert capfd.readouterr().out == "line\n" * 500
 
 
 def test_a_reader_that_hangs_does_not_keep_a_server_from_its_end(monkeypatch):
     is_read = threading.Event()
-    monkeypatch.setattr(server.cli, "say", lambda line: is_read.wait(5))
-    printer, begun = server.Printer(), time.monotonic()
+    monkeypatch.setattr(server.cli, "say", lambda line: is_read.wait(20))
+    printer = server.Printer()
     printer.print("a line")
     printer.close()
+    assert printer._thread.is_alive()
     is_read.set()
-    assert time.monotonic() - begun < 4

@@ -2,7 +2,6 @@
 
 import re
 import threading
-import time
 
 import pytest
 
@@ -75,14 +74,10 @@ def test_a_leader_whose_machine_vanishes_is_replaced_and_follows_when_it_is_back
     cluster.followers()
     old = cluster.leader()
     cluster.hosts[old].vanish()
-    begin = time.monotonic()
     new = cluster.leader(other_than=old)
-    assert time.monotonic() - begin < 3
     wait_until(lambda: write(cluster, new, "k", "1"), "a write without it")
     cluster.hosts[old].reappear()
-    begin = time.monotonic()
     wait_until(lambda: cluster.ask(old, "getval k") == ["1"], "the value there")
-    assert time.monotonic() - begin < 5
 
 
 @pytest.mark.slow
@@ -90,9 +85,7 @@ def test_connections_that_a_firewall_has_forgotten_are_made_anew(cluster, networ
     cluster.followers()
     wait_until(lambda: write(cluster, cluster.leader(), "k", "1"), "a write before")
     network.forget_connections()
-    begin = time.monotonic()
-    wait_until(lambda: write(cluster, cluster.leader(), "k", "2"), "a write after", 10)
-    assert time.monotonic() - begin < 5
+    wait_until(lambda: write(cluster, cluster.leader(), "k", "2"), "a write after")
     for n in range(3):
         wait_until(lambda n=n: cluster.ask(n, "getval k") == ["2"], "the value everywhere")
 

@@ -13,6 +13,8 @@ from tests.lab06.sim_servers.faults import run, violation
 from tests.lab06.sim_servers.network import messages
 from tests.support.marks import seeds
 
+pytestmark = pytest.mark.ci
+
 
 def history(seed: int) -> list:
     return [operation for client in run(seed).clients for operation in client.history]
@@ -103,6 +105,15 @@ def test_a_follower_that_stood_still_starts_no_election(seed):
             follower.loop.go_on()
             cluster.advance(0.4)
         assert list(cluster.leaders.values()) == [leader]
+
+
+@pytest.mark.parametrize("seed", seeds(5))
+def test_a_follower_starts_no_election_when_its_suspension_ends(seed):
+    with led(seed) as (cluster, leader):
+        follower = cluster.pick(*followers(cluster, leader))
+        lose(cluster, follower.member, "suspend")
+        cluster.advance(3.0)
+        assert cluster.agreed() and list(cluster.leaders.values()) == [leader]
 
 
 @pytest.mark.parametrize("seed", seeds(5))

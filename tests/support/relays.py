@@ -6,6 +6,7 @@ import struct
 import threading
 
 from labtools.common.relay import DOWN, HOST, UP
+from labtools.common.waiting import PATIENCE
 
 PACKET = 1460  # bytes that a slow link passes on at a time
 TIMER_SLACK = 0.02  # s that a timer may be late without slowing the link down
@@ -15,6 +16,14 @@ def reset(sock: socket.socket) -> None:
     """Close a TCP connection with a reset (RST) instead of a FIN."""
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     sock.close()
+
+
+def turn_away(port: int, attempts: int) -> None:
+    """Listen on a port, and reset so many connections. It fails if the peer stops trying."""
+    with socket.create_server((HOST, port)) as listener:
+        listener.settimeout(PATIENCE)
+        for _ in range(attempts):
+            reset(listener.accept()[0])
 
 
 class TcpRelay:

@@ -98,12 +98,13 @@ def test_a_flood_of_output_is_cut_short_and_the_page_still_answers(watch, tmp_pa
 
 def test_true_from_a_leader_without_a_majority_breaks_r2(watch, tmp_path):
     at_once = "server.py", "return self.commit_index >= index and", "return"
-    run = watch("cluster", plain(tmp_path, "lab6b", at_once))
+    # No other server stands for election, so a late heartbeat cannot depose server 0.
+    only_0 = "election.py", "0.15, 0.3", "*((0.15, 0.3) if sys.argv[1] == '0' else (600, 601))"
+    run = watch("cluster", plain(tmp_path, "lab6b", at_once, only_0))
     run.shows("state", "follows.*follows")
-    leader, _ = run.leader()
-    run.do("cut", one=leader)
-    run.client(int(leader[-1])).send("setval river Volga")
-    run.shows("findings", f"R2 of lab 6b is broken: {leader} has returned True for river=Volga")
+    run.do("cut", one="server 0")
+    run.client(0).send("setval river Volga")
+    run.shows("findings", "R2 of lab 6b is broken: server 0 has returned True for river=Volga")
 
 
 def test_lab_6c_keeps_a_swap_over_restarts_and_breaks_no_rule(watch, tmp_path):
