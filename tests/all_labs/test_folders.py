@@ -99,8 +99,11 @@ def test_a_core_has_no_socket_thread_clock_randomness_or_output(core):
     assert not names & {"print", "open", "input", "exec", "eval"}
 
 
-def test_no_generated_file_is_kept():
-    assert not list(ROOT.glob("lab0*/*_pb2*"))
+def test_no_generated_file_is_committed():
+    """A user may have generated stubs in a lab's folder, as the README shows."""
+    if not (ROOT / ".git").exists():
+        pytest.skip("needs a git clone")
+    assert not subprocess.check_output(["git", "ls-files", "*_pb2*"], cwd=ROOT)
 
 
 def test_copied_files_are_identical():
