@@ -17,7 +17,7 @@ from labtools.common.ports import free_port
 from tests.all_labs.surface import shown_members
 from tests.support.releases import RELEASES, since, unpacked
 
-pytestmark = pytest.mark.ci
+pytestmark = [pytest.mark.ci, pytest.mark.in_a_row]
 SURFACE = Path(__file__).with_name("surface.py")
 UPGRADING = (ROOT / "docs/upgrading.md").read_text("utf-8")
 
