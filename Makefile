@@ -197,10 +197,11 @@ $(VENV)/demo: requirements.txt $(wildcard labtools/requirements.txt)
 	@touch $@
 
 # The first stamp is away while pip works, so that an interrupted install starts over.
+# Compiling the packages would take most of the time, and few of their modules are ever imported.
 $(VENV)/ready: $(VENV)/demo $(wildcard $(REQUIREMENTS))
 	@echo "Adding the labs command and the packages of $(REQUIREMENTS) ..."
 	@rm $<
-	@$(INSTALL) -r $(REQUIREMENTS) --editable .
+	@$(INSTALL) --no-compile -r $(REQUIREMENTS) --editable .
 	@touch $< $@
 
 # One by one: a package that this Python cannot install must not stop the others.

@@ -4,8 +4,7 @@ import pytest
 
 from tests.tools.commands import python
 
-# The grader uses all processors for one program, so these take turns.
-pytestmark = [pytest.mark.slow, pytest.mark.ci, pytest.mark.in_a_row]
+pytestmark = [pytest.mark.slow, pytest.mark.ci]
 # None of these bugs is a matter of timing, which a busy machine could hide.
 BUGS = {
     "1": "appends duplicates",
@@ -24,6 +23,7 @@ def check_verdict(lab, title):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.in_a_row  # A whole check uses all processors, so these take turns.
 @pytest.mark.parametrize("lab", BUGS)
 def test_a_plain_solution_passes_every_check(lab):
     check_verdict(lab, "plain solution")

@@ -13,8 +13,6 @@ from tests.grading.term.works import RUBRIC, canvas
 from tests.support.releases import since, unpacked
 from tests.tools.commands import labs, python
 
-pytestmark = pytest.mark.ci
-
 
 @pytest.fixture
 def upgraded(teacher, monkeypatch):
@@ -59,7 +57,9 @@ def test_a_change_by_the_student_or_the_teacher_gets_the_new_mark(upgraded, chan
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("rubric", ["", "rubric.csv", "rubric.json"])
+@pytest.mark.parametrize(
+    "rubric", ["", "rubric.csv", pytest.param("rubric.json", marks=pytest.mark.ci)]
+)
 @pytest.mark.parametrize("release", since("1.1.0"))
 def test_an_out_of_an_earlier_release_keeps_its_marks(teacher, release, rubric, monkeypatch):
     monkeypatch.setattr(basis, "edition", lambda: "next")  # The release may have today's checks.
