@@ -3,6 +3,8 @@
 import json
 import re
 
+import pytest
+
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests import sim_picture
@@ -47,6 +49,7 @@ def test_a_run_of_lab_5_has_nodes_that_come_and_go(tmp_path):
 
 
 @chromium.needs_browser()
+@pytest.mark.ci
 def test_a_picture_is_one_file_that_opens_without_a_server(browser, tmp_path):
     title = f"</script>{HOSTILE}"
     runs = {

@@ -41,8 +41,8 @@ def pytest_timeout_cancel_timer():
 @pytest.hookimpl(trylast=True)
 def pytest_exception_interact(node):
     """Limit the teardown of a failed test too: pytest-timeout has just stopped its timer."""
-    if LIMIT in node.stash:
-        node.ihook.pytest_timeout_set_timer(item=node, settings=node.stash[LIMIT])
+    if (limit := node.stash.get(LIMIT, None)) and not limit.func_only:
+        node.ihook.pytest_timeout_set_timer(item=node, settings=limit)
 
 
 def pytest_testnodedown(node, error):

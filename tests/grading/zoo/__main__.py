@@ -80,9 +80,11 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     return args
 
 
-def repeat_command(specimen: Specimen) -> str:
-    words = label(specimen.lab), "-k", specimen.title, "--seed", str(specimen.seed)
-    return shlex.join(["python", "-m", "tests.grading.zoo", *words])
+def repeat_command(specimen: Specimen, args: argparse.Namespace) -> str:
+    words = [label(specimen.lab), "-k", specimen.title, "--seed", str(specimen.seed)]
+    words += ["--whole"] * args.whole + ["--once"] * args.once
+    words += [f"--only={test}" for test in args.only or ()]
+    return shlex.join([sys.executable, "-m", "tests.grading.zoo", *words])
 
 
 def main(argv: list[str] | None = None) -> int:
@@ -98,7 +100,7 @@ def main(argv: list[str] | None = None) -> int:
                 good, text = task.result()
                 print("ok  " if good else "MISS", text, flush=True)
                 if not good:
-                    missed.append(repeat_command(tasks[task]))
+                    missed.append(repeat_command(tasks[task], args))
         finally:
             machine.stop("the run was interrupted")
     verdict = f"{len(missed)} missed; to repeat:" if missed else "the grader finds them all"
