@@ -9,7 +9,6 @@ SERVER, PRIME, GCD, CLIENT = (
     f"lab03_zmq/{name}.py" for name in ("server", "prime", "gcd", "client")
 )
 GREETING = b"\xff\0\0\0\0\0\0\0\x01\x7f\x03\0NULL".ljust(64, b"\0")  # begins a ZMTP 3.0 connection
-RECOVERY = 10.0  # s, in which the parts find each other again
 
 
 class Parts:

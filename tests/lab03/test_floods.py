@@ -12,7 +12,7 @@ import zmq
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import pass_time, wait_until
-from tests.lab03.parts import CLIENT, GREETING, RECOVERY, Peer
+from tests.lab03.parts import CLIENT, GREETING, Peer
 from tests.support.harness import load
 
 NO_TEXT = b"\xff" * 60_000  # three times as long if it is decoded with "replace"
@@ -165,7 +165,6 @@ def test_a_stranger_that_subscribes_and_does_not_read_stops_lines_for_a_moment_o
         wait_until(
             lambda: peer.ask(pipeline.ports[0], b"isprime 13") and outputs.poll(200),
             "an answer",
-            RECOVERY,
         )
 
 
@@ -216,7 +215,7 @@ def test_a_client_whose_output_was_held_up_goes_on(pipeline):
         client.send("gcd 21 14")
         return client.expect("gcd for 21 14 is 7|No answer .* gcd 21 14")[0].startswith("gcd")
 
-    wait_until(answered, "an answer", RECOVERY)
+    wait_until(answered, "an answer")
 
 
 def test_the_client_reports_that_the_workers_are_busy(parts):

@@ -9,7 +9,7 @@ import zmq
 
 from labtools.common.ports import free_port
 from labtools.common.waiting import PATIENCE, pass_time, wait_until
-from tests.lab03.parts import CLIENT, GCD, PRIME, RECOVERY, SERVER, Peer
+from tests.lab03.parts import CLIENT, GCD, PRIME, SERVER, Peer
 
 
 def test_a_client_whose_output_has_no_reader_ends_with_an_answer_to_any_client(
@@ -180,7 +180,7 @@ def test_a_worker_that_was_connected_finds_the_server_after_one_with_swapped_por
         client.send("gcd 4 6")
         return client.expect("no worker|not reachable|gcd for 4 6 is 2")[0].startswith("gcd")
 
-    wait_until(answered, "an answer", RECOVERY)
+    wait_until(answered, "an answer")
 
 
 def test_a_client_with_a_wrong_first_port_answers_every_command(parts):

@@ -6,6 +6,7 @@ test_core.py has the exact times, and shows when a server draws a new timeout.
 
 import contextlib
 import re
+import time
 
 import pytest
 
@@ -180,12 +181,20 @@ def test_every_server_names_the_same_leader_to_a_client(three):
     three.settled(check)
 
 
-def test_a_suspended_leader_is_silent_until_its_time_is_over(three):
+def test_a_suspended_leader_is_silent_and_is_replaced(start):
+    cluster = start(3)
+    old, _ = cluster.roles()
+    unavailable = f"The server 127.0.0.1:{cluster.ports[old]} is unavailable"
+    assert cluster.ask(old, "suspend 600", "getleader") == [unavailable]
+    cluster.servers[old].expect("^Command from client: suspend 600\nSleeping for 600 seconds$")
+    before = cluster.servers[old].out
+    cluster.leader(other_than=old)
+    assert cluster.servers[old].out == before
+
+
+def test_a_suspended_leader_takes_part_again_when_its_time_is_over(three):
     old, _ = three.roles()
-    unavailable = f"The server 127.0.0.1:{three.ports[old]} is unavailable"
-    assert three.ask(old, "suspend 3", "getleader") == [unavailable]
-    three.servers[old].expect("^Command from client: suspend 3\nSleeping for 3 seconds$")
-    before = three.servers[old].out
-    three.leader(other_than=old)
-    assert three.servers[old].out == before
-    three.roles()  # all three take part again
+    begun = time.monotonic()
+    three.break_down(old, "suspend")()
+    assert time.monotonic() - begun >= 2
+    three.roles()

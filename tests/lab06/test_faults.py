@@ -3,6 +3,7 @@
 import contextlib
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import pytest
 
@@ -161,7 +162,9 @@ def test_a_leader_that_sends_but_receives_nothing_is_replaced(start, relay):
 
 def test_the_options_give_up_a_dead_connection_for_heartbeats_in_two_election_timeouts():
     """gRPC's timers cannot run in virtual time. The tests beside this show that they work."""
-    ms = peers.SMALL_OPTIONS
+    with mock.patch.object(rpc.grpc.aio, "insecure_channel") as open_channel:
+        peers.Peer("127.0.0.1:1")
+    ms = dict(open_channel.call_args_list[0].kwargs["options"])
     for timeout in "grpc.keepalive_timeout_ms", "grpc.http2.ping_timeout_ms":
         assert ms["grpc.keepalive_time_ms"] + ms[timeout] <= 600
 

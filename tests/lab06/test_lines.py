@@ -43,7 +43,8 @@ def test_lines_without_a_reader_do_not_fill_the_memory(monkeypatch):
 def test_a_server_writes_its_last_lines_before_it_ends(capfd):
     printer = server.Printer()
     join = printer._thread.join
-    printer._thread.join = lambda timeout: join()  # A slow machine must not look like a hang.
+    # A slow machine must not look like a reader that hangs, so the wait is stretched.
+    printer._thread.join = lambda timeout: join(100 * timeout)
     printer.print(*["line"] * 500)
     printer.close()
     assert capfd.readouterr().out == "line\n" * 500
