@@ -12,6 +12,7 @@ import secrets
 import shutil
 import time
 from collections.abc import Callable
+from pathlib import Path
 
 import system
 
@@ -63,7 +64,6 @@ class FileUpload:
     """
 
     def __init__(self, folder: system.FolderHandle, filename: str, pace: Pace, saved: Saved):
-        self._folder = folder
         self._name = filename
         self._pace = pace
         self._saved = saved
@@ -71,10 +71,20 @@ class FileUpload:
         self._unwritten = bytearray()
         self._next_write_back = MIN_LIMIT  # the size at which it is due
         self._temporary = TEMPORARY + secrets.token_hex(32)
-        mode = 0o600 if system.file_at(folder, filename) else 0o666  # that file may be private
-        fd = system.create_locked(folder, self._temporary, mode)
+        self._folder = system.duplicate_folder(folder)  # Folder may close its handle meanwhile.
+        with contextlib.ExitStack() as cleanup:
+            cleanup.callback(system.close_folder, self._folder)
+            self._first_access = self._old_access()
+            mode = 0o600 if self._first_access else 0o666  # that file may be private
+            fd = system.create_locked(folder, self._temporary, mode)
+            self._cleanup = cleanup.pop_all()
         self._file = open(fd, "wb", buffering=0)  # noqa: SIM115
         pace.uploads += 1
+
+    def _old_access(self) -> tuple[os.stat_result, bytes | None] | None:
+        """Return the status and the access list of the file that has the name now, if any."""
+        old = system.file_at(self._folder, self._name)
+        return (old, system.access_list_at(self._folder, self._name)) if old else None
 
     def write(self, data: bytes) -> None:
         self._unwritten += data
@@ -109,13 +119,18 @@ class FileUpload:
 
     def save(self) -> None:
         self._write_block()  # the rest
-        if old := system.file_at(self._folder, self._name):
-            access_list = system.access_list_at(self._folder, self._name)
+        if access := self._old_access() or self._first_access:
+            old, access_list = access
             system.copy_access(old, self._file.fileno(), access_list)
         self._sync()
-        system.rename(self._folder, self._file, self._temporary, self._name)
+        try:
+            system.rename(self._folder, self._file, self._temporary, self._name)
+        except FileNotFoundError as error:
+            reason = "the unfinished file or its folder was removed during the upload"
+            raise OSError(error.errno, f"{reason}: send it again") from error
         self._pace.uploads -= 1
         self._saved(self._name, self._size)
+        self._cleanup.close()
 
     def discard(self) -> None:
         self._pace.uploads -= 1
@@ -123,16 +138,21 @@ class FileUpload:
             self._file.close()
         with contextlib.suppress(OSError):  # another program has removed it
             system.remove(self._folder, self._temporary)
+        self._cleanup.close()
 
 
 class Folder:
     """The folder for the server's files. Raise OSError if it cannot be read and written.
 
-    On Unix the folder is opened once: if it is renamed later, the files still go into it.
+    An upload goes into the folder that has this path when the upload begins. If there is none, on
+    Unix it goes into the last one, which may have been renamed.
     """
 
     def __init__(self, path: str, saved: Saved):
         self._handle = system.open_folder(path)
+        self._path = os.fspath(path)
+        with contextlib.suppress(FileNotFoundError):  # A removed current directory has no path.
+            self._path = str(Path(path).absolute())  # "." would never name a new folder.
         self._pace = Pace()
         self._saved = saved
         for name in os.listdir(self._handle):
@@ -144,6 +164,22 @@ class Folder:
         """Return a new upload; raise OSError if the file could not be saved in the end."""
         if UNFINISHED.fullmatch(filename):
             raise OSError(errno.EPERM, "the name is reserved")
+        try:
+            self._reopen()
+            return self._create(filename, total_size)
+        except FileNotFoundError as error:
+            reason = f"the folder {self._path!r} was removed: make it again"
+            raise OSError(error.errno, reason) from error
+        except PermissionError as error:
+            reason = f"cannot use the folder {self._path!r}: {error.strerror}"
+            raise OSError(error.errno, reason) from error
+
+    def _reopen(self) -> None:
+        if os.path.isdir(self._path):
+            last, self._handle = self._handle, system.open_folder(self._path)
+            system.close_folder(last)
+
+    def _create(self, filename: str, total_size: int) -> FileUpload:
         system.check_name(self._handle, filename)
         disk = shutil.disk_usage(self._handle)
         if disk.total and total_size > disk.free:  # some file systems do not tell their size

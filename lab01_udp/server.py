@@ -92,7 +92,8 @@ def main(argv: list[str] | None = None) -> int:
     args = parse_args(argv)
     cli.start_log(args.verbose)
     cli.end_on_signal()  # a host name or a network folder may take long
-    cli.allow_open_files(MAX_SESSIONS + 100)
+    # An upload keeps its file and its folder open.
+    cli.allow_open_files(2 * MAX_SESSIONS + 100)
     try:
         folder = Folder(args.dir, report_saved)
     except (OSError, ValueError) as error:  # ValueError: a NUL character in the path

@@ -40,6 +40,9 @@ def open_folder(path: str) -> FolderHandle:
     return folder
 
 
+duplicate_folder, close_folder = os.dup, os.close
+
+
 def check_name(folder: FolderHandle, name: str) -> None:
     """Raise OSError if no file can get this name."""
     try:

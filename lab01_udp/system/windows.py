@@ -55,6 +55,14 @@ def open_folder(path: str) -> FolderHandle:
     return folder
 
 
+def duplicate_folder(folder: FolderHandle) -> FolderHandle:
+    return folder
+
+
+def close_folder(folder: FolderHandle) -> None:
+    pass
+
+
 def check_name(folder: FolderHandle, name: str) -> None:
     if NO_FILE_NAME.search(name):
         raise OSError(errno.EINVAL, "not a plain file name on Windows")

@@ -97,7 +97,7 @@ def test_a_folder_that_is_removed_during_an_upload_does_not_stop_the_server(spaw
         (folder / unfinished(folder)[0]).unlink()
         folder.rmdir()
         server.expect_err("a: abandoned, the client is silent")
-        assert client.is_refused(b"s | 0 | b | 4", server, "b: No such file or directory")
+        assert client.is_refused(b"s | 0 | b | 4", server, "b: the folder .* was removed")
 
 
 def test_uploads_are_refused_if_the_current_directory_is_removed(spawn_after):
@@ -105,7 +105,7 @@ def test_uploads_are_refused_if_the_current_directory_is_removed(spawn_after):
     server = spawn_after(leave, SERVER, 0)
     with RawClient(server.port()) as client:
         assert client.ask(b"s | 0 | a | 4", timeout=0.1) is None
-        server.expect_err("refused: a: No such file or directory")
+        server.expect_err("refused: a: the folder '.' was removed")
 
 
 @pytest.mark.parametrize("signum", [signal.SIGINT, signal.SIGTERM])

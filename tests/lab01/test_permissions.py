@@ -39,6 +39,29 @@ def test_a_replaced_file_keeps_its_permissions_and_is_private_until_then(old, mo
     assert (old.read_text(), mode_of(old)) == ("new", mode & 0o777)
 
 
+@pytest.mark.parametrize("mode", [0o600, 0o640, 0o755], ids=oct)
+@pytest.mark.parametrize("is_moved", [False, True])
+def test_a_file_that_goes_during_the_upload_still_gives_its_permissions(old, mode, is_moved):
+    old.chmod(mode)
+    upload = upload_to(old)
+    old.rename(old.with_name("moved")) if is_moved else old.unlink()
+    upload.save()
+    assert (old.read_text(), mode_of(old)) == ("new", mode)
+
+
+@pytest.mark.parametrize("before, after", [(0o644, 0o600), (0o600, 0o664)], ids=oct)
+@pytest.mark.parametrize("is_replaced", [False, True])
+def test_permissions_that_change_during_the_upload_count(old, before, after, is_replaced):
+    old.chmod(before)
+    upload = upload_to(old)
+    if is_replaced:
+        old.unlink()
+        old.touch()
+    old.chmod(after)
+    upload.save()
+    assert mode_of(old) == after
+
+
 def test_a_new_file_has_the_usual_permissions(old):
     upload_to(old.with_name("new")).save()
     assert mode_of(old.with_name("new")) == mode_of(old)
@@ -85,6 +108,15 @@ def set_access_list(path, kind=ACCESS, *, user_1, group=0, others=0):
 def test_a_replaced_file_keeps_its_access_list(old):
     stored = set_access_list(old, user_1=6)
     upload_to(old).save()
+    assert os.getxattr(old, ACCESS) == stored
+
+
+@pytest.mark.linux
+def test_a_file_that_goes_during_the_upload_still_gives_its_access_list(old):
+    stored = set_access_list(old, user_1=6)
+    upload = upload_to(old)
+    old.unlink()
+    upload.save()
     assert os.getxattr(old, ACCESS) == stored
 
 

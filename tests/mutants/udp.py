@@ -15,6 +15,8 @@ TESTS = [
     "tests/lab01/test_network.py",
     "tests/lab01/test_disk.py",
     "tests/lab01/test_files.py",
+    "tests/lab01/test_folder.py",
+    "tests/lab01/test_permissions.py",
     "tests/lab01/test_leftovers.py",
     "tests/lab01/test_scripts.py",
     "tests/lab01/test_hostile.py",
