@@ -12,7 +12,7 @@ import tempfile
 from pathlib import Path
 
 from labtools.common import watchdog
-from labtools.grading.common.files import Unusable, work_files
+from labtools.grading.common.files import Unusable, encoding_of, work_files
 from labtools.grading.common.jobs import Findings, Job
 from labtools.grading.harness.scene import Scene
 from labtools.grading.loader import known
@@ -103,8 +103,7 @@ def configuration(found: Found) -> Path | None:
 
 def server_ports(config: Path) -> dict[int, int]:
     """Return each server's port by its id, from a config.conf."""
-    lines = config.read_text("utf-8-sig", "replace").splitlines()
-    rows = [words for line in lines if (words := line.partition("#")[0].split())]
+    rows = _rows(config)
     try:
         ports = {int(number): int(port) for number, _, port in rows}
     except ValueError:
@@ -112,6 +111,17 @@ def server_ports(config: Path) -> dict[int, int]:
     if not ports or len(ports) < len(rows) or not all(0 < port < 65536 for port in ports.values()):
         raise NotRunnable(f"{config} must have a line such as `0 127.0.0.1 50000` for each server")
     return ports
+
+
+def server_hosts(config: Path) -> dict[int, str]:
+    """Return each server's host by its id, from a config.conf that `server_ports` accepts."""
+    return {int(number): host.strip("[]") for number, host, _ in _rows(config)}
+
+
+def _rows(config: Path) -> list[list[str]]:
+    data = config.read_bytes()
+    lines = data.decode(encoding_of(data), "replace").splitlines()
+    return [words for line in lines if (words := line.partition("#")[0].split())]
 
 
 def _imported_stubs(folder: Path) -> dict[Path, str]:

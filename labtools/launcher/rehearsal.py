@@ -4,14 +4,13 @@ The trials run in a copy of the folder, on free ports, and print nothing. A prog
 gets the task's command line, so that the student sees its error.
 """
 
+import itertools
 import signal
-from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
 
 from labtools.author import HOST, Failed, Program, Scene, await_server, require
 from labtools.common import system
-from labtools.common.ports import listens
 from labtools.grading.checks.habits import CommandLines, Role, changed_copy
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY
 from labtools.grading.checks.lab06.programs.habits import SERVER
@@ -19,7 +18,7 @@ from labtools.grading.checks.lab06.programs.server import configure
 from labtools.grading.common.files import sources
 from labtools.grading.runner import stray_imports
 from labtools.grading.submissions import Found
-from labtools.launcher import lab_folder
+from labtools.launcher import _hosts, lab_folder
 from labtools.launcher.children import Command, Work, show
 
 _TRIAL_M = 5  # bits of an id, so that the ring has room for the nodes of failed trials
@@ -33,62 +32,69 @@ class Trial(NamedTuple):
     scene: Scene
     ports: dict[int, int]  # by id; in a ring, the registry is 0
     ignores_config: bool = False
+    hosts: dict[int, str] = {}  # by id, if the servers run with the folder's own config.conf
 
 
 def try_ring(folder: Path, spare: Path, port: int, count: int) -> Trial:
     """Prepare a registry on this port, and its nodes; `spare` takes copies."""
     found = lab_folder.find(folder, 5, "registry", "node")
     ports = {n: port + n for n in range(count + 1)}
-    _require_free(ports.values())
+    _require_free(ports, {})
     _write_stubs(found)
     with _trial_scene(found, spare) as scene:
         _try_ring(scene)
     return Trial(found, scene, ports)
 
 
-def try_cluster(folder: Path, spare: Path, port: int, count: int, is_sized: bool) -> Trial:
+def try_cluster(
+    folder: Path, spare: Path, port: int, count: int, is_sized: bool, in_place: bool = False
+) -> Trial:
     """Prepare the servers; `spare` takes copies.
 
     Args:
         is_sized: `port` and `count` hold even if the folder has a config.conf.
+        in_place: the servers get that file, and so its hosts, if they can find it.
     """
     found = lab_folder.find(folder, 6, "server")
     config = None if is_sized else lab_folder.configuration(found)
     ports = lab_folder.server_ports(config) if config else {n: port + n for n in range(count)}
-    _require_free(ports.values())
+    hosts = _checked_hosts(config, ports, in_place and _is_usual(config, found)) if config else {}
+    _require_free(ports, hosts)
     _write_stubs(found)
     with _trial_scene(found, spare) as scene:
         fixed = _try_server(scene)
     if fixed:
         show("all", "the servers ignore config.conf, and keep their own ports")
         ports = {n: fixed + n for n in range(len(ports))}
-        _require_free(ports.values())
-    return Trial(found, scene, ports, bool(fixed))
+        hosts = dict.fromkeys(hosts, HOST)
+        _require_free(ports, hosts)
+    return Trial(found, scene, ports, bool(fixed), hosts)
 
 
 def ring(folder: Path, spare: Path, port: int, count: int, m: int) -> tuple[list[Command], Work]:
     """Return the commands of the registry and the nodes that `try_ring` prepares."""
-    found, scene, ports, _ = try_ring(folder, spare, port, count)
+    found, scene, ports, *_ = try_ring(folder, spare, port, count)
     nodes = {f"node {own}": own for own in ports.values() if own != port}
     plan = _Plan(found, spare, scene.known(CommandLines))
     commands = [plan.command("registry", REGISTRY, port, m=m)]
     commands += [plan.command(name, NODE, port, port=own) for name, own in nodes.items()]
-    return commands, plan.work({"registry": port, **nodes})
+    return commands, plan.work({"registry": port, **nodes}, {})
 
 
 def cluster(
     folder: Path, spare: Path, port: int, count: int, is_sized: bool
 ) -> tuple[list[Command], Work]:
     """Return the commands of the servers that `try_cluster` prepares."""
-    found, scene, ports, _ = try_cluster(folder, spare, port, count, is_sized)
-    config = None if is_sized else lab_folder.configuration(found)
+    found, scene, ports, _, hosts = try_cluster(folder, spare, port, count, is_sized, in_place=True)
     plan = _Plan(found, spare, scene.known(CommandLines))
-    is_usual = config == (found.folder / found.scripts["server"]).with_name("config.conf")
-    if not is_usual or b"Config.conf" in lab_folder.code_of(found.folder):
+    if not hosts:
         ports = dict(enumerate(ports.values()))
         plan.configure(list(ports.values()))
     commands = [plan.command(f"server {n}", SERVER, id=n) for n in ports]
-    return commands, plan.work({f"server {n}": own for n, own in ports.items()})
+    return commands, plan.work(
+        {f"server {n}": own for n, own in ports.items()},
+        {f"server {n}": own for n, own in hosts.items()},
+    )
 
 
 class _Plan:
@@ -113,9 +119,9 @@ class _Plan:
         words = form.format(*ports, host=HOST, **values).split()
         return name, str(self._homes[role.name] / self._scene.scripts[role.name]), words
 
-    def work(self, ports: dict[str, int]) -> Work:
+    def work(self, ports: dict[str, int], hosts: dict[str, str]) -> Work:
         show("all", f"ports: {', '.join(map(str, ports.values()))}")
-        return Work(None, ports, self._scene.sandbox.environment)
+        return Work(None, ports, self._scene.sandbox.environment, hosts)
 
     def _use_copy(self, why: str) -> None:
         self._folder = self._scene.folder
@@ -129,9 +135,33 @@ class _Plan:
         return changed_copy(self._scene, changes) if changes else self._folder
 
 
-def _require_free(ports: Iterable[int]) -> None:
+def _is_usual(config: Path, found: Found) -> bool:
+    """Tell whether the file has the place and the name under which the server looks for it."""
+    usual = (found.folder / found.scripts["server"]).with_name("config.conf")
+    return config == usual and b"Config.conf" not in lab_folder.code_of(found.folder)
+
+
+def _checked_hosts(config: Path, ports: dict[int, int], is_used: bool) -> dict[int, str]:
+    """Return the file's hosts if it is used as it is; raise NotRunnable unless all can listen."""
+    hosts = lab_folder.server_hosts(config) if is_used else {}
+    for host in hosts.values():
+        if not _hosts.local_ips(host):
+            raise lab_folder.NotRunnable(
+                f"{config}: {host!r} is not an address of this machine: write {HOST}, or give -n"
+            )
+    for one, other in itertools.combinations(ports, 2):
+        if ports[one] == ports[other] and (not hosts or _hosts.overlap(hosts[one], hosts[other])):
+            why = "" if hosts else f" (in a copy of the folder, all run on {HOST})"
+            raise lab_folder.NotRunnable(
+                f"{config}: servers {one} and {other} would share port {ports[one]}{why}: "
+                "give each its own"
+            )
+    return hosts
+
+
+def _require_free(ports: dict[int, int], hosts: dict[int, str]) -> None:
     # By default gRPC would share a taken port, and each client would reach either program.
-    if taken := [port for port in ports if listens(port)]:
+    if taken := [port for n, port in ports.items() if _hosts.listens_at(hosts.get(n, HOST), port)]:
         raise lab_folder.NotRunnable(f"port {taken[0]} is taken: end that program, or give --port")
 
 

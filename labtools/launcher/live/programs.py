@@ -187,6 +187,12 @@ class Programs:
                 relay = self._all.relay(sender, self._all.lanes.index(receiver))
             relay.calls = [it for it in relay.calls if not it.done]
 
+    def end_orphans(self) -> None:
+        """Kill the children of ended programs: an exit gets its row when the output is closed."""
+        for program in self._all:
+            if not (program.running or program.out_stream.closed or program.stopped):
+                program.stop()
+
     def renew_output(self) -> None:
         """Call this once a second: it bounds what a program that floods its output can cost."""
         for program in self._all:

@@ -98,6 +98,7 @@ class _Session:
         self.programs.forget(batch.ended)
         self.faults.forget()
         if time.monotonic() > self._renewed + 1:
+            self.programs.end_orphans()
             self.programs.renew_output()
             self._renewed = time.monotonic()
 

@@ -1,0 +1,32 @@
+"""The hosts of a config.conf: several names may stand for one address of this machine."""
+
+import contextlib
+import socket
+
+from labtools.common.ports import listens
+
+__all__ = ["listens_at", "local_ips", "overlap"]
+
+_WILDCARDS = {"0.0.0.0", "::"}
+
+
+def local_ips(host: str) -> set[str]:
+    """Return the IP addresses of this machine at which a server on this host can be reached."""
+    if host in _WILDCARDS:  # Windows cannot connect to these.
+        return local_ips("127.0.0.1") | local_ips("::1")
+    ips = set()
+    with contextlib.suppress(OSError, UnicodeError):  # The name is unknown or malformed.
+        for family, *_, address in socket.getaddrinfo(host, 0, type=socket.SOCK_STREAM):
+            with contextlib.suppress(OSError), socket.socket(family) as probe:
+                probe.bind(address)  # This fails for an address of another machine.
+                ips.add(str(address[0]))
+    return ips
+
+
+def overlap(one: str, other: str) -> bool:
+    """Tell whether servers on these hosts need different ports."""
+    return bool({one, other} & _WILDCARDS or local_ips(one) & local_ips(other))
+
+
+def listens_at(host: str, port: int) -> bool:
+    return any(listens(port, ip) for ip in local_ips(host))
