@@ -6,6 +6,7 @@ the files of format 1, so a server may have both.
 """
 
 import contextlib
+import secrets
 import sqlite3
 from pathlib import Path
 from typing import NamedTuple
@@ -47,6 +48,11 @@ def find(directory: Path, owner: Owner) -> tuple[Path, str | None]:
     return numbered, warning if others else None
 
 
+def new_id() -> int:
+    """Return an id for a server's files, see guard.py. It is short, as each message carries it."""
+    return secrets.randbits(31) + 1
+
+
 def check_owner(found: Owner, owner: Owner) -> None:
     """Raise StorageError if a file is that of another server, or of another cluster."""
     if found != owner:
@@ -86,7 +92,7 @@ def _set_aside_foreign_log(path: Path) -> None:
         return
     # "immutable" reads the database alone. "ro" reads the log too, but does not merge the two.
     if _is_whole(path, "immutable=1", formats=[1]):
-        is_foreign = not _is_whole(path, "mode=ro", formats=[1, 3, FORMAT])
+        is_foreign = not _is_whole(path, "mode=ro", formats=[1, *range(3, FORMAT + 1)])
         Path(f"{path}-shm").unlink(missing_ok=True)  # a reader leaves this index of the log behind
         if is_foreign:
             log.replace(f"{log}.old")

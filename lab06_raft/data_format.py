@@ -4,6 +4,7 @@
     format 2   as format 3, but `snapshot` has its values inside its index
     format 3   SCHEMA; the first one with its number in PRAGMA user_version
     format 4   SCHEMA and _FORMAT_4: entries that compare or delete, and their results
+    format 5   also _FORMAT_5: the record that reveals a lost disk
 
 ../docs/raft.md describes today's format, and ../docs/upgrading.md the earlier ones.
 """
@@ -16,7 +17,7 @@ import zlib
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-FORMAT = 4
+FORMAT = 5
 EMPTY = 0  # in place of a format: nothing was ever saved in the file
 EMPTY_SUM = "0 0 0 0"  # snapshot_sum: the values' count and sum of checksums, then the sessions'
 LONGEST_INDEXED_KEY = 200  # characters
@@ -41,6 +42,11 @@ _FORMAT_4 = (
     "ALTER TABLE log ADD COLUMN deletes",
     "ALTER TABLE session ADD COLUMN results",
     "CREATE TABLE upgraded (node_id INTEGER PRIMARY KEY, checksum)",
+)
+_FORMAT_5 = (
+    "ALTER TABLE state ADD COLUMN directories",
+    "ALTER TABLE state ADD COLUMN is_recovering",
+    "ALTER TABLE state ADD COLUMN committed",
 )
 
 Owner = tuple[int, str]  # a server's id, and all ids of its cluster, such as "0 1 2"
@@ -100,8 +106,13 @@ def indexed(key: str) -> str | bytes:
 
 
 def write_state(db: sqlite3.Connection, state: tuple) -> None:
-    values = (1, *checked(state))
-    db.execute("INSERT OR REPLACE INTO state VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", values)
+    """Replace the row of `state`. It may end before the columns of format 5."""
+    columns = (
+        "node_id members current_term voted_for snapshot_index snapshot_term last_index"
+        " snapshot_sum saves directories is_recovering committed"
+    )
+    names, marks = ", ".join(columns.split()[: len(state)]), "?, " * len(state)
+    db.execute(f"REPLACE INTO state (one, {names}, checksum) VALUES (1, {marks}?)", checked(state))
 
 
 def write_entries(db: sqlite3.Connection, rows: Iterable[tuple]) -> None:
@@ -171,8 +182,9 @@ def migrate(db: sqlite3.Connection, version: int, owner: Owner, saves: int = 0) 
         _migrate_format_1(db, owner, saves)
     elif version == 2:
         _migrate_format_2(db)
-    for statement in _FORMAT_4:
-        db.execute(statement)
+    for number, statements in (4, _FORMAT_4), (5, _FORMAT_5):
+        for statement in statements if version < number else ():
+            db.execute(statement)
     db.execute(f"PRAGMA user_version = {FORMAT}")
 
 

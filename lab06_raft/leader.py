@@ -6,8 +6,9 @@ such a call is under way.
 
 A server before 1.5.0 would apply an entry that compares or deletes as a plain write. So each reply
 says whether its sender is upgraded, and a follower that is not gets a snapshot in place of such an
-entry. The leader tells the followers which servers are upgraded, and all save that: the next leader
-must know it also of a server that is dead by then. node.py and service.py keep `replica.upgraded`.
+entry. Leader and followers tell each other which servers are upgraded, and all save that: the next
+leader must know it also of a server that is dead by then. Only a server's own word takes it off the
+list. node.py keeps `replica.upgraded`.
 """
 
 from dataclasses import dataclass
@@ -35,8 +36,7 @@ from snapshots import Outgoing
 class Follower:
     """What the leader knows about one follower (Figure 2, volatile state on leaders)."""
 
-    # Of the next entry to send. It is below match_index if the follower has forgotten its log.
-    next_index: int
+    next_index: int  # of the next entry to send
     match_index: int = 0  # of the last entry known to be on its disk
     answered_round: int = 0  # the last round of heartbeats that it has answered
     under_way: Call | None = None  # the call with entries or a piece
@@ -103,6 +103,11 @@ class Leadership:
         """Tell whether the values hold all that was committed before this read began (§8)."""
         answered = sum(peer.answered_round >= read.round for peer in self.followers.values())
         return answered + 1 >= self.quorum and self.replica.commit_index >= read.index
+
+    def older_peers(self) -> frozenset[int]:
+        """Return the followers that answer, and are not upgraded."""
+        answering = (n for n, it in self.followers.items() if it.answered_round and not it.is_away)
+        return frozenset(answering) - self.replica.upgraded
 
     # Calls
 
@@ -187,6 +192,8 @@ class Leadership:
             self._note_match(follower, request.prev_log_index + len(request.entries))
         elif next_index > self.log.snapshot_index:
             follower.next_index = max(1, min(next_index, reply.conflict_index))
+            # It may have lost its disk, and with it the entries that it has acknowledged.
+            follower.match_index = min(follower.match_index, follower.next_index - 1)
         if was_away or follower.next_index != next_index:
             self._send_missing(call.peer)
 

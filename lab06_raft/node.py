@@ -17,6 +17,7 @@ from functools import partial
 from typing import NamedTuple
 
 import cli
+from guard import Guard, OtherHistory
 from protocol import (
     AppendEntriesReply,
     Call,
@@ -24,6 +25,8 @@ from protocol import (
     RequestVoteReply,
     RequestVoteRequest,
     Unsaved,
+    ids_from_text,
+    ids_to_text,
 )
 from raft import ELECTION_TIMEOUT_RANGE, HEARTBEAT_INTERVAL, Raft, Role
 from storage import StorageError
@@ -32,6 +35,15 @@ from waiting import Waiting
 STALL_TIMEOUT = 0.02  # s: a timer that is so late shows that this process was not running
 LONGEST_SAVE = 5.0  # s; a leader whose disk hangs for longer makes way for another
 MAX_TERM_STEP = 2**32  # more elections than any server can have missed
+_RECOVERING = (
+    "this server has lost its data, and will not vote until a leader has sent it a copy;"
+    ' start all other servers (see "A new disk" in docs/raft.md)'
+)
+_OTHER_HISTORY = (
+    "the leader lacks entries that are committed here, so a majority has forgotten its data;"
+    " this server's files are kept: stop all servers, and see"
+    ' "One good directory" in docs/raft.md'
+)
 
 
 class Announced(NamedTuple):
@@ -49,6 +61,7 @@ class Node:
         raft: the core. peers: the channels to the other servers, by id.
         save: writes a change to the disk. executor: runs it; None if it takes no time.
         announce: is called with the state before and after each step that has changed it.
+        guard: against lost disks; None without a disk.
     """
 
     def __init__(
@@ -58,6 +71,7 @@ class Node:
         save: Callable[[Unsaved], None],
         executor: Executor | None,
         announce: Callable[[Announced, Announced], None],
+        guard: Guard | None = None,
     ):
         self.loop = asyncio.get_running_loop()
         self.raft = raft
@@ -65,6 +79,8 @@ class Node:
         self.waiting = Waiting(raft, self.step)
         self.suspended = False
         self.watchers: tuple = ()  # see reports.py
+        self._guard = guard
+        self._was_recovering = False
         self._save = save
         self._executor = executor
         self._announce = announce
@@ -73,7 +89,7 @@ class Node:
         self._earliest_election = 0.0  # after a stall, no election begins before this time
         self._put_off: float | None = None  # the deadline that a stall has put off, once
         self._is_saving = False
-        self._save_began = 0.0
+        self._save_began = self._save_ended = 0.0
         # What waits for the save under way, and what waits for the one that follows it; in order.
         self._after_save: dict[Callable, None] = {}
         self._after_next: dict[Callable, None] = {}
@@ -109,6 +125,14 @@ class Node:
         call = Call(self.raft.node_id, request)  # as its sender has made it
         self._tell_watchers(True, call)
         reply = self.step(receive, request, self.loop.time())
+        if self.is_recovering:
+            self.step(self._guard.note_copied, request)
+        await self.saved()
+        self._tell_watchers(False, call, reply)
+        return reply
+
+    async def saved(self) -> None:
+        """Wait until all changes so far are on disk."""
         if self._is_saving:
             saved = self.loop.create_future()
             release = partial(_release, saved)
@@ -118,8 +142,6 @@ class Node:
             finally:  # a disk may hang for days, and its peers give up each call after a moment
                 self._after_save.pop(release, None)
                 self._after_next.pop(release, None)
-        self._tell_watchers(False, call, reply)
-        return reply
 
     def _tell_watchers(self, received: bool, call: Call, reply=None) -> None:
         for watcher in self.watchers:
@@ -138,13 +160,50 @@ class Node:
         task.add_done_callback(self._tasks.discard)
         task.add_done_callback(cli.report_crash)
 
+    # Lost disks, see guard.py
+
+    @property
+    def is_recovering(self) -> bool:
+        return bool(self._guard and self._guard.is_recovering)
+
+    def directories(self) -> str:
+        """Return the ids of data directories that go with a message."""
+        return ids_to_text(self._guard.tell()) if self._guard else ""
+
+    def admits(self, request: tuple, directories: str) -> bool:
+        """Tell whether a peer's request may be answered; end the process if it would do harm."""
+        try:
+            ids = ids_from_text(directories)
+            return not self._guard or self._guard.admits_request(request, ids)
+        except OtherHistory:
+            os._exit(cli.complain(_OTHER_HISTORY))
+
+    def _admits_reply(self, call: Call) -> bool:
+        guard, peer = self._guard, self.peers[call.peer]
+        return not guard or guard.admits_reply(call, ids_from_text(peer.its_directories))
+
+    def _recover(self, now: float) -> None:
+        """Ask for the peers' terms, in place of an election."""
+        if not self._was_recovering:
+            self._was_recovering = True
+            cli.complain(_RECOVERING)
+        self.raft.resign(now)
+        self.raft.restart_timer(now)
+        for call in self._guard.questions():
+            self._make(call)
+
     # The disk
 
-    def _begin_save(self) -> None:
+    def _is_unsaved(self, is_idle: bool = False) -> bool:
+        return self.raft.is_unsaved or bool(self._guard and self._guard.is_unsaved(is_idle))
+
+    def _begin_save(self, is_idle: bool = False) -> None:
         """Save what has changed; if a save is under way, the next one follows it."""
-        if self._is_saving or not self.raft.is_unsaved:
+        if self._is_saving or not self._is_unsaved(is_idle):
             return
         unsaved = self.raft.take_unsaved()
+        if self._guard:
+            unsaved = self._guard.add_record(unsaved)
         if self._executor is None:
             self._save(unsaved)
             self.raft.mark_saved(unsaved)
@@ -156,7 +215,7 @@ class Node:
     def _end_save(self, unsaved: Unsaved, saved: asyncio.Future) -> None:
         if error := saved.exception():
             self._fail(error)
-        self._is_saving = False
+        self._is_saving, self._save_ended = False, self.loop.time()
         released, self._after_save, self._after_next = self._after_save, self._after_next, {}
         self.step(self.raft.mark_saved, unsaved)
         for effect in released:
@@ -172,7 +231,7 @@ class Node:
         """Call `effect` when all changes so far are on disk."""
         if not self._is_saving:
             effect()
-        elif self.raft.is_unsaved:
+        elif self._is_unsaved():
             self._after_next[effect] = None
         else:
             self._after_save[effect] = None
@@ -223,9 +282,10 @@ class Node:
         if hangs and self.raft.leadership and self.peers:  # alone, none could take over
             self.step(self.raft.resign, now)
         elif now >= self._due():
-            self.step(self.raft.tick, now)
+            self.step(self._recover if self.is_recovering else self.raft.tick, now)
         else:
             self._arm_timer()
+        self._begin_save(is_idle=now - self._save_ended > HEARTBEAT_INTERVAL)
 
     def suspend(self, period: float) -> None:
         """Send nothing, receive nothing and let no timer run, for `period` seconds."""
@@ -260,19 +320,25 @@ class Node:
         if self.suspended:
             self.raft.call_lost(call)
         else:
-            self.peers[call.peer].all_upgraded = self.raft.replica.upgraded | {self.raft.node_id}
+            peer, leadership = self.peers[call.peer], self.raft.leadership
+            peer.all_upgraded = self.raft.replica.upgraded | {self.raft.node_id}
+            peer.all_older = leadership.older_peers() if leadership else frozenset()
+            peer.directories = self.directories()
             self._tell_watchers(False, call)
-            self._spawn(self._receive, call, self.peers[call.peer].ask(call.request))
+            self._spawn(self._receive, call, peer.ask(call.request))
 
     async def _receive(self, call: Call, answer: Awaitable) -> None:
         """Wait for the reply to a call, and give it to the core."""
         reply = await answer
-        if reply is None or self.suspended or not self.is_plausible(reply.term):
+        is_lost = reply is None or self.suspended or not self.is_plausible(reply.term)
+        if is_lost or not self._admits_reply(call):
             self.raft.call_lost(call)
             return
         self._tell_watchers(True, call, reply)
         if not isinstance(reply, RequestVoteReply):
             self._note_release(call.peer)
+        elif self.is_recovering:
+            reply = reply._replace(result=False)  # It may have stood before it knew of its loss.
         receivers = {
             RequestVoteReply: self.raft.request_vote_reply,
             AppendEntriesReply: self.raft.append_entries_reply,
@@ -281,12 +347,23 @@ class Node:
         self.step(receivers[type(reply)], call, reply, self.loop.time())
 
     def _note_release(self, peer: int) -> None:
-        """Note whether a peer that has just replied is upgraded."""
-        # A program may give Node peers of its own class, which lack this attribute.
-        if getattr(self.peers[peer], "is_upgraded", False):
-            self.raft.replica.upgraded |= {peer}
-        else:
-            self.raft.replica.upgraded -= {peer}
+        """Note whether a peer that has just replied is upgraded, and what it knows of others."""
+        # A program may give Node peers of its own class, which lack these attributes.
+        replica, leadership = self.raft.replica, self.raft.leadership
+        if not getattr(self.peers[peer], "is_upgraded", False):
+            replica.upgraded -= {peer}
+        elif leadership and len(replica.upgraded) < len(self.peers):
+            named = self._named(getattr(self.peers[peer], "its_upgraded", ""))
+            unmet = {it for it in named if not leadership.followers[it].answered_round}
+            replica.upgraded |= {peer, *unmet}
+
+    def note_releases(self, leader: int, upgraded: str, older: str) -> None:
+        """Note what a leader knows of the servers' releases. An older leader names nobody."""
+        kept = self.raft.replica.upgraded - {leader, *self._named(older)}
+        self.raft.replica.upgraded = kept | self._named(upgraded)
+
+    def _named(self, ids: str) -> set[int]:
+        return {peer for peer in self.peers if str(peer) in ids.split()}
 
 
 def _release(future: asyncio.Future) -> None:

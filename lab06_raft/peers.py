@@ -50,6 +50,9 @@ class Peer:
         self.is_muted = False  # while this server is suspended, no further part goes out
         self.is_upgraded = False  # as its last reply to a leader's call has said, see leader.py
         self.all_upgraded: frozenset[int] = frozenset()  # what each AppendEntries tells it
+        self.all_older: frozenset[int] = frozenset()  # likewise
+        self.directories = ""  # what each request tells it, see guard.py
+        self.its_upgraded = self.its_directories = ""  # what its last reply has told
         self._pace = Pace()
         self._request_ids = itertools.count()
         self._address = address
@@ -59,9 +62,10 @@ class Peer:
     async def ask(self, request):
         """Send a request of the core; return its reply, None if none has come."""
         if isinstance(request, protocol.AppendEntriesRequest):
-            message = _append_message(request, self.all_upgraded)
+            message = _append_message(request, self.all_upgraded, self.all_older, self.directories)
         else:
             message = to_message(request)
+            message.directories = self.directories
         if isinstance(request, protocol.RequestVoteRequest):
             call = self._small.RequestVote(message, timeout=VOTE_TIMEOUT)
         else:
@@ -72,7 +76,8 @@ class Peer:
 
     def _read_reply(self, reply: Any) -> tuple:
         if not isinstance(reply, messages.RequestVoteReply):
-            self.is_upgraded = reply.upgraded
+            self.is_upgraded, self.its_upgraded = reply.upgraded, reply.others_upgraded
+        self.its_directories = reply.directories
         return from_message(reply)
 
     async def set_value(self, request, timeout: float):
@@ -159,9 +164,15 @@ def from_message(message):
 
 
 @functools.lru_cache(maxsize=1)  # Followers that keep up get the same request, one after the other.
-def _append_message(request: protocol.AppendEntriesRequest, upgraded: frozenset[int]) -> Any:
+def _append_message(
+    request: protocol.AppendEntriesRequest,
+    upgraded: frozenset[int],
+    older: frozenset[int],
+    directories: str,
+) -> Any:
     message = to_message(request)
     message.upgraded = " ".join(map(str, upgraded))
+    message.older, message.directories = " ".join(map(str, older)), directories
     return message
 
 

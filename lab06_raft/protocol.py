@@ -3,9 +3,12 @@
 Names and fields are those of raft.proto and of Figures 2 and 13 of the Raft paper.
 """
 
-from collections.abc import Sequence
+import re
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
+
+_ID = re.compile(r"([0-9]{1,9}):([0-9a-f]{1,8})")
 
 
 class Command(NamedTuple):
@@ -165,6 +168,30 @@ class UnsavedUpgrade(Unsaved):
     upgraded: frozenset[int]
 
 
+class Record(NamedTuple):
+    """What a server saves so that a lost disk is noticed, see guard.py."""
+
+    directories: Mapping[int, int]  # the id of each server's data directory, as far as known
+    is_recovering: bool = False
+    committed: int = 0  # the commit index
+
+
+class UnsavedRecord(UnsavedUpgrade):
+    """A change that also replaces `Saved.record`."""
+
+    record: Record
+
+
+def ids_to_text(ids: Mapping[int, int]) -> str:
+    """Return the ids of directories as messages and disks have them: "0:5f3a91c2 2:b07e44d1"."""
+    return " ".join(f"{member}:{it:x}" for member, it in ids.items())
+
+
+def ids_from_text(text: str) -> dict[int, int]:
+    """Undo `ids_to_text`, skipping what is no id."""
+    return {int(member): int(it, 16) for member, it in _ID.findall(text)}
+
+
 @dataclass
 class Saved:
     """The persistent state that a server finds on its disk at the start."""
@@ -174,3 +201,4 @@ class Saved:
     snapshot: Snapshot = field(default_factory=Snapshot)
     log: list[Entry] = field(default_factory=list)  # from snapshot.index + 1 on
     upgraded: frozenset[int] = frozenset()  # the peers known to run 1.5.0 or later, see leader.py
+    record: Record = field(default_factory=lambda: Record({}))

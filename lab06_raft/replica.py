@@ -54,7 +54,7 @@ class Replica:
 
         Return False if a committed entry would have to go. That happens only if a majority runs
         without --data-dir and has forgotten it: this server then starts over, to follow that
-        majority. One that has the entry on disk ends instead, see Disk.save().
+        majority. One that has the entry on disk ends instead, see guard.py.
         """
         terms = prev_term, *(entry.term for entry in entries)
         for offset, term in enumerate(terms):

@@ -17,6 +17,8 @@ from pathlib import Path
 import cli
 import rpc
 from config import add_config, members_of, parse_id
+from data_dir import new_id
+from guard import Guard
 from lines import Printer
 from node import Node
 from peers import SERVER_OPTIONS, Peer, messages, services
@@ -42,10 +44,13 @@ async def serve(args: argparse.Namespace, printer: Printer) -> None:
         cli.complain(f"{args.data_dir}: {store.warning}")
     now = asyncio.get_running_loop().time()
     new_timeout = partial(random.uniform, *ELECTION_TIMEOUT_RANGE)
-    raft = Raft(args.id, addresses, new_timeout, now, store.load())
+    saved = store.load()
+    raft = Raft(args.id, addresses, new_timeout, now, saved)
+    guard = Guard(raft, saved.record, new_id()) if args.data_dir else None
+    del saved  # This function never returns, and would keep the first log in memory.
     others = {peer: Peer(addresses[peer]) for peer in raft.peers}
     saver = ThreadPoolExecutor(1) if args.data_dir else None
-    node = Node(raft, others, store.save, saver, printer.announce)
+    node = Node(raft, others, store.save, saver, printer.announce, guard)
     servicer = RaftServicer(node, addresses, printer)
     services.add_RaftServicer_to_server(servicer, server)
     serve_batches(server, servicer, messages.DESCRIPTOR)

@@ -77,8 +77,7 @@ class RaftServicer(services.RaftServicer):  # type: ignore[name-defined]
         terms = [request.prev_log_term, *(entry.term for entry in request.entries)]
         await self._check_peer(context, request.leader_id, request.term, terms)
         if request.term >= self.raft.current_term:
-            named = request.upgraded.split()
-            self.raft.replica.upgraded = frozenset(it for it in self.raft.peers if str(it) in named)
+            self.node.note_releases(request.leader_id, request.upgraded, request.older)
         return await self._answer(context, self.raft.append_entries, request)
 
     async def InstallSnapshot(self, request: Message, context: Context) -> Message:
@@ -108,13 +107,17 @@ class RaftServicer(services.RaftServicer):  # type: ignore[name-defined]
         reply = await self.AppendEntries(messages.AppendEntriesRequest.FromString(data), context)
         return messages.PartReply(entries=reply, delay=reply.delay)
 
-    async def _answer(self, context: Context, receive: Callable, request: Message) -> Message:
-        arrived = self.node.loop.time()
-        reply = to_message(await self.node.answer(receive, from_message(request)))
+    async def _answer(self, context: Context, receive: Callable, message: Message) -> Message:
+        arrived, request = self.node.loop.time(), from_message(message)
+        if not self.node.admits(request, message.directories):
+            await context.abort(grpc.StatusCode.UNAVAILABLE, "one of us has lost its data")
+        reply = to_message(await self.node.answer(receive, request))
         await self._check(context)
+        reply.directories = self.node.directories()
         if not isinstance(reply, messages.RequestVoteReply):
             reply.delay = self.node.loop.time() - arrived
             reply.upgraded = True
+            reply.others_upgraded = " ".join(map(str, self.raft.replica.upgraded))
         return reply
 
     async def GetLeader(self, request: Message, context: Context) -> Message:

@@ -22,7 +22,18 @@ from pathlib import Path
 import data_dir
 import data_format
 from data_format import EMPTY, FORMAT, StorageError, checked, checksum, in_words
-from protocol import Entry, Saved, Snapshot, SwapEntry, Unsaved, UnsavedUpgrade
+from protocol import (
+    Entry,
+    Record,
+    Saved,
+    Snapshot,
+    SwapEntry,
+    Unsaved,
+    UnsavedRecord,
+    UnsavedUpgrade,
+    ids_from_text,
+    ids_to_text,
+)
 from state_machine import MAX_SESSIONS
 
 logger = logging.getLogger(__name__)
@@ -58,6 +69,10 @@ def _entry(row: tuple) -> Entry | SwapEntry:
     return SwapEntry(*fields, bool(compares), expected, bool(deletes))
 
 
+def _record(directories: str = "", is_recovering: int = 0, committed: int = 0) -> Record:
+    return Record(ids_from_text(directories), bool(is_recovering), committed)
+
+
 class Memory:
     """Keeps nothing: a start begins at term 0, as assigned, and a restart may vote twice."""
 
@@ -89,6 +104,7 @@ class Disk:
         self._wal = Path(f"{self.path.resolve() if is_link else self.path}-wal")
         self._left: dict[Path, os.stat_result] = {}  # each file after this server's last write
         self._noted = b""  # what this server has last written to the counter
+        self._upgraded: frozenset[int] | None = None  # and to the table of this name
         with in_words(self.path), contextlib.ExitStack() as files:
             self.db = files.enter_context(contextlib.closing(data_format.connect(self.path)))
             version = data_format.format_of(self.db)
@@ -161,7 +177,7 @@ class Disk:
         """Return what has been saved; raise StorageError if any of it is damaged."""
         with in_words(self.path):
             data_format.check_pages(self.db)
-            _, _, term, voted_for, snapshot_index, snapshot_term, last_index, total, _ = self._state
+            term, voted_for, snapshot_index, snapshot_term, last_index, total = self._state[2:8]
             if total != self._snapshot_sum(*self._sum("snapshot")):
                 raise StorageError("it is damaged: rows of the snapshot are missing")
             log = self._read_log(snapshot_index + 1, last_index)
@@ -173,19 +189,20 @@ class Disk:
             results = {client_id: added[0] for client_id, _, _, *added in rows if added}
             snapshot = Snapshot(snapshot_index, snapshot_term, values, sessions, results)
             upgraded = frozenset(node_id for (node_id,) in self._rows("node_id", "upgraded"))
-        return Saved(term, voted_for, snapshot, log, upgraded)
+        return Saved(term, voted_for, snapshot, log, upgraded, _record(*self._state[9:]))
 
     def _read_state(self, owner: tuple[int, str]) -> tuple:
         rows = self._rows(
             "node_id, members, current_term, voted_for,"
             "snapshot_index, snapshot_term, last_index, snapshot_sum, saves",
             "state",
+            *("directories", "is_recovering", "committed"),
         )
         if len(rows) != 1:
             raise StorageError("it is damaged: term and vote are missing")
         (state,) = rows
         data_dir.check_owner(state[:2], owner)
-        data_dir.check_saves(self.path, state[-1])
+        data_dir.check_saves(self.path, state[8])
         return state
 
     def _read_log(self, first: int, last: int) -> list[Entry]:
@@ -227,7 +244,7 @@ class Disk:
             raise StorageError(
                 "a majority has forgotten what is committed here; start it with --data-dir, too"
             )
-        owner, (index, term, last_index, total, saves) = self._state[:2], self._state[4:]
+        owner, (index, term, last_index, total, saves, *record) = self._state[:2], self._state[4:]
         self.check_files()
         self.db.execute("BEGIN")
         if unsaved.installed:
@@ -242,15 +259,19 @@ class Disk:
             index, term = unsaved.compacted.index, unsaved.compacted.term
             self.db.execute("DELETE FROM log WHERE position <= ?", (index,))
             total = self._write_snapshot(unsaved.compacted, total)
-        if isinstance(unsaved, UnsavedUpgrade):
+        if isinstance(unsaved, UnsavedUpgrade) and unsaved.upgraded != self._upgraded:
+            self._upgraded = unsaved.upgraded
             self.db.execute("DELETE FROM upgraded")
             rows = (checked((node_id,)) for node_id in unsaved.upgraded)
             self.db.executemany("INSERT INTO upgraded VALUES (?, ?)", rows)
+        if isinstance(unsaved, UnsavedRecord):
+            ids, is_recovering, committed = unsaved.record
+            record = ids_to_text(ids), int(is_recovering), committed
         changed = unsaved.current_term, unsaved.voted_for, index, term, last_index, total, saves + 1
-        data_format.write_state(self.db, (*owner, *changed))
+        data_format.write_state(self.db, (*owner, *changed, *record))
         self.db.execute("COMMIT")
         self._check_files(self._wal)
-        self._state = *owner, *changed
+        self._state = *owner, *changed, *record
         self._note_save(saves + 1)
         if self._left[self._wal].st_size > _WAL_SIZE:
             self._checkpoint("PASSIVE", self.path)

@@ -60,7 +60,8 @@ def load_copy(path):
         "UPDATE state SET snapshot_index = 98",
         "UPDATE state SET last_index = 198",
         "INSERT INTO state SELECT 2, node_id, members, current_term, voted_for, snapshot_index,"
-        " snapshot_term, last_index, snapshot_sum, saves, checksum FROM state",
+        " snapshot_term, last_index, snapshot_sum, saves, checksum, NULL, NULL, NULL FROM state",
+        "UPDATE state SET directories = '0:1', is_recovering = 0, committed = 0",
         "DROP TABLE log",
         "DROP TABLE state",
     ],

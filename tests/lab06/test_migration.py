@@ -14,12 +14,14 @@ import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
+from tests.lab06.core import raft
 from tests.lab06.disks import MEMBERS, Disk, Snapshot, StorageError, protocol, storage, unsaved
 from tests.lab06.released import LATER_VALUES, VALUES, printed, swap, unpack
 
 pytestmark = pytest.mark.ci
-FILES = {"format1": "raft-0.sqlite3", "format2/0": "raft.sqlite3", "format3/0": "raft-0.sqlite3"}
-STORED = {"format1": VALUES, "format2/0": LATER_VALUES, "format3/0": LATER_VALUES}
+FILES = dict.fromkeys(["format1", "format3/0", "format4/0"], "raft-0.sqlite3")
+FILES["format2/0"] = "raft.sqlite3"
+STORED = dict.fromkeys(FILES, LATER_VALUES) | {"format1": VALUES}
 each_format = pytest.mark.parametrize("name", FILES)
 
 
@@ -27,8 +29,9 @@ def opened(directory, server=0):
     """Return the (term, vote), the values and the warning that a server starts with."""
     with closing(Disk(directory, server, MEMBERS)) as disk:
         saved = disk.load()
-    values = saved.snapshot.values | {entry.key: entry.value for entry in saved.log if entry.key}
-    return (saved.current_term, saved.voted_for), values, disk.warning
+    state = raft.Replica(saved, raft.Limits())
+    state.commit(state.log.last_index)
+    return (saved.current_term, saved.voted_for), state.machine.values, disk.warning
 
 
 def whole(name):
@@ -48,7 +51,7 @@ def test_term_vote_and_values_are_there_at_each_start(name, merged, tmp_path):
         execute(path, "PRAGMA wal_checkpoint")
     assert Path(f"{path}-wal").exists() != merged
     assert opened(path.parent) == opened(path.parent) == whole(name)
-    assert execute(path, "PRAGMA user_version") == [(4,)]
+    assert execute(path, "PRAGMA user_version") == [(5,)]
 
 
 @pytest.mark.parametrize("name", ["format2/0", "format3/0"])
@@ -150,7 +153,7 @@ def test_kill_9_at_each_statement_of_the_migration_loses_nothing(name, tmp_path)
 
 
 def test_a_kill_before_the_commit_leaves_the_old_format(tmp_path, monkeypatch):
-    name = "format3/0"
+    name = "format4/0"
 
     def migrate_and_copy(*arguments, migrate=storage.data_format.migrate):
         migrate(*arguments)
@@ -159,7 +162,7 @@ def test_a_kill_before_the_commit_leaves_the_old_format(tmp_path, monkeypatch):
     with monkeypatch.context() as patch:
         patch.setattr(storage.data_format, "migrate", migrate_and_copy)
         opened(unpack(name, tmp_path / "data"))
-    assert execute(tmp_path / "killed" / FILES[name], "PRAGMA user_version") < [(4,)]
+    assert execute(tmp_path / "killed" / FILES[name], "PRAGMA user_version") == [(4,)]
     assert opened(tmp_path / "killed") == whole(name)
 
 
@@ -189,9 +192,9 @@ def test_a_file_that_format_1_had_only_begun_is_a_new_one(tmp_path):
 def test_a_newer_format_is_refused_and_left_as_it_is(name, tmp_path):
     path = unpack(name, tmp_path) / FILES[name]
     execute(path, "ALTER TABLE state RENAME TO other")
-    execute(path, "PRAGMA user_version = 5")
+    execute(path, "PRAGMA user_version = 6")
     before = path.read_bytes()
-    with pytest.raises(StorageError, match="^it has format 5, .* 1 to 4: use a newer release$"):
+    with pytest.raises(StorageError, match="^it has format 6, .* 1 to 5: use a newer release$"):
         opened(tmp_path)
     assert path.read_bytes() == before
 
@@ -205,6 +208,7 @@ def test_a_newer_format_is_refused_and_left_as_it_is(name, tmp_path):
         ("format2/0", "DELETE FROM snapshot WHERE key = 'key7'"),
         ("format2/0", "DROP TABLE snapshot"),
         ("format3/0", "UPDATE session SET sequence = 1"),
+        ("format4/0", "UPDATE state SET current_term = 99"),
     ],
 )
 def test_a_damaged_file_is_not_migrated(name, damage, tmp_path):

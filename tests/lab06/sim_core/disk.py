@@ -13,6 +13,8 @@ def write(disk, unsaved) -> None:
     disk.current_term, disk.voted_for = unsaved.current_term, unsaved.voted_for
     if isinstance(unsaved, protocol.UnsavedUpgrade):
         disk.upgraded = unsaved.upgraded
+    if isinstance(unsaved, protocol.UnsavedRecord):
+        disk.record = unsaved.record
     if unsaved.installed:
         disk.snapshot, disk.log = copy.deepcopy(unsaved.installed), []
     if unsaved.entries:

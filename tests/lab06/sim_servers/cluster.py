@@ -54,6 +54,7 @@ class Cluster:
         self.properties = Properties()
         self.leaders: dict[int, int] = {}  # by term, as announced
         self.processes: dict[int, Process] = {}
+        self.stderr = io.StringIO()  # of all servers
         self.clients: list[Client] = []
         self.on_elected: Callable[[int], None] = lambda member: None
 
@@ -71,13 +72,21 @@ class Cluster:
             process.loop.kill()
             self.network.leave(self.addresses[member])
 
+    def lose_disk(self, member: int) -> None:
+        """Kill a server, and give it an empty disk."""
+        self.kill(member)
+        self.disks[member] = Disk(self.random, self.disks[member].slowest)
+
     def _exit(self, status: int) -> None:
-        """Replace os._exit: the server dies, and starts again 0.3 s later."""
+        """Replace os._exit: after a failed save, the server starts again 0.3 s later."""
         loop = server.asyncio.get_running_loop()
         for member, process in list(self.processes.items()):
             if process.loop is loop:
                 self.kill(member)
-                self.world.after(0.3, self.start, member)
+                if "cannot save" in self.stderr.getvalue().splitlines()[-1]:
+                    self.world.after(0.3, self.start, member)
+                else:
+                    self.world.errors.append(f"server {member} has met another history")
         raise Ended(status)
 
     def elected(self, process: Process, term: int) -> None:
@@ -91,7 +100,7 @@ class Cluster:
         with (
             mock.patch.object(grpc.aio, "insecure_channel", self.network.channel),
             mock.patch.object(os, "_exit", self._exit),
-            contextlib.redirect_stderr(io.StringIO()),
+            contextlib.redirect_stderr(self.stderr),
         ):
             try:
                 yield
@@ -150,7 +159,7 @@ class Cluster:
         first = rafts[0]
         return (
             len(processes) == len(self.addresses)
-            and not any(process.node.suspended for process in processes)
+            and not any(it.node.suspended or it.node.is_recovering for it in processes)
             and sum(process.leads for process in processes) == 1
             and len(states) == 1
             and first.commit_index == first.log.last_index

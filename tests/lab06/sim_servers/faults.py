@@ -53,7 +53,7 @@ class Faults:
         leading = [m for m, process in self.cluster.processes.items() if process.leads]
         if leading and self.random.random() < 0.5:
             member = self.pick(*leading)
-        kinds = [self._crash] * 3 + [self._stop, self._isolate] * 2
+        kinds = [self._crash] * 3 + [self._stop, self._isolate, self._lose_disk] * 2
         kinds += [self._suspend, self._part, self._cut, self._slow_down, self._break_disk]
         self.pick(*kinds, self._intrude)(member)
         self._again()
@@ -75,6 +75,13 @@ class Faults:
             return
         self.cluster.kill(member)
         self.world.after(self.random.uniform(0, 0.5), self.cluster.start, member)
+
+    def _lose_disk(self, member: int) -> None:
+        """Empty a disk, if all servers have saved its id and none has lost its own disk."""
+        records = [disk.load().record for disk in self.cluster.disks.values()]
+        if all(len(it.directories) == len(records) and not it.is_recovering for it in records):
+            self.cluster.lose_disk(member)
+            self.world.after(self.random.uniform(0, 0.5), self.cluster.start, member)
 
     def _stop(self, member: int) -> None:
         """SIGSTOP and, later, SIGCONT."""

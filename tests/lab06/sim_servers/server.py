@@ -42,7 +42,8 @@ class Process:
         self.raft.observe_with(cluster.properties, cluster.world.errors)
         others = {peer: server.Peer(addresses[peer]) for peer in self.raft.peers}
         executor = self.disk if cluster.saves_apart else None
-        self.node = server.Node(self.raft, others, self.disk.save, executor, self.announce)
+        guard = server.Guard(self.raft, saved.record, chance.randrange(1, 2**31))
+        self.node = server.Node(self.raft, others, self.disk.save, executor, self.announce, guard)
         servicer = server.RaftServicer(self.node, addresses, self)
         cluster.network.listen(addresses[self.member], self.loop, servicer)
         self.node.start()

@@ -1,0 +1,173 @@
+"""Guards committed entries against lost disks, which Raft itself assumes not to happen.
+
+A server with an empty disk looks like a new one. It would vote for any log, and so help to elect
+a leader that lacks entries which it has once acknowledged. Therefore each data directory has a
+random id, as in Kafka's KIP-853. A server reveals its id once it has entries. Every message carries
+all ids that its sender knows, and every server saves them.
+
+An empty server that finds itself listed with another id has lost its data. It then recovers:
+  1. It asks for the term of so many peers that every majority which it was part of has one of them.
+     Before that it follows no leader, since it may have helped to depose that one.
+  2. It copies the leader's log. It neither votes nor stands for election until it holds the
+     leader's last committed entry, and that entry is of the leader's own term.
+This assumes that no call or election lasts from before the loss until after the new start.
+
+A loss goes unnoticed if no running peer knows the old id. The servers may then begin a second
+history. One that has the first history refuses their leader, so that its entries survive.
+
+Like raft.py, this has no clock, network or disk. node.py drives it.
+"""
+
+from itertools import chain
+
+from protocol import (
+    AppendEntriesRequest,
+    Call,
+    InstallSnapshotRequest,
+    Record,
+    RequestVoteRequest,
+    Unsaved,
+    UnsavedRecord,
+)
+from raft import Raft
+from state_machine import MAX_SESSIONS
+
+_Request = RequestVoteRequest | AppendEntriesRequest | InstallSnapshotRequest
+_UNKNOWN = 0  # in place of an id: the server has had entries, under a release without ids
+
+
+class OtherHistory(Exception):
+    """The leader's log does not continue what is committed here."""
+
+
+class Guard:
+    """What one server knows about all data directories, and which messages it may act on.
+
+    Args:
+        raft: the core. record: what the disk held. new_id: for a directory that has none yet.
+    """
+
+    def __init__(self, raft: Raft, record: Record, new_id: int):
+        self._raft, self._log = raft, raft.log
+        self._taken = record  # by the last save
+        self._ids = {raft.node_id: new_id} | dict(record.directories)
+        self._committed = record.committed
+        self._answered: set[int] = set()  # the peers that have answered one of `questions`
+        self.is_recovering = record.is_recovering
+        if self._log.last_index and not record.directories:
+            # An earlier format has neither ids nor a commit index. Assume that all peers have had
+            # data, and that the cluster's very first write is committed.
+            self._ids |= dict.fromkeys(raft.peers, _UNKNOWN)
+            self._committed = next((n for n, it in enumerate(self._log.entries, 1) if it.key), 0)
+
+    def tell(self) -> dict[int, int]:
+        """Return the ids that go with a message, by server."""
+        hides = not (self._log.last_index or self.is_recovering)
+        return {n: it for n, it in self._ids.items() if not (hides and n == self._raft.node_id)}
+
+    def admits_request(self, request: _Request, ids: dict[int, int]) -> bool:
+        """Tell whether the core may answer a request that came with these ids.
+
+        Raises:
+            OtherHistory: following its sender would erase or spoil committed entries.
+        """
+        if isinstance(request, RequestVoteRequest):
+            return self._learn(ids) and not self.is_recovering
+        if self._contradicts(request) or not self._learn(ids or {request.leader_id: _UNKNOWN}):
+            raise OtherHistory
+        return not (self.is_recovering and self.questions())
+
+    def admits_reply(self, call: Call, ids: dict[int, int]) -> bool:
+        """Tell whether the core may take a reply that came with these ids."""
+        is_own = self._learn(ids)
+        if is_own and not call.request.term:
+            self._answered.add(call.peer)
+        return is_own
+
+    def questions(self) -> list[Call]:
+        """Return the calls that ask for the terms which a recovering server still has to hear."""
+        raft = self._raft
+        silent = [peer for peer in raft.peers if peer not in self._answered]
+        # Nobody is elected in term 0, and servers of every release reply with their own term.
+        question = RequestVoteRequest(0, raft.node_id, 0, 0)
+        return [Call(peer, question) for peer in silent] if len(silent) + 1 >= raft.quorum else []
+
+    def note_copied(self, request: _Request) -> None:
+        """End the recovery if the log has caught up, now that the core has taken this request."""
+        if isinstance(request, AppendEntriesRequest) and request.term == self._raft.current_term:
+            self.is_recovering &= not self._log.holds(request.leader_commit, request.term)
+
+    def _learn(self, ids: dict[int, int]) -> bool:
+        """Take over a peer's ids; return False if they are those of another cluster."""
+        if ids == self._ids:
+            return True
+        if _are_unrelated(ids, self.tell()):
+            return False
+        own = self._raft.node_id
+        if not self._log.last_index and ids.get(own) not in (None, self._ids[own]):
+            self.is_recovering = True
+            self._ids[own] = ids[own] or self._ids[own]
+        # A server that has come back through an older release has two ids. Either will do.
+        for member in ids.keys() & {own, *self._raft.peers}:
+            self._ids[member] = max(ids[member], self._ids.get(member, _UNKNOWN))
+        return True
+
+    # A leader has all committed entries (§5.4), unless servers have lost data unnoticed.
+
+    def _contradicts(self, request: AppendEntriesRequest | InstallSnapshotRequest) -> bool:
+        if request.term < self._raft.current_term:
+            return False  # The core refuses it anyway.
+        if isinstance(request, InstallSnapshotRequest):
+            place = request.last_included_index, request.last_included_term
+            return self._excludes(*place) or self._lacks_commands(request)
+        log, prev = self._log, request.prev_log_index
+        overlap = zip(range(prev + 1, log.last_index + 1), request.entries, strict=False)
+        return self._excludes(prev, request.prev_log_term) or any(
+            self._excludes(index, entry.term)
+            or (index > log.snapshot_index and log.holds(index, entry.term) and log[index] != entry)
+            for index, entry in overlap
+        )
+
+    def _excludes(self, index: int, term: int) -> bool:
+        """Tell whether no log can have both this entry and those that are committed here."""
+        if index < self._log.snapshot_index:
+            return term > self._log.snapshot_term
+        return index <= self._commit_index and not self._log.holds(index, term)
+
+    def _lacks_commands(self, piece: InstallSnapshotRequest) -> bool:
+        """A snapshot has no entries to compare, but its sessions show whose commands it has."""
+        is_later = piece.last_included_index >= self._commit_index
+        if not (is_later and piece.done) or len(piece.sessions) >= MAX_SESSIONS:
+            return False
+        theirs = {session[0]: session[1] for session in piece.sessions}
+        entries = self._log.entries[: self._commit_index - self._log.snapshot_index]
+        logged = ((it.client_id, it.sequence) for it in entries if it.client_id)
+        own = chain(self._raft.replica.machine.sessions.items(), logged)
+        return any(theirs.get(client_id, 0) < sequence for client_id, sequence in own)
+
+    @property
+    def _commit_index(self) -> int:
+        """Unlike the core's, it outlasts a restart."""
+        return max(self._committed, self._raft.commit_index)
+
+    # The disk
+
+    def is_unsaved(self, is_idle: bool) -> bool:
+        """Tell whether a save is due; the commit index alone is worth one only to an idle disk."""
+        taken = self._taken
+        has_changed = (self._ids, self.is_recovering) != (taken.directories, taken.is_recovering)
+        return has_changed or (is_idle and self._commit_index > taken.committed)
+
+    def add_record(self, unsaved: Unsaved) -> Unsaved:
+        """Return the core's change together with the present record."""
+        whole = UnsavedRecord(*unsaved)
+        whole.upgraded = self._raft.replica.upgraded
+        whole.record = self._taken = Record(dict(self._ids), self.is_recovering, self._commit_index)
+        return whole
+
+
+def _are_unrelated(first: dict[int, int], second: dict[int, int]) -> bool:
+    """Tell whether each server that both list has two different directories."""
+    both = first.keys() & second.keys()
+    is_certain = bool(both) and _UNKNOWN not in (*first.values(), *second.values())
+    return is_certain and all(first[member] != second[member] for member in both)
