@@ -12,13 +12,15 @@ The replica set of a key is its owner and the owner's next two successors.
    (SILENCE_TIMEOUT) and the next view names another. Reads go on.
 4. A retry that can never be in time would fill a slow link for ever. So after a copy has timed
    out, the next one gets twice the time, as far as its size can need it.
+5. A retry cannot succeed while a replica is silent. So a long text is sent again, to any replica,
+   only when those that have missed a copy answer a small call.
 """
 
 import messages
 from chord import Node, View
 from host import try_call
 from store import is_over, refusal, remember, tickets
-from transfer import transfer_time
+from transfer import RETRY_INTERVAL, transfer_time
 
 SLOWEST_RATE = 1_000  # characters/s of 4 bytes each, if two copies share a link of 100 kbit/s
 
@@ -33,6 +35,7 @@ class Replication:
         self.writing: set[str] = set()  # keys of which the replicas are being asked
         self.uncertain: set[str] = set()  # keys of which a replica may have a write that failed
         self.retry_timeout = 0.0  # s for a copy, while keys are uncertain
+        self._silent: set[Node] = set()  # replicas that have not answered their last copy
 
     # --- the owner ---
 
@@ -102,7 +105,9 @@ class Replication:
         self.writing.add(key)
         try:
             replicas = view.next_nodes(self.place.id)
-            kept = await self.host.gather(*(self._copy_to(node, record, view) for node in replicas))
+            copies = (self._copy_to(node, record, view) for node in replicas)
+            may_send = len(text or "") <= SLOWEST_RATE or await self._all_answer(replicas, view)
+            kept = await self.host.gather(*copies) if may_send else [False]
         finally:
             self.writing.discard(key)
         if not all(kept) or view is not self.place.view or not self.place.serves(key):
@@ -112,6 +117,18 @@ class Replication:
             return False
         self.uncertain.discard(key)
         self.store.put(record)
+        return True
+
+    async def _all_answer(self, replicas: list[Node], view: View) -> bool:
+        """Wait for silent replicas, for as long as a copy would; see rule 5."""
+        deadline = self.host.now() + messages.CALL_TIMEOUT
+        for node in replicas:
+            while node in self._silent:
+                if self.host.now() >= deadline or view is not self.place.view:
+                    return False
+                if await try_call(self.host, node, "install", View(ring=view.ring)):
+                    break
+                await self.host.sleep(RETRY_INTERVAL)
         return True
 
     async def _rewrite(self, key: str) -> bool:
@@ -125,8 +142,11 @@ class Replication:
         reply = await try_call(self.host, node, "replicate", copies, self._timeout(record))
         if reply is None:
             self.retry_timeout = max(self.retry_timeout, 2 * (self.host.now() - sent))
-        if reply is None or reply.accepted:
-            return reply is not None
+            self._silent.add(node)
+            return False
+        self._silent.discard(node)
+        if reply.accepted:
+            return True
         self.member.adopt_if_same_ring(reply.view)
         if reply.view.epoch < view.epoch:
             await try_call(self.host, node, "install", view)
