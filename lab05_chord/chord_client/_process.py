@@ -1,5 +1,5 @@
 # Shared, so that each lab runs alone: edit lab05_chord/chord_client/_process.py, run `make copies`.
-"""A client in its program's process: a thread for blocking use, forks, and the exit.
+"""A client in its program's process: its clock, a thread for blocking use, forks, and the exit.
 
 A child of fork() can use gRPC only if gRPC was at rest in the parent (doc/fork_support.md of
 grpc/grpc). So a client gets its thread, its channels and its id only with its first operation.
@@ -8,9 +8,11 @@ grpc/grpc). So a client gets its thread, its channels and its id only with its f
 import asyncio
 import concurrent.futures
 import gc
+import math
 import os
 import sys
 import threading
+import time
 import weakref
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
@@ -25,6 +27,8 @@ _FORKED = (
     "this process was forked while gRPC was in use: close all clients before the fork and make "
     'new ones after it, or use multiprocessing.get_context("spawn")'
 )
+_TICK = 0.25  # s between two checks that the event loop runs
+_IDLE_TICKS = 40  # after the last reading of the clock; then the checks end
 _grpc_pid: int | None = None  # of the process in which grpc.aio was running at the last fork
 
 
@@ -49,6 +53,41 @@ if sys.platform != "win32":
     # restart often crash the child, even one that makes no call.
     os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "0")
     os.register_at_fork(before=_before_fork)
+
+
+class _Clock(threading.local):
+    """The time for timeouts. It stands still while the thread's event loop is held up.
+
+    A loop that starts 200,000 tasks sends and reads nothing for seconds. No server is late then.
+    """
+
+    def __init__(self) -> None:
+        self._loop: asyncio.AbstractEventLoop | None = None  # in which it ticks
+        self._stops = math.inf  # when the next tick is overdue
+        self._lost = 0.0  # s for which it has stood still
+        self._ticks_left = 0
+
+    def now(self) -> float:
+        """Return the time in seconds."""
+        self._ticks_left = _IDLE_TICKS
+        if self._loop is not (loop := asyncio.get_running_loop()):
+            self._loop = loop
+            self._tick(loop)
+        return min(time.monotonic(), self._stops) - self._lost
+
+    def _tick(self, loop: asyncio.AbstractEventLoop) -> None:
+        if loop is not self._loop:
+            return
+        self._lost += max(0.0, time.monotonic() - self._stops)
+        self._ticks_left -= 1
+        if self._ticks_left:
+            self._stops = time.monotonic() + 2 * _TICK
+            loop.call_later(_TICK, self._tick, loop)
+        else:
+            self._loop, self._stops = None, math.inf
+
+
+now = _Clock().now
 
 
 class Ownership:

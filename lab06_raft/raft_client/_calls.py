@@ -13,8 +13,7 @@ import os
 import re
 import shutil
 import tempfile
-import time
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, TypeVar
@@ -26,7 +25,7 @@ from google.protobuf.message_factory import GetMessageClass
 from grpc_tools import protoc
 
 from ._batches import LARGE_REQUEST, Message, Stream, failure, path_of
-from ._process import CLOSED, Ownership
+from ._process import CLOSED, Ownership, now
 
 # gRPC's own resolver waits for a silent name server even if the hosts file has the name. There is
 # no such option for a single channel.
@@ -119,12 +118,12 @@ class Attempts:
 
     @property
     def left(self) -> float:
-        return self.since + self._timeout - time.monotonic()
+        return self.since + self._timeout - now()
 
     def countdown(self, size: int = 0) -> Callable[[], float]:
         """Return a function that tells the seconds left for a call of `size` bytes, sent now."""
-        sent, allowed = time.monotonic(), ATTEMPT_TIMEOUT + size / SLOW_RATE
-        return lambda: min(max(sent, self.since) + allowed - time.monotonic(), self.left)
+        sent, allowed = now(), ATTEMPT_TIMEOUT + size / SLOW_RATE
+        return lambda: min(max(sent, self.since) + allowed - now(), self.left)
 
     def note(self, address: str, error: grpc.aio.AioRpcError) -> None:
         """Keep the reason why an attempt has failed."""
@@ -175,7 +174,7 @@ class Connection:
             return await within(attempts.countdown(size), self._call_alone(name, request, size))
 
         reply = await self.stream.call(name, request, attempts.countdown(), alone)
-        self.heard, self.silent_since = time.monotonic(), math.inf
+        self.heard, self.silent_since = now(), math.inf
         return reply
 
     async def _call_alone(self, name: str, request: Message, size: int) -> Message:
@@ -212,10 +211,36 @@ class Connections:
         self.ownership = Ownership()
         self._current: dict[str, Connection] = {}
         self._open: set[Connection] = set()  # also those that are replaced but still in use
-        self._room = asyncio.Semaphore(MAX_IN_FLIGHT)
+        self._loop: asyncio.AbstractEventLoop | None = None  # of the connections and the limits
+        self._loop_end: AsyncGenerator[None, None] | None = None
+        self._limits: dict[str, asyncio.Semaphore] = {}
         self._in_flight: set[Attempts] = set()
         self._progress = 0.0  # when an operation last succeeded
         self.is_closed = False
+
+    def limit(self, name: str, count: int) -> asyncio.Semaphore:
+        """Return the semaphore of this name for the running event loop."""
+        self._follow_loop()
+        if name not in self._limits:
+            self._limits[name] = asyncio.Semaphore(count)
+        return self._limits[name]
+
+    def _follow_loop(self) -> None:
+        """Begin anew in another event loop, since channels and semaphores work in only one."""
+        if self._loop is not (loop := asyncio.get_running_loop()):
+            self._loop, self._loop_end = loop, None
+            self._current, self._open, self._limits = {}, set(), {}
+
+    async def _close_with_loop(self) -> None:
+        """Have the connections closed at the end of asyncio.run(), if the program does not."""
+        self._follow_loop()
+        if not self._loop_end:
+            self._loop_end = _closing(self._current, self._open)
+            await anext(self._loop_end)
+
+    def is_current(self, address: str, connection: Connection) -> bool:
+        """Tell whether no call has failed on a connection."""
+        return self._current.get(address) is connection
 
     def deadline(self, called: float) -> float:
         """Return when an operation gives up; it may wait for others as long as these succeed."""
@@ -226,16 +251,18 @@ class Connections:
 
         Those ahead of it get no more time: in a busy client they would never give up.
         """
-        self._progress = now = time.monotonic()
+        self._progress = now()
         for other in self._in_flight:
             if other.queued >= done.queued:
-                other.since = now
+                other.since = self._progress
 
     async def retry(self, attempt: Callable[[Attempts], Awaitable[T | None]]) -> T:
         """Wait for an operation's turn, and make attempts until one returns something."""
         self.ownership.claim()
-        called = time.monotonic()
-        async with self._room:
+        if not self.is_closed:
+            await self._close_with_loop()
+        called = now()
+        async with self.limit("operations", MAX_IN_FLIGHT):
             attempts = Attempts(self._timeout, max(called, self._progress))
             self._in_flight.add(attempts)
             try:
@@ -257,11 +284,12 @@ class Connections:
         """
         if self.is_closed:
             raise failure(grpc.StatusCode.UNAVAILABLE, CLOSED)
+        await self._close_with_loop()
         if not (connection := self._current.get(address)):
             connection = self._current[address] = Connection(address, self.messages.DESCRIPTOR)
             self._open.add(connection)
         connection.users += 1
-        began = time.monotonic()
+        began = now()
         attempts.queued = attempts.queued or began
         try:
             if began - connection.silent_since > ATTEMPT_TIMEOUT:
@@ -274,19 +302,32 @@ class Connections:
             raise
         except grpc.aio.AioRpcError as error:
             attempts.note(address, error)
-            if self._current.get(address) is connection:
+            if self.is_current(address, connection):
                 del self._current[address]
             raise
         finally:
             connection.users -= 1
-            if not connection.users and self._current.get(address) is not connection:
+            if not connection.users and not self.is_current(address, connection):
                 await connection.close()
                 self._open.discard(connection)
 
     async def close(self) -> None:
         """Close all; operations that are in flight fail."""
         self.is_closed = True
-        self._current.clear()  # gRPC keeps its threads as long as a channel object exists.
-        while self._open:
-            await self._open.pop().close()
+        self._follow_loop()
+        closing, self._loop_end = self._loop_end, None
+        if closing:
+            await closing.aclose()
+
+
+async def _closing(
+    current: dict[str, Connection], connections: set[Connection]
+) -> AsyncGenerator[None, None]:
+    """Close connections with this generator, which an event loop closes before it ends."""
+    try:
+        yield
+    finally:
+        current.clear()  # gRPC keeps its threads as long as a channel object exists.
+        while connections:
+            await connections.pop().close()
         await asyncio.sleep(LAST_REPORTS)

@@ -126,6 +126,32 @@ def test_a_client_may_be_closed_while_python_exits(run):
     """) == ["closed"]
 
 
+def test_an_async_client_serves_one_event_loop_after_the_other(run):
+    assert run("""
+        client = library.AsyncClient(address)
+        async def work(key):
+            await write(client, key)
+            print(*set(await asyncio.gather(*(client.get(key) for _ in range(300)))))
+        for key in ("first loop", "second loop", "third loop"):
+            asyncio.run(work(key))
+        asyncio.run(client.close())
+    """) == ["x"] * 3
+
+
+def test_the_time_for_which_a_program_holds_up_its_event_loop_causes_no_timeout(run):
+    """The sleep stands for the start of the other tasks of a very large gather."""
+    assert run("""
+        import time
+        async def others():
+            time.sleep(5.5)
+        async def work():
+            async with library.AsyncClient(address, timeout=5) as client:
+                await asyncio.gather(write(client, "held up"), client.get("held up"), others())
+                print(await client.get("held up"))
+        asyncio.run(work())
+    """) == ["x"]
+
+
 def test_dropped_clients_leave_no_threads_and_files(run):
     run("""
         import psutil
