@@ -16,9 +16,10 @@ import cli
 import pipeline
 import rpc
 import shell
+from chord_client._window import back_off
 from codec import protobuf, services
 from large_replies import call_while_answering
-from overlapping import BUSY_INTERVAL, Overlapping, may_retry
+from overlapping import Overlapping, may_retry
 from rpc import grpc
 from transfer import slow_link_time
 from wire import ANY_LENGTH, BULK_OPTIONS, BULK_SIZE
@@ -180,7 +181,7 @@ class Client(pipeline.Shell):
                 self.fail(describe(error, self.address))
 
         if not self.pipeline:
-            return tell(_retry_while_busy(call, timeout))
+            return tell(_retry_while_busy(call))
         self._overlapping = self._overlapping or Overlapping(self.address)
         self.then(self._overlapping.begin(method, request, timeout, call), tell_later)
 
@@ -209,16 +210,17 @@ class Client(pipeline.Shell):
             self.fail(cli.printable(f"False, {reply.message}"))
 
 
-def _retry_while_busy(call, timeout: float):
-    """Make a call, and repeat it for `timeout` s while the node has too many operations."""
-    deadline = time.monotonic() + timeout
+def _retry_while_busy(call):
+    """Make a call, and repeat it while the node works on other operations; see admission.py."""
+    began, pauses = time.monotonic(), None
     while True:
         try:
             return call()
         except grpc.RpcError as error:
-            if not may_retry(error, deadline):
+            if not may_retry(error):
                 raise
-        time.sleep(BUSY_INTERVAL)
+        pauses = pauses or back_off(time.monotonic() - began)  # That tells how long the queue is.
+        time.sleep(next(pauses))
 
 
 def info_line(address: str) -> str:

@@ -15,14 +15,16 @@ import os
 import socket
 import sys
 from collections.abc import Callable
+from functools import partial
 
 import cli
 import rpc  # noqa: F401  (it must come before anything that imports gRPC)
-from chord_client._batches import serve_batches
+from admission import Admission
+from chord_client._batches import is_streamed, serve_batches
 from codec import protobuf, services, to_message
 from lookup import Path
 from member import Member
-from messages import WRITES, Kind, Unreachable
+from messages import WRITES, Kind, Operation, Status, Unreachable
 from rpc import grpc
 from runtime import AsyncioHost, handler, listen
 from transfer import in_slices
@@ -32,7 +34,12 @@ REGISTRY_TIMEOUT = 2.5  # s for the registry to be there
 LEAVE_SILENCE = 0.8  # s of leaving without a word
 MAX_SHOWN = 100  # characters of a key in a reason; gRPC takes few KB, and a character may need 12
 LAST_ANSWERS = 0.2  # s for what clients are still waiting for
-MAX_OPERATIONS = 600  # in flight; with more, calls to healthy nodes would time out
+MAX_OPERATIONS = 10_000  # of clients, waiting or in flight; it bounds a node's memory
+_CLIENT_WAIT = 4.0  # s for a turn; of a client's 10 s, that leaves enough to outlast a death
+_HOP_WAIT = 0.8  # s for a turn; of a hop's 2 s, that leaves enough for the replicas
+_STREAM = "/chord.BatchService/batch"  # nodes and libraries use it whenever they have many calls
+_NEW_WORK = "save", "remove", "find", "get", "route"  # unlike a copy, which finishes work
+_BUSY = grpc.StatusCode.RESOURCE_EXHAUSTED, "too many operations at a time"
 
 log = logging.getLogger(__name__)
 
@@ -42,13 +49,19 @@ def rpc_of(rule: Callable):
     return handler(lambda servicer, value: rule(servicer.member, value))
 
 
+def _path(context, method: str) -> str:
+    """Return the path of the RPC by which a call of a method has come."""
+    return _STREAM if is_streamed(context) else f"/chord.NodeService/{method}"
+
+
 class Servicer(services.NodeServiceServicer):
     """Each RPC but get_finger_table and inspect calls a method of Member, a *rule*."""
 
-    def __init__(self, host: AsyncioHost, member: Member):
+    def __init__(self, host: AsyncioHost, member: Member, own_address: str = ""):
         self.host = host
         self.member = member
-        self.operations = 0  # in flight
+        self.operations = 0  # waiting or in flight
+        self._admission = Admission(host, member, own_address)
 
     # --- for clients ---
 
@@ -72,15 +85,18 @@ class Servicer(services.NodeServiceServicer):
         if not key:
             return protobuf.Result(success=False, node_id=-1, message="the key is empty")
         if self.operations >= MAX_OPERATIONS:
-            await context.abort(grpc.StatusCode.RESOURCE_EXHAUSTED, "too many operations at a time")
+            await context.abort(*_BUSY)
         path = Path()
         self.operations += 1
         try:
-            rule = self.member.operate(kind, key, text, path)
-            outcome = await (self.host.finish(rule) if kind in WRITES else rule)
+            rule = partial(self.member.operate, kind, key, text, path)
+            operation, method = Operation(kind, key, text), _path(context, kind.name.lower())
+            outcome = await self._admission.run(operation, rule, _CLIENT_WAIT, method)
         finally:
             self.operations -= 1
-        if outcome is None:
+        if outcome and outcome.busy:
+            await context.abort(*_BUSY)
+        if outcome is None or outcome.status != Status.DONE:
             shown = key[:MAX_SHOWN]
             reason = f"the owner of {shown} cannot be reached, or cannot reach its replicas"
             await context.abort(grpc.StatusCode.UNAVAILABLE, reason)
@@ -137,8 +153,10 @@ class Servicer(services.NodeServiceServicer):
     @handler
     async def route(self, operation):
         """Carry an operation out, or tell where it should go."""
-        rule = self.member.route(operation)
-        return await (self.host.finish(rule) if operation.kind in WRITES else rule)
+        rule = partial(self.member.route, operation)
+        if operation.kind in WRITES and self.member.place.owns(operation.key):
+            return await self._admission.run(operation, rule, _HOP_WAIT, _STREAM)
+        return await rule()  # It waits for nothing, so it costs no more than a refusal.
 
     digest = rpc_of(Member.digest)
     fetch = rpc_of(Member.fetch)
@@ -227,9 +245,11 @@ async def serve(args: argparse.Namespace) -> int:
     announced, announced_port = args.announce
     ipaddr = f"[{announced}]" if ":" in announced else announced
     member = Member(host, ipaddr, announced_port or bound, cli.join_address(*args.registry))
-    servicer = Servicer(host, member)
+    host.view = lambda: member.place.view
+    own_address = cli.join_address("127.0.0.1" if is_wildcard(name) else name, bound)
+    servicer = Servicer(host, member, own_address)
     services.add_NodeServiceServicer_to_server(servicer, server)
-    serve_batches(server, servicer, protobuf.DESCRIPTOR)
+    serve_batches(server, servicer, protobuf.DESCRIPTOR, _NEW_WORK)
     await server.start()
     if port == 0:
         cli.report_ready(f"Node listens on {cli.join_address(name, bound)}")

@@ -34,7 +34,7 @@ class Host(Protocol):
     async def call(self, address: str, method: str, request: Any, timeout: float) -> Any:
         """Call a method of chord.proto; raise Unreachable after `timeout` seconds without a reply.
 
-        A call with one large value may get more time, as long as the peer answers other calls.
+        A call may get more time, as long as the peer answers other calls.
         """
 
     async def gather(self, *awaitables: Awaitable[T]) -> list[T]:

@@ -8,7 +8,7 @@ from codec import protobuf, services
 from rpc import grpc
 from transfer import LARGE_REPLY_TIMEOUT
 
-_PROBE_INTERVAL = 0.5  # s between two small calls
+_PROBE_INTERVAL = 0.5  # s between the first two small calls
 
 
 def call_while_answering(method: Any, request: Any, timeout: float, probe: grpc.Channel) -> Any:
@@ -23,16 +23,18 @@ def call_while_answering(method: Any, request: Any, timeout: float, probe: grpc.
     """
     node = services.NodeServiceStub(probe)
     call = method.future(request, timeout=LARGE_REPLY_TIMEOUT)
-    deadline = time.monotonic() + timeout
+    deadline, pause = time.monotonic() + timeout, _PROBE_INTERVAL / 2
     try:
         while True:
             try:
                 node.get_finger_table(protobuf.Empty(), timeout=deadline - time.monotonic())
                 deadline = time.monotonic() + _PROBE_INTERVAL + timeout
+                pause = min(2 * pause, timeout / 4)  # Many callers may be waiting for a busy node.
             except grpc.RpcError:
                 if time.monotonic() + _PROBE_INTERVAL >= deadline and not call.done():
                     raise
+                pause = _PROBE_INTERVAL
             with contextlib.suppress(grpc.FutureTimeoutError):
-                return call.result(_PROBE_INTERVAL)
+                return call.result(pause)
     finally:
         call.cancel()

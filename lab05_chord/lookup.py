@@ -66,7 +66,7 @@ class Lookup:
     ) -> messages.Outcome | None:
         """Carry out an operation at the owner of the key; None if that has failed.
 
-        `path`, if given, is filled in.
+        The outcome is DONE, or `busy` if it has had no effect. `path`, if given, is filled in.
         """
         self.counter += 1
         counter, under_way = self.counter, self.under_way.setdefault(key, [])
@@ -133,6 +133,8 @@ class Lookup:
                 self.member.heartbeat_soon()
             if outcome.status == messages.Status.RETRY:
                 attempts.note_retry(outcome)
+                if outcome.busy and attempts.fresh:  # Only the client can lessen the load.
+                    return outcome
             if outcome.status != messages.Status.NEXT:
                 return self._end(outcome)
             node = outcome.node

@@ -3,6 +3,8 @@
 Each of its RPCs is a method of the same name. Each of its parts has a file of its own.
 """
 
+import math
+
 import messages
 from chord import REPLICAS, View
 from host import Host, try_call
@@ -34,6 +36,7 @@ class Member:
         self.host, self.registry = host, registry
         self.ipaddr, self.port = ipaddr, port
         self.last_heartbeat = -messages.LEASE_TIMEOUT  # when it was sent
+        self._next_early_heartbeat = -math.inf  # none is sent out of turn before this time
         self.process = host.draw_identity()  # which process this is
         self.place = Place(host.now, f"{ipaddr}:{port}")  # its view, the arc it serves, its lease
         self.store = Store(self.process, host.now())  # its records
@@ -110,8 +113,17 @@ class Member:
 
     def heartbeat_soon(self) -> None:
         """Send a heartbeat now: there are signs that the ring has changed."""
-        if self.host.now() - self.last_heartbeat >= SOONEST_HEARTBEAT:
-            self.host.spawn(self.heartbeat())
+        soonest = max(self.last_heartbeat + SOONEST_HEARTBEAT, self._next_early_heartbeat)
+        if self.host.now() >= soonest:
+            self._next_early_heartbeat = self.host.now() + messages.CALL_TIMEOUT
+            self.host.spawn(self._early_heartbeat())
+
+    async def _early_heartbeat(self) -> None:
+        """Send one at a time, and pause for as long as it took: overload gives the same signs."""
+        sent = self.host.now()
+        await self.heartbeat()
+        taken = min(self.host.now() - sent, messages.CALL_TIMEOUT)
+        self._next_early_heartbeat = self.host.now() + taken
 
     async def heartbeat(self) -> None:
         """Tell the registry that this node lives, and get a view and a lease."""

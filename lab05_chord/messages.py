@@ -142,6 +142,7 @@ class Outcome(NamedTuple):
     epoch: int = 0  # of the node that answers
     untouched: bool = False  # with RETRY: this attempt has had no effect
     ticket: int | None = None  # with RETRY: the owner may have forgotten an earlier attempt
+    busy: bool = False  # with `untouched`: the owner works, but has too many operations
 
 
 class Record(NamedTuple):

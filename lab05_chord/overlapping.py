@@ -1,20 +1,24 @@
 """A client's operations at one node that overlap, for --pipeline. The node walks as always."""
 
 import asyncio
+import math
 import time
 from collections.abc import Callable
 from concurrent.futures import Future
+from functools import partial
 
-from chord_client._batches import Message, Stream
+from chord_client._batches import Message, Stream, failure
 from chord_client._calls import LAST_REPORTS
 from chord_client._process import Background
+from chord_client._window import Window, back_off
 from codec import protobuf
 from rpc import CHANNEL_OPTIONS, PATIENT, grpc, target
 
-BUSY_INTERVAL = 0.1  # s between two attempts at a node that has too many operations
+_FIRST_WINDOW = 4  # operations in flight to a node whose speed is not known yet
+_TARGET = 2.5  # s for an operation; a node refuses one that has waited for 4
 
 
-def may_retry(error: grpc.RpcError, deadline: float) -> bool:
+def may_retry(error: grpc.RpcError, deadline: float = math.inf) -> bool:
     """Tell whether a busy node has refused a call without beginning it, and time is left."""
     return error.code() is grpc.StatusCode.RESOURCE_EXHAUSTED and time.monotonic() < deadline
 
@@ -24,6 +28,7 @@ class Overlapping:
 
     def __init__(self, address: str) -> None:
         self._last: dict[str, asyncio.Task[Message] | None] = {}  # by key, of those in flight
+        self._window = Window(_FIRST_WINDOW)
         self._background = Background()
         self._background.wait_for(self._open(address))
 
@@ -55,17 +60,33 @@ class Overlapping:
         try:
             if before:
                 await asyncio.wait([before])
-            deadline = time.monotonic() + timeout
+            began, pauses = time.monotonic(), back_off()
             while True:
+                await self._window.enter(began)
+                sent = time.monotonic()
                 try:
                     await self._stream.open(timeout)
                     return await self._stream.call(
                         method, request, timeout, lambda size: asyncio.to_thread(alone)
                     )
                 except grpc.RpcError as error:
-                    if not may_retry(error, deadline):
+                    if not may_retry(error):
+                        self._on_failure(error)
                         raise
-                await asyncio.sleep(BUSY_INTERVAL)
+                    await asyncio.sleep(next(pauses))  # It keeps its room, or another would go.
+                finally:
+                    self._window.leave((time.monotonic() - sent) / _TARGET)
         finally:
             if self._last[request.key] is this:
                 del self._last[request.key]
+
+    def _on_failure(self, error: grpc.RpcError) -> None:
+        """Keep the waiting operations from running into the same timeout, one after the other."""
+        if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
+            self._window.refuse(math.inf, partial(failure, error.code(), error.details() or ""))
+        else:
+            self._window.size = max(self._window.size, len(self._last))
+
+
+# Not used here: programs written against version 1.5.0 import this name from this module.
+BUSY_INTERVAL = 0.1

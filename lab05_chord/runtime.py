@@ -24,6 +24,7 @@ from wire import ANY_LENGTH, BULK_OPTIONS, Channel, Channels, is_bulk, is_one_la
 # An RPC takes several turns of the event loop, and asyncio.sleep(0) would give it only one.
 SHORTEST_SLEEP = 0.001  # s
 CLOSE_INTERVAL = 0.1  # s between two checks whether an old channel still has calls
+_MAX_UNARY = 4  # calls in flight to a peer; further ones wait for the stream, which is far cheaper
 PROBE_TIMEOUT = 5.0  # s; it leaves time for a retry within OPERATION_TIMEOUT
 # Windows reports a closed port only after 2 s, when gRPC has given up. On loopback a process that
 # listens is connected at once, even if it hangs, so a connection that takes long means no process.
@@ -39,6 +40,7 @@ class AsyncioHost:
 
     def __init__(self, joined: Callable[[int, View], None] = lambda id, view: None) -> None:
         self.joined = joined
+        self.view: Callable[[], View] = View  # returns that of the node
         self.channels = Channels(grpc.aio.insecure_channel, lambda old: self.spawn(close(old)))
         self.tasks: set[asyncio.Future] = set()  # the event loop keeps only weak references
 
@@ -101,9 +103,7 @@ class AsyncioHost:
                 call = send(message, timeout=timeout + extra)
                 reply = await self._while_peer_answers(call, channel, request.ring, timeout)
             else:
-                reply = await channel.stream.call(
-                    method, message, timeout, lambda size: send(message, timeout=timeout)
-                )
+                reply = await _call_small(channel, method, send, message, timeout)
         except grpc.RpcError as error:
             log.info("%s: %s fails: %s", address, method, error.code().name)
             other_ring = error.code() is grpc.StatusCode.FAILED_PRECONDITION
@@ -128,7 +128,11 @@ class AsyncioHost:
         reply, (address, _) = asyncio.ensure_future(call), channel.key
         silence = asyncio.ensure_future(self._until_silent(address, ring, interval))
         try:
-            await asyncio.wait([reply, silence], return_when=asyncio.FIRST_COMPLETED)
+            was_member = self._is_member(address)
+            while not (reply.done() or silence.done()):
+                if was_member and not self._is_member(address):  # The registry has dropped it.
+                    raise Unreachable(address)
+                await asyncio.wait([reply], timeout=RETRY_INTERVAL)
             if reply.done():
                 return reply.result()
             silence.result()  # It raises a programming error, if there was one.
@@ -137,6 +141,10 @@ class AsyncioHost:
         finally:
             reply.cancel()
             silence.cancel()
+            del reply  # With its exception it would form a cycle that keeps the large request.
+
+    def _is_member(self, address: str) -> bool:
+        return any(node.address == address for node in self.view().members)
 
     async def _until_silent(self, address: str, ring: int, interval: float) -> None:
         """Probe a peer at intervals; return when it has answered no probe for PROBE_TIMEOUT.
@@ -160,6 +168,25 @@ class AsyncioHost:
             await registry.get_chord_info(protobuf.Empty(), timeout=timeout, wait_for_ready=True)
         except grpc.RpcError:
             raise Unreachable(address) from None
+
+
+async def _call_small(
+    channel: Channel, method: str, send: Callable, message: Any, timeout: float
+) -> Any:
+    """Make a call. On the stream its timeout restarts with each reply to another call.
+
+    A peer that replies is only slow. It will answer this call too, and a retry would add work.
+    """
+    sent = time.monotonic()
+
+    def left() -> float:
+        return max(sent, channel.heard) + timeout - time.monotonic()
+
+    if channel.calls > _MAX_UNARY and method in ("route", "replicate"):
+        await channel.stream.open(timeout)
+    return await channel.stream.call(
+        method, message, left, lambda size: send(message, timeout=timeout)
+    )
 
 
 def _extra_time(request: object, message: Any, timeout: float) -> float:

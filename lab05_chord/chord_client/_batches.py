@@ -23,7 +23,7 @@ import contextlib
 import itertools
 import logging
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection
 from typing import Any, NoReturn, TypeAlias
 
 import grpc
@@ -39,6 +39,7 @@ LARGE_REQUEST = 8_000  # bytes; a larger one would hold up the calls behind it o
 LARGE_REPLY = 2 * LARGE_REQUEST
 BATCH_SIZE = 16_000  # bytes after which a message ends
 MAX_OWED = 1000  # calls of one stream whose replies a server has not sent yet
+SHARE = 8  # paced calls of one message that a server begins in one turn of its event loop
 IDLE_TIMEOUT = 2.0  # s without a call until a stream is closed, so that its connection can rest
 UPGRADE_INTERVAL = 10.0  # s until a server without the stream is asked for it again
 
@@ -272,13 +273,19 @@ def _copy(error: grpc.aio.AioRpcError) -> grpc.aio.AioRpcError:
 # --- the server's side ---
 
 
-def serve_batches(server: grpc.aio.Server, servicer: object, proto: FileDescriptor) -> None:
-    """Add the stream to a server that is not started yet; its calls go to `servicer`."""
-    method = _batch_method(proto)
+def serve_batches(
+    server: grpc.aio.Server, servicer: object, proto: FileDescriptor, paced: Collection[str] = ()
+) -> None:
+    """Add the stream to a server that is not started yet; its calls go to `servicer`.
+
+    The streams take turns with calls of the `paced` methods. Otherwise a burst from many callers
+    would hold up the event loop, and with it the server's heartbeats.
+    """
+    method, turn = _batch_method(proto), asyncio.Lock()
     replies = GetMessageClass(method.output_type)
 
     async def answer(batches: AsyncIterator[Message], context: grpc.aio.ServicerContext) -> None:
-        await _Answering(servicer, context, replies).run(batches)
+        await _Answering(servicer, context, replies).run(batches, paced, turn)
 
     handler: Any = grpc.stream_stream_rpc_method_handler(
         answer, GetMessageClass(method.input_type).FromString, replies.SerializeToString
@@ -287,6 +294,11 @@ def serve_batches(server: grpc.aio.Server, servicer: object, proto: FileDescript
     server.add_generic_rpc_handlers(
         [grpc.method_handlers_generic_handler(service, {method.name: handler})]
     )
+
+
+def is_streamed(context: object) -> bool:
+    """Tell by the context that a method has got whether its call came on a stream."""
+    return isinstance(context, _Answering)
 
 
 class _Aborted(Exception):
@@ -310,13 +322,18 @@ class _Answering:
     async def abort(self, code: grpc.StatusCode, details: str = "") -> NoReturn:
         raise _Aborted(code, details)
 
-    async def run(self, batches: AsyncIterator[Message]) -> None:
+    async def run(
+        self, batches: AsyncIterator[Message], paced: Collection[str], turn: asyncio.Lock
+    ) -> None:
         """Answer until the caller ends the stream."""
         await self._context.write(self._replies())
         self._spawn(self._write())
         try:
             async for batch in batches:
-                for call in batch.items:
+                for number, call in enumerate(batch.items, 1):
+                    if number % SHARE == 0 and call.WhichOneof("request") in paced:
+                        async with turn:
+                            await asyncio.sleep(0)
                     await self._owe_less_than(MAX_OWED)
                     self._owed += 1
                     self._spawn(self._answer(call))

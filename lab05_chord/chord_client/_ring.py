@@ -8,41 +8,50 @@ no key but its own. So the client asks for a new view only when an attempt fails
 import asyncio
 import contextlib
 import itertools
+import math
 import secrets
 import time
 import zlib
 from bisect import bisect_left
+from collections.abc import Awaitable
 from types import SimpleNamespace
 
 import grpc
 
-from ._batches import Message
+from ._batches import LARGE_REQUEST, Message
 from ._calls import (
     ATTEMPT_TIMEOUT,
     Attempts,
+    Connection,
     Connections,
     check_address,
     check_texts,
     give_up,
     open_channel,
+    within,
 )
-from ._process import Background
+from ._process import Background, now
+from ._window import Window, back_off
 
 TIMEOUT = 10.0  # s; the registry drops a dead node after 3
 REFRESH_INTERVAL = 0.05  # s between two questions to the registry
 TOMBSTONE_TIMEOUT = 300.0  # s for which a ring remembers the requests on a free key, as in store.py
+FIRST_WRITES = 4  # in flight to a node whose speed is not known yet
+FEWEST_GETS = 16  # that may be in flight to a node: large replies must not hold up small ones
+WATCH_INTERVAL = 0.25  # s between two checks that a node with a large save is still in the ring
 FORGOTTEN = "the ring can no longer recognise a retry"
 GET, SAVE, REMOVE = 1, 2, 3  # Operation.kind
 DONE, NEXT = 0, 1  # Outcome.status
 
 
 class _Ring:
-    """The last view that the registry has given."""
+    """The last view that the registry has given, and how much each node can take."""
 
     def __init__(self, registry: str, messages: SimpleNamespace) -> None:
         self._registry, self._messages = registry, messages
         self.view = self._messages.View()
         self.problem = ""  # with the last question to the registry
+        self._windows: dict[tuple[str, int, bool], Window] = {}
         self._nodes: list[tuple[int, str]] = []  # (id, address), in the order of the circle
         self._task: asyncio.Task[None] | None = None
 
@@ -54,20 +63,30 @@ class _Ring:
         nodes = self._nodes
         return nodes[bisect_left(nodes, (id,)) % len(nodes)] if nodes else None
 
+    def window(self, address: str, kind: int, is_large: bool) -> Window:
+        """Return a node's window. No get waits behind a write, which may wait for a replica."""
+        if (key := (address, kind, is_large)) not in self._windows:
+            sizes = (FEWEST_GETS, FEWEST_GETS) if kind == GET else (FIRST_WRITES, 1)
+            self._windows[key] = Window(*sizes)
+        return self._windows[key]
+
+    def has(self, address: str) -> bool:
+        return any(address == other for _, other in self._nodes)
+
     def refresh(self) -> None:
         """Ask for the view in the background: the nodes serve also while the registry hangs."""
         if not self._task or self._task.done():
             self._task = asyncio.create_task(self._ask())
 
     async def close(self) -> None:
-        if self._task:
-            self._task.cancel()
+        if self._task and self._task.cancel():
             await asyncio.wait([self._task])
-            self._task = None  # Its traceback would keep a channel alive.
+        self._task = None  # Its traceback would keep a channel alive.
 
     async def _ask(self) -> None:
         # Only the reply to a heartbeat has the ring's identity. No node has the id -1.
         request = self._messages.Heartbeat(id=-1, epoch=self.view.epoch, ring=self.view.ring)
+        began = now()
         async with open_channel(self._registry) as channel:
             ask: Message = channel.unary_unary(
                 "/chord.RegistryService/populate_finger_table",
@@ -80,7 +99,8 @@ class _Ring:
                 self.problem = f"no registry answers at {self._registry} ({error.code().name})"
             else:
                 self._adopt(reply or self._messages.HeartbeatReply())
-        await asyncio.sleep(REFRESH_INTERVAL)
+        # A registry that is slow to answer needs its time for the heartbeats of the nodes.
+        await asyncio.sleep(max(REFRESH_INTERVAL, min(now() - began, ATTEMPT_TIMEOUT / 2)))
 
     def _adopt(self, reply: Message) -> None:
         """Take the view of a reply, unless a restarted registry has not heard of its ring yet."""
@@ -99,6 +119,7 @@ class _Operation:
         self._view: Message = None  # in which the node was chosen
         self._node: tuple[int, str] | None = None
         self._sent = 0.0  # when the first attempt that may have taken effect began
+        self._pauses = back_off()
 
     async def attempt(self, attempts: Attempts) -> Message:
         """Ask one node; return its outcome, or None if the operation is not done."""
@@ -109,6 +130,8 @@ class _Operation:
             outcome = await self._ask(self._node[1], attempts)
             if outcome and outcome.status == DONE:
                 return outcome
+            if outcome and outcome.busy:
+                return None
             if outcome and outcome.HasField("ticket"):  # see store.py
                 if attempts.may_be_done:
                     raise give_up(FORGOTTEN, may_be_done=True)
@@ -126,21 +149,58 @@ class _Operation:
         return None
 
     async def _ask(self, address: str, attempts: Attempts) -> Message:
+        """Wait for room at a node, and call it; return None if it does not answer."""
+        is_large = self._request.ByteSize() > LARGE_REQUEST
+        window = self._ring.window(address, self._request.kind, is_large)
+        with contextlib.suppress(grpc.aio.AioRpcError):
+            async with self._connections.to(address, attempts) as node:
+                await window.enter(attempts.queued)
+                if attempts.left <= 0 or not self._connections.is_current(address, node):
+                    window.leave()
+                    return None
+                began, least = now(), 1.0  # Only an operation that is done widens the window.
+                try:
+                    call = self._call(address, node, attempts)
+                    outcome = await (self._while_in_ring(address, call) if is_large else call)
+                    if outcome.busy:
+                        least = math.inf
+                        await self._back_off(attempts)
+                    elif outcome.status == DONE:
+                        least = 0.0
+                    return outcome
+                finally:
+                    window.leave(max((now() - began) / (ATTEMPT_TIMEOUT / 2), least))
+        return None
+
+    async def _call(self, address: str, node: Connection, attempts: Attempts) -> Message:
         request = self._request
         request.ring, request.fresh = self._view.ring, not attempts.may_be_done
         if request.fresh:
             self._sent = time.monotonic()
         elif time.monotonic() - self._sent > TOMBSTONE_TIMEOUT:
             raise give_up(FORGOTTEN, may_be_done=True)
-        with contextlib.suppress(grpc.aio.AioRpcError):
-            async with self._connections.to(address, attempts) as node:
-                attempts.may_be_done = request.kind != GET
-                outcome = await node.call("route", request, attempts)
-                if outcome.status == NEXT or outcome.untouched:
-                    attempts.may_be_done = not request.fresh
-                attempts.problem = f"{address}: it cannot serve the key now"
-                return outcome
-        return None
+        attempts.may_be_done = request.kind != GET
+        outcome = await node.call("route", request, attempts)
+        if outcome.status == NEXT or outcome.untouched:
+            attempts.may_be_done = not request.fresh
+        attempts.problem = f"{address}: it cannot serve the key now"
+        return outcome
+
+    async def _back_off(self, attempts: Attempts) -> None:
+        """Pause for a busy node. Its queue moves, so the timeouts restart."""
+        self._connections.note_progress(attempts)
+        await asyncio.sleep(min(next(self._pauses), attempts.left / 2))
+
+    async def _while_in_ring(self, address: str, call: Awaitable[Message]) -> Message:
+        """Await a call that has a long timeout, unless the registry drops its node."""
+        ring, began, was_in_ring = self._ring, now(), self._ring.has(address)
+
+        def left() -> float:
+            if now() - began > ATTEMPT_TIMEOUT and not self._connections.is_closed:
+                ring.refresh()
+            return 0 if was_in_ring and not ring.has(address) else WATCH_INTERVAL
+
+        return await within(left, call)
 
 
 class AsyncClient:

@@ -38,7 +38,7 @@ async def serving(has_stream=True):
     node, server = Node(), grpc.aio.server()
     services.add_NodeServiceServicer_to_server(node, server)
     if has_stream is True:
-        batches.serve_batches(server, node, protobuf.DESCRIPTOR)
+        batches.serve_batches(server, node, protobuf.DESCRIPTOR, paced=["get"])
     elif has_stream:
         services.add_BatchServiceServicer_to_server(has_stream, server)
     port = server.add_insecure_port("127.0.0.1:0")
@@ -121,6 +121,17 @@ def test_a_call_fails_as_a_unary_one_does_and_the_stream_goes_on(key, code, deta
 
     with_node(test)
     assert ("NameError: misspelt" in caplog.text) == (key == "crash")
+
+
+def test_a_burst_of_paced_calls_lets_other_tasks_run_in_between():
+    async def test(node):
+        calls = asyncio.gather(*map(node.ask, ["key"] * 200))
+        while not node.streamed:
+            await asyncio.sleep(0)
+        assert len(node.streamed) <= batches.SHARE
+        await calls
+
+    with_node(test)
 
 
 def test_a_large_request_and_a_large_reply_have_calls_of_their_own():
@@ -223,7 +234,7 @@ def test_a_server_stops_reading_while_its_replies_are_not_taken(monkeypatch):
     async def scene():
         node = Node()
         answering = batches._Answering(node, Blocked(), protobuf.Replies)
-        task = asyncio.create_task(answering.run(requests()))
+        task = asyncio.create_task(answering.run(requests(), (), asyncio.Lock()))
         await until(lambda: len(node.streamed) >= 20)
         await asyncio.sleep(0.02)
         task.cancel()

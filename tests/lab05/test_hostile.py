@@ -2,7 +2,6 @@
 
 import argparse
 import contextlib
-from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
 import pytest
@@ -10,6 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from labtools.catalog import ROOT
+from tests.lab05.parts import serving_node
 from tests.lab05.ring import Ring, wait_until
 from tests.support.harness import load
 
@@ -103,7 +103,8 @@ def test_records_whose_columns_do_not_fit_are_refused(wrong):
 
 def test_a_key_of_any_length_leaves_room_for_the_reason_of_a_failure(loop):
     node, rpc = (load(ROOT / f"lab05_chord/{name}.py") for name in ("Node", "rpc"))
-    member = SimpleNamespace(operate=AsyncMock(return_value=None))  # each operation fails
+    member = serving_node()
+    member.operate = AsyncMock(return_value=None)  # each operation fails
     port = loop.serve(node.Servicer(loop.host, member))
     with rpc.open_channel(f"127.0.0.1:{port}") as channel:
         stub = node.services.NodeServiceStub(channel)

@@ -6,6 +6,7 @@ import contextlib
 import pytest
 
 from labtools.catalog import ROOT
+from labtools.clients import chord_client
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.lab05.loop import runtime, wire
@@ -53,6 +54,27 @@ def test_a_small_copy_keeps_its_short_timeout_however_often_it_fails(node):
     assert len(timeouts) == 10 and max(timeouts) < 1.1 * messages.CALL_TIMEOUT
 
 
+def test_a_long_text_is_sent_again_only_when_all_replicas_answer(node):
+    dead, copies = {"host:24"}, []
+
+    async def call(address, method, request, timeout):
+        copies.extend([address] * (method == "replicate"))
+        if address in dead:
+            raise messages.Refused
+        return messages.Ack(True)
+
+    async def sleep(seconds):
+        node.host.time += seconds
+
+    def save():
+        return asyncio.run(node.replication.execute(operation(messages.Kind.SAVE, LARGE))).success
+
+    node.host.call, node.host.sleep = call, sleep
+    assert not (save() or save()) and copies == ["host:24", "host:31"]
+    dead.clear()
+    assert save()
+
+
 @pytest.mark.parametrize("serves", [False, True])
 def test_a_long_text_goes_only_to_the_node_that_serves_its_key(serves):
     node, asked = node_in(view_of([2, 16, 24, 31]), 24), []  # its way to 16 leads over 2
@@ -92,6 +114,18 @@ def test_a_large_call_ends_and_gives_up_its_connection_if_the_peer_is_silent(loo
             loop.call(relay.port, "replicate", COPIES, 0.1)
         relay.release(old_connections=False)
         assert loop.call(relay.port, "replicate", COPIES).accepted
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("hung", [24, 26], ids=["owner", "replica"])
+def test_a_large_save_waits_for_a_hung_node_only_until_it_is_dropped(spawn, patched, hung):
+    patient = f"import sys; sys.path.insert(0, {str(ROOT / 'lab05_chord')!r}); import runtime\n"
+    patient += "runtime.PROBE_TIMEOUT = 3600"
+    ring = Ring(lambda *command: spawn(*command, env=patched(patient)), 3)
+    with chord_client.Client(ring.address, timeout=20) as client:
+        assert client.get("Kazan") is None
+        ring.node(hung).pause()
+        assert client.save("Kazan", 2 * LARGE)  # Its size alone would give each call 40 s or more.
 
 
 class Flaky(Replica):

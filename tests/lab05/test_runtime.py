@@ -13,7 +13,7 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests.lab05.loop import runtime, wire
-from tests.lab05.parts import chord, messages
+from tests.lab05.parts import chord, messages, node_in, view_of
 from tests.lab05.ring import Ring
 from tests.support.harness import load
 
@@ -67,6 +67,7 @@ class SlowMember:
 
     def __init__(self):
         self.begun, self.go = 0, asyncio.Event()
+        self.place = node_in(view_of([16]), 16).place
 
     async def operate(self, *arguments):
         self.begun += 1

@@ -20,6 +20,7 @@ TESTS = [
     "tests/lab05/test_assignment.py",
     "tests/lab05/test_scripts.py",
     "tests/lab05/test_library.py",
+    "tests/lab05/test_overload.py",
     "tests/lab05/test_watch.py",
     "tests/lab05/test_leaving.py",
     "tests/lab05/test_simulation.py",
