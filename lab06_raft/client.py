@@ -5,7 +5,7 @@
     > getleader
     0 127.0.0.1:50000
 
-Its commands are the assignment's, and `setval`, `getval`, `cas`, `delete` and `list`.
+Its commands are the assignment's, and `setval`, `getval`, `cas`, `delete`, `list` and `status`.
 """
 
 import argparse
@@ -13,15 +13,18 @@ import secrets
 import sys
 import time
 from concurrent.futures import Future
-from contextlib import closing
+from contextlib import closing, suppress
 
 import cli
 import pipeline
+import raft_client
 import rpc
 import shell
+from config import find_config, read_config
 from raft_client import AsyncClient, OutcomeUnknown
 from raft_client._cluster import TOO_OLD
 from raft_client._process import Background
+from raft_client._status import ServerStatus
 from rpc import grpc
 
 messages, services = rpc.compile_proto("raft.proto")
@@ -30,6 +33,7 @@ ANSWER_TIMEOUT = 2.0  # s for a server to answer
 SETVAL_TIMEOUT = 4.0  # s; a server gives up on a majority after 2.4
 _MAX_BEGUN = 10_000  # keys that --pipeline remembers
 _NOT_CONNECTED = "Not connected: connect ADDRESS PORT comes first"
+_UNKNOWN = "the command may or may not take effect"
 # Of a server that is there: the request makes no sense, is too large, or needs an upgrade.
 REFUSALS = (
     grpc.StatusCode.INVALID_ARGUMENT,
@@ -50,6 +54,7 @@ class Client(pipeline.Shell):
         "cas KEY EXPECTED VALUE": "cas city Kazan Perm",
         "delete KEY": "delete city",
         "list [PREFIX]": "list ci",
+        "status": "status",
     }
     pipelined = "setval", "getval"
 
@@ -57,7 +62,7 @@ class Client(pipeline.Shell):
         super().__init__(terminal, pipeline)
         self.target: str | None = None
         self._channels: dict[str, grpc.Channel] = {}  # by address, until the next connect
-        self._cluster: AsyncClient | None = None  # for --pipeline and list
+        self._cluster: AsyncClient | None = None  # for --pipeline, list and status
         self._begun: dict[str, str] = {}  # key -> its command, which may still be in flight
         # The session: a command that is sent twice is done once.
         self.client_id = secrets.randbits(62) + 1
@@ -150,7 +155,7 @@ class Client(pipeline.Shell):
         if not (reply := self.call(method, request, SETVAL_TIMEOUT)):
             return
         if not reply.success:
-            self.fail("No majority has answered: the command may or may not take effect")
+            self.fail(f"No majority has answered: {_UNKNOWN}")
         elif reply.swapped:
             self.show("True")
         else:
@@ -169,6 +174,33 @@ class Client(pipeline.Shell):
                 return
             for key, value in values.items():
                 self.show(cli.printable(f"{key} {value}"))
+
+    def do_status(self, line: str) -> None:
+        if line or self.target is None:
+            return self.fail("usage: status" if line else _NOT_CONNECTED)
+        try:
+            servers = self._submit("status").result()
+            if servers[0].id is None:
+                servers = self._status_by_config() or servers
+        except (ConnectionError, ValueError):
+            return self.fail(f"The server {self.target} is unavailable")
+        for server in servers:
+            (self.show if server.is_level else self.fail)(cli.printable(_describe(server)))
+        if servers[0].id is None:
+            self.fail(
+                "This server is too old to name the others: run the client beside config.conf"
+            )
+
+    def _status_by_config(self) -> list[ServerStatus] | None:
+        """Ask the servers of config.conf, if the connected one is among them."""
+        ids = {}
+        with suppress(OSError, ValueError):
+            ids = {cli.join_address(*it): id for id, it in read_config(find_config()).items()}
+        if self.target not in ids:
+            return None
+        with raft_client.Client(*ids) as cluster:
+            servers = [it._replace(id=ids.get(it.address, it.id)) for it in cluster.status()]
+        return sorted(servers, key=lambda it: it.id)
 
     def _submit(self, command: str, *arguments: str) -> Future:
         """Begin an operation of the library, which finds the leader."""
@@ -209,23 +241,24 @@ class Client(pipeline.Shell):
         if self.target is None:
             self.fail(_NOT_CONNECTED)
             return None
-        deadline = time.monotonic() + timeout
-        try:
+        deadline, errors = time.monotonic() + timeout, []
+        for _ in range(2):
             try:
                 return self.attempt(method, request, deadline)
             except grpc.RpcError as error:
+                errors.append(error)
                 if error.code() is not grpc.StatusCode.UNAVAILABLE:
-                    raise
-            return self.attempt(method, request, deadline)
-        except grpc.RpcError as error:
-            is_new = method in ("CompareAndSet", "Delete")
-            if is_new and error.code() is grpc.StatusCode.UNIMPLEMENTED:
-                self.fail(TOO_OLD)
-                return None
-            refused = error.code() in REFUSALS
-            away = f"The server {self.target} is unavailable"
-            self.fail(cli.printable(error.details()) if refused else away)
-            return None
+                    break
+        is_swap, code = method in ("CompareAndSet", "Delete"), errors[-1].code()
+        if is_swap and any(map(_may_have_run, errors)):
+            self.fail(f"The server {self.target} has not answered: {_UNKNOWN}")
+        elif is_swap and code is grpc.StatusCode.UNIMPLEMENTED:
+            self.fail(TOO_OLD)
+        elif code in REFUSALS:
+            self.fail(cli.printable(errors[-1].details()))
+        else:
+            self.fail(f"The server {self.target} is unavailable")
+        return None
 
     def attempt(self, method: str, request, deadline: float):
         """Make a call. After a failure the channel goes: it may wait before it connects again."""
@@ -237,6 +270,20 @@ class Client(pipeline.Shell):
         except grpc.RpcError:
             self._channels.pop(self.target).close()
             raise
+
+
+def _may_have_run(error: grpc.RpcError) -> bool:
+    """Tell whether a server may have carried out a failed call; only gRPC's text shows that."""
+    was_not_sent = any(it in (error.details() or "") for it in ("failed to connect", "resol"))
+    return not (was_not_sent or error.code() in (*REFUSALS, grpc.StatusCode.UNIMPLEMENTED))
+
+
+def _describe(server: ServerStatus) -> str:
+    name = f"{'?' if server.id is None else server.id} {server.address}"
+    if not server.answers:
+        return f"{name} does not answer"
+    progress = "follows no leader" if server.behind is None else f"{server.behind} behind"
+    return f"{name} {server.role}, term {server.term}, {progress}"
 
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:

@@ -18,6 +18,7 @@ history. One that has the first history refuses their leader, so that its entrie
 Like raft.py, this has no clock, network or disk. node.py drives it.
 """
 
+import zlib
 from itertools import chain
 
 from protocol import (
@@ -28,6 +29,8 @@ from protocol import (
     RequestVoteRequest,
     Unsaved,
     UnsavedRecord,
+    ids_from_text,
+    ids_to_text,
 )
 from raft import Raft
 from state_machine import MAX_SESSIONS
@@ -59,25 +62,42 @@ class Guard:
             # data, and that the cluster's very first write is committed.
             self._ids |= dict.fromkeys(raft.peers, _UNKNOWN)
             self._committed = next((n for n, it in enumerate(self._log.entries, 1) if it.key), 0)
+        self._text = ids_to_text(self._ids)
 
-    def tell(self) -> dict[int, int]:
-        """Return the ids that go with a message, by server."""
-        hides = not (self._log.last_index or self.is_recovering)
-        return {n: it for n, it in self._ids.items() if not (hides and n == self._raft.node_id)}
+    def tell(self) -> str:
+        """Return the ids that go with a message."""
+        if self._log.last_index or self.is_recovering:
+            return self._text
+        return ids_to_text({n: it for n, it in self._ids.items() if n != self._raft.node_id})
 
-    def admits_request(self, request: _Request, ids: dict[int, int]) -> bool:
-        """Tell whether the core may answer a request that came with these ids.
+    def digest(self, request: _Request) -> str:
+        """Return a checksum of the entry that a request continues; "" if the log lacks that.
+
+        Two histories can have different entries of the same index and term.
+        """
+        if not isinstance(request, AppendEntriesRequest):
+            return ""
+        log, index = self._log, request.prev_log_index
+        if index <= log.snapshot_index or not log.holds(index, request.prev_log_term):
+            return ""
+        it = log[index]
+        return f"{zlib.crc32(f'{it.client_id} {it.key[:99]} {it.value[:99]}'.encode()):x}"
+
+    def admits_request(self, request: _Request, ids: str, digest: str = "") -> bool:
+        """Tell whether the core may answer a request that came with these ids and this digest.
 
         Raises:
             OtherHistory: following its sender would erase or spoil committed entries.
         """
         if isinstance(request, RequestVoteRequest):
             return self._learn(ids) and not self.is_recovering
-        if self._contradicts(request) or not self._learn(ids or {request.leader_id: _UNKNOWN}):
+        ids = ids or ids_to_text({request.leader_id: _UNKNOWN})
+        differs = digest and self.digest(request) not in ("", digest)
+        if differs or self._contradicts(request) or not self._learn(ids):
             raise OtherHistory
         return not (self.is_recovering and self.questions())
 
-    def admits_reply(self, call: Call, ids: dict[int, int]) -> bool:
+    def admits_reply(self, call: Call, ids: str) -> bool:
         """Tell whether the core may take a reply that came with these ids."""
         is_own = self._learn(ids)
         if is_own and not call.request.term:
@@ -97,11 +117,12 @@ class Guard:
         if isinstance(request, AppendEntriesRequest) and request.term == self._raft.current_term:
             self.is_recovering &= not self._log.holds(request.leader_commit, request.term)
 
-    def _learn(self, ids: dict[int, int]) -> bool:
+    def _learn(self, text: str) -> bool:
         """Take over a peer's ids; return False if they are those of another cluster."""
-        if ids == self._ids:
+        if text == self._text:
             return True
-        if _are_unrelated(ids, self.tell()):
+        ids = ids_from_text(text)
+        if _are_unrelated(ids, ids_from_text(self.tell())):
             return False
         own = self._raft.node_id
         if not self._log.last_index and ids.get(own) not in (None, self._ids[own]):
@@ -110,6 +131,7 @@ class Guard:
         # A server that has come back through an older release has two ids. Either will do.
         for member in ids.keys() & {own, *self._raft.peers}:
             self._ids[member] = max(ids[member], self._ids.get(member, _UNKNOWN))
+        self._text = ids_to_text(self._ids)
         return True
 
     # A leader has all committed entries (§5.4), unless servers have lost data unnoticed.

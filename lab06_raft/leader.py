@@ -106,6 +106,8 @@ class Leadership:
 
     def older_peers(self) -> frozenset[int]:
         """Return the followers that answer, and are not upgraded."""
+        if len(self.replica.upgraded) == len(self.followers):
+            return frozenset()
         answering = (n for n, it in self.followers.items() if it.answered_round and not it.is_away)
         return frozenset(answering) - self.replica.upgraded
 

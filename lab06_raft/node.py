@@ -25,8 +25,6 @@ from protocol import (
     RequestVoteReply,
     RequestVoteRequest,
     Unsaved,
-    ids_from_text,
-    ids_to_text,
 )
 from raft import ELECTION_TIMEOUT_RANGE, HEARTBEAT_INTERVAL, Raft, Role
 from storage import StorageError
@@ -168,19 +166,18 @@ class Node:
 
     def directories(self) -> str:
         """Return the ids of data directories that go with a message."""
-        return ids_to_text(self._guard.tell()) if self._guard else ""
+        return self._guard.tell() if self._guard else ""
 
-    def admits(self, request: tuple, directories: str) -> bool:
+    def admits(self, request: tuple, directories: str, digest: str) -> bool:
         """Tell whether a peer's request may be answered; end the process if it would do harm."""
         try:
-            ids = ids_from_text(directories)
-            return not self._guard or self._guard.admits_request(request, ids)
+            return not self._guard or self._guard.admits_request(request, directories, digest)
         except OtherHistory:
             os._exit(cli.complain(_OTHER_HISTORY))
 
     def _admits_reply(self, call: Call) -> bool:
         guard, peer = self._guard, self.peers[call.peer]
-        return not guard or guard.admits_reply(call, ids_from_text(peer.its_directories))
+        return not guard or guard.admits_reply(call, peer.its_directories)
 
     def _recover(self, now: float) -> None:
         """Ask for the peers' terms, in place of an election."""
@@ -323,9 +320,9 @@ class Node:
             peer, leadership = self.peers[call.peer], self.raft.leadership
             peer.all_upgraded = self.raft.replica.upgraded | {self.raft.node_id}
             peer.all_older = leadership.older_peers() if leadership else frozenset()
-            peer.directories = self.directories()
+            more = (self._guard.tell(), self._guard.digest(call.request)) if self._guard else ()
             self._tell_watchers(False, call)
-            self._spawn(self._receive, call, peer.ask(call.request))
+            self._spawn(self._receive, call, peer.ask(call.request, *more))
 
     async def _receive(self, call: Call, answer: Awaitable) -> None:
         """Wait for the reply to a call, and give it to the core."""
@@ -359,8 +356,10 @@ class Node:
 
     def note_releases(self, leader: int, upgraded: str, older: str) -> None:
         """Note what a leader knows of the servers' releases. An older leader names nobody."""
-        kept = self.raft.replica.upgraded - {leader, *self._named(older)}
-        self.raft.replica.upgraded = kept | self._named(upgraded)
+        replica = self.raft.replica
+        if older or not upgraded or len(replica.upgraded) < len(self.peers):
+            kept = replica.upgraded - {leader, *self._named(older)}
+            replica.upgraded = kept | self._named(upgraded)
 
     def _named(self, ids: str) -> set[int]:
         return {peer for peer in self.peers if str(peer) in ids.split()}

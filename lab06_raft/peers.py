@@ -51,7 +51,6 @@ class Peer:
         self.is_upgraded = False  # as its last reply to a leader's call has said, see leader.py
         self.all_upgraded: frozenset[int] = frozenset()  # what each AppendEntries tells it
         self.all_older: frozenset[int] = frozenset()  # likewise
-        self.directories = ""  # what each request tells it, see guard.py
         self.its_upgraded = self.its_directories = ""  # what its last reply has told
         self._pace = Pace()
         self._request_ids = itertools.count()
@@ -59,13 +58,18 @@ class Peer:
         self._answers = True  # whether the last call got a reply
         self._small, self._large = services.RaftStub(small), services.RaftStub(large)
 
-    async def ask(self, request):
-        """Send a request of the core; return its reply, None if none has come."""
+    async def ask(self, request, directories: str = "", digest: str = ""):
+        """Send a request of the core; return its reply, None if none has come.
+
+        The other arguments come from guard.py.
+        """
         if isinstance(request, protocol.AppendEntriesRequest):
-            message = _append_message(request, self.all_upgraded, self.all_older, self.directories)
+            message = _append_message(
+                request, self.all_upgraded, self.all_older, directories, digest
+            )
         else:
             message = to_message(request)
-            message.directories = self.directories
+            message.directories = directories
         if isinstance(request, protocol.RequestVoteRequest):
             call = self._small.RequestVote(message, timeout=VOTE_TIMEOUT)
         else:
@@ -169,10 +173,12 @@ def _append_message(
     upgraded: frozenset[int],
     older: frozenset[int],
     directories: str,
+    digest: str,
 ) -> Any:
     message = to_message(request)
     message.upgraded = " ".join(map(str, upgraded))
-    message.older, message.directories = " ".join(map(str, older)), directories
+    message.older = " ".join(map(str, older))
+    message.directories, message.digest = directories, digest
     return message
 
 

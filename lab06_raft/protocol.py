@@ -183,8 +183,8 @@ class UnsavedRecord(UnsavedUpgrade):
 
 
 def ids_to_text(ids: Mapping[int, int]) -> str:
-    """Return the ids of directories as messages and disks have them: "0:5f3a91c2 2:b07e44d1"."""
-    return " ".join(f"{member}:{it:x}" for member, it in ids.items())
+    """Return the ids of directories as messages and disks have them: "0:5f3a91c2 2:7e44d1b0"."""
+    return " ".join(f"{member}:{it:x}" for member, it in sorted(ids.items()))
 
 
 def ids_from_text(text: str) -> dict[int, int]:

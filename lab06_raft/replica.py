@@ -19,7 +19,7 @@ from typing import NamedTuple
 
 from log import Log
 from protocol import Entry, Place, Saved, Snapshot
-from state_machine import StateMachine
+from state_machine import MAX_SESSIONS, StateMachine
 
 
 class Limits(NamedTuple):
@@ -48,6 +48,8 @@ class Replica:
         self.upgraded = saved.upgraded  # see leader.py
         self._installed: Snapshot | None = None
         self._compacted: Snapshot | None = None
+        self._shrunk_at = 0  # the index at which the state last became much smaller
+        self._peak_size = 0  # of the state since then
 
     def copy(self, prev: int, prev_term: int, entries: tuple[Entry, ...]) -> bool:
         """Take over the entries after (prev, prev_term); what is there already stays (§5.3).
@@ -75,6 +77,10 @@ class Replica:
         for passed in range(self.commit_index + 1, index + 1):
             self.machine.apply(passed, self.log[passed])
             self.commit_index = passed
+            if self.machine.size > self._peak_size:
+                self._peak_size = self.machine.size
+            elif self.machine.size <= self._peak_size - self.limits.snapshot_after_size:
+                self._shrunk_at, self._peak_size = passed, self.machine.size
 
     def outcome(self, place: Place) -> bool | None:
         """Tell whether a command is done (True), lost (False), or still undecided (None)."""
@@ -82,6 +88,13 @@ class Replica:
         if held and place.index > self.commit_index:
             return None
         return held and self.machine.has_done(place.index, self.log[place.index])
+
+    def may_apply_twice(self, client_id: int, since: int) -> bool:
+        """Tell whether a retry may come too late; its first attempt followed the index `since`."""
+        if since and self.log.last_index - since < MAX_SESSIONS:
+            return False
+        coming = self.log.entries[self.commit_index - self.log.snapshot_index :]
+        return self.machine.may_have_forgotten(client_id, since, coming)
 
     def last_place(self) -> Place:
         """Return the place of the last committed entry."""
@@ -109,6 +122,7 @@ class Replica:
         self.machine.restore(dict(snapshot.values), dict(snapshot.sessions), snapshot.results)
         self.commit_index = snapshot.index
         self._installed, self._compacted = snapshot, None
+        self._shrunk_at = self._peak_size = 0
 
     def compact(self, last: int) -> None:
         """Move the first entries of a long log into the snapshot, at most up to `last` (§7).
@@ -116,17 +130,21 @@ class Replica:
         A tenth stays for followers that are a little behind. If there are far too many, they go in
         parts, the next one when the disk takes the last: no save may take long. A part is larger
         than what is being saved now: so the log does not grow under load.
+
+        A delete frees its space on the disk only here, so a state that has shrunk is a reason too.
         """
         log, limits = self.log, self.limits
         saved, start = log.saved_index, log.snapshot_index
         last = min(last, self.commit_index, saved)
         count, size = limits.snapshot_after, limits.snapshot_after_size
-        if self._compacted or not log.reaches(start + 1, last, count, size):
+        has_shrunk = start < self._shrunk_at <= last
+        if self._compacted or not (has_shrunk or log.reaches(start + 1, last, count, size)):
             return
         count, size = count + log.last_index - saved, size + log.size(saved + 1, log.last_index)
         last = start + len(log.batch(start + 1, last, count, size))
         index = log.tail(last, limits.snapshot_after // 10, limits.snapshot_after_size // 10)
         index = max(index, start + 1)  # even if the next entry alone is larger than a part
+        index = max(index, min(self._shrunk_at, last))
         # Only what these entries have changed: the disk has the rest.
         leaving = log.entries[: index - start]
         results = self.machine.take_results(start + 1, leaving)

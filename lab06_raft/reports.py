@@ -42,23 +42,8 @@ class Watcher:
         if seen != self._seen:
             self.is_due = True
             if self._seen and state != self._seen[0]:
-                self._states.append(self._state())
+                self._states.append(state_of(self.node))
             self._seen = seen
-
-    def _state(self):
-        node, raft = self.node, self.node.raft
-        return messages.State(
-            time=time.time(),
-            role=raft.role.value,
-            term=raft.current_term,
-            voted_for=raft.voted_for,
-            leader_id=raft.leader_id,
-            timer_rest=max(0.0, raft.deadline - node.loop.time()),
-            first_index=raft.log.snapshot_index + 1,
-            last_index=raft.log.last_index,
-            commit_index=raft.commit_index,
-            suspended=node.suspended,
-        )
 
     def note(self, received: bool, call: Call, reply=None) -> None:
         """Record the request of a call, or the reply to it, as it is sent or received."""
@@ -79,11 +64,30 @@ class Watcher:
 
     def report(self):
         """Return what has happened since the last report, and what is so now."""
-        report = messages.WatchReport(states=[*self._states, self._state()], traffic=self._traffic)
+        report = messages.WatchReport(
+            states=[*self._states, state_of(self.node)], traffic=self._traffic
+        )
         self._states.clear()
         self._traffic.clear()
         self.is_due = False
         return report
+
+
+def state_of(node):
+    """Return a server's present state, as a message."""
+    raft = node.raft
+    return messages.State(
+        time=time.time(),
+        role=raft.role.value,
+        term=raft.current_term,
+        voted_for=raft.voted_for,
+        leader_id=raft.leader_id,
+        timer_rest=max(0.0, raft.deadline - node.loop.time()),
+        first_index=raft.log.snapshot_index + 1,
+        last_index=raft.log.last_index,
+        commit_index=raft.commit_index,
+        suspended=node.suspended,
+    )
 
 
 def sender(request) -> int:

@@ -9,6 +9,7 @@ import argparse
 import asyncio
 import os
 import random
+import sqlite3
 import sys
 from concurrent.futures import ThreadPoolExecutor, wait
 from functools import partial
@@ -65,6 +66,7 @@ async def serve(args: argparse.Namespace, printer: Printer) -> None:
 async def look_after(disk: Disk, saver: ThreadPoolExecutor, printer: Printer) -> None:
     """End the process when its files are gone or overwritten, even if it has nothing to save.
 
+    Meanwhile, shrink them after deletes.
     At a stop, empty the write-ahead log: it would spoil a backup that is copied over the database.
     """
 
@@ -76,8 +78,8 @@ async def look_after(disk: Disk, saver: ThreadPoolExecutor, printer: Printer) ->
     try:
         while True:
             await asyncio.sleep(FILES_INTERVAL)
-            await asyncio.wrap_future(saver.submit(disk.check_files))
-    except (OSError, StorageError) as error:
+            await asyncio.wrap_future(saver.submit(disk.shrink))
+    except (OSError, sqlite3.Error, StorageError) as error:
         os._exit(cli.complain(f"cannot save: {error}"))
 
 

@@ -13,8 +13,8 @@ from lines import Printer
 from node import Node
 from parts import Assembly
 from peers import from_message, messages, services, to_message
-from raft_client._cluster import MAX_COMMAND, NEEDS_UPGRADE, PAGE_SIZE
-from reports import watch
+from raft_client._cluster import MAX_COMMAND, NEEDS_UPGRADE, NOT_ANSWERED, PAGE_SIZE
+from reports import state_of, watch
 from rpc import grpc
 from state_machine import MAX_RESULTS
 from waiting import COMMIT_TIMEOUT
@@ -28,7 +28,7 @@ _Command: TypeAlias = protocol.Command | protocol.Swap
 MAX_INDEX = 2**62  # of an entry: SQLite can hold it
 RETRY_INTERVAL = 0.05  # s until a command is passed on again
 _UPGRADE_TIMEOUT = 1.0  # s that a command waits for word from a server that may just be starting
-_PAGE_KEYS = 1000  # that a listing looks at before other work gets its turn
+_PAGE_KEYS = 1000  # in a page of a listing; then other work gets its turn
 
 
 class RaftServicer(services.RaftServicer):  # type: ignore[name-defined]
@@ -109,7 +109,7 @@ class RaftServicer(services.RaftServicer):  # type: ignore[name-defined]
 
     async def _answer(self, context: Context, receive: Callable, message: Message) -> Message:
         arrived, request = self.node.loop.time(), from_message(message)
-        if not self.node.admits(request, message.directories):
+        if not self.node.admits(request, message.directories, getattr(message, "digest", "")):
             await context.abort(grpc.StatusCode.UNAVAILABLE, "one of us has lost its data")
         reply = to_message(await self.node.answer(receive, request))
         await self._check(context)
@@ -166,7 +166,9 @@ class RaftServicer(services.RaftServicer):  # type: ignore[name-defined]
     async def _check_upgraded(self, context: Context) -> None:
         """Abort the call if the cluster may have a server that knows only plain writes."""
         if others := self._not_upgraded():
-            reason = "; ".join(f"server {it} is older, or has not answered yet" for it in others)
+            older = sorted(self.raft.leadership.older_peers()) if self.raft.leadership else []
+            doubt = "" if older else NOT_ANSWERED
+            reason = "; ".join(f"server {it} is older{doubt}" for it in older or others)
             await context.abort(grpc.StatusCode.FAILED_PRECONDITION, f"{NEEDS_UPGRADE}: {reason}")
 
     async def SetVal(self, request: Message, context: Context) -> Message:
@@ -307,8 +309,9 @@ class RaftServicer(services.RaftServicer):  # type: ignore[name-defined]
         if not (request.values and request.client_id and 0 < request.sequence <= MAX_INDEX):
             reason = "expected commands of a session, numbered 1, 2, 3, ..."
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
-        leadership, machine = self.raft.leadership, self.raft.replica.machine
-        if leadership and request.retry and machine.may_have_forgotten(request.client_id):
+        leadership, replica = self.raft.leadership, self.raft.replica
+        is_retry = leadership and request.retry
+        if is_retry and replica.may_apply_twice(request.client_id, request.since):
             return messages.SetValsReply(forgotten=True)
         success = leadership is not None and await self._commit_all(commands, leadership)
         if logger.isEnabledFor(logging.INFO):
@@ -362,16 +365,27 @@ class RaftServicer(services.RaftServicer):  # type: ignore[name-defined]
 
     def _pages(self, prefix: str) -> Iterator[Message]:
         """Yield the values with a prefix, from a copy: commands are applied between the pages."""
-        keys, values = list(self.raft.values), list(self.raft.values.values())
+        keys, values = self.raft.replica.machine.ordered.copy(prefix)
         page, size = messages.ListPage(), 0
         for count, (key, value) in enumerate(zip(keys, values, strict=True), 1):
-            if key.startswith(prefix):
-                page.values.add(key=key, value=value)
-                size += protocol.text_size(key, value)
+            page.values.add(key=key, value=value)
+            size += protocol.text_size(key, value)
             if size >= PAGE_SIZE or count % _PAGE_KEYS == 0:
                 yield page
                 page, size = messages.ListPage(), 0
         yield page
+
+    async def Status(self, request: Message, context: Context) -> Message:
+        reply = messages.StatusReply(
+            id=self.raft.node_id,
+            state=state_of(self.node),
+            recovering=self.node.is_recovering,
+            addresses=self.addresses,
+        )
+        if not self.raft.leadership:  # A follower is not level before its disk is.
+            await self.node.saved()
+        await self._check(context)
+        return reply
 
     async def Watch(self, request: Message, context: Context) -> None:
         await watch(self.node, context)

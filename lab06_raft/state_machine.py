@@ -10,8 +10,11 @@ can hold many commands, so a session keeps the results of its last MAX_RESULTS. 
 each, the latest lowest, so that those of all sessions fit into one message.
 """
 
+import math
 from collections.abc import Mapping, Sequence
+from itertools import takewhile
 
+from ordered import Ordered
 from protocol import Entry, SwapEntry, is_plain
 
 MAX_SESSIONS = 10_000  # beyond that, the session that was used longest ago is forgotten
@@ -45,7 +48,11 @@ class StateMachine:
     ) -> None:
         """Take over another state."""
         self.values = values
+        self.ordered = Ordered(values)
+        self.size = 0  # by how many characters the keys and values have grown since then
         self.sessions = sessions
+        self._used: dict[int, int] = {}  # the index of each session's last entry since then
+        self._restored_by = math.inf  # no other session was used after this index
         self.results = dict(results or {})
         # What a compaction needs to know about the applied entries, by their indices.
         self._skipped: set[int] = set()  # they have changed nothing
@@ -61,18 +68,36 @@ class StateMachine:
                 return
             if result is not None or entry.client_id in self.results:
                 self._keep_result(index, entry, result)
-            self.sessions.pop(entry.client_id, None)  # so that it comes last
-            self.sessions[entry.client_id] = entry.sequence
-            if len(self.sessions) > MAX_SESSIONS:
-                oldest = next(iter(self.sessions))
-                del self.sessions[oldest]
-                self.results.pop(oldest, None)
+            self._use_session(index, entry)
         if result is False:
             self._refused.add(index)
         elif result and entry.deletes:
-            self.values.pop(entry.key, None)
+            self._delete(entry.key)
         elif entry.key:
-            self.values[entry.key] = entry.value
+            self._set(entry.key, entry.value)
+
+    def _set(self, key: str, value: str) -> None:
+        old = self.values.get(key)
+        self.size += len(value) + (len(key) if old is None else -len(old))
+        self.values[key] = value
+        self.ordered.set(key, value)
+
+    def _delete(self, key: str) -> None:
+        if key in self.values:
+            self.size -= len(key) + len(self.values.pop(key))
+            self.ordered.delete(key)
+
+    def _use_session(self, index: int, entry: Entry) -> None:
+        if not self._used:
+            self._restored_by = index - 1
+        self.sessions.pop(entry.client_id, None)  # so that it comes last
+        self.sessions[entry.client_id] = entry.sequence
+        self._used[entry.client_id] = index
+        if len(self.sessions) > MAX_SESSIONS:
+            oldest = next(iter(self.sessions))
+            del self.sessions[oldest]
+            self.results.pop(oldest, None)
+            self._used.pop(oldest, None)
 
     def _finds_expected(self, entry: SwapEntry) -> bool:
         """Tell whether the key has the expected value; a mere delete expects any value."""
@@ -99,9 +124,20 @@ class StateMachine:
         """Tell whether an applied entry's command has taken effect, here or in an earlier copy."""
         return index not in self._skipped or self.sessions.get(entry.client_id) == entry.sequence
 
-    def may_have_forgotten(self, client_id: int) -> bool:
-        """Tell whether a client may have had a session that has made room for others."""
-        return client_id not in self.sessions and len(self.sessions) >= MAX_SESSIONS
+    def may_have_forgotten(
+        self, client_id: int, since: int = 0, coming: Sequence[Entry] = ()
+    ) -> bool:
+        """Tell whether a session that was used after the index `since` may have made room.
+
+        It has if enough other clients have written after it, counting the `coming` entries.
+        """
+        if len(self.sessions) + len(coming) < MAX_SESSIONS:
+            return False
+        later = takewhile(
+            lambda it: it != client_id and self._used.get(it, self._restored_by) > since,
+            reversed(self.sessions),
+        )
+        return len({*later, *(it.client_id for it in coming)} - {0, client_id}) >= MAX_SESSIONS
 
     def take_changes(
         self, first: int, entries: Sequence[Entry]

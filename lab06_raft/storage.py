@@ -39,12 +39,15 @@ from state_machine import MAX_SESSIONS
 logger = logging.getLogger(__name__)
 
 _WAL_SIZE = 820_000  # bytes of the write-ahead log, about 200 pages, at which a checkpoint is due
+_SPARE_PAGES = 2000  # free pages of 4 kB that the file keeps, since the log will need them again
+_SHRINK_PAGES = 1000  # that one shrink() gives back: saves wait for it
 PRAGMAS = f"""
     PRAGMA journal_mode = WAL;           -- one write to the disk per transaction
     PRAGMA synchronous = FULL;           -- COMMIT returns when the disk has it,
     PRAGMA fullfsync = ON;               -- on macOS too
     PRAGMA wal_autocheckpoint = 0;       -- save() makes them, so that a commit writes only one file
     PRAGMA journal_size_limit = {_WAL_SIZE};
+    PRAGMA secure_delete = FAST;         -- else a delete may need as much space as it frees
     PRAGMA temp_store = MEMORY;          -- not in TMPDIR, which may be small
 """
 NUMBER_SIZE = 20  # digits of the number of a save
@@ -108,6 +111,8 @@ class Disk:
         with in_words(self.path), contextlib.ExitStack() as files:
             self.db = files.enter_context(contextlib.closing(data_format.connect(self.path)))
             version = data_format.format_of(self.db)
+            if version == EMPTY:  # SQLite can give this ability only to a new file.
+                self.db.execute("PRAGMA auto_vacuum = INCREMENTAL")
             self.db.executescript(PRAGMAS)
             if version != FORMAT:
                 self._migrate(version, owner)
@@ -125,6 +130,15 @@ class Disk:
         """Move the write-ahead log into the database; if that fails, it stays valid as it is."""
         with contextlib.suppress(OSError, StorageError):
             self.check_files()
+            self._checkpoint("TRUNCATE", self.path, self._wal)
+
+    def shrink(self) -> None:
+        """Check the files, and give some of their unused space back to the file system."""
+        self.check_files()
+        (free,) = self.db.execute("PRAGMA freelist_count").fetchone()
+        if free > _SPARE_PAGES and self.db.execute("PRAGMA auto_vacuum").fetchone()[0]:
+            with contextlib.suppress(sqlite3.OperationalError):  # The disk may be too full for it.
+                self.db.executescript(f"PRAGMA incremental_vacuum({_SHRINK_PAGES})")
             self._checkpoint("TRUNCATE", self.path, self._wal)
 
     def _checkpoint(self, mode: str, *written: Path) -> None:
@@ -252,6 +266,8 @@ class Disk:
                 self.db.execute(f"DELETE FROM {table}")
             index, term = unsaved.installed.index, unsaved.installed.term
             total = self._write_snapshot(unsaved.installed, data_format.EMPTY_SUM)
+        if unsaved.first_index <= last_index:
+            self.db.execute("DELETE FROM log WHERE position >= ?", (unsaved.first_index,))
         self._write_log(unsaved.first_index, unsaved.entries)
         if unsaved.installed or unsaved.entries:
             last_index = unsaved.first_index + len(unsaved.entries) - 1
@@ -290,7 +306,6 @@ class Disk:
             self._noted = text[: self._counter.write(text)]
 
     def _write_log(self, first: int, entries: Iterable[Entry]) -> None:
-        self.db.execute("DELETE FROM log WHERE position >= ?", (first,))
         rows = (_row(index, entry) for index, entry in enumerate(entries, first))
         data_format.write_entries(self.db, rows)
 

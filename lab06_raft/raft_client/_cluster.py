@@ -4,12 +4,15 @@ A client is one session (see state_machine.py), and has one request with writes 
 that come meanwhile go with the next. The leader appends those of a request in one step, so a log
 never has one of them without those before it, and the commit of the last proves that of all.
 A retry repeats their sequence numbers: what is done is skipped, and gets its first result.
+
+The servers keep only the latest sessions. To tell a new session from a forgotten one, a request
+names an index that was committed before its first attempt.
 """
 
 import asyncio
 import contextlib
+import math
 import secrets
-import time
 from collections import deque
 from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass, field
@@ -20,21 +23,24 @@ import grpc
 
 from ._batches import Message
 from ._calls import Attempts, Connection, Connections, check_address, check_texts, give_up, within
-from ._process import CLOSED, Background
+from ._process import CLOSED, Background, now
+from ._status import ServerStatus, ask_status, survey
 
 T = TypeVar("T")
 
 TIMEOUT = 10.0  # s
 REQUEST_SIZE = 32_000  # bytes of keys and values after which a request ends
 REQUEST_WRITES = 500  # in one request at most: a session keeps as many results
-MAX_LISTINGS = 4  # in flight: the leader keeps a list of all its keys for each
+MAX_LISTINGS = 4  # in flight: the leader keeps a list of the keys of each
 UPGRADE_TIMEOUT = 2.0  # s for which a refusal is retried: a server may just be starting
+SINCE_INTERVAL = 1.0  # s after which a session asks for the commit index again
 
 # The server and the prompt import these from here, since the library imports nothing of theirs.
 MAX_COMMAND = 1_000_000  # bytes of key and value; gRPC refuses messages of 4 MB
 PAGE_SIZE = 32_000  # bytes after which a page of a listing ends
 NEEDS_UPGRADE = "compare-and-set, delete and list need release 1.5.0 on all servers"
 TOO_OLD = f"{NEEDS_UPGRADE}: this one is older"
+NOT_ANSWERED = ", or has not answered yet"  # the end of a refusal that a retry may cure
 
 
 class _Refused(Exception):
@@ -68,14 +74,18 @@ class _Leader:
         self.address = addresses[0]
         self._known = deque(addresses)  # the first is the one whose turn it was last
         self._connections = connections
-        self._searching = asyncio.Lock()
+
+    @property
+    def addresses(self) -> list[str]:
+        """All servers that the client was given, or has heard of."""
+        return sorted(self._known)
 
     async def replace(self, address: str, attempts: Attempts, has_answered: bool) -> None:
         """Move on from a server that has failed: to the leader that it names, else to the next."""
         if has_answered:
             attempts.problem = f"{address}: it does not lead a majority"
         await attempts.pause()
-        async with self._searching:
+        async with self._connections.limit("searches", 1):
             if self.address != address or (has_answered and attempts.left <= 0):
                 return
             named = await self._ask(address, attempts) if has_answered else ""
@@ -105,7 +115,7 @@ class _Write:
     size: int
     more: dict[str, object]  # the further fields of its Entry; a plain write has none
     done: asyncio.Future[bool]
-    called: float = field(default_factory=time.monotonic)
+    called: float = field(default_factory=now)
     may_be_done: bool = False
     timer: asyncio.TimerHandle | None = None
 
@@ -124,6 +134,9 @@ class _Session:
         self._id = 0  # The first write draws it, so that forks of an unused client differ.
         self._sent: deque[_Write] = deque()  # a leader may have appended them
         self._sequence = 1  # of the first of those; the others follow without a gap
+        self._since = 0  # an index that was committed before they were sent
+        self._since_from = "", 0.0  # which server has told it, and when
+        self._refused_from = math.inf  # when the refusals began
         self._unsent: deque[_Write] = deque()
         self._attempts = Attempts()  # each write has its own deadline
         self._task: asyncio.Task[None] | None = None
@@ -149,14 +162,13 @@ class _Session:
         """Give up all writes."""
         for write in (*self._sent, *self._unsent):
             write.fail(CLOSED)
-        if self._task:
-            self._task.cancel()
+        if self._task and self._task.cancel():
             await asyncio.wait([self._task])
-            self._task = None  # Its traceback would keep a channel alive.
+        self._task = None  # Its traceback would keep a channel alive.
 
     def _watch(self, write: _Write) -> None:
         """Give a write up at its deadline, which moves while earlier writes are committed."""
-        if (left := self._connections.deadline(write.called) - time.monotonic()) > 0:
+        if (left := self._connections.deadline(write.called) - now()) > 0:
             write.timer = write.done.get_loop().call_later(left, self._watch, write)
         else:
             write.fail(self._attempts.problem)
@@ -166,6 +178,7 @@ class _Session:
             address, reply = self._leader.address, None
             try:
                 async with self._connections.to(address, self._attempts) as server:
+                    await self._renew_since(address, server)
                     if not self._drop_finished():
                         return
                     send = self._send_one if server.stream.is_missing else self._send_all
@@ -180,13 +193,28 @@ class _Session:
             else:
                 await self._leader.replace(address, self._attempts, reply is not None)
 
+    async def _renew_since(self, address: str, server: Connection) -> None:
+        asked, when = self._since_from
+        if not self._sent and (asked != address or now() - when > SINCE_INTERVAL):
+            reply = await ask_status(server, self._messages, self._attempts)
+            self._since = reply.state.commit_index if reply else 0
+            self._since_from = address, now()
+
     async def _on_refusal(self, problem: str) -> None:
-        """Pause before a retry; in the end give up the refused writes, so that plain ones go on."""
+        """Pause before a retry, or give up the refused writes.
+
+        Plain writes cannot overtake them. So these wait for a starting server only once, and not
+        again behind each further refused write.
+        """
         self._attempts.problem = problem
         refused = [write for write in self._unsent if write.more]
         if any(write.more for write in self._sent):
             refused += self._sent  # Their numbers have no gap, so none can be retried alone.
-        if all(time.monotonic() - write.called < self._upgrade_timeout for write in refused):
+        self._refused_from = min(self._refused_from, now())
+        began = [write.called for write in refused]
+        if not all(write.more for write in self._unsent):
+            began.append(self._refused_from)
+        if NOT_ANSWERED in problem and all(now() - it < self._upgrade_timeout for it in began):
             await self._attempts.pause()
         else:
             for write in refused:
@@ -221,7 +249,9 @@ class _Session:
         before = self._take(REQUEST_WRITES)
         is_plain = not any(write.more for write in self._sent)
         kind = self._messages.SetValsRequest if is_plain else self._messages.ExecuteRequest
-        request = kind(client_id=self._id, sequence=self._sequence, retry=before > 0)
+        request = kind(
+            client_id=self._id, sequence=self._sequence, retry=before > 0, since=self._since
+        )
         for write in self._sent:
             request.values.add(key=write.key, value=write.value, **write.more)
         try:
@@ -258,7 +288,9 @@ class _Session:
         self._connections.note_progress(self._attempts)
         self._attempts = Attempts()
         for write in self._sent:
-            result = reply.swapped.pop(0) if write.more else True
+            result = True
+            if write.more:
+                result, self._refused_from = reply.swapped.pop(0), math.inf
             if not write.done.done():
                 write.done.set_result(result)
 
@@ -280,7 +312,6 @@ class AsyncClient:
         # Plain writes that are queued behind a refused one must have time left.
         self._upgrade_timeout = min(UPGRADE_TIMEOUT, timeout / 2)
         self._session = _Session(self._leader, self._connections, self._upgrade_timeout)
-        self._listings = asyncio.Semaphore(MAX_LISTINGS)
 
     async def set(self, key: str, value: str) -> None:
         """Give a key a value, once; return when that is committed.
@@ -317,6 +348,17 @@ class AsyncClient:
         reply = await self._connections.retry(partial(self._read, partial(self._get, key)))
         return reply.value if reply.success else None
 
+    async def status(self) -> list[ServerStatus]:
+        """Return the state of each server of the cluster.
+
+        Raises:
+            ConnectionError: no server has answered.
+        """
+        self._connections.ownership.claim()
+        if self._connections.is_closed:
+            raise ConnectionError(CLOSED)
+        return await survey(self._connections, self._leader.addresses)
+
     async def list(self, prefix: str = "") -> dict[str, str]:
         """Return the keys that begin with a prefix, sorted, and their values, all of one instant.
 
@@ -341,7 +383,8 @@ class AsyncClient:
             return None
         except _Refused as reason:
             attempts.problem = f"{address}: {reason}"
-            if time.monotonic() - attempts.queued >= self._upgrade_timeout:
+            is_late = now() - attempts.queued >= self._upgrade_timeout
+            if is_late or NOT_ANSWERED not in attempts.problem:
                 raise ConnectionError(attempts.problem) from None
             await attempts.pause()
             return None
@@ -357,7 +400,7 @@ class AsyncClient:
         self, prefix: str, server: Connection, attempts: Attempts
     ) -> dict[str, str] | None:
         request, page = self._messages.ListRequest, self._messages.ListPage
-        async with self._listings:
+        async with self._connections.limit("listings", MAX_LISTINGS):
             if server.is_closed:
                 return None
             begin: Any = server.channel.unary_stream(
@@ -418,6 +461,10 @@ class Client:
     def get(self, key: str) -> str | None:
         """Return the value of a key, or None; see AsyncClient.get."""
         return self._background.wait_for(self._client.get(key))
+
+    def status(self) -> list[ServerStatus]:
+        """Return the state of each server of the cluster; see AsyncClient.status."""
+        return self._background.wait_for(self._client.status())
 
     def list(self, prefix: str = "") -> dict[str, str]:
         """Return the keys that begin with a prefix, and their values; see AsyncClient.list."""

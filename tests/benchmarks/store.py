@@ -1,4 +1,4 @@
-"""Lab 6 through its library, beside PySyncObj, etcd through aetcd, and the servers of 1.4.0.
+"""Lab 6 through its library, beside PySyncObj, etcd through aetcd, and the latest release.
 
 The rounds are many and short. A machine's speed and load change within seconds, and a change
 between two contestants' turns spoils the ratio of that round.
@@ -8,7 +8,7 @@ import asyncio
 import contextlib
 import time
 from collections.abc import Callable, Iterator
-from functools import partial
+from functools import cache, partial
 
 from labtools.catalog import ROOT
 from labtools.clients import raft_client
@@ -18,10 +18,13 @@ from tests.benchmarks.measure import Goal, Row, attempt
 from tests.benchmarks.processes import earlier_release, library
 from tests.benchmarks.writes import CLIENTS, PySyncObj
 from tests.lab06.cluster import SERVER
+from tests.support.releases import LATEST
 
 ROUNDS = 21
 WRITES = 640  # in a round
-PYSYNCOBJ, BEFORE = "PySyncObj", "the servers of 1.4.0"
+KEYS, LISTERS = 200_000, 200
+FEWER = "ours with a tenth of the keys"
+PYSYNCOBJ, BEFORE = "PySyncObj", "the servers of the latest release"
 
 
 def rows() -> Iterator[Row]:
@@ -29,13 +32,63 @@ def rows() -> Iterator[Row]:
     yield from compare("set", False, [Goal(PYSYNCOBJ, 1.5), Goal(BEFORE, 1.0)])
     yield from compare("set", True, [*durable, Goal(BEFORE, 1.0)])
     yield from compare("cas", True, durable)
+    yield from small_listings()
+
+
+def small_listings() -> Iterator[Row]:
+    with contextlib.ExitStack() as stack:
+        filled = cache(partial(fill, stack))  # The keys are written only if the row is measured.
+        contestants = {
+            "ours": lambda: list_ten(filled(ROOT, KEYS), LISTERS),
+            FEWER: lambda: list_ten(filled(ROOT, KEYS // 10), LISTERS),
+        }
+        what = f"small listings: {LISTERS} callers each list 10 of {KEYS:,} keys"
+        yield Row(6, what, "ms", "lower", contestants, [Goal(FEWER, 2.0)], ROUNDS)
+        contestants = {
+            "ours": lambda: list_ten(filled(ROOT, KEYS), 1),
+            BEFORE: lambda: list_ten(filled(earlier_release(LATEST), KEYS), 1),
+        }
+        what = f"small listings: one caller lists 10 of {KEYS:,} keys"
+        yield Row(6, what, "ms", "lower", contestants, [Goal(BEFORE, 1.0)], ROUNDS)
+
+
+def client_of(cluster) -> raft_client.AsyncClient:
+    return raft_client.AsyncClient(*(f"127.0.0.1:{it}" for it in cluster.ports))
+
+
+def fill(stack, root, keys: int):
+    cluster = ours(stack, 3, script=root / SERVER)
+
+    async def run() -> None:
+        async with client_of(cluster) as client:
+            for first in range(0, keys, 2000):
+                await asyncio.gather(*(client.set(f"{first + n:06}", "x") for n in range(2000)))
+
+    asyncio.run(run())
+    return cluster
+
+
+def list_ten(cluster, callers: int) -> float:
+    """Return the ms until callers with a client each have their keys; no election may come."""
+
+    async def run() -> float:
+        clients = [client_of(cluster) for _ in range(callers)]
+        await asyncio.gather(*(it.get("000000") for it in clients))  # They find the leader.
+        terms, begun = cluster.states(), time.perf_counter()
+        found = await asyncio.gather(*(it.list(f"{n:05}") for n, it in enumerate(clients)))
+        taken = time.perf_counter() - begun
+        await asyncio.gather(*(it.close() for it in clients))
+        assert cluster.states() == terms and all(len(it) == 10 for it in found)
+        return taken * 1e3
+
+    return asyncio.run(run())
 
 
 def compare(command: str, on_disk: bool, goals: list[Goal]) -> Iterator[Row]:
     with contextlib.ExitStack() as stack:
         starts = {
             "ours": lambda: start_ours(stack, command, on_disk, ROOT),
-            BEFORE: lambda: start_ours(stack, command, on_disk, earlier_release("16cfb94")),
+            BEFORE: lambda: start_ours(stack, command, on_disk, earlier_release(LATEST)),
             PYSYNCOBJ: lambda: partial(PySyncObj(stack, WRITES, journal=on_disk).rate, command),
             ETCD: lambda: start_etcd(stack, command),
         }
@@ -50,7 +103,7 @@ def start_ours(stack, command: str, on_disk: bool, root) -> Callable[[], float]:
     cluster.roles()
 
     async def run() -> float:
-        async with raft_client.AsyncClient(*(f"127.0.0.1:{it}" for it in cluster.ports)) as client:
+        async with client_of(cluster) as client:
             return await rate(command, client.set, client.compare_and_set)
 
     return lambda: asyncio.run(run())

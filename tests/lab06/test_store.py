@@ -56,6 +56,23 @@ def test_the_prompt_compares_deletes_and_lists(one, capsys):
     assert capsys.readouterr().out.splitlines() == [answer for _, answer in session]
 
 
+def test_the_prompt_tells_a_swap_that_may_have_taken_effect_from_one_never_sent(spawn, start):
+    cluster = start(2)
+    await_upgrade(cluster)
+    leader, (follower,) = cluster.roles()
+    cluster.servers[follower].kill()
+
+    def last_index():
+        return cluster.call(leader, "Status", messages.StatusRequest()).state.last_index
+
+    address, before = f"127.0.0.1:{cluster.ports[leader]}", last_index()
+    client = spawn(CLIENT, f"-cconnect {address}", "-ccas k None 1", "-cdelete k")
+    wait_until(lambda: last_index() > before)
+    cluster.servers[leader].kill()
+    assert client.wait() == 1 and client.lines[1].endswith("may or may not take effect")
+    assert client.lines[2] == f"The server {address} is unavailable"
+
+
 @pytest.mark.slow
 def test_a_counter_of_eight_threads_reaches_200_while_leaders_are_killed(start):
     cluster = start(3, "--data-dir", "data")
@@ -158,6 +175,24 @@ def check_refusals(cluster):
 @pytest.mark.parametrize("release", ["4223893", "16cfb94"])
 def test_an_old_cluster_refuses_the_new_commands_with_the_reason(start, release):
     check_refusals(start(1, script=unpacked(release) / SERVER))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_silent", [False, True])
+def test_refused_swaps_do_not_hold_up_the_plain_writes_of_their_client(spawn, tmp_path, is_silent):
+    cluster = Mixed(spawn, tmp_path, 3)
+    if is_silent:
+        cluster.servers[2].kill()
+    cluster.write("plain", "0")
+
+    async def scene():
+        async with client_of(cluster, raft_client.AsyncClient) as store:
+            for n in range(100):  # If each waited for the retries of its swap, this took 200 s.
+                calls = store.delete("plain"), store.set("plain", f"{n}")
+                swap, plain = await asyncio.gather(*calls, return_exceptions=True)
+                assert isinstance(swap, ConnectionError) and plain is None
+
+    asyncio.run(asyncio.wait_for(scene(), 60))
 
 
 @pytest.mark.slow

@@ -12,7 +12,6 @@ Figure 3 are checked. faults.py has what goes wrong.
 """
 
 import contextlib
-import io
 import os
 from collections.abc import Callable
 from unittest import mock
@@ -54,7 +53,7 @@ class Cluster:
         self.properties = Properties()
         self.leaders: dict[int, int] = {}  # by term, as announced
         self.processes: dict[int, Process] = {}
-        self.stderr = io.StringIO()  # of all servers
+        self.complaints: list[str] = []  # of all servers
         self.clients: list[Client] = []
         self.on_elected: Callable[[int], None] = lambda member: None
 
@@ -83,7 +82,7 @@ class Cluster:
         for member, process in list(self.processes.items()):
             if process.loop is loop:
                 self.kill(member)
-                if "cannot save" in self.stderr.getvalue().splitlines()[-1]:
+                if "cannot save" in self.complaints[-1]:
                     self.world.after(0.3, self.start, member)
                 else:
                     self.world.errors.append(f"server {member} has met another history")
@@ -100,7 +99,7 @@ class Cluster:
         with (
             mock.patch.object(grpc.aio, "insecure_channel", self.network.channel),
             mock.patch.object(os, "_exit", self._exit),
-            contextlib.redirect_stderr(self.stderr),
+            mock.patch.object(server.cli, "complain", self.complaints.append),
         ):
             try:
                 yield

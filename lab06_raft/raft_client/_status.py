@@ -1,0 +1,105 @@
+"""Asks each server of a cluster for its state, and tells which have all that the leader has.
+
+A follower hears of a commit only with the next heartbeat, and under load it is always a little
+behind. So the end of the leader's log is noted first, and the servers get a moment to reach it.
+"""
+
+import asyncio
+from collections.abc import Iterable
+from typing import Any, NamedTuple
+
+import grpc
+
+from ._batches import Message
+from ._calls import Attempts, Connection, Connections, within
+
+_INTERVAL = 0.1  # s between two rounds of questions
+_ROUNDS = 10  # in which a server may reach the mark
+
+
+class ServerStatus(NamedTuple):
+    """The state of one server. What is not known is None."""
+
+    id: int | None  # Servers before 1.6.0 tell neither their own nor those of the others.
+    address: str
+    answers: bool = False
+    role: str | None = None  # "leader", "follower", "candidate" or "recovering"
+    term: int | None = None
+    behind: int | None = None  # entries of the leader's log that it has not applied
+
+    @property
+    def is_level(self) -> bool:
+        """Whether it has all of the leader's entries, and votes."""
+        return self.behind == 0 and self.role != "recovering"
+
+
+async def survey(connections: Connections, given: Iterable[str]) -> list[ServerStatus]:
+    """Return the state of all servers that these know; raise ConnectionError if none answers."""
+    attempts, given = Attempts(), list(given)
+
+    async def ask(addresses: Iterable[str]) -> dict[str, Message]:
+        addresses = list(addresses)
+        replies = await asyncio.gather(*(_ask(connections, it, attempts) for it in addresses))
+        return {it: reply for it, reply in zip(addresses, replies, strict=True) if reply}
+
+    if not (replies := await ask(given)):
+        raise ConnectionError(attempts.problem)
+    members = _members(replies) or [ServerStatus(None, it) for it in given]
+    replies |= await ask(it.address for it in members if it.address not in given)
+    states = [reply.state for reply in replies.values()]
+    leaders = [state for state in states if state.role == "leader"]
+    leader = max(leaders, key=lambda state: state.term, default=None)
+    for _ in range(_ROUNDS if leader else 1):
+        await asyncio.sleep(_INTERVAL)
+        replies = await ask(replies)
+        found = [_judge(it, replies.get(it.address), leader) for it in members]
+        if all(it.is_level for it in found if it.answers):
+            break
+    return found
+
+
+def _members(replies: dict[str, Message]) -> list[ServerStatus]:
+    """Return the servers that the replies name; prefer an address at which one has answered."""
+    addresses = {id: it for reply in replies.values() for id, it in reply.addresses.items()}
+    addresses |= {reply.id: it for it, reply in replies.items() if reply.addresses}
+    return [ServerStatus(*member) for member in sorted(addresses.items())]
+
+
+def _judge(member: ServerStatus, reply: Message, leader: Message) -> ServerStatus:
+    if not reply or (reply.addresses and reply.id != member.id):
+        return member
+    state, role = reply.state, "recovering" if reply.recovering else reply.state.role
+    follows = leader and state.term == leader.term and state.HasField("leader_id")
+    behind = max(0, leader.last_index - state.commit_index) if follows else None
+    return member._replace(answers=True, role=role, term=state.term, behind=behind)
+
+
+async def _ask(connections: Connections, address: str, attempts: Attempts) -> Message:
+    """Return a server's StatusReply, or None."""
+    messages = connections.messages
+    try:
+        async with connections.to(address, attempts) as server:
+            if reply := await ask_status(server, messages, attempts):
+                return reply
+            # An older server tells its state only as it does to the live page.
+            watch: Any = server.channel.unary_stream(
+                "/raft.Raft/Watch", response_deserializer=messages.WatchReport.FromString
+            )
+            reports = watch(b"")
+            try:
+                state = (await within(attempts.countdown(), reports.read())).states[-1]
+            finally:
+                reports.cancel()
+            return None if state.suspended else messages.StatusReply(state=state)
+    except grpc.aio.AioRpcError:
+        return None
+
+
+async def ask_status(server: Connection, messages: Any, attempts: Attempts) -> Message:
+    """Call Status; return None if the server is too old to have it."""
+    try:
+        return await server.call("Status", messages.StatusRequest(), attempts)
+    except grpc.aio.AioRpcError as error:
+        if error.code() is not grpc.StatusCode.UNIMPLEMENTED:
+            raise
+        return None

@@ -1,0 +1,177 @@
+"""Lab 6's servers in virtual time, with disks that are replaced by empty ones."""
+
+import itertools
+
+import pytest
+
+from tests.lab06.core import Entry, answer, append, leader, match_index, protocol, raft, server
+from tests.lab06.sim_core.properties import Properties, Violation
+from tests.lab06.sim_servers import network
+from tests.lab06.sim_servers.cluster import Cluster
+from tests.lab06.sim_servers.faults import violation
+from tests.support.marks import seeds
+
+Guard = network.server.Guard
+
+
+class Three(Cluster):
+    """Three servers, which a test starts by itself."""
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.addresses = {member: self.addresses[member] for member in range(3)}
+        self.disks = {member: self.disks[member] for member in range(3)}
+
+    def run_only(self, *members):
+        for member in self.addresses:
+            (self.start if member in members else self.kill)(member)
+        self.advance(3.0)
+
+    def leading(self):
+        return [member for member, process in self.processes.items() if process.leads]
+
+    def write(self, *keys):
+        """Tell whether all of these writes are acknowledged."""
+        client = self.clients[0]
+        for key in keys:
+            stub = client.stubs[self.leading()[0]]
+            task = self.world.outside.create_task(client.write(key, 1.0, stub))
+            self.wait(task.done, 10.0)
+            if not task.result():
+                return False
+        self.advance(0.3)
+        return True
+
+    def all_have(self, keys):
+        self.calm()
+        self.wait(self.agreed, 10.0, "no agreement")
+        return set(keys) <= set(self.processes[0].raft.values)
+
+    def stored(self, member):
+        saved = self.disks[member].load()
+        return saved.snapshot, saved.log
+
+
+@pytest.fixture(params=seeds(8))
+def cluster(request):
+    cluster = Three(request.param)
+    with cluster.simulated():
+        cluster.begin(clients=2, until=0.0)
+        yield cluster
+
+
+@pytest.mark.parametrize("is_migrated", [False, True])
+def test_an_emptied_server_elects_no_leader_that_lacks_its_writes(cluster, is_migrated):
+    cluster.run_only(0, 1, 2)
+    cluster.run_only(0, 1)
+    assert cluster.write(*"abc")
+    cluster.run_only()
+    cluster.lose_disk(1)
+    if is_migrated:
+        cluster.disks[2]._saved.record = protocol.Record({})
+    cluster.run_only(1, 2)
+    assert not cluster.leading() and "has lost its data" in cluster.complaints[0]
+    assert cluster.all_have("abc")
+    cluster.run_only(1, 2)  # Now it votes again.
+    assert cluster.write("d")
+
+
+def test_a_server_that_restarts_before_it_has_caught_up_still_does_not_vote(cluster):
+    cluster.limits = cluster.limits._replace(batch_entries=1, snapshot_after=100)
+    cluster.run_only(0, 1, 2)
+    assert cluster.write(*"abcdefgh")
+    cluster.lose_disk(1)
+    cluster.start(1)
+    cluster.wait(lambda: cluster.stored(1)[1], 5.0, "no entry")
+    cluster.run_only()
+    cluster.run_only(1, 2)
+    assert not cluster.leading() and cluster.all_have("abcdefgh")
+
+
+def test_an_emptied_server_does_not_help_a_leader_that_it_has_deposed(cluster):
+    cluster.run_only(0, 1, 2)
+    (old,) = cluster.leading()
+    lines = itertools.permutations(cluster.addresses.values(), 2)
+    cluster.network.cut = {it for it in lines if cluster.addresses[old] in it}
+    cluster.processes[old].loop.pause()
+    cluster.advance(3.0)
+    assert cluster.write("a")
+    emptied, stopped = cluster.addresses.keys() - {old}
+    cluster.kill(stopped)
+    cluster.lose_disk(emptied)
+    cluster.advance(1.0)
+    cluster.network.cut.clear()
+    cluster.processes[old].loop.go_on()
+    cluster.run_only(old, emptied)
+    assert cluster.leading() == [old] and not cluster.write("b")
+    assert cluster.all_have("a")
+
+
+def test_a_server_that_starts_late_for_the_first_time_votes_at_once(cluster):
+    cluster.run_only(0)
+    cluster.run_only(0, 1)
+    assert cluster.write("a")
+    cluster.run_only(1, 2)
+    assert cluster.write("b") and cluster.all_have("ab") and not cluster.complaints
+
+
+@pytest.mark.parametrize("later", ["x", "x" * 30])
+@pytest.mark.parametrize("first, emptied", [((0, 1, 2), (1, 2)), ((0, 1), (1,)), ((0, 2), (1,))])
+def test_after_an_unnoticed_loss_the_last_copy_is_kept(cluster, first, emptied, later):
+    cluster.limits = cluster.limits._replace(snapshot_after=cluster.pick(10, 100))
+    cluster.run_only(*first)
+    cluster.run_only(0, 1)
+    assert cluster.write("a")
+    cluster.run_only()
+    before, cluster.properties, cluster.leaders = cluster.stored(0), Properties(), {}
+    cluster.properties.check = lambda *ignored: None  # Figure 3 does not hold for two histories.
+    del cluster.clients[0]
+    for member in emptied:
+        cluster.lose_disk(member)
+    cluster.run_only(1, 2)
+    assert cluster.write(*later)
+    with pytest.raises(Violation, match="has met another history"):
+        cluster.run_only(0, 1, 2)
+    snapshot, log = cluster.stored(0)
+    assert snapshot == before[0] and log[: len(before[1])] == before[1]
+
+
+def test_a_leader_no_longer_counts_the_entries_that_a_follower_has_lost():
+    it, (call, *_) = leader(members=5)
+    answer(it, call)
+    answer(it, call, success=False, conflict=1)
+    assert match_index(it, call.peer) == 0
+
+
+@pytest.mark.parametrize("entry", [Entry(2), Entry(1, "a", "other")])
+def test_a_file_of_an_earlier_format_keeps_its_first_write_but_not_its_last(entry):
+    it = server(log=[Entry(1), Entry(1, "a", "1"), Entry(1, "b", "2")], term=1)
+    guard = Guard(it, protocol.Record({}), 7)
+    assert guard.admits_request(append(2, (2, 1), [Entry(2)]), "")
+    assert guard._contradicts(append(2, (1, 1), [entry]))
+
+
+def test_a_snapshot_may_lack_a_session_that_has_made_room():
+    it = server(log=[Entry(1, "a", "1", 7, 1)], term=1)
+    sessions = tuple((client, 1) for client in range(100, 10_100))
+    piece = raft.InstallSnapshotRequest(1, 1, 20_000, 1, 0, (), sessions, True)
+    assert Guard(it, protocol.Record({0: 7}, committed=1), 7).admits_request(piece, "")
+
+
+@pytest.mark.slow
+def test_the_seeds_notice_servers_that_ignore_a_lost_disk(monkeypatch):
+    ignored = property(lambda guard: False, lambda guard, value: None)
+    monkeypatch.setattr(Guard, "is_recovering", ignored, raising=False)
+    assert any(map(violation, range(500)))
+
+
+def test_a_leader_learns_from_its_follower_that_a_server_it_never_met_is_upgraded(cluster):
+    cluster.run_only(0, 1, 2)
+    cluster.run_only()
+    cluster.disks[1]._saved.upgraded = frozenset()
+    cluster.start(0), cluster.start(1)
+    cluster.advance(0.01)
+    cluster.processes[1].raft.deadline = cluster.world.now
+    cluster.advance(1.0)
+    assert cluster.leading() == [1]
+    assert [cluster.disks[n].load().upgraded for n in (0, 1)] == [{1, 2}, {0, 2}]

@@ -1,0 +1,163 @@
+"""Lab 6's `status`, and the procedures of docs/raft.md and docs/upgrading.md, with real servers."""
+
+import shutil
+
+import pytest
+
+from labtools.clients import raft_client
+from labtools.common.ports import free_port
+from labtools.common.waiting import wait_until
+from tests.lab06.cluster import CLIENT, SERVER
+from tests.lab06.disks import MEMBERS, Disk
+from tests.lab06.released import LATER_VALUES, unpack
+from tests.lab06.test_migration import opened
+from tests.lab06.test_store import client_of
+from tests.support.releases import unpacked
+
+RECOVER = "lab06_raft/recover.py"
+VALUES = {f"key{n}": f"{n}" for n in range(50)}
+
+
+def status(cluster, n, cwd=None):
+    """Return the exit status and the lines of `status` at server n."""
+    connect = f"connect 127.0.0.1:{cluster.ports[n]}"
+    client = cluster.spawn(CLIENT, "-c", connect, "-c", "status", cwd=cwd or cluster.folders[n])
+    return client.wait(), client.lines[1:-1]
+
+
+def await_level(cluster, n=0):
+    wait_until(lambda: status(cluster, n)[0] == 0, "all servers to be level")
+
+
+def fill(cluster, values=VALUES):
+    with client_of(cluster) as store:
+        for key, value in values.items():
+            store.set(key, value)
+
+
+def has(cluster, values=VALUES):
+    with client_of(cluster) as store:
+        return all(store.get(key) == value for key, value in values.items())
+
+
+def stop(cluster, *numbers, empty=False):
+    for n in numbers:
+        cluster.servers[n].kill()
+        if empty:
+            shutil.rmtree(cluster.folders[n] / "data")
+
+
+@pytest.fixture
+def cluster(start):
+    cluster = start(3, "--data-dir", "data")
+    await_level(cluster)
+    return cluster
+
+
+def test_status_names_all_servers_to_a_client_that_knows_one(three):
+    def scene():
+        lines = [
+            f"{n} 127.0.0.1:{three.ports[n]} {role}, term {term}, 0 behind"
+            for n, (role, term) in enumerate(three.states())
+        ]
+        assert status(three, 1) == (0, lines)
+        with raft_client.Client(f"localhost:{three.ports[2]}") as store:
+            assert [(it.id, it.is_level) for it in store.status()] == [(n, True) for n in range(3)]
+
+    three.settled(scene)
+    with raft_client.Client(f"127.0.0.1:{free_port()}") as store, pytest.raises(ConnectionError):
+        store.status()
+
+
+def test_a_new_disk_loses_no_write_although_a_stale_server_starts_first(cluster):
+    stop(cluster, 2)
+    fill(cluster)
+    stop(cluster, 0)
+    stop(cluster, 1, empty=True)
+    cluster.start(1), cluster.start(2)
+    wait_until(lambda: "has lost its data" in cluster.servers[1].err)
+    code, (dead, emptied, stale) = status(cluster, 2)
+    assert code == 1 and dead.endswith("does not answer") and " recovering, " in emptied
+    assert stale.endswith("follows no leader") and not cluster.setval(2, "new", "1")
+    cluster.start(0)
+    await_level(cluster)
+    stop(cluster, 0)
+    assert has(cluster)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "release, emptied", [(None, [1, 2]), ("8452a99", [1]), ("8452a99", [1, 2])]
+)
+def test_one_good_directory_is_kept_and_makes_a_cluster_again(start, spawn, release, emptied):
+    others = unpacked(release) / SERVER if release else SERVER
+    cluster = start(3, "--data-dir", "data", script=others)
+    cluster.script = SERVER
+    cluster.break_down(0, "kill")()
+    await_level(cluster)
+    stop(cluster, 2)
+    fill(cluster)
+    stop(cluster, 0, 1)
+    stop(cluster, *emptied, empty=True)
+    cluster.script = others
+    cluster.start(1), cluster.start(2)
+    cluster.write("new", "1")
+    cluster.script = SERVER
+    cluster.start(0)
+    # With a later term it may win an election among older servers, and then these end.
+    wait_until(lambda: any("a majority has forgotten" in it.err for it in cluster.servers))
+
+    stop(cluster, 0, 1, 2)
+    assert spawn(RECOVER, 0, "data", "recovered", cwd=cluster.folders[0]).wait() == 0
+    cluster.options = "--data-dir", cluster.folders[0] / "recovered"
+    cluster.start(2), cluster.start(1)
+    assert has(cluster)
+    cluster.start(0)
+    await_level(cluster)
+
+
+def test_recover_copies_snapshot_and_log_and_refuses_what_would_lose_data(spawn, tmp_path):
+    def recover(*arguments):
+        script = spawn(RECOVER, *arguments, cwd=tmp_path)
+        return script.wait(), script.err.removeprefix("recover.py: ").strip()
+
+    unpack("format4/0", tmp_path / "old")
+    Disk(tmp_path / "old", 1, MEMBERS).close()
+    assert recover(2, "old", "new") == (1, "old: it has no file of server 2")
+    assert "server 1 has lost its data" in recover(1, "old", "new")[1]
+    assert "old exists already" in recover(0, "old", "old")[1]
+    assert recover(0, "old", "new") == (0, "")
+    assert [opened(tmp_path / "new", n)[1] for n in MEMBERS] == [LATER_VALUES] * 3
+
+
+@pytest.mark.slow
+def test_a_server_moves_to_a_new_address(cluster):
+    fill(cluster)
+    stop(cluster, 2)
+    cluster.ports[2] = free_port()
+    for n, folder in enumerate(cluster.folders):
+        (folder / "config.conf").write_text(cluster._config(n, None))
+    for n in 0, 1:
+        cluster.break_down(n, "kill")()
+        wait_until(lambda: sum(", 0 behind" in line for line in status(cluster, 0)[1]) == 2)
+    cluster.start(2)
+    await_level(cluster)
+    stop(cluster, 0)
+    assert has(cluster)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("release", ["4223893", "16cfb94", "8452a99"])
+def test_a_rollback_of_each_server_and_a_new_upgrade_lose_nothing(cluster, release, tmp_path):
+    values = {key: value * 200_000 for key, value in VALUES.items()}  # A copy takes a while.
+    fill(cluster, values)
+    for script in unpacked(release) / SERVER, SERVER:
+        cluster.script = script
+        for n in range(3):
+            stop(cluster, n, empty=script != SERVER)
+            cluster.start(n)
+            await_level(cluster)
+        assert has(cluster, values)
+        if script != SERVER:
+            code, lines = status(cluster, 0, cwd=tmp_path)
+            assert code == 1 and "too old to name the others" in lines[-1]
