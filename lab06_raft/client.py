@@ -22,8 +22,8 @@ import rpc
 import shell
 from config import find_config, read_config
 from raft_client import AsyncClient, OutcomeUnknown
-from raft_client._cluster import TOO_OLD
 from raft_client._process import Background
+from raft_client._session import TOO_OLD
 from raft_client._status import ServerStatus
 from rpc import grpc
 

@@ -48,7 +48,7 @@ def _write(saved: Saved, directory: Path, members: list[int]) -> None:
         unfinished.rename(directory)
 
 
-def _parse_args(argv: list[str] | None) -> argparse.Namespace:
+def parse_args(argv: list[str] | None) -> argparse.Namespace:
     parser = cli.parser("Make the data files of all servers from those of one.", "0 data recovered")
     parser.add_argument("id", type=parse_id, help="the server whose data is left, such as 0")
     parser.add_argument("old", type=Path, help="its data directory")
@@ -63,7 +63,7 @@ def _parse_args(argv: list[str] | None) -> argparse.Namespace:
 
 def main(argv: list[str] | None = None) -> int:
     cli.start()
-    args = _parse_args(argv)
+    args = parse_args(argv)
     directory = args.old
     try:
         saved = _read(directory, args.id, args.members)

@@ -1,19 +1,19 @@
-"""The RPCs of raft.proto, as a server answers them."""
+"""The RPCs that a server answers for clients. Those between servers are in peer_service.py."""
 
 import asyncio
 import logging
 import secrets
-from collections.abc import AsyncIterator, Callable, Iterator
-from typing import Any, TypeAlias
+from collections.abc import AsyncIterator, Iterator
+from typing import TypeAlias
 
 import protocol
-from google.protobuf.message import DecodeError
 from leader import Leadership
 from lines import Printer
 from node import Node
-from parts import Assembly
-from peers import from_message, messages, services, to_message
-from raft_client._cluster import MAX_COMMAND, NEEDS_UPGRADE, NOT_ANSWERED, PAGE_SIZE
+from peer_service import MAX_INDEX, Context, Message, PeerServicer
+from peers import messages
+from raft_client._cluster import MAX_COMMAND, PAGE_SIZE
+from raft_client._session import NEEDS_UPGRADE, NOT_ANSWERED
 from reports import state_of, watch
 from rpc import grpc
 from state_machine import MAX_RESULTS
@@ -21,104 +21,24 @@ from waiting import COMMIT_TIMEOUT
 
 logger = logging.getLogger(__name__)
 
-Message: TypeAlias = Any  # of raft.proto, whose classes exist only at run time
-Context: TypeAlias = grpc.aio.ServicerContext
 _Command: TypeAlias = protocol.Command | protocol.Swap
 
-MAX_INDEX = 2**62  # of an entry: SQLite can hold it
 RETRY_INTERVAL = 0.05  # s until a command is passed on again
 _UPGRADE_TIMEOUT = 1.0  # s that a command waits for word from a server that may just be starting
 _PAGE_KEYS = 1000  # in a page of a listing; then other work gets its turn
 
 
-class RaftServicer(services.RaftServicer):  # type: ignore[name-defined]
+class RaftServicer(PeerServicer):
     """The RPC methods: each is a step of the core, or a wait for one.
 
     They run on grpc.aio: no reply has to wake a thread, and a call that waits does not occupy one.
     """
 
     def __init__(self, node: Node, addresses: dict[int, str], printer: Printer):
-        self.node = node
-        self.raft = node.raft
+        super().__init__(node)
         self.addresses = addresses
         self.printer = printer
-        self._assembly = Assembly()
         self._listing_turn = asyncio.Lock()
-
-    async def _check(self, context: Context) -> None:
-        """Abort the call if this server is suspended."""
-        if self.node.suspended:
-            await context.abort(grpc.StatusCode.UNAVAILABLE, "suspended")
-
-    async def _check_peer(
-        self, context: Context, sender: int, term: int, log_terms: list[int], index: int = 0
-    ) -> None:
-        """Abort the call if this server is suspended, or if no other server can have made it."""
-        await self._check(context)
-        reason = ""
-        if sender not in self.node.peers:
-            reason = f"no other server has the id {sender}"
-        elif not self.node.is_plausible(term):
-            reason = f"no election can have reached the term {term}"
-        elif max(log_terms) > term:
-            reason = f"an entry of the term {max(log_terms)}, which is later than its sender's"
-        elif log_terms != sorted(log_terms):
-            reason = "entries whose terms decrease"
-        elif index > MAX_INDEX:
-            reason = f"no log can have reached the index {index}"
-        if reason:
-            await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
-
-    async def RequestVote(self, request: Message, context: Context) -> Message:
-        await self._check_peer(context, request.candidate_id, request.term, [request.last_log_term])
-        return await self._answer(context, self.raft.request_vote, request)
-
-    async def AppendEntries(self, request: Message, context: Context) -> Message:
-        terms = [request.prev_log_term, *(entry.term for entry in request.entries)]
-        await self._check_peer(context, request.leader_id, request.term, terms)
-        if request.term >= self.raft.current_term:
-            self.node.note_releases(request.leader_id, request.upgraded, request.older)
-        return await self._answer(context, self.raft.append_entries, request)
-
-    async def InstallSnapshot(self, request: Message, context: Context) -> Message:
-        index, terms = request.last_included_index, [request.last_included_term]
-        await self._check_peer(context, request.leader_id, request.term, terms, index)
-        return await self._answer(context, self.raft.install_snapshot, request)
-
-    async def SendPart(self, part: Message, context: Context) -> Message:
-        await self._check_peer(context, part.leader_id, part.term, [0])
-        if part.term < self.raft.current_term:
-            await context.abort(grpc.StatusCode.ABORTED, "the term is over")
-        source = part.term, part.leader_id, part.request_id
-        if not self._assembly.add(source, part.offset, part.data):
-            await context.abort(grpc.StatusCode.ABORTED, "not the next part")
-        if not part.done:
-            return messages.PartReply()
-        try:
-            return await self._answer_whole(self._assembly.take(), part.is_snapshot, context)
-        except DecodeError:
-            await context.abort(grpc.StatusCode.INVALID_ARGUMENT, "the parts make no request")
-
-    async def _answer_whole(self, data: bytes, is_snapshot: bool, context: Context) -> Message:
-        if is_snapshot:
-            request = messages.InstallSnapshotRequest.FromString(data)
-            reply = await self.InstallSnapshot(request, context)
-            return messages.PartReply(snapshot=reply, delay=reply.delay)
-        reply = await self.AppendEntries(messages.AppendEntriesRequest.FromString(data), context)
-        return messages.PartReply(entries=reply, delay=reply.delay)
-
-    async def _answer(self, context: Context, receive: Callable, message: Message) -> Message:
-        arrived, request = self.node.loop.time(), from_message(message)
-        if not self.node.admits(request, message.directories, getattr(message, "digest", "")):
-            await context.abort(grpc.StatusCode.UNAVAILABLE, "one of us has lost its data")
-        reply = to_message(await self.node.answer(receive, request))
-        await self._check(context)
-        reply.directories = self.node.directories()
-        if not isinstance(reply, messages.RequestVoteReply):
-            reply.delay = self.node.loop.time() - arrived
-            reply.upgraded = True
-            reply.others_upgraded = " ".join(map(str, self.raft.replica.upgraded))
-        return reply
 
     async def GetLeader(self, request: Message, context: Context) -> Message:
         await self._check(context)

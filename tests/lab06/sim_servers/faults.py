@@ -4,6 +4,7 @@ In the end all servers must follow one leader and take commands, and all answers
 must be those of one register.
 """
 
+import itertools
 from collections.abc import Callable
 from functools import partial
 
@@ -164,6 +165,7 @@ def run(seed: int, look: Callable[[Cluster], None] = lambda cluster: None) -> Cl
         cluster.advance(FAULTY)
         cluster.calm()
         cluster.advance(LATE)
+        _end_large_calls(cluster)
         cluster.wait(
             cluster.agreed, CALM, "no leader, or no agreement, after the faults have ended"
         )
@@ -178,6 +180,17 @@ def run(seed: int, look: Callable[[Cluster], None] = lambda cluster: None) -> Cl
         cluster.wait(cluster.agreed, QUIET, "no agreement without a fault")
     cluster.check_answers()
     return cluster
+
+
+def _end_large_calls(cluster: Cluster) -> None:
+    """Fail the large calls in flight: a lost one has a timeout for a slow link, longer than CALM.
+
+    On a real network TCP would have delivered it by now, or its connection would have broken.
+    """
+    for pair in itertools.permutations(cluster.addresses.values(), 2):
+        for call in cluster.network.calls(*pair):
+            if len(call.data) > 10_000:
+                call.fail(grpc.StatusCode.UNAVAILABLE)
 
 
 async def _use_all_servers(cluster: Cluster) -> None:

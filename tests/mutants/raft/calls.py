@@ -26,11 +26,8 @@ MUTANTS = [
     Mutant(
         "the client does not repeat a call whose connection broke",
         CLIENT,
-        (
-            "                if error.code() is not grpc.StatusCode.UNAVAILABLE:\n"
-            "                    raise\n"
-        ),
-        "                raise\n",
+        "for _ in range(2):",
+        "for _ in range(1):",
     ),
     Mutant(
         "a term far above the own one is not plausible",
@@ -41,8 +38,8 @@ MUTANTS = [
     Mutant(
         "an absurd term in a reply is obeyed",
         NODE,
-        "        if reply is None or self.suspended or not self.is_plausible(reply.term):",
-        "        if reply is None or self.suspended:",
+        "reply is None or self.suspended or not self.is_plausible(reply.term)",
+        "reply is None or self.suspended",
     ),
     Mutant(
         "a leader that stood still puts its heartbeats off",

@@ -246,7 +246,7 @@ MUTANTS = [
     Mutant(
         "the log is never compacted",
         REPLICA,
-        "        if self._compacted or not log.reaches(start + 1, last, count, size):",
+        "        if self._compacted or not (has_shrunk or log.reaches(start + 1, last, count, size)):",
         "        if True:",
     ),
     Mutant(
@@ -288,8 +288,8 @@ MUTANTS = [
     Mutant(
         "sessions are without a bound",
         MACHINE,
-        "            if len(self.sessions) > MAX_SESSIONS:",
-        "            if False:",
+        "if len(self.sessions) > MAX_SESSIONS:",
+        "if False:",
     ),
     Mutant(
         "a piece of a snapshot is taken out of order",

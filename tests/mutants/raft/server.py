@@ -6,6 +6,7 @@ from tests.mutants.raft.data import DIR, FORMAT, STORAGE
 NODE = "lab06_raft/node.py"
 WAITING = "lab06_raft/waiting.py"
 PEERS = "lab06_raft/peers.py"
+PEER_SERVICE = "lab06_raft/peer_service.py"
 SERVICE = "lab06_raft/service.py"
 
 MUTANTS = [
@@ -62,7 +63,7 @@ MUTANTS = [
     ),
     Mutant(
         "a suspended server takes requests",
-        SERVICE,
+        PEER_SERVICE,
         "        if self.node.suspended:",
         "        if False:",
     ),
@@ -123,8 +124,8 @@ MUTANTS = [
     Mutant(
         "a suspended server uses a late reply",
         NODE,
-        "        if reply is None or self.suspended or not",
-        "        if reply is None or not",
+        "reply is None or self.suspended or not",
+        "reply is None or not",
     ),
     Mutant(
         "a suspended server sends",
@@ -208,19 +209,19 @@ MUTANTS = [
     ),
     Mutant(
         "a stranger is obeyed",
-        SERVICE,
+        PEER_SERVICE,
         "        if sender not in self.node.peers:",
         "        if False:",
     ),
     Mutant(
         "an absurd term is obeyed",
-        SERVICE,
+        PEER_SERVICE,
         "        elif not self.node.is_plausible(term):",
         "        elif False:",
     ),
     Mutant(
         "entries of a later term are taken",
-        SERVICE,
+        PEER_SERVICE,
         "        elif max(log_terms) > term:",
         "        elif False:",
     ),
@@ -299,8 +300,8 @@ MUTANTS = [
     Mutant(
         "an old tail of the log stays on disk",
         STORAGE,
-        '        self.db.execute("DELETE FROM log WHERE position >= ?", (first,))\n',
-        "",
+        "if unsaved.first_index <= last_index:",
+        "if False:",
     ),
     Mutant(
         "another program can hold up a save",

@@ -1,0 +1,279 @@
+"""How a client finds the leader, and keeps its writes in order.
+
+A client is one session (see state_machine.py), and has one request with writes in flight. Writes
+that come meanwhile go with the next. The leader appends those of a request in one step, so a log
+never has one of them without those before it, and the commit of the last proves that of all.
+A retry repeats their sequence numbers: what is done is skipped, and gets its first result.
+
+The servers keep only the latest sessions. To tell a new session from a forgotten one, a request
+names an index that was committed before its first attempt.
+"""
+
+import asyncio
+import contextlib
+import math
+import secrets
+from collections import deque
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+
+import grpc
+
+from ._batches import Message
+from ._calls import Attempts, Connection, Connections, check_address, give_up
+from ._process import CLOSED, now
+from ._status import ask_status
+
+REQUEST_SIZE = 32_000  # bytes of keys and values after which a request ends
+REQUEST_WRITES = 500  # in one request at most: a session keeps as many results
+SINCE_INTERVAL = 1.0  # s after which a session asks for the commit index again
+
+# The server and the prompt import these too.
+NEEDS_UPGRADE = "compare-and-set, delete and list need release 1.5.0 on all servers"
+TOO_OLD = f"{NEEDS_UPGRADE}: this one is older"
+NOT_ANSWERED = ", or has not answered yet"  # the end of a refusal that a retry may cure
+
+
+class Refused(Exception):
+    """The cluster may have a server that knows only plain writes. Nothing was appended."""
+
+
+@contextlib.contextmanager
+def refusals() -> Iterator[None]:
+    """Raise Refused in place of the errors that mean it."""
+    try:
+        yield
+    except grpc.aio.AioRpcError as error:
+        if error.code() is grpc.StatusCode.UNIMPLEMENTED:
+            raise Refused(TOO_OLD) from None
+        if error.code() is grpc.StatusCode.FAILED_PRECONDITION:
+            raise Refused(error.details()) from None
+        raise
+
+
+class Leader:
+    """The server that is taken for the leader, and the search for a better one."""
+
+    def __init__(self, addresses: list[str], connections: Connections) -> None:
+        self.address = addresses[0]
+        self._known = deque(addresses)  # the first is the one whose turn it was last
+        self._connections = connections
+
+    @property
+    def addresses(self) -> list[str]:
+        """All servers that the client was given, or has heard of."""
+        return sorted(self._known)
+
+    async def replace(self, address: str, attempts: Attempts, has_answered: bool) -> None:
+        """Move on from a server that has failed: to the leader that it names, else to the next."""
+        if has_answered:
+            attempts.problem = f"{address}: it does not lead a majority"
+        await attempts.pause()
+        async with self._connections.limit("searches", 1):
+            if self.address != address or (has_answered and attempts.left <= 0):
+                return
+            named = await self._ask(address, attempts) if has_answered else ""
+            if named in ("", address):
+                self._known.rotate(-1)
+                if self._known[0] == address:
+                    self._known.rotate(-1)
+                named = self._known[0]
+            elif named not in self._known:
+                self._known.append(named)
+            self.address = named
+
+    async def _ask(self, address: str, attempts: Attempts) -> str:
+        request = self._connections.messages.GetLeaderRequest()
+        with contextlib.suppress(grpc.aio.AioRpcError, ValueError):  # ValueError: it names none
+            async with self._connections.to(address, attempts) as server:
+                return check_address((await server.call("GetLeader", request, attempts)).address)
+        return ""
+
+
+@dataclass
+class _Write:
+    """A write, until it is committed or given up."""
+
+    key: str
+    value: str
+    size: int
+    more: dict[str, object]  # the further fields of its Entry; a plain write has none
+    done: asyncio.Future[bool]
+    called: float = field(default_factory=now)
+    may_be_done: bool = False
+    timer: asyncio.TimerHandle | None = None
+
+    def fail(self, problem: str) -> None:
+        if not self.done.done():
+            self.done.set_exception(give_up(problem, self.may_be_done))
+
+
+class Session:
+    """The writes of a client, which are committed in the order of their calls."""
+
+    def __init__(self, leader: Leader, connections: Connections, upgrade_timeout: float) -> None:
+        self._upgrade_timeout = upgrade_timeout
+        self._leader, self._connections = leader, connections
+        self._messages = connections.messages
+        self._id = 0  # The first write draws it, so that forks of an unused client differ.
+        self._sent: deque[_Write] = deque()  # a leader may have appended them
+        self._sequence = 1  # of the first of those; the others follow without a gap
+        self._since = 0  # an index that was committed before they were sent
+        self._since_from = "", 0.0  # which server has told it, and when
+        self._refused_from = math.inf  # when the refusals began
+        self._unsent: deque[_Write] = deque()
+        self._attempts = Attempts()  # each write has its own deadline
+        self._task: asyncio.Task[None] | None = None
+
+    async def write(self, key: str, value: str, size: int, **more: object) -> bool:
+        """Queue a write, wait for its commit, and return its result."""
+        if self._connections.is_closed:
+            raise ConnectionError(CLOSED)
+        self._connections.ownership.claim()
+        self._id = self._id or secrets.randbits(62) + 1
+        write = _Write(key, value, size, more, asyncio.get_running_loop().create_future())
+        self._unsent.append(write)
+        self._watch(write)
+        if not self._task or self._task.done():
+            self._task = asyncio.create_task(self._run())
+        try:
+            return await write.done
+        finally:
+            if write.timer:
+                write.timer.cancel()
+
+    async def close(self) -> None:
+        """Give up all writes."""
+        for write in (*self._sent, *self._unsent):
+            write.fail(CLOSED)
+        if self._task and self._task.cancel():
+            await asyncio.wait([self._task])
+        self._task = None  # Its traceback would keep a channel alive.
+
+    def _watch(self, write: _Write) -> None:
+        """Give a write up at its deadline, which moves while earlier writes are committed."""
+        if (left := self._connections.deadline(write.called) - now()) > 0:
+            write.timer = write.done.get_loop().call_later(left, self._watch, write)
+        else:
+            write.fail(self._attempts.problem)
+
+    async def _run(self) -> None:
+        while self._drop_finished():
+            address, reply = self._leader.address, None
+            try:
+                async with self._connections.to(address, self._attempts) as server:
+                    await self._renew_since(address, server)
+                    if not self._drop_finished():
+                        return
+                    send = self._send_one if server.stream.is_missing else self._send_all
+                    reply = await send(server)
+            except grpc.aio.AioRpcError:
+                pass
+            except Refused as reason:
+                await self._on_refusal(f"{address}: {reason}")
+                continue
+            if reply and reply.success:
+                self._commit(reply)
+            else:
+                await self._leader.replace(address, self._attempts, reply is not None)
+
+    async def _renew_since(self, address: str, server: Connection) -> None:
+        asked, when = self._since_from
+        if not self._sent and (asked != address or now() - when > SINCE_INTERVAL):
+            reply = await ask_status(server, self._messages, self._attempts)
+            self._since = reply.state.commit_index if reply else 0
+            self._since_from = address, now()
+
+    async def _on_refusal(self, problem: str) -> None:
+        """Pause before a retry, or give up the refused writes.
+
+        Plain writes cannot overtake them. So these wait for a starting server only once, and not
+        again behind each further refused write.
+        """
+        self._attempts.problem = problem
+        refused = [write for write in self._unsent if write.more]
+        if any(write.more for write in self._sent):
+            refused += self._sent  # Their numbers have no gap, so none can be retried alone.
+        self._refused_from = min(self._refused_from, now())
+        began = [write.called for write in refused]
+        if not all(write.more for write in self._unsent):
+            began.append(self._refused_from)
+        if NOT_ANSWERED in problem and all(now() - it < self._upgrade_timeout for it in began):
+            await self._attempts.pause()
+        else:
+            for write in refused:
+                write.fail(problem)
+
+    def _drop_finished(self) -> bool:
+        """Forget the first writes as far as no caller waits for them; tell whether any is left."""
+        while self._sent and self._sent[0].done.done():
+            self._sent.popleft()
+            self._sequence += 1
+        while self._unsent and self._unsent[0].done.done():
+            self._unsent.popleft()
+        return bool(self._sent or self._unsent)
+
+    def _take(self, count: int) -> int:
+        """Add unsent writes to the request until it has `count`; return how many it had before."""
+        before, size = len(self._sent), sum(write.size for write in self._sent)
+        while self._unsent and len(self._sent) < count and size < REQUEST_SIZE:
+            if not (write := self._unsent.popleft()).done.done():
+                write.may_be_done = True
+                self._sent.append(write)
+                size += write.size
+        return before
+
+    def _put_back(self, before: int) -> None:
+        """Undo `_take`, because the server has appended nothing."""
+        while len(self._sent) > before:
+            self._unsent.appendleft(self._sent.pop())
+            self._unsent[0].may_be_done = False
+
+    async def _send_all(self, server: Connection) -> Message:
+        before = self._take(REQUEST_WRITES)
+        is_plain = not any(write.more for write in self._sent)
+        kind = self._messages.SetValsRequest if is_plain else self._messages.ExecuteRequest
+        request = kind(
+            client_id=self._id, sequence=self._sequence, retry=before > 0, since=self._since
+        )
+        for write in self._sent:
+            request.values.add(key=write.key, value=write.value, **write.more)
+        try:
+            with contextlib.nullcontext() if is_plain else refusals():
+                method = "SetVals" if is_plain else "Execute"
+                reply = await server.call(method, request, self._attempts)
+        except Refused:
+            self._put_back(before)
+            raise
+        if not reply.asked_as_leader:
+            self._put_back(before)
+        if reply.forgotten:
+            for write in self._sent:
+                write.fail("the cluster can no longer recognise a retry")
+        return reply
+
+    async def _send_one(self, server: Connection) -> Message:
+        """Write to a server of 1.3.0 or earlier, which knows only a session's last write."""
+        while len(self._sent) > 1:
+            self._sent.popleft().fail("the new leader is of an earlier release, and cannot tell")
+            self._sequence += 1
+        before = self._take(1)
+        write = self._sent[0]
+        if write.more:
+            self._put_back(before)
+            raise Refused(TOO_OLD)
+        request = self._messages.SetValRequest(
+            key=write.key, value=write.value, client_id=self._id, sequence=self._sequence
+        )
+        request.forwarded = True  # so that a follower refuses it, and the client finds the leader
+        return await server.call("SetVal", request, self._attempts)
+
+    def _commit(self, reply: Message) -> None:
+        self._connections.note_progress(self._attempts)
+        self._attempts = Attempts()
+        for write in self._sent:
+            result = True
+            if write.more:
+                result, self._refused_from = reply.swapped.pop(0), math.inf
+            if not write.done.done():
+                write.done.set_result(result)
