@@ -39,7 +39,8 @@ LARGE_REQUEST = 8_000  # bytes; a larger one would hold up the calls behind it o
 LARGE_REPLY = 2 * LARGE_REQUEST
 BATCH_SIZE = 16_000  # bytes after which a message ends
 MAX_OWED = 1000  # calls of one stream whose replies a server has not sent yet
-SHARE = 8  # paced calls of one message that a server begins in one turn of its event loop
+BURST = 8  # calls in one message from which it waits for its turn; see serve_batches()
+SHARE = 64  # calls of such a message that begin in one turn
 IDLE_TIMEOUT = 2.0  # s without a call until a stream is closed, so that its connection can rest
 UPGRADE_INTERVAL = 10.0  # s until a server without the stream is asked for it again
 
@@ -330,8 +331,9 @@ class _Answering:
         self._spawn(self._write())
         try:
             async for batch in batches:
-                for number, call in enumerate(batch.items, 1):
-                    if number % SHARE == 0 and call.WhichOneof("request") in paced:
+                is_burst = len(batch.items) >= BURST
+                for number, call in enumerate(batch.items):
+                    if is_burst and number % SHARE == 0 and call.WhichOneof("request") in paced:
                         async with turn:
                             await asyncio.sleep(0)
                     await self._owe_less_than(MAX_OWED)

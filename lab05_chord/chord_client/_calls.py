@@ -42,6 +42,7 @@ MAX_LARGE = 4  # calls in flight to one server that are smaller, but too large f
 # s in which gRPC reports the end of cancelled calls. Nothing public can be awaited for that, and a
 # report to an event loop that is closed by then prints a traceback.
 LAST_REPORTS = 0.02
+_SAME_MOMENT = 0.01  # s
 _SILENCE = "no answer in time"
 _OPTIONS = [
     ("grpc.enable_http_proxy", 0),
@@ -216,6 +217,7 @@ class Connections:
         self._limits: dict[str, asyncio.Semaphore] = {}
         self._in_flight: set[Attempts] = set()
         self._progress = 0.0  # when an operation last succeeded
+        self._restarted = -math.inf, 0.0  # when timeouts last restarted, and from which place on
         self.is_closed = False
 
     def limit(self, name: str, count: int) -> asyncio.Semaphore:
@@ -251,7 +253,11 @@ class Connections:
 
         Those ahead of it get no more time: in a busy client they would never give up.
         """
-        self._progress = now()
+        self._progress = done.since = now()
+        when, behind = self._restarted
+        if self._progress - when < _SAME_MOMENT and done.queued >= behind:
+            return  # An earlier reply of the same message has restarted them all.
+        self._restarted = self._progress, done.queued
         for other in self._in_flight:
             if other.queued >= done.queued:
                 other.since = self._progress
