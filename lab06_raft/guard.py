@@ -61,7 +61,8 @@ class Guard:
             # An earlier format has neither ids nor a commit index. Assume that all peers have had
             # data, and that the cluster's very first write is committed.
             self._ids |= dict.fromkeys(raft.peers, _UNKNOWN)
-            self._committed = next((n for n, it in enumerate(self._log.entries, 1) if it.key), 0)
+            writes = (index for index, it in enumerate(self._log.entries, 1) if it.key)
+            self._committed = self._log.snapshot_index or next(writes, 0)
         self._text = ids_to_text(self._ids)
 
     def tell(self) -> str:
@@ -80,8 +81,9 @@ class Guard:
         log, index = self._log, request.prev_log_index
         if index <= log.snapshot_index or not log.holds(index, request.prev_log_term):
             return ""
-        it = log[index]
-        return f"{zlib.crc32(f'{it.client_id} {it.key[:99]} {it.value[:99]}'.encode()):x}"
+        entry = log[index]  # Only its beginning is read, since each heartbeat needs this.
+        beginning = f"{entry.client_id} {entry.key[:100]} {entry.value[:100]}"
+        return f"{zlib.crc32(beginning.encode()):x}"
 
     def admits_request(self, request: _Request, ids: str, digest: str = "") -> bool:
         """Tell whether the core may answer a request that came with these ids and this digest.

@@ -29,7 +29,7 @@ def test_the_client_answers_every_line_with_one(spawn):
     assert client.wait() == 0
     commands = "commands: connect ADDRESS PORT, getleader, suspend SECONDS, "
     commands += "setval KEY VALUE, getval KEY, "
-    commands += "cas KEY EXPECTED VALUE, delete KEY, list [PREFIX], help, exit"
+    commands += "cas KEY EXPECTED VALUE, delete KEY, list [PREFIX], status, help, exit"
     assert client.lines == [
         "The client starts",
         f"Unknown command: foo; {commands}",

@@ -159,6 +159,7 @@ def test_a_snapshot_may_lack_a_session_that_has_made_room():
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:coroutine .* never awaited")  # A failed run stops midway.
 def test_the_seeds_notice_servers_that_ignore_a_lost_disk(monkeypatch):
     ignored = property(lambda guard: False, lambda guard, value: None)
     monkeypatch.setattr(Guard, "is_recovering", ignored, raising=False)
