@@ -187,9 +187,7 @@ class Client(pipeline.Shell):
         for server in servers:
             (self.show if server.is_level else self.fail)(cli.printable(_describe(server)))
         if servers[0].id is None:
-            self.fail(
-                "This server is too old to name the others: run the client beside config.conf"
-            )
+            self.fail("This server is too old to name the others: use its address in ./config.conf")
 
     def _status_by_config(self) -> list[ServerStatus] | None:
         """Ask the servers of config.conf, if the connected one is among them."""

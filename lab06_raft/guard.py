@@ -43,6 +43,10 @@ class OtherHistory(Exception):
     """The leader's log does not continue what is committed here."""
 
 
+class OtherCluster(OtherHistory):
+    """The leader knows other data directories altogether."""
+
+
 class Guard:
     """What one server knows about all data directories, and which messages it may act on.
 
@@ -93,11 +97,11 @@ class Guard:
         """
         if isinstance(request, RequestVoteRequest):
             return self._learn(ids) and not self.is_recovering
-        ids = ids or ids_to_text({request.leader_id: _UNKNOWN})
-        differs = digest and self.digest(request) not in ("", digest)
-        if differs or self._contradicts(request) or not self._learn(ids):
+        if not self._learn(ids or ids_to_text({request.leader_id: _UNKNOWN})):
+            raise OtherCluster
+        if self._contradicts(request) or (digest and self.digest(request) not in ("", digest)):
             raise OtherHistory
-        return not (self.is_recovering and self.questions())
+        return not (self._is_behind_snapshot(request) or (self.is_recovering and self.questions()))
 
     def admits_reply(self, call: Call, ids: str) -> bool:
         """Tell whether the core may take a reply that came with these ids."""
@@ -150,6 +154,17 @@ class Guard:
             self._excludes(index, entry.term)
             or (index > log.snapshot_index and log.holds(index, entry.term) and log[index] != entry)
             for index, entry in overlap
+        )
+
+    def _is_behind_snapshot(self, request: _Request) -> bool:
+        """Tell whether a leader has committed less than the snapshot has of its own term.
+
+        The request is late, or of another history. The next election will tell them apart.
+        """
+        return (
+            isinstance(request, AppendEntriesRequest)
+            and request.term == self._log.snapshot_term == self._raft.current_term
+            and request.leader_commit < self._log.snapshot_index
         )
 
     def _excludes(self, index: int, term: int) -> bool:

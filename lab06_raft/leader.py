@@ -240,11 +240,13 @@ class Leadership:
         """Compact the log, but keep what the followers still have to get, up to a limit.
 
         Else one that has just got a snapshot might need the next one at once, again and again.
+        But the space of deleted values does not wait for a follower that is away.
         """
         last, start = self.replica.commit_index, self.log.snapshot_index
         limits = 10 * self.limits.snapshot_after, 40 * self.limits.snapshot_after_size
         if not self.log.reaches(start + 1, last, *limits):
-            held = (self._held(follower) for follower in self.followers.values())
+            frees = self.replica.has_shrunk
+            held = (self._held(it) for it in self.followers.values() if not (frees and it.is_away))
             # 0: not known yet. One that is behind the log needs a snapshot in any case.
             last = min([last, *(index for index in held if index and index >= start)])
         self.replica.compact(last)

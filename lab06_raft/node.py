@@ -13,11 +13,11 @@ import sqlite3
 import traceback
 from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import Executor
-from functools import partial
+from functools import cache, partial
 from typing import NamedTuple
 
 import cli
-from guard import Guard, OtherHistory
+from guard import Guard, OtherCluster, OtherHistory
 from protocol import (
     AppendEntriesReply,
     Call,
@@ -35,12 +35,11 @@ LONGEST_SAVE = 5.0  # s; a leader whose disk hangs for longer makes way for anot
 MAX_TERM_STEP = 2**32  # more elections than any server can have missed
 _RECOVERING = (
     "this server has lost its data, and will not vote until a leader has sent it a copy;"
-    ' start all other servers (see "A new disk" in docs/raft.md)'
+    ' see "A new disk" in docs/raft.md'
 )
 _OTHER_HISTORY = (
-    "the leader lacks entries that are committed here, so a majority has forgotten its data;"
-    " this server's files are kept: stop all servers, and see"
-    ' "One good directory" in docs/raft.md'
+    "the leader, server {}, lacks entries that count as committed here; perhaps a majority has"
+    ' forgotten them. The files are kept: see "Two histories" in docs/raft.md'
 )
 
 
@@ -78,7 +77,8 @@ class Node:
         self.suspended = False
         self.watchers: tuple = ()  # see reports.py
         self._guard = guard
-        self._was_recovering = False
+        self._warn = cache(cli.complain)  # Each warning is printed once.
+        self._has_had_leader = False
         self._save = save
         self._executor = executor
         self._announce = announce
@@ -172,8 +172,13 @@ class Node:
         """Tell whether a peer's request may be answered; end the process if it would do harm."""
         try:
             return not self._guard or self._guard.admits_request(request, directories, digest)
-        except OtherHistory:
-            os._exit(cli.complain(_OTHER_HISTORY))
+        except OtherHistory as error:
+            reason = _OTHER_HISTORY.format(request.leader_id)
+            # A wrong address in another cluster's config.conf must not end a server of this one.
+            if not (isinstance(error, OtherCluster) and self._has_had_leader):
+                os._exit(cli.complain(reason))
+            self._warn(reason)
+            return False
 
     def _admits_reply(self, call: Call) -> bool:
         guard, peer = self._guard, self.peers[call.peer]
@@ -181,9 +186,7 @@ class Node:
 
     def _recover(self, now: float) -> None:
         """Ask for the peers' terms, in place of an election."""
-        if not self._was_recovering:
-            self._was_recovering = True
-            cli.complain(_RECOVERING)
+        self._warn(_RECOVERING)
         self.raft.resign(now)
         self.raft.restart_timer(now)
         for call in self._guard.questions():
@@ -275,6 +278,7 @@ class Node:
                 longest = ELECTION_TIMEOUT_RANGE[1]
                 self._earliest_election = now + (HEARTBEAT_INTERVAL if late < longest else longest)
         self._timer = None
+        self._has_had_leader |= self.raft.leader_id is not None
         hangs = self._is_saving and now - self._save_began > LONGEST_SAVE
         if hangs and self.raft.leadership and self.peers:  # alone, none could take over
             self.step(self.raft.resign, now)

@@ -2,8 +2,8 @@
 
     python3 recover.py 0 data recovered
 
-This is for a cluster that has lost the disks of a majority; ../docs/raft.md has the steps. The new
-files have new ids (guard.py), so a server that returns with its old files cannot join them.
+This is for a cluster that has lost half of its disks or more; ../docs/raft.md has the steps. The
+new files have new ids (guard.py), which set them apart from the old ones.
 """
 
 import argparse

@@ -124,6 +124,11 @@ class Replica:
         self._installed, self._compacted = snapshot, None
         self._shrunk_at = self._peak_size = 0
 
+    @property
+    def has_shrunk(self) -> bool:
+        """Tell whether the log has entries that have made the state much smaller."""
+        return self._shrunk_at > self.log.snapshot_index
+
     def compact(self, last: int) -> None:
         """Move the first entries of a long log into the snapshot, at most up to `last` (§7).
 
@@ -137,7 +142,7 @@ class Replica:
         saved, start = log.saved_index, log.snapshot_index
         last = min(last, self.commit_index, saved)
         count, size = limits.snapshot_after, limits.snapshot_after_size
-        has_shrunk = start < self._shrunk_at <= last
+        has_shrunk = self.has_shrunk and self._shrunk_at <= last
         if self._compacted or not (has_shrunk or log.reaches(start + 1, last, count, size)):
             return
         count, size = count + log.last_index - saved, size + log.size(saved + 1, log.last_index)

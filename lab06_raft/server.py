@@ -59,18 +59,22 @@ async def serve(args: argparse.Namespace, printer: Printer) -> None:
     cli.report_ready(f"The server starts at {addresses[args.id]}")
     node.start()
     if isinstance(store, Disk):
-        await look_after(store, saver, printer)
+        await look_after(store, saver, printer, raft)
     await server.wait_for_termination()
 
 
-async def look_after(disk: Disk, saver: ThreadPoolExecutor, printer: Printer) -> None:
+async def look_after(
+    disk: Disk, saver: ThreadPoolExecutor, printer: Printer, raft: Raft | None = None
+) -> None:
     """End the process when its files are gone or overwritten, even if it has nothing to save.
 
-    Meanwhile, shrink them after deletes.
-    At a stop, empty the write-ahead log: it would spoil a backup that is copied over the database.
+    Meanwhile, shrink them after deletes. At a stop, save the commit index. Also empty the
+    write-ahead log: it would spoil a backup that is copied over the database.
     """
 
     def tidy() -> None:
+        if raft:
+            saver.submit(lambda: disk.save_commit(*raft.replica.last_place()))
         wait([saver.submit(disk.checkpoint)], CHECKPOINT_TIMEOUT)
         printer.close()
 

@@ -292,6 +292,15 @@ class Disk:
         if self._left[self._wal].st_size > _WAL_SIZE:
             self._checkpoint("PASSIVE", self.path)
 
+    def save_commit(self, index: int, term: int) -> None:
+        """Save that an entry is committed, if the log on disk has it."""
+        record = _record(*self._state[9:])
+        found = self.db.execute("SELECT term FROM log WHERE position = ?", (index,)).fetchall()
+        if found == [(term,)] and index > record.committed:
+            unsaved = UnsavedRecord(*self._state[2:4], None, self._state[6] + 1, (), None)
+            unsaved.upgraded, unsaved.record = self._upgraded, record._replace(committed=index)
+            self.save(unsaved)
+
     def _note_save(self, number: int) -> None:
         """Write the number of a save to the counter; raise StorageError if that has changed.
 

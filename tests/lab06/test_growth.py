@@ -14,7 +14,7 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests.lab06.cluster import messages, rpc, services
-from tests.lab06.core import Entry, protocol, raft
+from tests.lab06.core import Entry, answer, leader, propose, protocol, raft, save
 from tests.lab06.disks import MEMBERS, Disk, Snapshot, unsaved
 from tests.lab06.released import unpack
 from tests.lab06.test_library import service
@@ -112,6 +112,19 @@ def test_deleting_gives_the_space_back_without_further_writes(start):
         store.set("last", "1")
         cluster.break_down(0, "kill")()
         assert store.list() == {"last": "1"}
+
+
+def test_a_follower_that_is_away_does_not_keep_deleted_values_in_the_leaders_log():
+    it, calls = leader(snapshot_after_size=100)
+    for call in calls:
+        answer(it, call)
+    it.call_lost(calls[1])
+    for value, compacted in ("x" * 200, 0), ("", 3):
+        answer(it, *propose(it, "k", value=value))
+        for _ in it.log.entries[:]:
+            it.compact()
+            save(it)
+        assert it.log.snapshot_index == compacted
 
 
 def test_a_delete_needs_little_space_and_the_manual_shrinks_an_older_file(tmp_path):

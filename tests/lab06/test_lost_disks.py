@@ -136,6 +136,22 @@ def test_after_an_unnoticed_loss_the_last_copy_is_kept(cluster, first, emptied, 
     assert snapshot == before[0] and log[: len(before[1])] == before[1]
 
 
+def test_a_snapshot_does_not_pass_for_the_entries_of_another_leader_of_its_term():
+    it = raft.Raft(0, range(3), lambda: 0.2, 0.0, raft.Saved(1, None, protocol.Snapshot(50, 1)))
+    guard = Guard(it, protocol.Record({}), 7)
+    admitted = [guard.admits_request(append(1, (2, 1), commit=it), "") for it in (2, 50)]
+    assert admitted == [False, True]
+
+
+def test_the_leader_of_another_cluster_ends_no_server_of_a_working_one(cluster):
+    cluster.run_only(0, 1, 2)
+    stray = network.messages.AppendEntriesRequest(term=99, leader_id=1, directories="1:5 2:6")
+    for _ in range(2):
+        cluster.world.outside.create_task(cluster.clients[0].ask(0, "AppendEntries", stray))
+    cluster.advance(1.0)
+    assert cluster.agreed() and max(cluster.leaders) < 99 and len(cluster.complaints) == 1
+
+
 def test_a_leader_no_longer_counts_the_entries_that_a_follower_has_lost():
     it, (call, *_) = leader(members=5)
     answer(it, call)

@@ -1,6 +1,9 @@
 """Lab 6's `status`, and the procedures of docs/raft.md and docs/upgrading.md, with real servers."""
 
+import os
 import shutil
+import signal
+from contextlib import closing
 
 import pytest
 
@@ -114,6 +117,15 @@ def test_one_good_directory_is_kept_and_makes_a_cluster_again(start, spawn, rele
     assert has(cluster)
     cluster.start(0)
     await_level(cluster)
+
+
+def test_a_server_that_is_stopped_right_after_a_commit_remembers_it(start):
+    cluster = start(1, "--data-dir", "data")
+    cluster.write("last", "1")
+    os.kill(cluster.servers[0].pid, signal.SIGTERM)
+    cluster.servers[0].wait()
+    with closing(Disk(cluster.folders[0] / "data", 0, [0])) as disk:
+        assert disk.load().record.committed == len(disk.load().log)
 
 
 def test_recover_copies_snapshot_and_log_and_refuses_what_would_lose_data(spawn, tmp_path):
