@@ -38,7 +38,6 @@ MAX_OPERATIONS = 10_000  # of clients, waiting or in flight; it bounds a node's 
 _CLIENT_WAIT = 4.0  # s for a turn; of a client's 10 s, that leaves enough to outlast a death
 _HOP_WAIT = 0.8  # s for a turn; of a hop's 2 s, that leaves enough for the replicas
 _STREAM = "/chord.BatchService/batch"  # nodes and libraries use it whenever they have many calls
-_NEW_WORK = "save", "remove", "find", "get", "route"  # unlike a copy, which finishes work
 _BUSY = grpc.StatusCode.RESOURCE_EXHAUSTED, "too many operations at a time"
 
 log = logging.getLogger(__name__)
@@ -249,7 +248,7 @@ async def serve(args: argparse.Namespace) -> int:
     own_address = cli.join_address("127.0.0.1" if is_wildcard(name) else name, bound)
     servicer = Servicer(host, member, own_address)
     services.add_NodeServiceServicer_to_server(servicer, server)
-    serve_batches(server, servicer, protobuf.DESCRIPTOR, _NEW_WORK)
+    serve_batches(server, servicer, protobuf.DESCRIPTOR, paced=["route"])
     await server.start()
     if port == 0:
         cli.report_ready(f"Node listens on {cli.join_address(name, bound)}")
