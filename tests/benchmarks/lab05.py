@@ -21,7 +21,7 @@ from labtools.clients import chord_client
 from labtools.common.ports import free_port
 from labtools.common.processes import running
 from labtools.common.waiting import wait_until
-from tests.benchmarks import callers, rings
+from tests.benchmarks import callers, overload, rings
 from tests.benchmarks.measure import Goal, Row, attempt
 from tests.benchmarks.processes import BARE_GRPC, library
 from tests.support.harness import load
@@ -64,6 +64,7 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
         yield p50(ring)
         yield hops(ring)
     yield from rings.rows()
+    yield from overload.rows(5)
 
 
 def p50(ring: "Ring", bare: "Bare | None" = None) -> Row:

@@ -99,7 +99,7 @@ def attempt(start: Callable[[], Contestant]) -> Contestant:
 
 
 @contextlib.contextmanager
-def one_core() -> Iterator[None]:
+def one_core(choose: Callable[[set[int]], int] = max) -> Iterator[None]:
     """Keep this thread, and the processes and threads it starts meanwhile, on one core.
 
     Two processes that take turns on one core give steady figures. On two cores, most of the time is
@@ -109,7 +109,7 @@ def one_core() -> Iterator[None]:
         yield
         return
     cores = os.sched_getaffinity(0)
-    os.sched_setaffinity(0, {max(cores)})
+    os.sched_setaffinity(0, {choose(cores)})
     try:
         yield
     finally:

@@ -1,0 +1,68 @@
+"""Labs 5 and 6 under overload: three servers on a crowded core, and few or many piped clients."""
+
+import secrets
+import time
+from collections.abc import Callable, Iterator
+from functools import partial
+from pathlib import Path
+
+from labtools.catalog import ROOT
+from labtools.common.processes import spawning
+from labtools.common.waiting import pass_time
+from tests.benchmarks.measure import Goal, Row, one_core
+from tests.benchmarks.processes import earlier_release, folder
+from tests.lab05.ring import Ring
+from tests.lab06.cluster import Cluster
+from tests.support.releases import LATEST, RELEASES
+
+_FEW, _MANY = 2, 20  # clients, each with --pipeline
+_WRITES = 3000  # of all clients together
+_SPINNERS = 15  # processes that share the servers' core
+_LONGEST = 30.0  # s after which a round ends, with the writes that are acknowledged by then
+_CLIENTS = {5: ("lab05_chord/Client.py", "save"), 6: ("lab06_raft/client.py", "setval")}
+
+
+def rows(lab: int) -> Iterator[Row]:
+    few = f"ours, {_FEW} clients"
+    contestants = {
+        "ours": partial(_rate, lab, ROOT, _MANY),
+        few: partial(_rate, lab, ROOT, _FEW),
+        f"release {RELEASES[LATEST]}": lambda: _rate(lab, earlier_release(LATEST), _MANY),
+    }
+    what = f"acknowledged writes under overload, {_MANY} clients"
+    yield Row(lab, what, "1/s", "higher", contestants, [Goal(few, 0.8)], rounds=3)
+
+
+def _rate(lab: int, root: Path, count: int) -> float:
+    """Return the acknowledged writes a second of so many clients, with new servers."""
+    script, verb = _CLIENTS[lab]
+    with folder() as place, spawning() as spawn:
+
+        def start(script: str, *arguments: object, **options: object) -> object:
+            return spawn(root / script, *arguments, **options)
+
+        with one_core():
+            port = Ring(start, 3).nodes[0].port if lab == 5 else _leader_port(start, place)
+        with one_core(min):
+            clients = [spawn(root / script, "--pipeline") for _ in range(count)]
+        for client in clients:
+            client.write(f"connect 127.0.0.1:{port}\nhelp\n")
+            client.expect("commands")
+        (place / "spin.py").write_text("print('spinning', flush=True)\nwhile True: pass")
+        with one_core():
+            for spinner in [spawn(place / "spin.py") for _ in range(_SPINNERS)]:
+                spinner.expect("spinning")
+        begun = time.perf_counter()
+        for client in clients:
+            keys = (secrets.token_hex(8) for _ in range(_WRITES // count))
+            client.write("".join(f"{verb} {key} x\n" for key in keys))
+            client.close_stdin()
+        while any(it.running for it in clients) and time.perf_counter() - begun < _LONGEST:
+            pass_time(0.05)
+        done = sum(client.out.count("True") for client in clients)
+        return max(done, 1) / (time.perf_counter() - begun)  # A ratio divides by it.
+
+
+def _leader_port(start: Callable, place: Path) -> int:
+    cluster = Cluster(start, place, 3)
+    return cluster.ports[cluster.leader()]
