@@ -19,6 +19,13 @@ _FEW, _MANY = 2, 20  # clients, each with --pipeline
 _WRITES = 3000  # of all clients together
 _SPINNERS = 15  # processes that share the servers' core
 _LONGEST = 30.0  # s after which a round ends, with the writes that are acknowledged by then
+# A spinner also ends if the benchmark is killed.
+_SPIN = """import os
+parent = os.getppid()
+print("spinning", flush=True)
+while os.getppid() == parent:
+    sum(range(100_000))
+"""
 _CLIENTS = {5: ("lab05_chord/Client.py", "save"), 6: ("lab06_raft/client.py", "setval")}
 
 
@@ -48,7 +55,7 @@ def _rate(lab: int, root: Path, count: int) -> float:
         for client in clients:
             client.write(f"connect 127.0.0.1:{port}\nhelp\n")
             client.expect("commands")
-        (place / "spin.py").write_text("print('spinning', flush=True)\nwhile True: pass")
+        (place / "spin.py").write_text(_SPIN)
         with one_core():
             for spinner in [spawn(place / "spin.py") for _ in range(_SPINNERS)]:
                 spinner.expect("spinning")
