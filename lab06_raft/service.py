@@ -238,7 +238,11 @@ class RaftServicer(PeerServicer):
             for command in commands:
                 logger.info("%s: %s %s: %s", context.peer(), _name(command), command.key, success)
         await self._check(context)
-        return messages.SetValsReply(success=success, asked_as_leader=bool(leadership))
+        return messages.SetValsReply(
+            success=success,
+            asked_as_leader=bool(leadership),
+            commit_index=self.raft.commit_index if success else 0,
+        )
 
     async def _commit_all(self, commands: list[_Command], leadership: Leadership) -> bool:
         """Commit commands as the leader, in their order.

@@ -26,7 +26,7 @@ from ._status import ask_status
 
 REQUEST_SIZE = 32_000  # bytes of keys and values after which a request ends
 REQUEST_WRITES = 500  # in one request at most: a session keeps as many results
-SINCE_INTERVAL = 1.0  # s after which a session asks for the commit index again
+SINCE_INTERVAL = 1.0  # s without a commit after which a session asks for the commit index
 
 # The server and the prompt import these too.
 NEEDS_UPGRADE = "compare-and-set, delete and list need release 1.5.0 on all servers"
@@ -119,7 +119,7 @@ class Session:
         self._sent: deque[_Write] = deque()  # a leader may have appended them
         self._sequence = 1  # of the first of those; the others follow without a gap
         self._since = 0  # an index that was committed before they were sent
-        self._since_from = "", 0.0  # which server has told it, and when
+        self._since_told = -math.inf  # when a server has told it
         self._refused_from = math.inf  # when the refusals began
         self._unsent: deque[_Write] = deque()
         self._attempts = Attempts()  # each write has its own deadline
@@ -162,7 +162,7 @@ class Session:
             address, reply = self._leader.address, None
             try:
                 async with self._connections.to(address, self._attempts) as server:
-                    await self._renew_since(address, server)
+                    await self._renew_since(server)
                     if not self._drop_finished():
                         return
                     send = self._send_one if server.stream.is_missing else self._send_all
@@ -177,12 +177,10 @@ class Session:
             else:
                 await self._leader.replace(address, self._attempts, reply is not None)
 
-    async def _renew_since(self, address: str, server: Connection) -> None:
-        asked, when = self._since_from
-        if not self._sent and (asked != address or now() - when > SINCE_INTERVAL):
+    async def _renew_since(self, server: Connection) -> None:
+        if not self._sent and now() - self._since_told > SINCE_INTERVAL:
             reply = await ask_status(server, self._messages, self._attempts)
-            self._since = reply.state.commit_index if reply else 0
-            self._since_from = address, now()
+            self._since, self._since_told = reply.state.commit_index if reply else 0, now()
 
     async def _on_refusal(self, problem: str) -> None:
         """Pause before a retry, or give up the refused writes.
@@ -245,6 +243,8 @@ class Session:
         except Refused:
             self._put_back(before)
             raise
+        if reply.success:
+            self._since, self._since_told = reply.commit_index, now()
         if not reply.asked_as_leader:
             self._put_back(before)
         if reply.forgotten:

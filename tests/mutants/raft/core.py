@@ -246,8 +246,8 @@ MUTANTS = [
     Mutant(
         "the log is never compacted",
         REPLICA,
-        "        if self._compacted or not (has_shrunk or log.reaches(start + 1, last, count, size)):",
-        "        if True:",
+        "if self._compacted or not (",
+        "if True or not (",
     ),
     Mutant(
         "a log that has become very long is compacted in one save",
