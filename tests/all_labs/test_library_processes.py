@@ -127,7 +127,7 @@ def test_a_client_may_be_closed_while_python_exits(run):
 
 
 def test_an_async_client_serves_one_event_loop_after_the_other(run):
-    assert run("""
+    values = run("""
         client = library.AsyncClient(address)
         async def work(key):
             await write(client, key)
@@ -135,7 +135,8 @@ def test_an_async_client_serves_one_event_loop_after_the_other(run):
         for key in ("first loop", "second loop", "third loop"):
             asyncio.run(work(key))
         asyncio.run(client.close())
-    """) == ["x"] * 3
+    """)
+    assert values == ["x"] * 3
 
 
 def test_the_time_for_which_a_program_holds_up_its_event_loop_causes_no_timeout(run):
