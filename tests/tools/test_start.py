@@ -159,7 +159,11 @@ def test_no_child_outlives_a_launcher_that_is_killed(spawn, tmp_path, command, r
     process.expect(ready)
     family = psutil.Process(process.pid).children(recursive=True)
     resource.prlimit(process.pid, resource.RLIMIT_CORE, (0, 0))
-    [child for child in family if "watchdog" not in str(child.cmdline())][-1].suspend()
+    for child in reversed(family):
+        with contextlib.suppress(psutil.NoSuchProcess):  # The demo itself ends some of them.
+            if "watchdog" not in str(child.cmdline()):
+                child.suspend()
+                break
     process.signal(signum)
     try:
         wait_until(lambda: not any(map(is_alive, family)), "all children to end")
