@@ -8,6 +8,7 @@ the files of format 1, so a server may have both.
 import contextlib
 import secrets
 import sqlite3
+from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
 
@@ -51,6 +52,11 @@ def find(directory: Path, owner: Owner) -> tuple[Path, str | None]:
 def new_id() -> int:
     """Return an id for a server's files, see guard.py. It is short, as each message carries it."""
     return secrets.randbits(31) + 1
+
+
+def as_owner(node_id: int, members: Iterable[int]) -> Owner:
+    """Return a server and its cluster as a file names them."""
+    return node_id, " ".join(map(str, sorted(members)))
 
 
 def check_owner(found: Owner, owner: Owner) -> None:

@@ -21,7 +21,7 @@ from storage import Disk, StorageError
 
 
 def _read(directory: Path, node_id: int, members: list[int]) -> Saved:
-    path, _ = data_dir.find(directory, (node_id, " ".join(map(str, members))))
+    path, _ = data_dir.find(directory, data_dir.as_owner(node_id, members))
     if not path.exists():
         raise StorageError(f"it has no file of server {node_id}")
     with closing(Disk(directory, node_id, members)) as disk:

@@ -100,7 +100,7 @@ class Disk:
 
     def __init__(self, directory: Path, node_id: int, members: Iterable[int]):
         directory.mkdir(parents=True, exist_ok=True)
-        owner = (node_id, " ".join(map(str, sorted(members))))
+        owner = data_dir.as_owner(node_id, members)
         self.path, self.warning = data_dir.find(directory, owner)
         # On Unix, SQLite follows a link and keeps its write-ahead log beside the real file.
         is_link = self.path.is_symlink() and os.name != "nt"
