@@ -1,11 +1,10 @@
-"""Packages that a program imports and the grader does not offer. The teacher decides on them."""
+"""What a program cannot import: packages, which the teacher may allow, and its own files."""
 
 import re
-import sys
 
-from labtools.grading.common.results import PASSED, LabResult
+from labtools.grading.common.results import LabResult
+from labtools.grading.submissions.own_modules import not_imported, noted
 
-NO_MODULE = re.compile(r"No module named '([A-Za-z]\w*)'", re.ASCII)
 PACKAGE_OF = {  # modules that pip knows under another name
     "Crypto": "pycryptodome",
     "PIL": "pillow",
@@ -21,10 +20,30 @@ PACKAGE_OF = {  # modules that pip knows under another name
 OWN_MODULE = re.compile(
     r".*_pb2.*|(lab|week).*|client|common|config|const(ants)?|helpers?|protos?|server|src|utils?"
 )
+_OF_STARTERS = "election", "gcd", "node", "prime", "registry", "replication"
+_FOLDER = re.compile(r"(lab|week)_?\d+[bc]?|protos?|src", re.I)
 
 
 def lacking(lab: LabResult) -> list[str]:
-    """Return pip's names of the packages for want of which a lab has lost points."""
-    texts = [lab.fault, *(result.seen for result in lab.results if result.status not in PASSED)]
-    modules = set(NO_MODULE.findall("\n".join(texts))) - sys.stdlib_module_names
-    return sorted(PACKAGE_OF.get(m, m) for m in modules if not OWN_MODULE.fullmatch(m.lower()))
+    """Return the packages and files for want of which a lab's mark waits for the teacher."""
+    files = missing_files(lab)
+    modules = (module for module in not_imported(lab) if not OWN_MODULE.fullmatch(module.lower()))
+    return sorted(files.get(module) or PACKAGE_OF.get(module, module) for module in modules)
+
+
+def installable(lab: LabResult) -> list[str]:
+    """Return pip's names of the packages among them."""
+    return sorted(set(lacking(lab)).difference(missing_files(lab).values()))
+
+
+def missing_files(lab: LabResult) -> dict[str, str]:
+    """Return by module the student's own files for want of which a lab has lost points."""
+    files, known = {}, noted(lab)
+    for module in not_imported(lab):
+        if module in known:
+            files[module] = known[module]
+        elif "_pb2" in module:
+            files[module] = f"{module}.py (made from {module.partition('_pb2')[0]}.proto)"
+        elif OWN_MODULE.fullmatch(module.lower()) or module.lower() in _OF_STARTERS:
+            files[module] = f"{module}/" if _FOLDER.fullmatch(module) else f"{module}.py"
+    return files

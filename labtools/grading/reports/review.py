@@ -10,8 +10,9 @@ from labtools.catalog import LabId, label, order
 from labtools.grading.common.results import LOST, PASSED, WAS_BUSY, LabResult, Test
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Entry, Mark, Sheet
-from labtools.grading.reports.packages import NO_MODULE, lacking
+from labtools.grading.reports.packages import installable, missing_files
 from labtools.grading.submissions.finding import NO_PROGRAM
+from labtools.grading.submissions.own_modules import NO_MODULE
 
 MANY = 5  # checks with one cause, which may be a habit that the checks do not know
 
@@ -83,13 +84,16 @@ def needs_review(sheets: list[Sheet]) -> Iterator[tuple[Sheet, list[str]]]:
 
 def _reasons(mark: Mark) -> list[str]:
     lab = mark.lab
+    files = missing_files(lab)
+    no_file = f"missing file: {', '.join(files.values())}"
     if not mark.judged:
         why = [words.cause(r.seen or lab.fault) for r in lab.results if r.status == "unjudged"]
-        if mark.lacking:
-            why.append(
-                f"a program cannot import {', '.join(mark.lacking)}; allow it with --with, give "
-                f"points, or write a comment to accept the {words.number(mark.score)} points"
-            )
+        ways = f"give points, or write a comment to accept the {words.number(mark.score)} points"
+        if files and mark.lacking:
+            why.append(f"{no_file}; add it to the submission, {ways}")
+        if packages := ", ".join(installable(lab)):
+            allow = "allow it with --with unless it is the student's own file"
+            why.append(f"a program cannot import {packages}; {allow}, {ways}")
         return [*dict.fromkeys(f"not judged: {text}" for text in why), *lab.notes]
     too_high = f"your adjustment gives {words.points(mark.score, lab.most)}"
     excess = [too_high] if mark.score > lab.most else []
@@ -97,7 +101,7 @@ def _reasons(mark: Mark) -> list[str]:
         return excess
     unsteady = "; ".join(result.test.name for result in lab.results if result.status == "unsteady")
     busy = "; ".join(result.test.name for result in lab.results if WAS_BUSY in result.seen)
-    modules = ", ".join(sorted({m for r in lab.results for m in NO_MODULE.findall(r.seen)}))
+    modules = {m for r in lab.results for m in NO_MODULE.findall(r.seen)} - files.keys()
     has_nothing = mark.state == "graded" and lab.score == 0 and lab.most > 0
     first_loss = next((words.seen(r) for r in lab.results if r.status in LOST), "")
     shared = _shared_cause(lab)
@@ -107,8 +111,9 @@ def _reasons(mark: Mark) -> list[str]:
         "not found; if it is there, name its folder with --map": mark.state == "absent",
         f"the programs do not start or answer: {words.cause(lab.fault)}": mark.state == "blocked",
         f"no points; first seen: {words.cause(first_loss)}": has_nothing,
-        shared: bool(shared) and not (has_nothing or modules),
-        f"a program cannot import {modules}": bool(modules),
+        shared: bool(shared) and not (has_nothing or modules or files),
+        no_file: bool(files),
+        f"a program cannot import {', '.join(sorted(modules))}": bool(modules),
         lab.found: NO_PROGRAM in lab.found,
         f"flaky, passed only on a retry: {unsteady}": bool(unsteady),
         f"passed, but no run had a record for this invariant: {blind}": bool(blind),
@@ -132,7 +137,7 @@ def missing_packages(graded: dict[str, list[LabResult]]) -> dict[str, int]:
     """Return the packages that programs could not import, with the number of submissions."""
     counts: Counter[str] = Counter()
     for labs in graded.values():
-        counts.update({package for lab in labs for package in lacking(lab)})
+        counts.update({package for lab in labs for package in installable(lab)})
     return dict(sorted(counts.items()))
 
 

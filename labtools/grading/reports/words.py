@@ -19,6 +19,7 @@ from labtools.grading.common.results import (
 )
 from labtools.grading.common.trace import Event
 from labtools.grading.reports import own_lines
+from labtools.grading.reports.packages import missing_files
 from labtools.grading.reports.pictures import layout
 
 STATUS = {
@@ -288,6 +289,8 @@ def first_step(lab: LabResult) -> str:
         return ""
     if lab.fault.startswith(NO_BUILD):
         return "fix the first error of the build"
+    if files := missing_files(lab):
+        return f"put the missing {' and '.join(files.values())} beside your programs"
     first = failed[0]
     peers = [first] if lab.capped_by else failed
     due = (result.seen for result in peers if result.test.milestone == first.test.milestone)

@@ -1,0 +1,68 @@
+"""Modules that a program cannot import, and that are files of its lab rather than packages."""
+
+import re
+import sys
+from pathlib import Path
+
+from labtools.grading.common.files import work_files
+from labtools.grading.common.results import PASSED, LabResult
+from labtools.grading.loader import known
+
+NO_MODULE = re.compile(r"No module named '([A-Za-z]\w*)'", re.ASCII)
+# Reports may be written weeks later, without the submission, so they read the stored notes.
+_NOTE = re.compile(r"The programs cannot find ((\w+)(?:\.py|/)): ")
+
+
+def not_imported(lab: LabResult) -> list[str]:
+    """Return the modules, other than Python's own, for want of which a lab has lost points."""
+    texts = [lab.fault, *(result.seen for result in lab.results if result.status not in PASSED)]
+    return sorted(set(NO_MODULE.findall("\n".join(texts))) - sys.stdlib_module_names)
+
+
+def notes(lab: LabResult, folder: Path, top: Path) -> list[str]:
+    """Return a note for each of them that the submission has elsewhere, or a teacher's lab has.
+
+    Args:
+        folder: the lab's, in the submission `top`.
+    """
+    own, lines = known.get(lab.lab), []
+    for module in not_imported(lab):
+        if path := _place(module, top):
+            why = f"the submission has it as {path.relative_to(top).as_posix()}"
+        elif own.folder and (path := _place_in_lab(module, own.folder)):
+            why = "it is a part of this lab"
+        else:
+            continue
+        lines.append(f"The programs cannot find {module}{path.suffix or '/'}: {why}")
+    if lab.fault:  # A gate may miss the .proto before it starts a program.
+        protos = _missing_protos([*work_files(folder), *own.given.values()])
+        lines += [f"The lab's folder lacks {name}" for name in protos]
+    return lines
+
+
+def noted(lab: LabResult) -> dict[str, str]:
+    """Return by module the file or folder that such a note names."""
+    return {hit[2]: hit[1] for hit in map(_NOTE.match, lab.notes) if hit}
+
+
+def _missing_protos(files: list[Path]) -> list[str]:
+    if any(path.suffix == ".proto" for path in files):
+        return []
+    texts = (path.read_bytes() for path in files if path.suffix == ".py")
+    stubs = {name for text in texts for name in re.findall(rb"\b(\w+)_pb2_grpc\b", text)}
+    return sorted(f"{name.decode()}.proto" for name in stubs)
+
+
+def _place(module: str, top: Path) -> Path | None:
+    """Return a module's file or folder, also if its name is in another case."""
+    sources = [path.relative_to(top) for path in work_files(top) if path.suffix == ".py"]
+    places = [*sources, *(folder for path in sources for folder in path.parents)]
+    names = module.lower(), f"{module.lower()}.py"
+    return next((top / place for place in places if place.name.lower() in names), None)
+
+
+def _place_in_lab(module: str, folder: Path) -> Path | None:
+    task = folder / "TASK.md"  # A kit has no solution, but the task names the files to hand in.
+    if task.is_file() and re.search(rf"\b{module}\.py\b".encode(), task.read_bytes()):
+        return Path(f"{module}.py")
+    return _place(module, folder / "solution") or _place(module, folder / "given")
