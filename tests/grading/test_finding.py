@@ -1,11 +1,13 @@
 """Finding the labs in a submission."""
 
+import re
 import shutil
 
 import pytest
 
 from labtools.catalog import DURABILITY, PLAIN, REPLICATION, REQUIRED, ROOT, TASKS, label
 from labtools.course import gaps
+from labtools.grading.loader import known
 from labtools.grading.submissions import LABS, Unusable, describe, find, find_lab
 from labtools.grading.submissions.finding import lab_in_name
 from tests.grading.samples import lab_files, put
@@ -27,7 +29,8 @@ def test_every_lab_is_found_with_all_its_programs(layout, tmp_path):
             if path.suffix in (".py", ".proto", ".conf"):
                 (target / path.name).write_bytes(path.read_bytes())
     found = find(tmp_path)
-    assert found.pop(REPLICATION).folder == found.pop(DURABILITY).folder == found[6].folder
+    if layout == "as here":
+        assert found.pop(REPLICATION).folder == found.pop(DURABILITY).folder == found[6].folder
     assert {lab: hit.folder.parent.name for lab, hit in found.items()} == {
         lab: f"Week {lab}" for lab in REQUIRED
     }
@@ -43,7 +46,6 @@ def test_a_lab_is_found_by_its_source_alone(tmp_path):
             if path.is_file():
                 (target / path.name).write_bytes(path.read_bytes())
     found = find(tmp_path)
-    assert found.pop(REPLICATION).folder == found.pop(DURABILITY).folder == found[6].folder
     assert {lab: hit.folder.name for lab, hit in found.items()} == dict(enumerate("abcdef", 1))
 
 
@@ -149,8 +151,73 @@ def test_lab_6c_is_found_beside_the_labs_that_it_builds_on(tmp_path, third):
 
 
 def test_the_map_of_lab_6_serves_for_6b_and_6c(tmp_path):
-    put(tmp_path, lab_files(6, "lab6/") | lab_files(6, "final/"))
+    put(tmp_path, lab_files(6, "lab6/") | lab_files(DURABILITY, "final/"))
     assert folders(tmp_path, {6: "final"}) == dict.fromkeys([6, REPLICATION, DURABILITY], "final")
+
+
+def test_the_map_of_lab_6_does_not_serve_for_a_lab_that_its_folder_lacks(tmp_path):
+    put(tmp_path, lab_files(6, "final/") | lab_files(REPLICATION, "log/"))
+    assert folders(tmp_path, {6: "final"}) == {6: "final", REPLICATION: "log"}
+
+
+@pytest.mark.parametrize("name", [".", "lab6", "raft", "week7", "lab7", "week 8", "lab08"])
+@pytest.mark.parametrize("labs", [[6], [6, REPLICATION], [6, REPLICATION, DURABILITY]])
+def test_a_raft_folder_serves_only_for_the_labs_that_it_has(tmp_path, name, labs):
+    put(tmp_path, lab_files(labs[-1], f"{name}/") | lab_files(5, "chord/"))
+    assert folders(tmp_path) == {5: "chord"} | dict.fromkeys(labs, name)
+
+
+@pytest.mark.parametrize("lab", [REPLICATION, DURABILITY])
+def test_a_folder_that_is_named_for_an_optional_lab_needs_no_word_of_it(tmp_path, lab):
+    put(tmp_path, lab_files(6, "mine/src/"))
+    assert find_lab(tmp_path / "mine", lab).folder == tmp_path / "mine/src"
+    assert folders(tmp_path, {lab: "mine/src"})[lab] == "mine/src"
+    (tmp_path / "mine").rename(tmp_path / f"lab{label(lab)}")
+    assert lab in folders(tmp_path)
+
+
+@pytest.mark.parametrize("name", ["lab6", "week7", "replication"])
+def test_lab_6b_is_found_with_other_names_for_its_rpcs(tmp_path, name):
+    files = lab_files(6, "lab6/") | lab_files(REPLICATION, f"{name}/")
+    put(tmp_path, {n: re.sub("(?i)([sg]et)_?val", r"\1", text) for n, text in files.items()})
+    assert folders(tmp_path) == {6: "lab6", REPLICATION: name}
+
+
+@pytest.mark.parametrize("week", [6, 7, 8, 9])
+@pytest.mark.parametrize("has_tasks", [True, False])
+def test_lab_6_is_found_beside_an_unfinished_6b_of_the_next_week(tmp_path, week, has_tasks):
+    names = {6: f"week{week}_raft_election", REPLICATION: f"week{week + 1}_raft_log"}
+    for lab, name in names.items():
+        files = {n: gaps.solved(text, 9 if lab == 6 else 1) for n, text in lab_files(lab).items()}
+        task = (TASKS / f"lab{label(lab)}.md").read_bytes()
+        put(tmp_path / name, files | ({"TASK.md": task} if has_tasks else {}))
+    assert folders(tmp_path) == names
+
+
+@pytest.mark.parametrize("name", ["week7", "lab08"])
+def test_the_numbers_7_and_8_make_no_raft_of_other_programs(tmp_path, name):
+    put(tmp_path / name, dict.fromkeys(["server.py", "client.py"], "print('setval')"))
+    assert folders(tmp_path) == {}
+
+
+EXTENSION = """
+from labtools.author import Lab, Signs, check
+
+signs = Signs({"server": ("server",)}, "snap", ("vote",), extends="6", telling="snapshot")
+lab = Lab("snap", programs={"server": "server.py"}, signs=signs)
+
+@check(points=1)
+def starts(scene):
+    "It starts."
+"""
+
+
+def test_a_teacher_s_extension_without_its_word_is_graded_and_noted(tmp_path, monkeypatch):
+    monkeypatch.setattr(known, "_loaded", dict(known._loaded))
+    known.load(put(tmp_path / "snap", {"checks.py": EXTENSION}))
+    top = put(tmp_path / "ann", lab_files(6, "lab6/"))
+    assert find(top)["snap"].notes == ["The folder lab6 may have only lab 6"]
+    assert find(put(top, {"lab6/more.py": "snapshot = 1"}))["snap"].notes == []
 
 
 def test_a_second_version_is_noted_and_a_mere_copy_is_not(tmp_path):

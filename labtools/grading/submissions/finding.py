@@ -4,10 +4,10 @@ import functools
 import os
 import re
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from labtools.catalog import OPTIONAL, LabId, label
+from labtools.catalog import DURABILITY, OPTIONAL, REPLICATION, REQUIRED, LabId, label
 from labtools.grading.common.files import Unusable, encoding_of, work_paths
 from labtools.grading.harness.lab import Signs
 from labtools.grading.loader import known, languages
@@ -16,6 +16,13 @@ MAX_SOURCE = 400_000  # bytes read from a file
 NO_PROGRAM = "no program for:"
 ALSO_FIT = "would fit as well:"
 REACHES_UP = re.compile(r"""["']\.\.[/\\]+\w|sys\.path\..*(\.\.|parent|dirname)""")
+# Raft's labs have the same signs. Even an unfinished one has some of its words here.
+_RAFT_WORDS: dict[LabId, str] = {
+    6: "vote",
+    REPLICATION: r"set_?val|rpc\s+set|repeated\s+[\w.]+\s+\w+\s*=|prev_?log|commit_?index",
+    DURABILITY: r"compare_?and_?set|--data-dir",
+}
+_NO_LABELS = {str(lab): lab for lab in OPTIONAL}  # Users do not know these labs by their numbers.
 
 
 class _Signs(Mapping[LabId, Signs]):
@@ -74,15 +81,18 @@ def find(top: Path, mapped: dict[LabId, str] | None = None) -> dict[LabId, Found
         mapped: folders, relative to `top`, that the teacher has named for some labs.
     """
     folders = _read_folders(top)
-    found = {number: hit for number in LABS if (hit := _choose(number, folders))}
+    chosen = (_choose(number, folders) for number in LABS)
+    found = {hit.lab: hit for hit in chosen if hit and _is_begun(hit, folders)}
     mapped = dict(mapped or {})
     named = {folder.named for folder in folders.values()}
     by_teacher = dict(mapped)
     for number in (number for number in LABS if number not in named):
-        # The folder of lab 6 passes on to 6b, and from there to 6c.
+        # The folder of lab 6 passes on to 6b, and from there to 6c, if it has these labs.
         for base, where in list((mapped if number in OPTIONAL else by_teacher).items()):
             if LABS[number].extends == label(base):
-                mapped.setdefault(number, where)
+                hit = _take(number, (top / where).resolve(), "the map")
+                if _is_begun(hit, _read_folders(hit.folder)):
+                    mapped.setdefault(number, where)
     for number, where in mapped.items():
         found[number] = _take(number, (top / where).resolve(), "the map")
     for hit in found.values():
@@ -117,13 +127,18 @@ def describe(found: Found, top: Path) -> str:
 
 
 def lab_in_name(name: str) -> LabId | None:
-    """Return the last number of a lab in a name or path, as in "lab3", "week 3" or "lab6b"."""
+    """Return the last number of a lab in a name or path, as in "lab3", "week 3" or "lab6b".
+
+    The numbers 7 and 8 stay text, so that they equal neither lab 6b nor lab 6c.
+    """
     form = r"(?:lab|week|assignment|hw|task|ex)[^\d/]{0,3}0*((?:\d+[-_ ]?b|6[-_ ]?c)(?![a-z])|\d+)"
     numbers = re.findall(form, name.lower())
     if not numbers:
         return None
     text = re.sub(r"[-_ ]", "", numbers[-1])
-    return next((lab for lab in LABS if label(lab) == text), int(text.rstrip("bc")))
+    digits = text.rstrip("bc")
+    other = digits if digits in _NO_LABELS else int(digits)
+    return next((lab for lab in LABS if label(lab) == text), other)
 
 
 def _exact_names(lab: LabId) -> dict[str, str]:
@@ -156,7 +171,10 @@ def _choose(number: LabId, folders: dict[Path, "_Folder"]) -> Found | None:
     fitting = sorted((hit for hit in fitting if hit.folder not in parts), key=_preference)
     if not fitting:
         return None
-    best, *rest = fitting
+    fitting = [hit for hit in fitting if _is_begun(hit, folders)] or fitting
+    equals = [folders[hit.folder] for hit in fitting if hit.score == fitting[0].score]
+    sequels = {one.folder for one in equals if any(one.continues(it, number) for it in equals)}
+    best, *rest = sorted(fitting, key=lambda hit: hit.folder in sequels)
     taken = folders[best.folder]
     if may_guess := not _exact_names(number):
         taken.fill_last_role(best)
@@ -169,9 +187,22 @@ def _choose(number: LabId, folders: dict[Path, "_Folder"]) -> Found | None:
     if best.others:
         others = ", ".join(folders[other].name for other in best.others)
         best.notes.append(f"The folder {taken.name} was graded; {ALSO_FIT} {others}")
+    signs, text = LABS[number], taken.text(best.scripts)
+    if known.get(number).folder and signs.extends and not _has(signs.telling, text):
+        # Right work may lack a teacher's one pattern, so the lab is not called absent.
+        best.notes.append(f"The folder {taken.name} may have only lab {signs.extends}")
     if may_guess:
         _widen(best, folders)
     return best
+
+
+def _is_begun(found: Found, folders: dict[Path, "_Folder"]) -> bool:
+    """Tell whether a folder for lab 6b or 6c has more than the lab before it, or is named so."""
+    if found.lab not in OPTIONAL or found.folder not in folders:
+        return True
+    _widen(wide := replace(found), folders)
+    places = {wide.folder, *((wide.folder / script).parent for script in wide.scripts.values())}
+    return any(folders[it].named == found.lab or folders[it].shows(found.lab) for it in places)
 
 
 def _widen(found: Found, folders: dict[Path, "_Folder"]) -> None:
@@ -229,11 +260,40 @@ class _Folder:
     def __init__(self, folder: Path, top: Path):
         self.folder = folder
         self.name = folder.relative_to(top).as_posix()
-        self.named = lab_in_name(self.name)
+        self.number = lab_in_name(self.name)
+        self.task: LabId | None = None  # the lab of its TASK.md
         self.is_starter = False  # then its name tells the lab, unless its source shows another
         self.sources: dict[str, str] = {}
         self.files: set[str] = set()  # of any kind
         self.children: list[_Folder] = []
+
+    @functools.cached_property
+    def named(self) -> LabId | None:
+        """The lab that its name or its task tells. Ask only when all files have been read."""
+        number = self.number
+        # A course may call 6b its lab 7, but it may as well have any other lab in week 7.
+        lab = _NO_LABELS.get(str(number))
+        if lab and self.shows(6) and self.shows(lab) and not self.shows(lab + 1):
+            number = lab
+        # A student may begin lab 6b with a copy of all that is in lab 6.
+        return number if _share_a_folder(self.task, number) else self.task or number
+
+    def shows(self, lab: LabId) -> bool:
+        """Tell whether it has words of this Raft lab, itself or in its packages."""
+        if lab not in _RAFT_WORDS:
+            return False
+        has_words = any(_has(_RAFT_WORDS[lab], text) for text in self.sources.values())
+        return has_words or any(it.shows(lab) for it in self.children if not it.is_whole_lab())
+
+    def is_whole_lab(self) -> bool:
+        """Tell whether it has all the programs of some lab."""
+        return any(len(self.scripts(lab)) == len(LABS[lab].roles) for lab in REQUIRED)
+
+    def continues(self, other: "_Folder", lab: LabId) -> bool:
+        """Tell whether it is of a later week than another folder, and adds a further lab to it."""
+        if not (self.number and other.number and int(self.number) > int(other.number)):
+            return False
+        return any(_extends(it, lab) and self.shows(it) and not other.shows(it) for it in OPTIONAL)
 
     def tree(self) -> list["_Folder"]:
         """Return this folder and all below it."""
@@ -253,11 +313,9 @@ class _Folder:
         text = data.decode(encoding_of(data), "replace")
         if _is_source(path):
             self.sources[path.name] = text
-            self.is_starter |= bool(self.named) and "# TODO milestone" in text
+            self.is_starter |= bool(self.number) and "# TODO milestone" in text
         elif "**R1.**" in text and (lab := lab_in_name(text[: len("# Lab 6b ")])):
-            # A student may begin lab 6b with a copy of all that is in lab 6.
-            self.named = self.named if _share_a_folder(lab, self.named) else lab
-            self.is_starter = True
+            self.task, self.is_starter = lab, True
 
     def scripts(self, number: LabId) -> dict[str, str]:
         """Return the file that fits each role of a lab best, by role."""
@@ -320,7 +378,8 @@ class _Folder:
         """Return its scripts if it is named after a role, and is no lab by itself."""
         name, roles = self.folder.name.lower(), LABS[number].roles
         called = [role for role in roles if role in name]
-        if not (called or "worker" in name) or self.named not in (parent.named, number):
+        is_alike = self.named == parent.named or (self.number == parent.number and not self.task)
+        if not (called or "worker" in name) or not (is_alike or self.named == number):
             return {}
         scripts = self.scripts(number)
         if len(called) == 1 and "main.py" in self.sources:
@@ -350,6 +409,8 @@ class _Folder:
         lab, scripts = LABS[number], self.programs(number)
         named = self.named == number
         related = named or _share_a_folder(self.named, number) or not lab.signs
+        # Raft is the last lab, so a course with more labs than ours gives it a higher number.
+        related |= self.named in _NO_LABELS and self.shows(6) and self.shows(number)
         only_wraps = not self.scripts(number) and len(self.parts(scripts)) < 2
         if only_wraps:
             return None
@@ -369,9 +430,10 @@ class _Folder:
         telling = re.search(lab.telling, text, re.I) if lab.telling else None
         own = known.get(number)
         given = [name for name in own.given if name.endswith((*own.suffixes, ".proto"))]
+        by_task = self.task == number != self.number
         reasons = [
             (5, number in labs, "what the source says"),
-            (3, named, "the number in the folder's name" if lab_in_name(self.name) else "TASK.md"),
+            (3, named, "TASK.md" if by_task else "the number in the folder's name"),
             # Without signs in the source, the folder's name and the given files tell more.
             (3, given and all(map(self.has, given)), "the files that were given"),
             (
