@@ -17,6 +17,10 @@ from labtools.grading.submissions.tables import located, read_text
 
 SOURCES = ".py", ".proto", ".conf"
 _MILESTONES = re.compile(r"(?im)^\| *milestone *\|.*\n(?:\|.*\n?)+")  # a table
+_COPIES = {
+    "6b": {"election.py": "your lab 6's server.py"},
+    "6c": {"election.py": "your lab 6b's election.py", "replication.py": "your lab 6b's server.py"},
+}
 
 
 def starter(lab: LabId, milestone: int = 0) -> Files:
@@ -102,6 +106,10 @@ def main(argv: list[str] | None = None) -> int:
         print(f"wrote {path}" if name in written else f"kept  {path}, which was already there")
     words = str(known.get(args.lab).folder or label(args.lab)), str(args.folder)
     lab, folder = (f'"{word}"' if " " in word else word for word in words)
+    if copies := _COPIES.get(label(args.lab)):
+        print("\nThis lab builds on your own work. Replace the starter's files with copies of it:")
+        for name, source in copies.items():
+            print(f"- {source} becomes {args.folder / name}")
     print(f"\nRead {args.folder / 'TASK.md'}, fill in the TODOs of milestone 1, and run:")
     print(f"    labs check {lab} {folder} --milestone 1")
     return 0

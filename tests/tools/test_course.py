@@ -67,6 +67,14 @@ def test_new_keeps_a_students_file_and_adds_the_others(tmp_path, capsys):
     assert {path.name for path in tmp_path.iterdir()} == names
 
 
+@pytest.mark.parametrize("lab", ["6", "6b", "6c"])
+def test_new_names_the_copies_that_the_task_asks_for(tmp_path, capsys, lab):
+    main(["new", lab, str(tmp_path)])
+    copies = re.findall(r"cp lab(\w+)/(\S+) lab\w+/(\w+\.py)", (tmp_path / "TASK.md").read_text())
+    named = [line for line in capsys.readouterr().out.splitlines() if line.startswith("- ")]
+    assert named == [f"- your lab {n}'s {old} becomes {tmp_path / new}" for n, old, new in copies]
+
+
 NESTED = "a\n# Milestone 1: one.\nb\n# Milestone 2: two.\nc\n# End. Starter: pass\n# End.\n"
 
 
