@@ -9,7 +9,7 @@ import pytest
 from labtools.catalog import REPLICATION
 from labtools.grading import submissions
 from labtools.grading.harness import commands
-from labtools.grading.submissions import Roster, Student, Submission, Unusable, overrides
+from labtools.grading.submissions import Roster, Student, Submission, Unusable
 from tests.grading.samples import put, result
 
 ROSTER = Roster(
@@ -131,16 +131,6 @@ def read_overrides(file, columns, *rows):
 def test_an_override_that_cannot_be_applied_is_refused(file, columns, rows, complaint):
     with pytest.raises(Unusable, match=complaint):
         read_overrides(file, columns, *rows)
-
-
-@pytest.mark.parametrize("former, name", overrides._RENAMED.items())
-def test_an_override_may_name_a_check_as_an_older_release_did(file, former, name):
-    rubric = submissions.read_rubric(submissions.DEFAULT_RUBRIC)
-    check = next(row for row in rubric if row.name == name)
-    text = f"submission,lab,test,points\ns1,{check.lab},{former},0"
-    by_former = submissions.read_overrides(file(text), ROSTER, rubric)
-    by_function = submissions.read_overrides(file(text.replace(former, check.test)), ROSTER, rubric)
-    assert by_former == by_function
 
 
 def test_a_command_gets_the_arguments_of_the_task(file):

@@ -10,35 +10,11 @@ from labtools.grading.loader import known
 from labtools.grading.submissions import tables
 from labtools.grading.submissions.finding import LABS
 from labtools.grading.submissions.roster import Roster
+from labtools.grading.submissions.titles import checks_called
 
 REQUIRED = "submission", "lab"
 OPTIONAL = "test", "points", "adjust", "program", "command", "comment", "work"
 WHOLE_LAB = ""  # in the place of a check's name
-# Names that checks had in earlier releases, and that a teacher's file may still use.
-_RENAMED = {
-    "Votes of an election that is over do not count": (
-        "Votes that arrive after their election do not count"
-    ),
-    "An ack that comes again is not taken for the next one": (
-        "A duplicate ack is not taken for the next one"
-    ),
-    "The client sends a message again when no ack comes": (
-        "The client retries a message when no ack comes"
-    ),
-    "Clients that reset their connections or just go cost no worker": (
-        "A worker survives a client's reset, half-close or silent close"
-    ),
-    "The client has a text reversed": "The client calls reverse and prints the reply",
-    "The client has a text split at its blanks": "The client calls split and prints the parts",
-    "A request of an older term is refused": "A request with a stale term is refused",
-    "A server takes its address from config.conf": (
-        "A server takes its address from its configuration"
-    ),
-    "An election begins 150 to 300 ms after the last heartbeat": (
-        "An election begins one timeout after the last heartbeat"
-    ),
-    "A leader sends a heartbeat every 50 ms": "A leader sends heartbeats at the pace of the task",
-}
 
 
 @dataclass
@@ -95,8 +71,7 @@ def apply_row(row: tables.Row, override: Override, lab: LabId, tests: list[Test]
         raise ValueError("it has nothing under points, adjust, command or comment")
     subject = WHOLE_LAB
     if "test" in row:
-        names = row["test"], _RENAMED.get(row["test"])
-        tests = [test for test in tests if row["test"] == test.test or test.name in names]
+        tests = checks_called(row["test"], lab, tests)
         if not tests:
             raise ValueError(f"the rubric has no check {row['test']!r} for lab {label(lab)}")
         subject = tests[0].test
