@@ -22,6 +22,7 @@ from labtools.grading.harness.history import Record
 from labtools.grading.harness.network import Fault
 from labtools.grading.harness.program import HOST, Program
 from labtools.grading.harness.scene import Scene
+from labtools.grading.harness.subclasses import replaceable
 from labtools.grading.harness.udp import UdpLink
 from labtools.grading.harness.verdicts import require
 from labtools.grading.harness.wire import Recorder
@@ -65,13 +66,14 @@ class Cluster:
         self._config_line = config_line
         self.lanes: list[str] = []  # by id
         self.ports: list[int] = []  # on which they listen, by id
-        self.operations: list[Any] = []  # of all its clients; see ClusterClient
         self._scene, self._role, self._config = scene, role, config
         self._protocol, self._kind, self._swaps_ports = protocol, _PROTOCOLS[protocol], swaps_ports
         self._start = start or Cluster._run
         self._programs: dict[int, Program] = {}
         self._folders: dict[int, Path] = {}
-        self._data: dict[int, Path] = {}
+        # A teacher's subclass may be older than these two, and have its own `_data`.
+        self.__data: dict[int, Path] = {}
+        self.__operations: list[Any] = []
         self._aliases: dict[tuple[str, int], int] = {}  # by the sender's lane and the receiver's id
         self._ids: dict[int, int] = {}  # by port, real or alias
         self._relays: dict[int, Any] = {}  # by alias; each starts when its port is first told
@@ -95,7 +97,12 @@ class Cluster:
     def __iter__(self) -> Iterator[Program]:
         return iter(self._programs.values())
 
-    @property
+    @replaceable
+    def operations(self) -> list[Any]:
+        """The operations of all its clients; see ClusterClient."""
+        return self.__operations
+
+    @replaceable
     def alive(self) -> list[int]:
         """The ids of the programs that the check has started, and has not killed."""
         return sorted(number for number, it in self._programs.items() if not it.stopped)
@@ -147,11 +154,11 @@ class Cluster:
 
     def data(self, number: int) -> Path:
         """Return the folder that a program gets for DATA. At first it is empty."""
-        if number not in self._data:
-            self._data[number] = self._scene.new_folder() / f"data-{number}"
-            self._data[number].mkdir()
-            self._scene.sandbox.give(self._data[number])
-        return self._data[number]
+        if number not in self.__data:
+            self.__data[number] = self._scene.new_folder() / f"data-{number}"
+            self.__data[number].mkdir()
+            self._scene.sandbox.give(self.__data[number])
+        return self.__data[number]
 
     def ports_for(self, number: int) -> list[int]:
         """Return the ports by which a program knows all, itself included."""
@@ -202,7 +209,7 @@ class Cluster:
                 scene.note_step(step)
         values: dict[str, object] = {"ID": number, "PORT": ports[number]}
         if "DATA" in commands.BLANK.findall(scene.command_lines.get(self._role, "")):
-            values["DATA"] = self.data(number)
+            values["DATA"] = Cluster.data(self, number)  # A subclass may have its own `data`.
             scene.sandbox.environment["LABS_NO_SYNC"] = "1"  # See sandbox/startup.py.
         peers = ",".join(f"{HOST}:{port}" for port in ports)
         program = scene.run(

@@ -1,0 +1,22 @@
+"""Add a property to a released class, though a teacher's subclass may already use its name."""
+
+from collections.abc import Callable
+from typing import Any, Generic, TypeVar, cast
+
+_T = TypeVar("_T")
+
+
+class replaceable(Generic[_T]):
+    """A property that gives way to an attribute of the same name, since it has no `__set__`."""
+
+    def __init__(self, fget: Callable[[Any], _T]) -> None:
+        self.fget, self.__doc__ = fget, fget.__doc__
+
+    def __get__(self, instance: object, owner: type | None = None) -> _T:
+        return cast(_T, self) if instance is None else self.fget(instance)
+
+
+def ours(kind: type, instance: object, name: str) -> Any:
+    """Return a property of our class, whatever a subclass has under that name."""
+    is_derived = kind in type(instance).__mro__[1:]
+    return getattr(kind, name).fget(instance) if is_derived else getattr(instance, name)
