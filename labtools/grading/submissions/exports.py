@@ -5,6 +5,7 @@ Moodle      Jane Doe_123_assignsubmission_file/server.py
 Canvas      doejane_123_456_server-1.py                     user id, file id, second upload
             doejane_LATE_123_456_server.py
 Gradescope  submission_789/server.py                        names in submission_metadata.yml
+Classroom   lab-1-submissions/lab-1-jdoe/server.py          see term/clones.py
 """
 
 import re
@@ -26,6 +27,7 @@ CANVAS_ENTRY = re.compile(
     r"(?P<id>[1-9]\d*|(?<=anon_)[A-Za-z0-9]{5})"
     r"_(?:(?P<serial>[1-9]\d*)_|(?=(?:text|link)\.html$))(?P<file>.+)"
 )
+CLONES = re.compile(r"(.+)-submissions(\.[a-z2.]+)?")  # GitHub Classroom's folder, or its archive
 # Canvas hands feedback back under the name of an upload. A report can pass for these kinds of file.
 TAKES_REPORT = re.compile(r"(?i)\.(zip|tgz|tar|gz|bz2|xz|html?|md|txt|py|proto|conf)$")
 
@@ -86,6 +88,12 @@ def is_export(container: str, names: list[str], owners: Container[str] = ()) -> 
         canvas = {}  # a student's own files can look like Canvas's: lab_1_2024_server.py
     moodle = _moodle(names)
     return len(moodle) > 1 or 2 * len(moodle | canvas) > len(names)
+
+
+def has_clones(container: str, names: list[str]) -> bool:
+    """Tell whether a folder or archive with these entries looks like GitHub Classroom's."""
+    clones = (re.fullmatch(r"[\w-]+-[\w-]+", name) for name in names if not CLONES.fullmatch(name))
+    return bool(CLONES.fullmatch(container)) and any(clones)
 
 
 def uploads(folder: Path, paths: list[Path]) -> dict[str, Upload]:

@@ -111,7 +111,11 @@ class Roster:
 
 
 def collect(
-    subs: Path, scratch: Path, out: Path | None = None, owners: Container[str] = ()
+    subs: Path,
+    scratch: Path,
+    out: Path | None = None,
+    owners: Container[str] = (),
+    clones: bool = False,
 ) -> Roster:
     """Return the submissions in a folder or archive; raise Unusable if there is none.
 
@@ -119,8 +123,9 @@ def collect(
         scratch: a folder for unpacked exports, which must last while they are graded.
         out: the folder of the reports, which is no submission if it lies in `subs`.
         owners: Canvas's ids of the class, which tell a download of one student from a submission.
+        clones: the class uses GitHub Classroom, so `lab-submissions` is not a student's folder.
     """
-    collector = _Collector(scratch, out and out.resolve(), owners)
+    collector = _Collector(scratch, out and out.resolve(), owners, clones)
     if subs.is_dir():
         collector.add_folder(subs, subs.resolve(), 0)
     elif subs.is_file() and archives.is_archive(subs.name):
@@ -140,6 +145,7 @@ class _Collector:
     scratch: Path
     out: Path | None
     owners: Container[str]
+    clones: bool
     roster: Roster = field(default_factory=Roster)
     faults: dict[Path, str] = field(default_factory=dict)  # files that could not be unpacked
 
@@ -206,10 +212,14 @@ class _Collector:
             return None
         if is_packed:
             return self._export_in(self.extract(path))
-        if inside and exports.is_export(path.name, [each.name for each in inside], self.owners):
+        if inside and self._is_export(path.name, [each.name for each in inside]):
             return path
         wraps = len(inside) == 1 and not inside[0].is_symlink()
         return self._export_in(inside[0]) if wraps else None
+
+    def _is_export(self, container: str, names: list[str]) -> bool:
+        is_cloned = self.clones and exports.has_clones(container, names)
+        return is_cloned or exports.is_export(container, names, self.owners)
 
     def _holds_one(self, archive: Path) -> bool:
         """Tell by the names in an archive whether it is an export."""
@@ -219,7 +229,7 @@ class _Collector:
         container = archive.name
         while True:
             names = sorted({parts[0] for parts in paths})
-            if exports.is_export(container, names, self.owners):
+            if self._is_export(container, names):
                 return True
             if len(names) != 1:
                 return False

@@ -5,6 +5,7 @@ Moodle  Identifier,Full name,Email address,Status,Group,Grade,Maximum grade,...
 Canvas  Student,ID,SIS User ID,SIS Login ID,Section,Lab 1 (456),...
             Points Possible,,,,,100.00,...
 list    Name,ID,Email,Group
+GitHub  identifier,github_username,github_id,name,group_name    Classroom's kind of class list
 
 Moodle translates every heading, so its columns are found by their order and their content.
 """
@@ -21,6 +22,7 @@ from labtools.grading.submissions.exports import CANVAS, MOODLE
 _PARTICIPANT = re.compile(r"([^\d]*[^\W\d]\W*)(\d+)(?:\.0)?")
 _EMAIL = re.compile(r"[^@\s]+@[^@\s]+")
 _STATUS = "status", "statut", "estado", "stato", "статус"  # in a worksheet without names
+_CLASSROOM = "identifier", "githubusername", "githubid", "name", "groupname"
 _HEADINGS = {
     "name": r"(full|student)?name|student",
     "first": r"(first|given|fore)name",
@@ -40,6 +42,7 @@ class Line:
     groups: list[str] = field(default_factory=list)  # the cells that may name the student's group
     keys: list[str] = field(default_factory=list)  # the school's ids and logins
     account: str = ""  # its name, once it is found
+    login: str = ""  # on GitHub
 
 
 @dataclass
@@ -56,13 +59,14 @@ class ClassList:
     changeable: int = 0  # Moodle's column "Grade can be changed", if it has one
     named: dict[LabId, str] = field(default_factory=dict)  # the titles that the teacher has chosen
     identifying: list[int] = field(default_factory=list)  # a class list's name, id, email and group
+    is_classroom: bool = False  # It is the roster of GitHub Classroom.
 
 
 def read_class_list(path: Path) -> ClassList:
     """Return the class in a CSV file; raise Unusable if it is unclear."""
     with tables.located(str(path)):
         rows = tables.read_cells(path)
-        for reader in _canvas, _moodle, _plain:
+        for reader in _canvas, _classroom, _moodle, _plain:
             for top in range(min(len(rows), 10)):  # Excel's users put a title above the header
                 width = max(map(len, rows[top:]))
                 table = [row + [""] * (width - len(row)) for row in rows[top:]]
@@ -71,7 +75,7 @@ def read_class_list(path: Path) -> ClassList:
                     return found
     raise Unusable(
         f"{path} is neither Moodle's grading worksheet, nor Canvas's gradebook export, "
-        "nor a class list whose header has name, id or email"
+        "nor GitHub Classroom's roster, nor a class list whose header has name, id or email"
     )
 
 
@@ -145,6 +149,27 @@ def _moodle(path: Path, table: list[list[str]]) -> ClassList | None:
         lines.append(Line(Student(name, hit[2], email), row, about))
     changeable = dates[0] - 1 if dates[0] > grade + 2 else 0
     return ClassList(path, MOODLE, table, lines, grade, modified, changeable=changeable)
+
+
+def _classroom(path: Path, table: list[list[str]]) -> ClassList | None:
+    header = list(map(_word, table[0]))
+    columns = {key: header.index(key) for key in _CLASSROOM if key in header}
+    if not {"identifier", "githubusername"} <= columns.keys():
+        return None
+    lines: dict[str, Line] = {}
+    for row in table[1:]:
+        cell = {key: _text(row[i]) for key, i in columns.items()}
+        login, team = cell["githubusername"], cell.get("groupname")
+        # Students can put anything under `name`, so only the teacher's identifier tells who it is.
+        if not (name := _id(cell["identifier"]) or login):
+            continue
+        if name.casefold() in lines:
+            raise ValueError(f"the identifier {name} is in two rows: give each student their own")
+        email = name if _EMAIL.fullmatch(name) else ""
+        student = Student(name, name if re.fullmatch(r"[^@ ]*\d[^@ ]*", name) else "", email)
+        lines[name.casefold()] = Line(student, row, [team] if team else [], login=login)
+    identifying = list(columns.values())
+    return ClassList(path, "", table, [*lines.values()], identifying=identifying, is_classroom=True)
 
 
 def _plain(path: Path, table: list[list[str]]) -> ClassList | None:

@@ -10,6 +10,7 @@ from labtools.grading.engine.grade import Options, unjudged
 from labtools.grading.reports.marks import labs_in_order
 from labtools.grading.submissions import Unusable
 from labtools.grading.term import assignments, decisions, downloads, groups
+from labtools.grading.term.classroom import ClassroomDirectory
 from labtools.grading.term.downloads import Files, HandIn
 from labtools.grading.term.record import NOTHING, PROGRAMS, Account, Run, Term, Work
 from labtools.grading.term.students import Directory
@@ -24,8 +25,11 @@ def take_in(
     seen = {work for account in term for work in account.works}
     lines = run.class_list.lines if run.class_list else []
     ids = {one.student.id for one in term} | {line.student.id for line in lines}
-    roster = submissions.collect(subs, scratch, term.out, ids)
-    directory = Directory(term, run.class_list)
+    is_classroom = bool(run.class_list and run.class_list.is_classroom)
+    roster = submissions.collect(subs, scratch, term.out, ids, is_classroom)
+    directory = (
+        ClassroomDirectory(term, run, roster) if is_classroom else Directory(term, run.class_list)
+    )
     hand_ins = downloads.receive(roster, directory, run.labs)
     for line in lines:
         directory.of_line(line)
@@ -94,7 +98,7 @@ def _enter(run: Run, hand_ins: list[HandIn], options: Options, elsewhere: set[La
             if its.receipt.place == work.receipt.place:
                 both = f"{other.submission.name} and {hand_in.submission.name}"
                 hand_in.doubt(account, lab, f"{both} are both this student's; the second counts")
-            elif _is_later(its, account.works_on(lab), other.of(lab)):
+            elif is_later(its, account.works_on(lab), other.of(lab)):
                 _pass_over(run, other, account, its)  # It has lost only to a repeated download.
 
 
@@ -106,7 +110,7 @@ def _in_order(offers: list[_Offer], works: list[Work]) -> list[_Offer]:
         hand_in, new = offer
         if has_serials:
             return new.content, new.receipt.serial, new.receipt.date
-        repeats = [_is_repeat(work, new, hand_in.of(new.lab)) for work in works]
+        repeats = [is_repeat(work, new, hand_in.of(new.lab)) for work in works]
         is_replaced = any(repeats) and not repeats[-1]
         first_date = min(its.receipt.date for _, its in offers if its.digest == new.digest)
         return new.content, not is_replaced, first_date, new.receipt.date
@@ -119,7 +123,7 @@ def _offer(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
     if works and _is_same(works[-1], new, files):
         _refresh(works[-1], new, is_alone=len(hand_in.files) == 1)
     elif not works or (
-        _is_later(new, works, files) and (new.content != NOTHING or not hand_in.files)
+        is_later(new, works, files) and (new.content != NOTHING or not hand_in.files)
     ):
         account.works.append(new)
     else:
@@ -130,7 +134,7 @@ def _offer(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
     run.handed_in.add((counting, new.receipt.id))
 
 
-def _is_repeat(old: Work, new: Work, files: Files) -> bool:
+def is_repeat(old: Work, new: Work, files: Files) -> bool:
     """Tell whether the record shows that two submissions have the same files."""
     if old.upload:
         # Releases up to 1.3.0 stored no digest of the installed packages.
@@ -147,13 +151,13 @@ def _is_repeat(old: Work, new: Work, files: Files) -> bool:
 def _is_same(old: Work, new: Work, files: Files) -> bool:
     """Tell whether a submission counts. One from an older grader does, unless it must differ."""
     if old.upload or (old.receipt.serial and new.receipt.serial):
-        return _is_repeat(old, new, files)
+        return is_repeat(old, new, files)
     if (old.content == NOTHING) != (new.content == NOTHING):
         return False
     return old.result.seed in (None, files.seed) or new.receipt.date <= old.receipt.date
 
 
-def _is_later(new: Work, works: list[Work], files: Files) -> bool:
+def is_later(new: Work, works: list[Work], files: Files) -> bool:
     """Tell whether a submission replaces the last of these. A starter never replaces programs."""
     old, serial = works[-1], max(work.receipt.serial for work in works)
     if new.content != old.content:
@@ -163,7 +167,7 @@ def _is_later(new: Work, works: list[Work], files: Files) -> bool:
     if new.receipt.serial > old.receipt.serial > 0:
         return True
     # A download has a new date each time, also for the files that it had before.
-    if any(_is_repeat(work, new, files) for work in works):
+    if any(is_repeat(work, new, files) for work in works):
         return False
     return new.receipt.place == old.receipt.place or new.receipt.date >= old.receipt.date
 
@@ -183,7 +187,7 @@ def _refresh(old: Work, new: Work, is_alone: bool) -> None:
 def _pass_over(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
     """Tell why a submission does not count, unless that is to be expected."""
     works, name = account.works_on(new.lab), hand_in.submission.name
-    repeated = [work for work in works if _is_repeat(work, new, hand_in.of(new.lab))]
+    repeated = [work for work in works if is_repeat(work, new, hand_in.of(new.lab))]
     for work in repeated:
         # Release 1.2.0 erased the sources of replaced submissions.
         work.sources = work.sources or new.sources

@@ -71,7 +71,7 @@ class Directory:
             return self._group(one, name, members)
         has_no_id = not is_listed and (has_groups if one.lms == MOODLE else student.name == "anon")
         account, id_ = self._individual(student, one.lms, name, labs, student.name in namesakes)
-        _add_aliases(account, one.aliases() - {one.path.name} | {name})
+        add_aliases(account, one.aliases() - {one.path.name} | {name})
         return [(account, replace(one.receipt, lms=account.lms, id="" if has_no_id else id_))]
 
     def _individual(
@@ -111,10 +111,25 @@ class Directory:
         line.account = account.name
         _update(account, line.student, self._list.lms)
 
-    def _group(self, one: Submission, name: str, members: list[tuple[Account, str]]) -> Members:
-        """Return a group's members, who take over the account that it had as if it were one."""
+    def _group(
+        self,
+        one: Submission,
+        name: str,
+        members: list[tuple[Account, str]],
+        team: tuple[str, ...] = (),
+    ) -> Members:
+        """Return a group's members, who take over the account that it had as if it were one.
+
+        Args:
+            team: the group's names, if the folder is called otherwise. They outlast the roster.
+        """
         accounts = [account for account, _ in members]
-        words = (name, one.title, one.ids) if len(one.students) < 2 else (name, one.title)
+        words: tuple[str, ...] = (
+            (name, one.title, one.ids) if len(one.students) < 2 else (name, one.title)
+        )
+        if not one.lms:
+            known = (work.receipt.group for account in accounts for work in account.works)
+            words = (name, *team) if team else next((it for it in known if name in it[:1]), words)
         stand_in = self._term.accounts.get(name)
         if stand_in and stand_in not in accounts and not stand_in.student.email:
             for account in accounts:
@@ -148,9 +163,12 @@ class Directory:
                 fitting = [line for line in fitting if _is_named(line, student.name)]
         else:
             words = student.email, student.id if lms == GRADESCOPE else "", student.name
-            found = (self._called.get(_letters(word)) for word in words if word)
+            found = (self._lines_called(word) for word in words if word)
             fitting = next(filter(None, found), [])
         return fitting[0] if len(fitting) == 1 else None
+
+    def _lines_called(self, word: str) -> list[Line]:
+        return self._called.get(_letters(word), [])
 
     def _by_key(self, student: Student, lms: str) -> Account | None:
         """Return the account with a student's email address or id."""
@@ -219,14 +237,14 @@ def _are_two(one: Account, other: Account) -> bool:
 
 
 def _update(account: Account, student: Student, lms: str) -> None:
-    _add_aliases(account, {student.name, student.id})
+    add_aliases(account, {student.name, student.id})
     if account.lms and not lms:  # a class list has the school's ids, and the LMS needs its own
         student = replace(student, id=account.student.id)
     account.student = replace(student, email=student.email or account.student.email)
     account.lms = lms or account.lms
 
 
-def _add_aliases(account: Account, words: set[str]) -> None:
+def add_aliases(account: Account, words: set[str]) -> None:
     account.aliases = sorted({*account.aliases, *words} - {""})
 
 

@@ -1,0 +1,157 @@
+"""Find the accounts of a class that has the roster of GitHub Classroom.
+
+An account belongs to an identifier, and has the username as the alias `@username`. A folder whose
+owner is unclear gets an account of its own, which joins its owner's once the roster names one.
+"""
+
+from collections.abc import Collection
+from dataclasses import replace
+from pathlib import Path
+
+from labtools.catalog import LabId, label
+from labtools.grading.submissions import Roster, Student, Submission, Unusable
+from labtools.grading.term.class_lists import Line
+from labtools.grading.term.clones import Clones, Owner, slug
+from labtools.grading.term.record import NOTHING, Account, Run, Term, Work
+from labtools.grading.term.students import Directory, Members, add_aliases
+
+_FORM = "ASSIGNMENT-submissions/ASSIGNMENT-USERNAME"
+
+
+class ClassroomDirectory(Directory):
+    """Gives the roster's rows their accounts at once, and tells the run what is unclear."""
+
+    def __init__(self, term: Term, run: Run, roster: Roster) -> None:
+        super().__init__(term, run.class_list)
+        self._notices = run.notices
+        folders = [*map(_folder_of, roster.submissions.values())]
+        works = [work for account in term for work in account.works]
+        folders += map(_recorded_folder, works)
+        self._of_teams = {work.receipt.name for work in works if work.receipt.group}
+        self._names = {name.lower() for _, name in folders}
+        self._clones = Clones(self._lines, folders)
+        self._enrol_all()
+        for account in term:
+            if account.works and account.student == Student(account.works[0].receipt.name):
+                self._join_its_owner(account)
+
+    def _enrol_all(self) -> None:
+        for line in self._lines:
+            if self._by_key(line.student, "") or self._by_name(line.student, ""):
+                self.of_line(line)
+        for line in self._lines:
+            tag = f"@{line.login.lower()}"
+            aliases = {line.login, line.login.lower(), tag} if line.login else set()
+            for account in (account for account in self._term if tag in account.aliases):
+                its = self._row_of(account)
+                if not its and not line.account:  # The teacher has edited the identifier.
+                    self._enrol(account, line)
+                elif its and its.login.lower() == line.login.lower():
+                    continue
+                elif account.works:
+                    self._notices.append(
+                        f"{line.login} is now linked to {line.student.name}, so {account.name} may "
+                        f"have another student's marks: {_removal(account)}, and give the earlier "
+                        "assignments again"
+                    )
+                else:
+                    account.aliases = sorted({*account.aliases} - aliases)
+            add_aliases(self.of_line(line), aliases)
+
+    def _row_of(self, account: Account) -> Line | None:
+        return next((line for line in self._lines if line.account == account.name), None)
+
+    def _owners(self, parent: str, name: str) -> list[Owner]:
+        owners = self._clones.owners(parent, name)
+        if name in self._of_teams:  # Today's roster may lack the team, and have such a user.
+            return [owner for owner in owners if owner.team]
+        # A teacher's own folder may have one student's username, and another's identifier.
+        others = (Owner([line]) for line in self._lines_called(name))
+        return owners and owners + [other for other in others if other not in owners]
+
+    def _members(
+        self, one: Submission, labs: Collection[LabId], namesakes: set[str], has_groups: bool
+    ) -> Members:
+        if one.lms:
+            return super()._members(one, labs, namesakes, has_groups)
+        parent, name = _folder_of(one)
+        owners, repeaters = self._owners(parent, name), self._clones.repeaters(parent, name)
+        whose = " or ".join(map(str, owners + repeaters))
+        if len(owners) == 1:
+            if repeaters and name.lower().rpartition("-")[0] not in self._names:
+                self._notices.append(
+                    f"{name} counts for {owners[0]}: make sure that it is not a second "
+                    f"repository of {repeaters[0]}"
+                )
+            return self._of_owner(one, owners[0])
+        if owners and self._lines_called(name):
+            raise Unusable(f"{name} may be of {whose}: rename it to {_FORM}")
+        members = super()._members(one, labs, namesakes, has_groups)
+        if not any(self._row_of(account) for account, _ in members):
+            why = f"may be of {whose}" if whose else f"fits nobody in the roster as {_FORM}"
+            self._notices.append(
+                f"{name} {why}, so it has a row of its own. Give a roster that has its student or "
+                f"team once; or rename it to the identifier or team, and {_removal(members[0][0])}"
+            )
+        return members
+
+    def _of_owner(self, one: Submission, owner: Owner) -> Members:
+        accounts, name = list(map(self.of_line, owner.lines)), one.receipt.name
+        if owner.team:
+            team = owner.team, slug(owner.team)
+            return self._group(one, name, [(account, "") for account in accounts], team)
+        [account] = accounts
+        add_aliases(account, {name})
+        return [(account, replace(one.receipt, id="" if account.lms else account.student.id))]
+
+    def _join_its_owner(self, folder: Account) -> None:
+        """Move all that a folder's account has to its student's.
+
+        That of a team waits until SUBS has its folder, since this roster may have other teams.
+        """
+        owners = self._owners(*_recorded_folder(folder.works[0]))
+        if len(owners) != 1 or owners[0].team or self._row_of(folder):
+            return
+        account = self.of_line(owners[0].lines[0])
+        if folder.name in self._term.to_regrade:
+            self._term.to_regrade.add(account.name)
+        elif not account.works:  # It had no reports that the teacher could have deleted.
+            self._term.to_regrade.discard(account.name)
+        for lab, work in folder.current.items():
+            own = account.works_on(lab)
+            if any((it.receipt.name, it.upload) == (work.receipt.name, work.upload) for it in own):
+                continue  # A run that was killed has moved it.
+            _merge(account, folder, lab)
+            if own and NOTHING not in (own[-1].content, work.content):
+                self._notices.append(
+                    f"{account.name}: Lab {label(lab)} is in {own[-1].receipt.name} and in "
+                    f"{folder.name}; {account.current[lab].receipt.name} counts, as submission "
+                    f"{len(account.works_on(lab))}"
+                )
+        add_aliases(account, {folder.name, *folder.aliases})
+        self._term.drop(folder.name)
+
+
+def _merge(account: Account, other: Account, lab: LabId) -> None:
+    """Give an account the submissions and marks that both have in a lab, the later ones last."""
+    both = [one for one in (account, other) if lab in one.current]
+    both.sort(key=lambda one: (one.current[lab].content, one.current[lab].receipt.date))
+    works: list[Work] = []
+    history = [entry for entry in account.history if entry.lab != lab]
+    for one in both:
+        history += [replace(it, work=it.work + len(works)) for it in one.history if it.lab == lab]
+        works += one.works_on(lab)
+    account.works = [work for work in account.works if work.lab != lab] + works
+    account.history = history
+
+
+def _folder_of(one: Submission) -> tuple[str, str]:
+    return one.path.parent.resolve().name, one.receipt.name
+
+
+def _recorded_folder(work: Work) -> tuple[str, str]:
+    return Path(work.receipt.place).name, work.receipt.name
+
+
+def _removal(account: Account) -> str:
+    return f"delete {account.name} and record/{account.name}.json in OUT"

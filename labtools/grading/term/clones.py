@@ -1,0 +1,88 @@
+"""Tell whose repository a folder from GitHub Classroom is.
+
+`gh classroom clone student-repos` makes ASSIGNMENT-submissions/ASSIGNMENT-OWNER, where OWNER is a
+username or a team's slug. Both parts may have hyphens, and `lab-mary-ann` need not be Ann's. So the
+assignment is found first, and all the rest must be the owner.
+"""
+
+import re
+import unicodedata
+from collections import Counter, defaultdict
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from labtools.grading.submissions.exports import CLONES
+from labtools.grading.term.class_lists import Line
+
+_LAB = re.compile(r"lab-?\d+[a-z]?")  # an assignment that needs no other evidence
+
+
+class Owner(NamedTuple):
+    """A student, or a team with its members."""
+
+    lines: list[Line]
+    team: str = ""
+
+    def __str__(self) -> str:
+        return self.team or self.lines[0].student.name
+
+
+class Clones:
+    """The folders of a semester, each as the name of its parent and its own name."""
+
+    def __init__(self, lines: list[Line], folders: Iterable[tuple[str, str]]) -> None:
+        self._users: dict[str, list[Owner]] = defaultdict(list)
+        self._teams: dict[str, list[Owner]] = defaultdict(list)
+        for line in (line for line in lines if line.login):
+            self._users[line.login.lower()].append(Owner([line]))
+        for team in dict.fromkeys(team for line in lines for team in line.groups):
+            self._teams[slug(team)].append(Owner([it for it in lines if team in it.groups], team))
+        self._listed: dict[str, set[str]] = defaultdict(set)  # the owners after each prefix
+        self._assignments: set[str] = set()
+        fitting: Counter[tuple[str, str]] = Counter()  # the folders, by their parent and prefix
+        for parent, name in set(folders):
+            self._assignments.add(_assignment(parent))
+            for prefix, rest in _splits(name).items():
+                if rest in self._users or rest in self._teams:
+                    self._listed[prefix].add(rest)
+                    fitting[parent, prefix] += 1
+        for (parent, prefix), count in fitting.items():
+            # Beside `lab-bob`, the `the` of `lab-the-ann` may be the beginning of a username.
+            is_shortest = not any((parent, shorter) in fitting for shorter in _splits(prefix))
+            if (is_shortest and count > 1) or _LAB.fullmatch(prefix):
+                self._assignments.add(prefix)
+
+    def owners(self, parent: str, name: str) -> list[Owner]:
+        """Return all whom a folder's name fits. It may also be a bare username."""
+        splits, named = _splits(name), _assignment(parent)
+        found = [] if named in splits else list(self._users.get(name.lower(), ()))
+        for prefix in [named] if named in splits else sorted(splits.keys() & self._assignments):
+            # A team can be called like a user, but an assignment is for only one of the two.
+            users, teams = (
+                len(self._listed[prefix] & it.keys()) for it in (self._users, self._teams)
+            )
+            found += self._users.get(splits[prefix], []) if users >= teams else []
+            found += self._teams.get(splits[prefix], []) if teams >= users else []
+        return found
+
+    def repeaters(self, parent: str, name: str) -> list[Owner]:
+        """Return whose second repository it may be: GitHub adds -1 to a name that is taken."""
+        hit = re.fullmatch(r"(.+)-[1-9]\d?", name)
+        return self.owners(parent, hit[1]) if hit else []
+
+
+def slug(team: str) -> str:
+    """Return a team's name as it is in the name of a repository."""
+    letters = (it for it in unicodedata.normalize("NFKD", team) if not unicodedata.combining(it))
+    return re.sub(r"[^a-z0-9_]+", "-", "".join(letters).casefold()).strip("-")
+
+
+def _assignment(parent: str) -> str:
+    hit = CLONES.fullmatch(parent)
+    return hit[1].lower() if hit else ""
+
+
+def _splits(name: str) -> dict[str, str]:
+    """Return each way to cut a name at a hyphen, as {prefix: rest}."""
+    name = name.lower()
+    return {name[:i]: name[i + 1 :] for i in range(1, len(name) - 1) if name[i] == "-"}
