@@ -138,8 +138,6 @@ def test_a_subclass_keeps_its_own_members_under_names_that_came_later(scene):
         def operations(self):
             return "mine"
 
-    (scene.folder / "tcp.py").write_text(SAVES)
-    scene.command_lines["tcp"] = "tcp.py PORT DATA"
     nodes = Nodes()
     assert {nodes.alive, nodes.data, nodes._data, nodes.kill_at, nodes.operations()} == {"mine"}
     assert super(Nodes, nodes).alive == [0]

@@ -7,7 +7,6 @@ import pytest
 from labtools.author import (
     FOREVER,
     IMPOSSIBLE,
-    Cluster,
     ClusterClient,
     Failed,
     GrpcPeer,
@@ -67,19 +66,6 @@ def test_all_tries_of_a_call_are_one_step(scene):
     client = ClusterClient(scene, FakeCluster(scene, None, 0, 0, 2), lambda reply: reply.n)
     assert client.call("Add", n=2).n == 2
     assert scene.tried == ["client calls Add(n=2) at node 1 (try 4) -> n=2"]
-
-
-def test_a_client_leaves_the_members_of_a_teacher_s_cluster_alone(scene):
-    class Nodes(Cluster):
-        def await_port(self, program):
-            self.alive, self.operations = {"leader": True}, ["mine"]
-
-    ports = FakeCluster(scene, 3).ports
-    nodes = Nodes(scene, "node", 2, ports=ports, start=lambda *_: SimpleNamespace(stopped=False))
-    client = ClusterClient(scene, nodes)
-    assert client.call("Add", n=2).n == 3 and nodes.operations == ["mine"]
-    with pytest.raises(Unsafe):
-        client.require_order(add, "the totals add up")
 
 
 def test_a_call_fails_at_its_timeout_with_the_last_answer(scene):

@@ -209,7 +209,7 @@ class Cluster:
                 scene.note_step(step)
         values: dict[str, object] = {"ID": number, "PORT": ports[number]}
         if "DATA" in commands.BLANK.findall(scene.command_lines.get(self._role, "")):
-            values["DATA"] = Cluster.data(self, number)  # A subclass may have its own `data`.
+            values["DATA"] = self.data(number)
             scene.sandbox.environment["LABS_NO_SYNC"] = "1"  # See sandbox/startup.py.
         peers = ",".join(f"{HOST}:{port}" for port in ports)
         program = scene.run(

@@ -16,7 +16,6 @@ from labtools.grading.harness.patience import failure
 from labtools.grading.harness.program import HOST
 from labtools.grading.harness.protos import show, status_of
 from labtools.grading.harness.scene import Scene
-from labtools.grading.harness.subclasses import ours
 from labtools.grading.harness.verdicts import Failed, Unsafe
 
 _TRY_TIME = 3.0  # s for one reply
@@ -75,7 +74,7 @@ class ClusterClient:
 
         The default is all programs that the check has not killed. Raise Failed at the timeout.
         """
-        ids = ids or ours(Cluster, self._cluster, "alive")
+        ids = ids or self._cluster.alive
         if not ids:
             raise ValueError(f"no program of the cluster is left to answer {name}")
         operation = self._perform(name, ids, fields, self._scene.allow(self._timeout))
@@ -95,7 +94,7 @@ class ClusterClient:
         Args:
             apply: as in `can_be_ordered`. If an operation's `reply` is None, any result fits.
         """
-        if wrong := conflicting(ours(Cluster, self._cluster, "operations"), apply):
+        if wrong := conflicting(self._cluster.operations, apply):
             seen = unexplained(wrong)
             steps, calls = self._scene.tried, [it.last_try for it in wrong if it.last_try]
             raise Unsafe(expected, seen, wrong[-1].receiver, evidence=calls, steps=steps, harm=harm)
@@ -106,7 +105,7 @@ class ClusterClient:
         request = request_of(method_named(self._scene.services, name), (), fields)
         operation = Operation(name, request, sender=self._lane)
         operation.receiver = self._cluster.lanes[ids[0]]
-        ours(Cluster, self._cluster, "operations").append(operation)
+        self._cluster.operations.append(operation)
         reword = self._scene.steps.begin(str(operation))
         for number in itertools.cycle(ids):
             self._try(operation, number)

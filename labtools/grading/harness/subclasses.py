@@ -14,9 +14,3 @@ class replaceable(Generic[_T]):
 
     def __get__(self, instance: object, owner: type | None = None) -> _T:
         return cast(_T, self) if instance is None else self.fget(instance)
-
-
-def ours(kind: type, instance: object, name: str) -> Any:
-    """Return a property of our class, whatever a subclass has under that name."""
-    is_derived = kind in type(instance).__mro__[1:]
-    return getattr(kind, name).fget(instance) if is_derived else getattr(instance, name)

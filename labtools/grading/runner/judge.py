@@ -246,7 +246,9 @@ def _outcome_of(scene: Scene, failure: Failed, tracing: Tracing | None = None) -
     for event in trace:
         event.text = without_folders(scene, event.text)
     is_unsafe, steps = isinstance(failure, Unsafe), failure.steps or list(scene.tried)
-    spans = failure.spans or scene.steps.spans(steps)
+    # A teacher's subclass may be older than `spans`, and mean something else by it.
+    given = failure.spans.items() if isinstance(failure.spans, dict) else ()
+    spans = {k: span for k, span in given if isinstance(span, Span)} or scene.steps.spans(steps)
     return Outcome(
         "unsafe" if is_unsafe else "failed",
         failure.expected,
