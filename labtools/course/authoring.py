@@ -27,6 +27,7 @@ from labtools.grading.common.results import LOST, NO_BUILD, UNOBSERVED, LabResul
 from labtools.grading.engine.grade import Grader, Options
 from labtools.grading.loader import known
 from labtools.grading.runner.machine import Machine
+from labtools.grading.submissions import tasks
 
 _EXAMPLES = PACKAGE / "course" / "examples"
 _SOLVED = 9  # the highest milestone that a gap can have
@@ -85,6 +86,8 @@ def _check(args: argparse.Namespace) -> int:
     for cause, points in _excusable(lab).items():
         print(f"note if {cause} fails, it can excuse {reports.number(points)} points.", end=" ")
         print("Grade a program with only empty replies, to see that it gets none of them.")
+    if warning := tasks.guessed_waivers(lab.id, options.task(lab.id)):
+        print(f"note {warning}")
     if lab.recipe:
         print(f"note students get: {', '.join(abridged(files))}")
     return 0 if is_sound else 1

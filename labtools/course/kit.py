@@ -15,9 +15,10 @@ from labtools.common.arguments import Parser
 from labtools.course import rubric
 from labtools.course.files import Files, write_missing, write_zip
 from labtools.course.starter import starter, with_checks
+from labtools.grading.commands import cli
 from labtools.grading.common.results import Test
 from labtools.grading.loader import known
-from labtools.grading.submissions import Unusable
+from labtools.grading.submissions import Unusable, tasks
 from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, lost_caps, read_rubric
 
 GRADER = (
@@ -95,6 +96,17 @@ def render(name: str, **values: object) -> str:
     return TEMPLATES.get_template(f"{name}.j2").render(values)
 
 
+def _rows(args: argparse.Namespace, lab: LabId, tests: list[Test]) -> list[Test]:
+    """Return a lab's rows of the rubric, with the edition of its task."""
+    rows = [test for test in tests if test.lab == lab]
+    task = tasks.of_class(lab, args.rubric, rows, args.task_edition)
+    if warning := tasks.guessed_waivers(lab, task):
+        print(warning, file=sys.stderr)
+    if warning and args.gradescope:  # That zip has no task, so the class may have an older one.
+        return rows
+    return rubric.with_edition(rows, task.edition)
+
+
 def write(args: argparse.Namespace) -> str:
     """Write the kit; return what to do with it. Raise Unusable for a mistake of the user."""
     if args.out.exists() and (args.out.is_file() or any(args.out.iterdir())):
@@ -104,7 +116,7 @@ def write(args: argparse.Namespace) -> str:
     labs = args.labs or sorted(there.intersection(REQUIRED) or there, key=order)
     if absent := set(labs) - there:
         raise Unusable(f"the rubric has no check of lab {label(min(absent, key=order))}")
-    tests = [test for test in tests if test.lab in labs]
+    tests = [test for lab in labs for test in _rows(args, lab, tests)]
     if warning := lost_caps(args.rubric, tests):
         print(warning, file=sys.stderr)
     if args.gradescope:
@@ -131,6 +143,7 @@ def main(argv: list[str] | None = None) -> int:
     )
     add("--rubric", type=Path, default=DEFAULT_RUBRIC, help="your own; see `labs rubric`")
     add("--gradescope", action="store_true", help="write the zip to upload to Gradescope instead")
+    cli.add_task_edition(parser)
     args = parser.parse_args(argv)
     if args.gradescope and not str(args.out).lower().endswith(".zip"):
         args.out = (args.out or Path()) / "autograder.zip"

@@ -2,12 +2,14 @@
 
 import json
 from collections.abc import Iterable
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 
+from labtools import __version__
 from labtools.catalog import REQUIRED, label
 from labtools.common.arguments import Parser
 from labtools.course.files import write_missing
+from labtools.grading.commands import cli
 from labtools.grading.common.results import Test
 from labtools.grading.loader.known import parse_labs
 from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
@@ -27,16 +29,26 @@ def as_text(tests: Iterable[Test]) -> str:
     return json.dumps(rows, indent=2, ensure_ascii=False) + "\n"
 
 
+def with_edition(tests: Iterable[Test], stated: str) -> list[Test]:
+    """Return rows that name their task's edition. Only for our labs is today's the default."""
+    return [
+        replace(test, task_edition=stated or (__version__ if isinstance(test.lab, int) else ""))
+        for test in tests
+    ]
+
+
 def main(argv: list[str] | None = None) -> int:
     parser = Parser("rubric", "Write the default rubric, to edit for --rubric.", "rubric.json")
     parser.add_argument("file", type=Path, help="a new JSON file")
     parser.add_argument(
         "--labs", type=parse_labs, help="such as 1,3,6b, or your own lab's folder (default: all)"
     )
+    cli.add_task_edition(parser)
     args = parser.parse_args(argv)
     if args.file.suffix.lower() != ".json":
         parser.error(f"expected a name that ends in .json, not {args.file}")
     tests = [test for test in read_rubric(DEFAULT_RUBRIC) if not args.labs or test.lab in args.labs]
+    tests = with_edition(tests, args.task_edition)
     with parser.writing(args.file):
         if not write_missing({args.file.name: as_text(tests)}, args.file.parent):
             parser.error(f"{args.file} is already there: choose another name")

@@ -7,9 +7,12 @@ from typing import NamedTuple
 
 import pytest
 
-from labtools.catalog import PLAIN, TASKS, label
+from labtools import __version__
+from labtools.catalog import PLAIN, REPLICATION, TASKS, label
+from labtools.course import kit, rubric
+from labtools.grading.common.editions import LATER_RULES, Task
 from labtools.grading.loader import known
-from labtools.grading.submissions import DEFAULT_RUBRIC, read_rubric, tasks
+from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric, tasks
 from tests.grading.samples import put
 from tests.support.releases import unpacked
 from tests.tools.commands import labs, score
@@ -75,6 +78,7 @@ def breaking(demand, folder, kit=None):
 
 @pytest.mark.parametrize("demand", DEMANDS, ids=lambda demand: demand.check)
 def test_today_s_task_and_rubric_both_have_the_words(demand):
+    assert demand.words in LATER_RULES[demand.lab]
     task = (TASKS / f"lab{label(demand.lab)}.md").read_text("utf-8")
     for text in task, known.get(demand.lab).checks[demand.check].sentence:
         assert demand.words.lower() in " ".join(text.lower().split())
@@ -98,7 +102,7 @@ def test_only_a_class_that_had_the_sentence_pays(demand, starter, rubric, costs,
     done = labs("check", label(demand.lab), work, "--only", demand.check, *more)
     (points, most), said = score(done), " ".join(done.stdout.split())
     assert points == (0 if costs else most), done.stdout
-    assert (f'your task did not have: "{demand.words}"' in said) != costs
+    assert (f'was not charged: "{demand.words}"' in said) != costs
 
 
 @pytest.mark.slow
@@ -107,14 +111,73 @@ def test_the_teacher_sees_what_a_submission_s_own_task_has_waived(kit_of, tmp_pa
     put(tmp_path, {"rubric.csv": f"lab,test,points\n6,{QUICKEST.check},2\n"})
     done = labs("grade", tmp_path / "subs", tmp_path / "out", "--rubric", tmp_path / "rubric.csv")
     assert "ann has 2 points" in done.stderr and "Needs review" in done.stderr
-    assert "TASK.md in the submission lacks it" in (tmp_path / "out/index.html").read_text("utf-8")
+    assert "TASK.md in the submission lacks" in (tmp_path / "out/index.html").read_text("utf-8")
+
+
+def test_a_translation_waives_a_rule_in_the_open_until_the_edition_is_set(tmp_path):
+    breaking(QUICKEST, tmp_path / "subs/ann/lab6")
+    rubric = f"lab,test,points,sentence\n6,{QUICKEST.check},2,Eine verweigerte Stimme nicht.\n"
+    put(tmp_path, {"de.csv": rubric, "out/overrides.csv": "submission,lab,comment\nann,6,Gut"})
+    command = "grade", tmp_path / "subs", tmp_path / "out", "--rubric", tmp_path / "de.csv"
+    said = labs(*command).stderr
+    assert "ann has 2 points" in said and "waived for ann" in said and "--task-edition" in said
+    assert "did not have" not in (tmp_path / "out/ann/report.md").read_text("utf-8")
+    said = labs(*command, "--task-edition", "1.4").stderr
+    assert "changed from 2 to 0 (task edition)" in said and "waived" not in said
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("demand", DEMANDS, ids=lambda demand: demand.check)
+def test_an_older_edition_waives_a_rule_whatever_the_wording(demand, tmp_path):
+    work, more = breaking(demand, tmp_path / "work"), ["--task-edition", "1.3.0"]
+    done = labs("check", label(demand.lab), work, "--only", demand.check, *more)
+    assert done.returncode == 0, done.stdout
+    assert f'your task did not have: "{demand.words}"' in " ".join(done.stdout.split())
+
+
+def lacking(path, lab=6, edition=""):
+    """Return how many rules a rubric waives, and its edition."""
+    task = tasks.of_class(lab, path, [t for t in read_rubric(path) if t.lab == lab], edition)
+    return len(task.lacking), task.edition
+
+
+def translated(path, **more):
+    rows = [row | {"sentence": "Ein Satz."} | more for row in json.loads(path.read_bytes())]
+    return put(path.parent, {"de.json": json.dumps(rows)}) / "de.json"
+
+
+def test_a_new_rubric_has_its_edition_and_the_option_overrules_it(tmp_path):
+    rubric.main([str(tmp_path / "new.json")])
+    german = translated(tmp_path / "new.json")
+    assert lacking(german) == (0, __version__)
+    assert [lacking(german, lab, "1.4.0")[0] for lab in (1, 6, REPLICATION)] == [0, 0, 2]
+    rubric.main([str(tmp_path / "old.json"), "--task-edition", "1.3"])
+    assert lacking(tmp_path / "old.json") == (2, "1.3.0")
+
+
+def test_a_kit_has_its_edition_but_an_autograder_does_not_guess_one(tmp_path, capsys):
+    rubric.main([str(tmp_path / "new.json"), "--labs", "6"])
+    german = "--rubric", str(translated(tmp_path / "new.json", task_edition=""))
+    kit.main([str(tmp_path / "kit"), *german])
+    assert lacking(tmp_path / "kit" / KIT_RUBRIC) == (0, __version__)
+    kit.main([str(tmp_path / "a.zip"), "--gradescope", *german])
+    shutil.unpack_archive(tmp_path / "a.zip", tmp_path / "zip")
+    assert lacking(tmp_path / "zip" / KIT_RUBRIC) == (2, "")
+    assert capsys.readouterr().err.count("--task-edition") == 2
+
+
+@pytest.mark.parametrize("edition", ["new", "14", "99.0.0", "01.04.2000", "1.5.0"])
+def test_an_unknown_or_second_edition_is_refused(edition, tmp_path):
+    rows = f"lab,test,points,task_edition\n1,start_is_acked,1,1.4\n1,file_is_saved,1,{edition}\n"
+    with pytest.raises(Unusable, match="line 3: .*edition"):
+        read_rubric(put(tmp_path, {"rubric.csv": rows}) / "rubric.csv")
 
 
 def test_a_rubric_stands_for_the_task_only_if_it_has_sentences(tmp_path):
     def task(**more):
         row = {"lab": 1, "test": "start_is_acked", "points": 1, **more}
         path = put(tmp_path, {"rubric.json": json.dumps([row])}) / "rubric.json"
-        return tasks.of_class(1, path, read_rubric(path))
+        return tasks.of_class(1, path, read_rubric(path)).text
 
     assert (task(), task(sentence="Answer.")) == ("", "Answer.")
 
@@ -123,11 +186,16 @@ def test_a_rubric_stands_for_the_task_only_if_it_has_sentences(tmp_path):
     "content", [b"", b"My notes", b"\xff\x00\x81", b"**R1.** " * 20_000], ids=len
 )
 def test_a_file_that_is_no_task_waives_nothing(content, tmp_path):
-    assert tasks.handed_in(put(tmp_path, {"TASK.md": content})) == ""
+    assert tasks.of_student(Task(), put(tmp_path, {"TASK.md": content})) == Task()
 
 
-def test_a_variation_has_its_own_task_also_in_a_kit(monkeypatch):
+@pytest.mark.parametrize("setting, waived", [("task_edition", 0), ("# task_edition", 2)])
+def test_a_variation_s_words_decide_only_without_an_edition(setting, waived, monkeypatch, tmp_path):
     monkeypatch.setattr(known, "_loaded", dict(known._loaded))
-    lab = known.load(TASKS.parent / "examples/raft")
-    task = tasks.of_class(lab.id, DEFAULT_RUBRIC, lab.rubric())
-    assert task.startswith("# Leader election") and "TASK.md" in lab.bundle()
+    folder = shutil.copytree(TASKS.parent / "examples/raft", tmp_path / "raft")
+    checks = (folder / "checks.py").read_text("utf-8").replace("task_edition", setting)
+    lab = known.load(put(folder, {"checks.py": checks}))
+    rubric.main([str(tmp_path / "new.json"), "--labs", str(folder)])
+    for path in DEFAULT_RUBRIC, tmp_path / "new.json":
+        assert lacking(path, lab.id)[0] == waived
+    assert "TASK.md" in lab.bundle()

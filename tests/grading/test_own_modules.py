@@ -5,11 +5,14 @@ from dataclasses import replace
 import pytest
 
 from labtools.catalog import PLAIN
+from labtools.grading.common.jobs import Outcome
+from labtools.grading.engine.grade import Grader, Options
 from labtools.grading.loader import known
 from labtools.grading.reports import review, words
 from labtools.grading.reports.marks import Sheet
 from labtools.grading.submissions import Submission, own_modules
 from tests.grading.samples import lab, lab_files, put, result
+from tests.grading.scripted import ScriptedMachine, lab1
 
 
 def told(top, module):
@@ -58,6 +61,13 @@ def test_a_file_of_a_teacher_s_lab_is_no_package(tmp_path, monkeypatch, place):
 def test_a_package_in_the_student_s_environment_is_still_a_package(tmp_path):
     put(tmp_path, {"env/lib/site-packages/yaml/__init__.py": "", "yaml/ports.yml": ""})
     assert told(tmp_path, "yaml")[2] == ["pyyaml"]
+
+
+def test_the_grader_looks_for_the_file(tmp_path):
+    put(lab1(tmp_path / "lab1").parent, {"old/disk.py": ""})
+    gate = Outcome("failed", seen="No module named 'disk'", certain=True)
+    [graded] = Grader(ScriptedMachine(gate=[gate]), Options([1], [])).grade(tmp_path)
+    assert own_modules.noted(graded) == {"disk": "disk.py"}
 
 
 def test_a_missing_proto_is_named(tmp_path):

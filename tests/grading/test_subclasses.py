@@ -6,7 +6,11 @@ import sys
 
 import pytest
 
+from labtools.author import Failed, Scene
 from labtools.catalog import ROOT
+from labtools.grading.common.jobs import Job
+from labtools.grading.runner import judge
+from labtools.grading.sandbox.plain import Sandbox
 from tests.grading import members
 from tests.support.releases import since, unpacked
 
@@ -14,8 +18,10 @@ from tests.support.releases import since, unpacked
 MADE_BY_US = "author.Scene.", "author.Program."
 # A teacher gives these to the grader, which must therefore read them.
 SETTINGS = {"author.Lab.walk", "author.Variation.task_edition"}
-# These private names of the Raft client are not kept apart from a subclass's.
-PRIVATE = {"_get", "_list", "_collect", "_upgrade_timeout"}
+# Only a lab with DATA in its command line reaches it, and that came in the same release.
+SETTINGS |= {"author.Cluster.data"}
+# Students read the libraries, so their private names keep a single underscore.
+PRIVATE = "raft_client.AsyncClient._", "chord_client.AsyncClient._"
 
 
 @pytest.mark.ci
@@ -31,7 +37,16 @@ def test_a_class_neither_guards_nor_uses_a_name_that_was_free_in_a_release(relea
         for name in new[kind]["claimed"]
         if name not in old[kind]["all"]
     }
-    taken -= {f"raft_client.AsyncClient.{name}" for name in PRIVATE}
-    assert not {name for name in taken - SETTINGS if not name.startswith(MADE_BY_US)}, (
+    assert not {name for name in taken - SETTINGS if not name.startswith(MADE_BY_US + PRIVATE)}, (
         "use `replaceable` for a property, `Class.method(self)` for a call, and `__name` for state"
     )
+
+
+@pytest.mark.parametrize("own", [[(0, 1)], {1: "mine"}, len])
+def test_a_failure_may_have_spans_of_its_own_kind(tmp_path, own):
+    class Overlap(Failed):
+        spans = own
+
+    job = Job(1, "check", "", {}, home=str(tmp_path))
+    with Scene(Sandbox(job), job) as scene:
+        assert judge._outcome_of(scene, Overlap("a", "b", steps=["c"])).steps == ["c"]

@@ -5,15 +5,13 @@ Exit status: 0 if every check passes, 1 if one fails, 2 if one could not be judg
 
 import argparse
 import random
-import shlex
-import subprocess
 import sys
 import threading
 import time
 from pathlib import Path
 from textwrap import indent
 
-from labtools.catalog import PACKAGE, PLAIN, label
+from labtools.catalog import PLAIN, label
 from labtools.common.arguments import Parser
 from labtools.grading import reports, submissions
 from labtools.grading.commands import cli, last_failures
@@ -25,7 +23,7 @@ from labtools.grading.engine.grade import Grader, Listener
 from labtools.grading.loader import known
 from labtools.grading.reports import console, words
 from labtools.grading.runner.machine import Machine
-from labtools.grading.submissions import DEFAULT_RUBRIC, Found, Unusable
+from labtools.grading.submissions import Found, Unusable
 from labtools.grading.submissions.rubrics import lost_caps
 
 EXPLAINED = 3  # failures that are shown in full, so that the first one stays on the screen
@@ -128,17 +126,10 @@ def listing(tests: list[Test]) -> str:
 
 def _command(args: argparse.Namespace) -> str:
     """Return the command of this run, without `--only` and its seed."""
-    lab = known.get(args.lab)
-    is_known = not lab.folder or lab.folder.is_relative_to(PACKAGE)
-    labs = ["labs"] if PLAIN.is_dir() else ["python", "-m", "labtools"]  # A kit has no `labs`.
-    parts = [*labs, "check", label(args.lab) if is_known else str(lab.folder), str(args.path)]
+    parts = ["check", cli.as_argument(args.lab), args.path]
     if args.milestone:  # It leaves out the scenarios that need later work.
         parts += ["--milestone", str(args.milestone)]
-    if args.rubric != DEFAULT_RUBRIC:
-        parts += ["--rubric", str(args.rubric)]
-    if packages := [package for package in args.packages if package not in lab.packages]:
-        parts += ["--with", *packages]
-    return subprocess.list2cmdline(parts) if sys.platform == "win32" else shlex.join(parts)
+    return cli.command(args, parts)
 
 
 def check(args: argparse.Namespace) -> int:

@@ -5,6 +5,7 @@ import contextlib
 import importlib.util
 import io
 import os
+import shlex
 import shutil
 import signal
 import subprocess
@@ -12,11 +13,12 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
-from labtools.catalog import LabId, label
+from labtools.catalog import PACKAGE, PLAIN, LabId, label
 from labtools.common import system
+from labtools.grading.common.editions import parse_edition
 from labtools.grading.engine.grade import Options
 from labtools.grading.loader import known
 from labtools.grading.reports.console import wrap
@@ -35,6 +37,17 @@ def parse_count(text: str) -> int:
     if not text.isdecimal() or int(text) < 1:
         raise argparse.ArgumentTypeError(f"expected a whole number from 1 on, not {text!r}")
     return int(text)
+
+
+def add_task_edition(parser: argparse.ArgumentParser) -> None:
+    def parse(text: str) -> str:
+        try:
+            return parse_edition(text)
+        except ValueError as error:
+            raise argparse.ArgumentTypeError(str(error)) from None
+
+    had = "the release whose tasks the class had, such as 1.4.0; later rules cost no points"
+    parser.add_argument("--task-edition", type=parse, metavar="RELEASE", help=had)
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
@@ -67,6 +80,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     )
     more = "packages that the programs may use as well"
     add("--with", dest="packages", nargs="+", default=[], metavar="PACKAGE", help=more)
+    add_task_edition(parser)
 
 
 def read_options(args: argparse.Namespace, labs: list[LabId], *hidden: Path | None) -> Options:
@@ -79,12 +93,37 @@ def read_options(args: argparse.Namespace, labs: list[LabId], *hidden: Path | No
     paths = [str(path.resolve()) for path in (args.rubric, *hidden) if path]
     options = Options(labs, read_rubric(args.rubric), hidden=paths, seed=args.seed)
     options.hurried = bool(args.deadline)
-    options.tasks = {lab: tasks.of_class(lab, args.rubric, options.tests(lab)) for lab in labs}
+    edition = getattr(args, "task_edition", "")  # A program may have built `args` by itself.
+    for lab in labs:
+        options.tasks[lab] = tasks.of_class(lab, args.rubric, options.tests(lab), edition)
     if not any(map(options.tests, labs)):
         raise Unusable(
             f"the rubric {args.rubric} has no check of lab {', '.join(map(label, labs))}"
         )
     return options
+
+
+def as_argument(lab: LabId) -> str:
+    """Return how a command line names a lab, with a placeholder if its folder is not known."""
+    try:
+        folder = known.get(lab).folder
+    except Unusable:
+        return f"PATH/TO/{lab}"
+    return str(folder) if folder and not folder.is_relative_to(PACKAGE) else label(lab)
+
+
+def command(args: argparse.Namespace, words: Iterable[object]) -> str:
+    """Return a line to paste: `labs` with these words, and this run's rubric, task and packages."""
+    parts = ["labs"] if PLAIN.is_dir() else ["python", "-m", "labtools"]  # A kit has no `labs`.
+    parts += map(str, words)
+    if args.rubric != DEFAULT_RUBRIC:
+        parts += ["--rubric", str(args.rubric)]
+    if edition := getattr(args, "task_edition", ""):
+        parts += ["--task-edition", edition]
+    asked = {package for lab in known.every() for package in lab.packages}
+    if packages := [package for package in args.packages if package not in asked]:
+        parts += ["--with", *packages]
+    return subprocess.list2cmdline(parts) if sys.platform == "win32" else shlex.join(parts)
 
 
 @contextlib.contextmanager

@@ -7,6 +7,7 @@ Exit status: 0 if everything is judged, 2 if not. `--lab N=PATH` runs `labs chec
 
 import argparse
 import contextlib
+import functools
 import importlib.util
 import sys
 import tempfile
@@ -27,13 +28,12 @@ from labtools.grading.engine.grade import Grader, Options
 from labtools.grading.loader.known import parse_labs
 from labtools.grading.reports.marks import Sheet
 from labtools.grading.reports.review import Overview, undecided_packages
-from labtools.grading.submissions import DEFAULT_RUBRIC, Overrides, Roster, Unusable
+from labtools.grading.submissions import Overrides, Roster, Unusable
 from labtools.grading.submissions.rubrics import lost_caps
-from labtools.grading.term import columns, intake, migration, publishing
+from labtools.grading.term import basis, columns, intake, migration, publishing, restoring
 from labtools.grading.term.class_lists import read_class_list
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.record import Run, Term
-from labtools.grading.term.upgrades import Keeper
 
 Work = dict[str, tuple[Path, Options]]  # by the name of the submission
 Graded = tuple[str, list[LabResult]]
@@ -114,6 +114,9 @@ def grade_class(args: argparse.Namespace, scratch: Path) -> int:
         run = Run(_labs_with_tests(args, options), overrides=args.overrides)
         run.class_list = read_class_list(args.roster) if args.roster else None
         columns.choose(run.class_list, args.column, args.out)
+        run.checks = {lab: basis.checks(lab, options) for lab in run.labs}
+        run.to_level = functools.partial(_to_level, args, run)
+        restoring.take_back(term, run)
         kept = migration.adopt(term)
         hand_ins = intake.take_in(term, run, args.subs, scratch, options, args.map)
         if warning := lost_caps(args.rubric, [t for t in options.rubric if t.lab in run.due]):
@@ -131,6 +134,17 @@ def grade_class(args: argparse.Namespace, scratch: Path) -> int:
         roster = term.roster()
         roster.strays = run.strays
         return conclude(args, roster, term.graded(), term.overrides(), overview)
+
+
+def _to_level(args: argparse.Namespace, run: Run, lab: LabId, download: str) -> str:
+    """Return this run's command for one lab of a download, or of SUBS, with --new-marks."""
+    words = ["grade", download or args.subs, args.out, "--labs", cli.as_argument(lab)]
+    # Moodle's worksheet is for one assignment, so it may be of no use for another week's lab.
+    options = "seed", "map", "overrides", "scheduler", *(["roster"] if lab in run.due else [])
+    for option in options:
+        if (value := getattr(args, option)) not in (None, args.out / "overrides.csv"):
+            words += [f"--{option}", value]
+    return cli.command(args, [*words, "--new-marks"])
 
 
 def _labs_with_tests(args: argparse.Namespace, options: Options) -> list[LabId]:
@@ -160,8 +174,8 @@ def _grade_outdated(
     def record(name: str, results: list[LabResult]) -> Sheet:
         hand_in = by_name[name]
         is_forced = args.new_marks or any(one.name in term.to_regrade for one, _ in hand_in.works)
-        keeper = None if is_forced else Keeper(args.rubric == DEFAULT_RUBRIC)
-        accounts = hand_in.record(results, work[name][1], args.packages, "".join(warnings), keeper)
+        options, sandbox = work[name][1], "".join(warnings)
+        accounts = hand_in.record(results, options, args.packages, sandbox, is_forced)
         term.save(*accounts)
         for account in accounts:
             publishing.write_reports_of(term, account)
@@ -205,7 +219,7 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("subs", nargs="?", type=parse_path, help="a folder of submissions, or a platform's export")
     add("out", nargs="?", type=parse_path, help="where the reports go")
     add("--labs", type=parse_labs, default=list(REQUIRED), help="such as 1,3,6b (default: 1 to 6)")
-    listed = "Moodle's grading worksheet, Canvas's gradebook or a class list, to be filled in"
+    listed = "the class as Moodle, Canvas, GitHub Classroom or you list it, to be filled in"
     add("--roster", type=parse_path, metavar="FILE", help=listed)
     named = "the roster's column for a lab, by its title or Canvas's number; may be repeated"
     add("--column", action="append", default=[], metavar="LAB=COLUMN", help=named)

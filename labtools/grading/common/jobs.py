@@ -5,6 +5,7 @@ from dataclasses import asdict, dataclass, field
 from typing import Any
 
 from labtools.catalog import LabId
+from labtools.grading.common.editions import Task
 from labtools.grading.common.trace import Event
 
 GATE = "gate"
@@ -54,8 +55,7 @@ class Job:
     expects_failure: bool = field(default=False, kw_only=True)  # Scene.expects_failure
     tools: list[str] = field(default_factory=list, kw_only=True)  # that commands start, such as cc
     ports: list[int] = field(default_factory=list, kw_only=True)  # that the lab has fixed
-    task: str = field(default="", kw_only=True)  # the text that the student had; "" for today's
-    is_task_handed_in: bool = field(default=False, kw_only=True)  # so a student may have edited it
+    task: Task = field(default_factory=Task, kw_only=True)
     is_traced: bool = field(default=False, kw_only=True)  # see engine/second_run.py
 
 
@@ -105,7 +105,8 @@ def encode(message: Job | Outcome) -> bytes:
 
 def decode_job(line: bytes) -> Job:
     fields = json.loads(line)
-    return Job(**fields | {"findings": Findings(**fields["findings"])})
+    nested = {"findings": Findings(**fields["findings"]), "task": Task(**fields["task"])}
+    return Job(**fields | nested)
 
 
 def decode_outcome(line: bytes) -> Outcome:

@@ -4,10 +4,12 @@ import re
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
+from labtools import __version__
 from labtools.catalog import LabId
 from labtools.grading.common.trace import Event
 
-VERSION = 3  # of the grader; the results of version 1 name none
+VERSION = 4  # the format of OUT; the results of version 1 name none
+UNNAMED_RELEASES = {1: "1.0.1", 2: "1.1.0", 3: "1.5.0 or earlier"}  # by version
 PASSED = "passed", "unsteady", "excused", "remarked"  # statuses that bring all points
 LOST = "failed", "unsafe"
 # Stored results are recognised by the first part; older releases went on in other words.
@@ -42,6 +44,8 @@ class Test:
     reference: bool = False  # it runs this project's solutions
     outcome: str = ""  # the harm that a violation of safety in this check does
     cap: float | None = None  # % of the lab's points that it then keeps at most
+    # See editions.py. Records identify a rubric by the repr of its rows, which must stay as it is.
+    task_edition: str = field(default="", repr=False, compare=False)
 
 
 @dataclass
@@ -94,6 +98,7 @@ class LabResult:
     notes: list[str] = field(default_factory=list)  # reasons for the teacher to have a look
     version: int = VERSION
     python: str = ""  # the version that ran the programs, such as "3.12.1"
+    release: str = __version__  # of the grader that gave these results
 
     @property
     def score(self) -> float:
@@ -140,6 +145,7 @@ def from_json(data: dict[str, Any]) -> list[LabResult]:
     """Return the results that `as_json` of this or an older version has turned into plain data."""
     labs = [LabResult(**{"version": 1, **_with_events(lab)}) for lab in data["labs"]]
     for lab, stored in zip(labs, data["labs"], strict=True):
+        lab.release = stored.get("release") or UNNAMED_RELEASES[lab.version]
         rows = map(_with_events, stored["results"])
         lab.results = [Result(**{**row, "test": Test(**row["test"])}) for row in rows]
     return labs

@@ -16,6 +16,7 @@ from typing import TypeVar
 
 from labtools.catalog import PLAIN, LabId, label
 from labtools.grading import submissions
+from labtools.grading.common.editions import Task
 from labtools.grading.common.jobs import BUILD, GATE, WALK, Job, Outcome
 from labtools.grading.common.results import (
     BUSY,
@@ -34,7 +35,7 @@ from labtools.grading.engine.scenarios import Scenarios
 from labtools.grading.engine.scoring import Tally, without_unsafe_parts
 from labtools.grading.loader import known
 from labtools.grading.runner.machine import Machine
-from labtools.grading.submissions import Found, Unusable, tasks
+from labtools.grading.submissions import Found, Unusable, own_modules, tasks
 
 TRIES = 3  # a check fails only if it fails each time
 _WALK_SEED = 0  # A mark must not depend on the steps that a walk happens to take.
@@ -57,11 +58,14 @@ class Options:
     hurried: bool = False  # a deadline is near: try every check once before any is repeated
     first: list[str] = field(default_factory=list)  # checks that have failed in the run before
     milestone: int = 0  # the last that the submission is to have built; 0 for all
-    tasks: dict[LabId, str] = field(default_factory=dict)  # the texts that the class had, if known
+    tasks: dict[LabId, Task] = field(default_factory=dict)  # that the class had
     hunts: bool = False  # a lab's walk takes its steps from the seed
 
     def tests(self, lab: LabId) -> list[Test]:
         return [test for test in self.rubric if test.lab == lab]
+
+    def task(self, lab: LabId) -> Task:
+        return self.tasks.get(lab, Task())
 
 
 class Listener:
@@ -158,6 +162,7 @@ class Grader:
         if found:
             result = LabResult(lab, submissions.describe(found, top), notes=list(found.notes))
             self._run_tests(result, self._job(found), tests)
+            result.notes += own_modules.notes(result, found.folder, top)
         else:
             signs = "neither a folder with its name and programs nor a source file that mentions it"
             fault = f"Lab {label(lab)} was not found in the submission."
@@ -181,8 +186,7 @@ class Grader:
             found.lab, GATE, folder, scripts, arguments, seed, site=options.site, rubric=rubric
         )
         job.milestone = options.milestone
-        job.task = options.tasks.get(found.lab) or tasks.handed_in(found.folder)
-        job.is_task_handed_in = not options.tasks.get(found.lab)
+        job.task = tasks.of_student(options.task(found.lab), found.folder)
         # Programs see no teacher's lab, since each has a solution.
         job.hidden = [*options.hidden, *(str(lab.folder) for lab in known.every() if lab.folder)]
         job.source, job.ports = str(own.folder or ""), list(own.lab.ports)

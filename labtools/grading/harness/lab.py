@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypeVar
 
+from labtools.grading.common.editions import parse_edition
 from labtools.grading.harness import commands
 from labtools.grading.harness.history import History
 from labtools.grading.harness.scene import Scene
@@ -44,6 +45,8 @@ class Variation:
         lab: its number, such as "6".
         checks: the points of each check that is kept, or its points and its requirement in the
             teacher's task (default: all checks as they are).
+        task_edition: the release whose task it varies, such as "1.6.0". A rule that came later
+            costs no points.
         settings: other values for that lab's settings.
     """
 
@@ -51,11 +54,14 @@ class Variation:
         self,
         lab: int | str,
         checks: Mapping[str, float | tuple[float, str]] | None = None,
+        *,
+        task_edition: str = "",
         **settings: object,
     ) -> None:
         if checks is not None and not isinstance(checks, Mapping):
             raise ValueError(f'checks has points by name, as in {{"a_check": 5}}, not {checks!r}')
         self.lab, self.checks, self.settings = str(lab), checks, settings
+        self.task_edition = parse_edition(str(task_edition)) if task_edition else ""
 
 
 @dataclass(frozen=True)

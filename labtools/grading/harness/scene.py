@@ -155,15 +155,19 @@ class Scene(contextlib.ExitStack):
     def waives(self, demand: str) -> bool:
         """Tell whether a broken demand is free, since the student's task lacked it; then remark it.
 
-        This is for our own checks. `demand` quotes words that a release has added to a task. The
-        check's sentence must have them too, since a rubric's sentences stand for its task.
+        This is for our own checks. `demand` quotes words that a release has added to a task, as
+        common/editions.py lists them.
         """
-        task = " ".join(self._job.task.casefold().split())
-        if not task or demand.casefold() in task:
+        task = self._job.task
+        if not task.lacks(demand):
             return False
-        self.remark(f'Your program breaks a rule that your task did not have: "{demand}".')
-        if self._job.is_task_handed_in:
-            self.review(f'not charged, since the TASK.md in the submission lacks it: "{demand}"')
+        if task.is_settled(demand):
+            self.remark(f'Your program breaks a rule that your task did not have: "{demand}".')
+        else:
+            self.remark(f'Your program breaks a rule that was not charged: "{demand}".')
+            self.review(
+                f'not charged, as no task_edition is set and {task.source} lacks: "{demand}"'
+            )
         return True
 
     def record(self, record: _Kind, text: str) -> _Kind:

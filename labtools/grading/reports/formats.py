@@ -43,6 +43,7 @@ def _overview(mark: Mark) -> str:
         lines.append("Not all checks could be judged, and those count as 0: tell your teacher.")
     if lab.seed is not None:
         lines.append(f"Seed: {lab.seed}")
+    lines.append(f"Grader: {lab.release}")
     if lab.python:
         lines.append(f"Python: {lab.python}")
     lines += [f"Remark (costs no points): {remark}" for remark in words.remarks(lab)]

@@ -121,6 +121,7 @@ class Entry:
     reasons: list[str] = field(default_factory=list)  # for the difference
     listed: bool = False  # a run has ended since, and has shown it
     answered: bool = False  # the teacher has changed the submission's overrides since
+    release: str = ""  # whose checks gave it
 
     @property
     def is_change(self) -> bool:

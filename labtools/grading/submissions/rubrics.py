@@ -1,10 +1,11 @@
 """Read a rubric: the checks and their points, as a JSON list or a CSV table."""
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from labtools.catalog import PACKAGE, LabId, label, order
+from labtools.grading.common.editions import parse_edition
 from labtools.grading.common.files import Unusable
 from labtools.grading.common.results import Test
 from labtools.grading.loader import known
@@ -14,7 +15,7 @@ DEFAULT_RUBRIC = PACKAGE / "grading" / "rubric"  # only a kit has it; else the c
 REQUIRED = "lab", "test", "points"
 OPTIONAL = (
     *("name", "sentence", "part", "visibility", "requirement", "milestone", "reference"),
-    *("outcome", "cap"),
+    *("outcome", "cap", "task_edition"),
 )
 VISIBILITIES = "visible", "hidden", "after_due_date", "after_published"
 YES, NO = ("true", "yes", "1"), ("false", "no", "0")
@@ -39,6 +40,7 @@ def read_rubric(path: Path) -> list[Test]:
                 raise ValueError(f"lab {label(lab)} has the check {name!r} twice")
             if key in default:
                 tests[key] = _parse(row, default[key])
+                _require_one_edition(tests[key], tests.values())
                 if "outcome" in row:
                     caps.setdefault((lab, row["outcome"]), tests[key].cap)
                 elif "cap" not in row:
@@ -51,6 +53,13 @@ def read_rubric(path: Path) -> list[Test]:
     for test in silent:
         test.cap = caps.get((test.lab, test.outcome))
     return list(tests.values())
+
+
+def _require_one_edition(new: Test, tests: Iterable[Test]) -> None:
+    editions = sorted({test.task_edition for test in tests if test.lab == new.lab} - {""})
+    if len(editions) > 1:
+        both = " and ".join(editions)
+        raise ValueError(f"lab {label(new.lab)} has the task_edition {both}: write one in all rows")
 
 
 def has_sentences(path: Path) -> bool:
@@ -121,6 +130,7 @@ def _parse(row: tables.Row, default: Test) -> Test:
         reference=_choice(row, "reference", NO + YES) in YES,
         outcome=row.get("outcome", default.outcome),
         cap=cap,
+        task_edition=parse_edition(row["task_edition"]) if "task_edition" in row else "",
     )
 
 

@@ -1,12 +1,16 @@
-"""Find the text of the task that a student had, so that no later sentence costs points.
+"""Find out which task a student had, so that no later rule costs points.
 
-The first of these counts: the TASK.md of a teacher's own lab; the sentences in the teacher's
-rubric, with the TASK.md of the kit that has this rubric; the starter's TASK.md in the submission.
+The setting `task_edition` says so. Without it, the wording of the first of these decides: the
+TASK.md of a teacher's own lab; the sentences in the teacher's rubric, with the TASK.md of the kit
+that has this rubric; the starter's TASK.md in the submission.
 """
 
+from dataclasses import replace
 from pathlib import Path
 
-from labtools.catalog import PACKAGE, LabId, slug
+from labtools import __version__
+from labtools.catalog import PACKAGE, LabId, label, parse_lab, slug
+from labtools.grading.common.editions import LATER_RULES, Task
 from labtools.grading.common.files import Unusable
 from labtools.grading.common.results import Test
 from labtools.grading.loader import known
@@ -16,10 +20,47 @@ from labtools.grading.submissions.tables import read_text
 _MOST = 100_000  # bytes, about ten times our longest task
 
 
-def of_class(lab: LabId, rubric: Path, tests: list[Test]) -> str:
-    """Return what the teacher's files show of a lab's task; "" if they show nothing."""
-    if folder := known.get(lab).folder:
-        return _read(folder)
+def of_class(lab: LabId, rubric: Path, tests: list[Test], edition: str = "") -> Task:
+    """Return what the teacher's files show of a lab's task. `edition` overrules theirs."""
+    own = known.get(lab)
+    variation = own.lab.varies
+    rules = LATER_RULES.get(parse_lab(variation.lab) if variation else lab, {})
+    stated = (test.task_edition for test in tests if test.task_edition)
+    edition = edition or next(stated, variation.task_edition if variation else "")
+    if own.folder:
+        return Task(rules, edition, _read(own.folder), "the lab's TASK.md")
+    return Task(rules, edition, _of_rubric(lab, rubric, tests), "the rubric")
+
+
+def of_student(task: Task, folder: Path) -> Task:
+    """Return the class's task, or else the one that a starter has left in a lab's folder."""
+    text = _read(folder)
+    if task.text or "**R1.**" not in text:  # A student's own notes may have the same name.
+        return task
+    return replace(task, text=text, source="the TASK.md in the submission")
+
+
+def how_to_settle(lab: LabId) -> str:
+    """Return the advice for a teacher whose wording has waived a rule."""
+    in_file = "Variation" if isinstance(lab, str) else "rubric"
+    return (
+        f"Name the release that the class's task came from, with --task-edition or as task_edition "
+        f"in your {in_file}; {__version__} charges every rule"
+    )
+
+
+def guessed_waivers(lab: LabId, task: Task) -> str:
+    """Return a warning if the wording of the teacher's files waives a rule for the whole class."""
+    if task.edition or not task.lacking:
+        return ""
+    words = " and ".join(f'"{rule}"' for rule in task.lacking)
+    return (
+        f"Lab {label(lab)}: {task.source} lacks the words {words}, so breaking such a rule costs "
+        f"nothing. {how_to_settle(lab)}"
+    )
+
+
+def _of_rubric(lab: LabId, rubric: Path, tests: list[Test]) -> str:
     if not has_sentences(rubric):
         return ""
     # The rubrics of 1.3.0 and 1.4.0 are the same in lab 1, so only a kit's task tells them apart.
@@ -28,12 +69,6 @@ def of_class(lab: LabId, rubric: Path, tests: list[Test]) -> str:
         _read(top / slug(lab)) for top in path.parents if path.is_relative_to(top / in_kit)
     ]
     return "\n".join([*handed_out, *(test.sentence for test in tests)])
-
-
-def handed_in(folder: Path) -> str:
-    """Return the task that a starter has left in a lab's folder; "" if there is none."""
-    text = _read(folder)
-    return text if "**R1.**" in text else ""  # A student's own notes may have the same name.
 
 
 def _read(folder: Path) -> str:

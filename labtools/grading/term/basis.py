@@ -4,25 +4,28 @@ import functools
 import hashlib
 import sys
 
+from labtools import __version__
 from labtools.catalog import PACKAGE, LabId
 from labtools.grading.common.files import work_files
-from labtools.grading.common.results import VERSION
+from labtools.grading.common.results import Test
 from labtools.grading.engine.grade import Options
 from labtools.grading.loader import known
 from labtools.grading.submissions import digest
 
 NEW_WORK, RUBRIC, GRADER, OVERRIDE = "new work", "rubric", "grader", "override"
+TASK = "task edition"
 Basis = dict[str, str]  # a hash for each of these causes, by which a mark can change
 KEPT = "kept"  # a further key, while an earlier grader's mark counts: see upgrades.py
+SCORING = "scoring"  # a further key, for the part of the rubric that is not wording
 
 
 @functools.cache
 def edition() -> str:
-    """Return the grader's version with a hash of its checks, which a course may have edited."""
+    """Return the release with a hash of its checks, which a course may have edited."""
     folders = (PACKAGE / "grading" / name for name in ("checks", "harness"))
     sources = sorted(path for folder in folders for path in folder.rglob("*.py"))
     text = "".join(path.read_text(encoding="utf-8") for path in sources)
-    return f"{VERSION}-{hashlib.sha256(text.encode()).hexdigest()[:8]}"
+    return f"{__version__}-{hashlib.sha256(text.encode()).hexdigest()[:8]}"
 
 
 def basis(lab: LabId, options: Options, packages: list[str]) -> Basis:
@@ -30,11 +33,28 @@ def basis(lab: LabId, options: Options, packages: list[str]) -> Basis:
     python = sys.version_info[:2]  # a program may work on one Python and not on the next
     choices = options.mapped.get(lab), options.commands.get(lab) or None
     settings = hashed(_own_checks(lab), python, options.seed, sorted(packages))
+    task = options.task(lab)
     return {
         RUBRIC: hashed(options.tests(lab)),
+        SCORING: scoring(options.tests(lab)),
+        TASK: f"{task.edition}/{hashed(task.lacking)}" if task.later_rules else "",
         GRADER: f"{edition()}/{settings}",
         OVERRIDE: hashed(choices) if any(choices) else "",
     }
+
+
+def scoring(tests: list[Test]) -> str:
+    """Return a hash of what a rubric's rows are worth, in whatever words and order."""
+    return hashed(sorted((test.test, float(test.points), test.cap, test.part) for test in tests))
+
+
+def checks(lab: LabId, options: Options) -> str:
+    """Return a hash that two marks of a lab share if the same rules were checked for them."""
+    return hashed(edition(), _own_checks(lab), options.task(lab).lacking)
+
+
+def has_task_edition(recorded: Basis) -> bool:
+    return bool(recorded.get(TASK, "").partition("/")[0])
 
 
 def edition_of(recorded: Basis) -> str:

@@ -16,13 +16,13 @@ from labtools.grading.reports import words
 from labtools.grading.reports.marks import Mark
 from labtools.grading.submissions import Found, Roster, Submission, Unusable
 from labtools.grading.submissions.finding import MAX_SOURCE
-from labtools.grading.term import basis
+from labtools.grading.term import basis, upgrades
 from labtools.grading.term.comparable import source_files
 from labtools.grading.term.record import NOTHING, PROGRAMS, STARTER, Account, Term, Work
 from labtools.grading.term.students import Directory, Members
-from labtools.grading.term.upgrades import Keeper, difference
 
 _MAX_SOURCES = 30  # files of a submission that are compared with others
+_WITHDRAWN = "its earlier mark is withdrawn; an import does not erase it, so clear it in the LMS"
 
 
 @dataclass
@@ -59,6 +59,16 @@ class HandIn:
     def members_in(self, lab: LabId) -> Members:
         return self.members_by_lab.get(lab, self.members)
 
+    def has_lost(self, lab: LabId) -> bool:
+        """Tell whether only an earlier grader has found a lab in these very files."""
+        return lab not in self.files and any(
+            work.upload == self.upload
+            and work.result.seed is not None
+            and not work.basis.get(basis.OVERRIDE)
+            for account, _ in self.members
+            for work in account.works_on(lab)[-1:]
+        )
+
     def doubt(self, account: Account, lab: LabId, text: str) -> None:
         self.doubts.append((account.name, f"Lab {label(lab)}: {text}"))
 
@@ -83,9 +93,9 @@ class HandIn:
         options: Options,
         packages: list[str],
         sandbox: str,
-        keeper: Keeper | None = None,
+        new_marks: bool = True,
     ) -> list[Account]:
-        """Give its labs their results, unless the keeper objects; return their accounts."""
+        """Give its labs their results, unless old marks are to stay; return their accounts."""
         by_lab = {result.lab: result for result in results}
         for account, work in self.works:
             if not (result := by_lab.get(work.lab)):
@@ -96,10 +106,13 @@ class HandIn:
                 why = next((row.seen for row in result.results if row.status == "unjudged"), "")
                 why = words.cause(why) or f"a program cannot import {', '.join(new.lacking)}"
                 self.doubt(account, work.lab, f"could not be graded again ({why})")
-            elif keeper and keeper.keeps(work, result, today):
-                work.basis = today | {basis.KEPT: difference(work.result, result)}
+            elif not new_marks and upgrades.is_to_keep(work, result, today):
+                upgrades.keep(work, result, today)
             else:
+                if account.mark(work.lab).is_given and not new.is_given:
+                    result = replace(result, notes=[*result.notes, _WITHDRAWN])
                 work.result, work.sandbox, work.basis = result, sandbox, today
+                work.checks = basis.checks(work.lab, options)
         return list({account.name: account for account, _ in self.works}.values())
 
 
@@ -120,7 +133,8 @@ def receive(roster: Roster, directory: Directory, labs: list[LabId]) -> list[Han
         due = _labs_in(download, labs) or otherwise
         members = directory.of_download([hand_in.submission for hand_in in download], due)
         for hand_in, own in zip(download, members, strict=True):
-            hand_in.labs, hand_in.members = due, own
+            hand_in.members = own
+            hand_in.labs = [lab for lab in labs if lab in due or hand_in.has_lost(lab)]
     return everything
 
 

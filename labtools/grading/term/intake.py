@@ -42,7 +42,8 @@ def take_in(
     decisions.tie(term, run.overrides, options, seen, due)
     run.due = [lab for lab in run.labs if any(lab in hand_in.labs for hand_in in hand_ins)]
     has_commands = any(work.override.commands for one in hand_ins for _, work in one.works)
-    if not run.due or not (has_commands or any(one.files or one.fault for one in hand_ins)):
+    has_labs = any(one.files or one.fault or any(map(one.has_lost, run.due)) for one in hand_ins)
+    if not run.due or not (has_commands or has_labs):
         why = next((f" ({one.fault})" for one in hand_ins if one.fault), "")
         if others := labs_in_order(lab for one in hand_ins for lab in one.others):
             why += f" to grade: --labs or the rubric leaves out lab {', '.join(map(label, others))}"

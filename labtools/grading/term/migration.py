@@ -139,4 +139,5 @@ def _enter(account: Account, receipt: Receipt, result: LabResult, path: Path) ->
     points = rounded(sum(row["score"] for row in own)) if own else result.score
     count = len(account.works_on(result.lab))
     basis = {NEW_WORK: str(count), OVERRIDE: "unknown", **basis}
-    account.history.append(Entry(result.lab, count, points, result.most, receipt.date, basis))
+    figures = points, result.most, receipt.date
+    account.history.append(Entry(result.lab, count, *figures, basis, release=result.release))

@@ -2,22 +2,22 @@
 
 import copy
 from collections import Counter
-from itertools import pairwise
 from pathlib import Path
 from urllib.parse import quote
 
 from labtools.catalog import label, slug
 from labtools.grading import reports
-from labtools.grading.common.results import VERSION
 from labtools.grading.reports.marks import Sheet, labs_in_order
 from labtools.grading.reports.review import Overview, Reason, some
 from labtools.grading.reports.words import counted
 from labtools.grading.submissions import Overrides
 from labtools.grading.term import columns, decisions, gradebook, similarity, students
-from labtools.grading.term.basis import GRADER, KEPT, NEW_WORK, OVERRIDE, RUBRIC, hashed
+from labtools.grading.term.basis import GRADER, KEPT, NEW_WORK, OVERRIDE, hashed
 from labtools.grading.term.feedback import feedback_zip, left_out
-from labtools.grading.term.record import NOTHING, Account, Run, Term
-from labtools.grading.term.upgrades import have_same_rubric
+from labtools.grading.term.notices import of_lab
+from labtools.grading.term.record import Account, Run, Term
+
+_RECORDED = 3  # the first version of the grader that had a record
 
 
 def write_reports_of(term: Term, account: Account) -> None:
@@ -85,23 +85,11 @@ def _notices(term: Term, run: Run) -> list[str]:
     sandboxes = Counter(work.sandbox for work in works if work.sandbox)
     notices = [f"{counted(n, 'lab')} ran with {lacks}" for lacks, n in sandboxes.items()]
     for lab in term.labs:
-        handed_in = (work for work in works if work.lab == lab and work.content != NOTHING)
-        by_rubric = {work.basis[RUBRIC]: work.result for work in handed_in if RUBRIC in work.basis}
-        if not all(have_same_rubric(*pair) for pair in pairwise(by_rubric.values())):
-            notices.append(
-                f"The marks of lab {label(lab)} come from different rubrics: "
-                "grade each of its downloads with the same one"
-            )
-    if older := labs_in_order(work.lab for work in works if work.result.version < VERSION):
+        notices += of_lab(term, run, lab)
+    if older := labs_in_order(work.lab for work in works if work.result.version < _RECORDED):
         notices.append(
             f"Lab {', '.join(map(label, older))} has marks of an older version of the grader: "
             "they count until you give their download again with --new-marks"
-        )
-    if kept := [work.lab for work in works if KEPT in work.basis]:
-        labs = ", ".join(map(label, labs_in_order(kept)))
-        notices.append(
-            f"Kept {counted(len(kept), 'mark')} of lab {labs} that the new grader would change: "
-            "to take its marks, give those downloads with --new-marks"
         )
     for alike in students.doubles(term, run.class_list):
         notices.append(

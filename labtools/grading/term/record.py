@@ -8,7 +8,7 @@ added.
 import contextlib
 import json
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
@@ -16,16 +16,26 @@ from typing import Any
 from labtools.catalog import LabId
 from labtools.common import system
 from labtools.grading import reports
-from labtools.grading.common.results import LabResult, from_json
+from labtools.grading.common.results import UNNAMED_RELEASES, VERSION, LabResult, from_json
 from labtools.grading.reports.marks import Entry, Mark, labs_in_order
 from labtools.grading.submissions import Overrides, Roster, Student, Submission, Unusable
 from labtools.grading.submissions.exports import Receipt
 from labtools.grading.submissions.overrides import Override
 from labtools.grading.submissions.roster import CLASS_FILES
-from labtools.grading.term.basis import GRADER, KEPT, NEW_WORK, OVERRIDE, Basis, hashed
+from labtools.grading.term.basis import (
+    GRADER,
+    KEPT,
+    NEW_WORK,
+    OVERRIDE,
+    RUBRIC,
+    SCORING,
+    Basis,
+    edition_of,
+    hashed,
+)
 from labtools.grading.term.class_lists import ClassList
 
-FORMAT = 3  # formats 1 and 2 of OUT had no record
+FORMAT = VERSION  # Raise it with any change of the stored fields. Formats 1 and 2 had no record.
 FOLDER = "record"
 NOTHING, STARTER, PROGRAMS = range(3)  # how much of a lab a submission has
 
@@ -48,6 +58,7 @@ class Work:
     like: str = ""  # the submission that the teacher has been told it resembles
     is_explained: bool = False  # the teacher has written a comment on the lab since
     adopted: bool = False  # it comes from an OUT without a record
+    checks: str = ""  # that gave the result; see basis.checks
 
     @property
     def lab(self) -> LabId:
@@ -82,25 +93,30 @@ class Account:
         return Mark(work.result, work.override)
 
     def enter_marks(self) -> None:
-        """Add each mark to the history that is new, with the causes that have changed."""
+        """Add each mark to the history that is new."""
         for lab, work in self.current.items():
-            mark, last, count = self.mark(lab), self.last_mark(lab), len(self.works_on(lab))
-            if not mark.judged:
-                continue
-            decided = hashed(work.basis.get(OVERRIDE, ""), work.override)
-            basis = {NEW_WORK: str(count), **work.basis, OVERRIDE: decided}
-            if last and (last.work, last.points, last.most) == (count, mark.score, mark.lab.most):
-                last.basis = basis
-                continue
-            entry = Entry(lab, count, mark.score, mark.lab.most, time.time(), basis)
-            if last:
-                causes = [key for key in basis if last.basis.get(key, basis[key]) != basis[key]]
-                if NEW_WORK in causes and OVERRIDE in causes and not work.rows:
-                    causes.remove(OVERRIDE)  # it has only stayed with the submission before
-                if KEPT in last.basis and KEPT not in basis and GRADER not in causes:
-                    causes.append(GRADER)
-                entry.before, entry.reasons = last.points, causes or ["graded again"]
-            self.history.append(entry)
+            mark, count = self.mark(lab), len(self.works_on(lab))
+            if mark.judged:
+                decided = hashed(work.basis.get(OVERRIDE, ""), work.override)
+                basis = {NEW_WORK: str(count), **work.basis, OVERRIDE: decided}
+                figures = mark.score, mark.lab.most, time.time()
+                self.enter(Entry(lab, count, *figures, basis, release=work.result.release))
+
+    def enter(self, entry: Entry) -> None:
+        """Add a mark of the submission that counts, if new, with the causes that have changed."""
+        last, basis = self.last_mark(entry.lab), entry.basis
+        if last and (last.work, last.points, last.most) == (entry.work, entry.points, entry.most):
+            last.basis = basis
+            return
+        if last:
+            keys = (key for key in basis if key not in (KEPT, SCORING))
+            causes = [key for key in keys if last.basis.get(key, basis[key]) != basis[key]]
+            if NEW_WORK in causes and OVERRIDE in causes and not self.current[entry.lab].rows:
+                causes.remove(OVERRIDE)  # it has only stayed with the submission before
+            if KEPT in last.basis and KEPT not in basis and GRADER not in causes:
+                causes.append(GRADER)
+            entry.before, entry.reasons = last.points, causes or ["graded again"]
+        self.history.append(entry)
 
     def as_submission(self) -> Submission:
         students = (self.student,) if self.student != Student(self.name) else ()
@@ -125,6 +141,9 @@ class Run:
     facts: list[str] = field(default_factory=list)  # that need no decision
     # Each submission in SUBS that counts, with the id under which SUBS has it.
     handed_in: set[tuple[Work, str]] = field(default_factory=set)
+    checks: dict[LabId, str] = field(default_factory=dict)  # of this run, as in a Work
+    # It returns the command that gives new marks for a lab in a download, or with "" in SUBS.
+    to_level: Callable[[LabId, str], str] = lambda lab, download: "labs grade --new-marks"
 
 
 class Term(contextlib.ExitStack):
@@ -137,6 +156,7 @@ class Term(contextlib.ExitStack):
         self.damaged: list[Path] = []
         self.to_regrade: set[str] = set()  # the students whose folders the teacher has deleted
         self._dropped: dict[str, Account | None] = {}
+        self._restored: list[Path] = []
         self._is_locked = False
 
     def __enter__(self) -> "Term":
@@ -169,6 +189,15 @@ class Term(contextlib.ExitStack):
     def drop(self, name: str) -> None:
         """Let the next save remove a folder and its account, whose content others have taken."""
         self._dropped[name] = self.accounts.pop(name, None)
+
+    def restore(self, account: Account, path: Path) -> None:
+        """Enter an account that was set aside in a file, which the next save removes."""
+        self._dropped.pop(account.name, None)
+        if account.name.casefold() in map(str.casefold, self.accounts):  # It is a namesake's now.
+            account.name = self.open_account(account.name, account.student, account.lms).name
+        self.accounts[account.name] = account
+        self.to_regrade.discard(account.name)
+        self._restored.append(path)
 
     def roster(self) -> Roster:
         return Roster({name: self.accounts[name].as_submission() for name in sorted(self.accounts)})
@@ -203,12 +232,21 @@ class Term(contextlib.ExitStack):
             account.enter_marks()
             self._write(account)
         while self._dropped and not accounts:
-            name, _ = self._dropped.popitem()
-            for file in "report.html", "report.md", "results.json":
-                (self.out / name / file).unlink(missing_ok=True)
-            with contextlib.suppress(OSError):  # the teacher has put a file there
-                (self.out / name).rmdir()
-            (self.folder / f"{name}.json").unlink(missing_ok=True)
+            self._remove(self._dropped.popitem()[0])
+        while self._restored and not accounts:
+            self._restored.pop(0).unlink()
+
+    def _remove(self, name: str) -> None:
+        path = self.folder / f"{name}.json"
+        # On Windows and macOS, Ann's file is also that of ann, who may have taken her over.
+        alike = (self.folder / f"{it}.json" for it in self.accounts if it.lower() == name.lower())
+        if path.exists() and any(map(path.samefile, alike)):
+            return
+        for file in "report.html", "report.md", "results.json":
+            (self.out / name / file).unlink(missing_ok=True)
+        with contextlib.suppress(OSError):  # the teacher has put a file there
+            (self.out / name).rmdir()
+        path.unlink(missing_ok=True)
 
     def _write(self, account: Account) -> None:
         text = json.dumps({"format": FORMAT, **asdict(account)})
@@ -224,15 +262,44 @@ class Term(contextlib.ExitStack):
         self._is_locked = True
 
     def _read(self, path: Path) -> None:
-        try:
-            stored = json.loads(path.read_bytes())
-            if stored.pop("format") > FORMAT:
-                raise Unusable(f"{path} is from a newer grader: update, or give another folder")
-            self.accounts[stored["name"]] = _from_json(stored)
-            if not (self.out / stored["name"]).exists():
-                self.to_regrade.add(stored["name"])
-        except (ValueError, LookupError, TypeError, AttributeError):
+        if not (account := read_account(path)):
             self.damaged.append(path)
+            return
+        self.accounts[account.name] = account
+        if not (self.out / account.name).exists():
+            self.to_regrade.add(account.name)
+
+
+def read_account(path: Path) -> Account | None:
+    """Return the account in a file, or None if that is damaged; raise Unusable if it is too new."""
+    try:
+        stored = json.loads(path.read_bytes())
+        if (number := stored.pop("format")) > FORMAT:
+            raise Unusable(f"{path} is from a newer grader: update, or give another folder")
+        account = _from_json(stored)
+        if number == 3:
+            _from_format_3(account)
+    except (ValueError, LookupError, TypeError, AttributeError):
+        return None
+    return account
+
+
+def _from_format_3(account: Account) -> None:
+    """Fill in which release and which checks gave each mark, as far as its basis tells."""
+    for work in account.works:
+        if work.result.version == 3:
+            work.result.release = _release_of(work.basis)
+        if RUBRIC in work.basis and KEPT not in work.basis:
+            ours = edition_of(work.basis) if isinstance(work.lab, int) else ""
+            work.checks = ours or work.basis[GRADER]
+    for entry in account.history:
+        entry.release = _release_of(entry.basis)
+
+
+def _release_of(basis: Basis) -> str:
+    if RUBRIC not in basis:  # The mark was adopted from results.json.
+        return UNNAMED_RELEASES[int(basis.get(GRADER, "3").removeprefix("version "))]
+    return "1.5.0" if edition_of(basis) and KEPT not in basis else "1.4.0 or earlier"
 
 
 def _from_json(stored: dict[str, Any]) -> Account:

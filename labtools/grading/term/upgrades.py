@@ -4,36 +4,45 @@ A kept submission has its old result, so all reports and exports agree with the 
 today's, so it is not graded in every run, and says under KEPT what today's grader would give.
 """
 
-from dataclasses import dataclass
+from dataclasses import replace
 
-from labtools.grading.common.results import LabResult, Test
+from labtools.grading.common.results import NOT_FOUND, LabResult, Test
 from labtools.grading.reports.marks import Mark
 from labtools.grading.reports.review import some
 from labtools.grading.reports.words import number, points
-from labtools.grading.term.basis import KEPT, OVERRIDE, RUBRIC, Basis, edition_of
+from labtools.grading.submissions import DEFAULT_RUBRIC, read_rubric
+from labtools.grading.term.basis import KEPT, OVERRIDE, SCORING, Basis, edition_of, scoring
 from labtools.grading.term.record import Work
 
 
-@dataclass(frozen=True)
-class Keeper:
-    """Decides whether a recorded mark stays in place of a new result."""
+def is_to_keep(work: Work, result: LabResult, basis: Basis) -> bool:
+    """Tell whether a new result has another mark, though the teacher has changed no points."""
+    old, new = Mark(work.result, work.override), Mark(result, work.override)
+    if not old.is_given or _figures(old) == _figures(new):
+        return False
+    if not work.result.judged and old.score == new.score:  # The teacher has given that mark.
+        return False
+    if work.basis.get(OVERRIDE, basis[OVERRIDE]) != basis[OVERRIDE]:
+        return False
+    is_same = work.basis.get(SCORING) == basis[SCORING] or have_same_rubric(work.result, result)
+    if edition_of(work.basis) == edition_of(basis):
+        return is_same and KEPT in work.basis
+    # An upgrade may change all of the default rubric, also its points.
+    default = [test for test in read_rubric(DEFAULT_RUBRIC) if test.lab == work.lab]
+    return is_same or basis[SCORING] == scoring(default)
 
-    has_default_rubric: bool  # An upgrade may change all of that one, also its points.
 
-    def keeps(self, work: Work, result: LabResult, basis: Basis) -> bool:
-        """Tell whether the new mark differs, though the teacher has changed nothing."""
-        old, new = Mark(work.result, work.override), Mark(result, work.override)
-        if not old.is_given or _figures(old) == _figures(new):
-            return False
-        if work.basis.get(OVERRIDE, basis[OVERRIDE]) != basis[OVERRIDE]:
-            return False
-        if edition_of(work.basis) == edition_of(basis):
-            return KEPT in work.basis and work.basis[RUBRIC] == basis[RUBRIC]
-        return self.has_default_rubric or have_same_rubric(work.result, result)
+def keep(work: Work, result: LabResult, basis: Basis) -> None:
+    """Let the old result stay, but show it as the rubric of the new one says."""
+    work.basis = basis | {KEPT: _difference(work.result, result)}
+    rows = {each.test.test: each.test for each in result.results}
+    for old in work.result.results:
+        row = rows.get(old.test.test, old.test)
+        old.test = replace(old.test, sentence=row.sentence, visibility=row.visibility)
 
 
 def _figures(mark: Mark) -> tuple[float, ...]:
-    return mark.score, mark.graded.score, mark.graded.most
+    return mark.is_given, mark.score, mark.graded.score, mark.graded.most
 
 
 def have_same_rubric(one: LabResult, other: LabResult) -> bool:
@@ -45,11 +54,14 @@ def have_same_rubric(one: LabResult, other: LabResult) -> bool:
 def _is_same_row(a: Test, b: Test) -> bool:
     # A check that has learned to detect a harm gets a cap that its row does not state.
     has_same_cap = a.cap == b.cap or a.outcome != b.outcome
-    return has_same_cap and (a.points, a.part, a.visibility) == (b.points, b.part, b.visibility)
+    return has_same_cap and (a.points, a.part) == (b.points, b.part)
 
 
-def difference(old: LabResult, new: LabResult) -> str:
+def _difference(old: LabResult, new: LabResult) -> str:
     """Return a line on what the new grader gives, with the checks that it judges otherwise."""
+    kept = f"kept {points(old.score, old.most)} from {old.release}"
+    if new.found.startswith(NOT_FOUND):
+        return f"{kept}; the new grader does not find this lab, and gives no mark"
     before = {result.test.test: result.score for result in old.results}
     causes = [
         f"{name} from {number(before[name])} to {number(result.score)}"
@@ -58,5 +70,5 @@ def difference(old: LabResult, new: LabResult) -> str:
     ]
     if new.score < new.uncapped:
         causes.insert(0, "capped")
-    kept, offered = points(old.score, old.most), points(new.score, new.most)
-    return f"kept {kept}; the new grader gives {offered} ({some(causes) or 'other checks or caps'})"
+    why = some(causes) or "other checks or caps"
+    return f"{kept}; the new grader gives {points(new.score, new.most)} ({why})"

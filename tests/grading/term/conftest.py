@@ -13,10 +13,19 @@ import pytest
 from labtools.grading.commands import cli
 from labtools.grading.commands import grade_class as grading
 from labtools.grading.common.jobs import Outcome
-from labtools.grading.term import similarity
+from labtools.grading.term import basis, similarity
 from tests.grading.samples import put, zipped
 from tests.grading.scripted import ScriptedMachine
-from tests.grading.term.works import RUBRIC
+from tests.grading.term.works import RUBRIC, canvas
+from tests.support.releases import unpacked
+from tests.tools.commands import python
+
+READING = """
+from tests.grading.term.conftest import *
+cli.this_machine = lambda args: contextlib.nullcontext(ReadingMachine())
+similarity.is_available = lambda: False
+raise SystemExit(grading.main())
+"""
 
 
 class ReadingMachine(ScriptedMachine):
@@ -57,6 +66,13 @@ class Teacher:
         ended, said = grading.main(list(map(str, words))), self._capsys.readouterr().err
         assert ended == status, said
         return said
+
+    def grade_with(self, commit, subs, *more, status=0):
+        """Run `labs grade` of a release since 1.3.0, with its own ReadingMachine."""
+        words = self.folder / subs, self.out, "--rubric", self.folder / "rubric.csv", *more
+        done = python("-c", READING, *words, cwd=unpacked(commit))
+        assert done.returncode == status, done.stderr
+        return done.stderr
 
     def killed_at_each_write(self, subs, *more):
         """Yield after each run that has gone on from one that had ended at its next write."""
@@ -100,3 +116,13 @@ def teacher(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(cli, "this_machine", lambda args: contextlib.nullcontext(machine))
     monkeypatch.setattr(similarity, "is_available", lambda: False)
     return Teacher(tmp_path, machine, capsys)
+
+
+@pytest.fixture
+def upgraded(teacher, monkeypatch):
+    """A teacher whose earlier grader gave 40 points to work that is worth 100."""
+    teacher.download("week1.zip", canvas("ann_1", 10))
+    teacher.machine.outcomes["start_is_acked"] = [Outcome("failed", certain=True)]
+    teacher.grade("week1.zip")
+    monkeypatch.setattr(basis, "edition", lambda: "next")
+    return teacher

@@ -1,27 +1,22 @@
 """After an upgrade, unchanged work keeps its mark until the teacher asks for the new one."""
 
+import shlex
 import shutil
 
 import pytest
 
-from labtools.grading.common.jobs import Outcome
+from labtools import __version__
+from labtools.catalog import DURABILITY, PLAIN, label
+from labtools.grading.commands import grade_class
+from labtools.grading.loader import known
 from labtools.grading.submissions import DEFAULT_RUBRIC
 from labtools.grading.term import basis
+from tests.grading.samples import zipped
 from tests.grading.scripted import scores
 from tests.grading.term.test_migration import SCRIPTED
-from tests.grading.term.works import RUBRIC, canvas
-from tests.support.releases import since, unpacked
+from tests.grading.term.works import RUBRIC, canvas, moodle, work
+from tests.support.releases import RELEASES, since, unpacked
 from tests.tools.commands import labs, python
-
-
-@pytest.fixture
-def upgraded(teacher, monkeypatch):
-    """A teacher whose earlier grader gave 40 points to work that is worth 100."""
-    teacher.download("week1.zip", canvas("ann_1", 10))
-    teacher.machine.outcomes["start_is_acked"] = [Outcome("failed", certain=True)]
-    teacher.grade("week1.zip")
-    monkeypatch.setattr(basis, "edition", lambda: "next")
-    return teacher
 
 
 def test_a_mark_is_kept_and_listed_until_the_teacher_asks(upgraded):
@@ -33,6 +28,76 @@ def test_a_mark_is_kept_and_listed_until_the_teacher_asks(upgraded):
     assert "from 40 to 35 (override)" in upgraded.grade("week1.zip")
     said = upgraded.grade("week1.zip", "--new-marks")
     assert "from 35 to 95 (grader)" in said and "Kept" not in said
+
+
+def level(said):
+    """Run the commands that a run has proposed; return how many."""
+    commands = [shlex.split(line) for line in said.splitlines() if line.startswith("    labs ")]
+    assert not any(grade_class.main(words[2:]) for words in commands)
+    return len(commands)
+
+
+@pytest.mark.parametrize("lab", [1, 2], ids=["this week's lab", "an earlier lab"])
+def test_marks_of_different_checks_are_named_with_the_command_that_levels_them(upgraded, lab):
+    upgraded.grade(upgraded.download("late work.zip", work("bob/")))
+    said = upgraded.grade(upgraded.download("more.zip", work("cy/", lab)))
+    assert "Lab 1 has marks of different checks" in said and "Lab 2 has" not in said
+    assert "--new-marks" in upgraded.section("review") and level(said)
+    assert upgraded.marks()["ann_1"][0] == "100"
+    assert "different checks" not in upgraded.section("review")
+
+
+def test_the_command_names_the_archive_around_a_download(teacher, monkeypatch):
+    teacher.grade(teacher.download("all of it.zip", {"a.zip": zipped(moodle("Ann_1"))}))
+    monkeypatch.setattr(basis, "edition", lambda: "next")
+    assert level(teacher.grade(teacher.download("late.zip", work("bob/")))) == 1
+    assert "different checks" not in teacher.section("review")
+
+
+def test_each_report_names_the_release(upgraded):
+    for name in "index.html", "ann_1/report.html", "ann_1/report.md", "ann_1/results.json":
+        assert f"Grader: {__version__}" in (upgraded.out / name).read_text("utf-8")
+
+
+@pytest.mark.parametrize(
+    "column, cell",
+    [
+        ("sentence", "Der Server antwortet."),
+        ("name", "Antwort"),
+        ("milestone", 2),
+        ("visibility", "hidden"),
+        ("task_edition", "1.3.0"),
+    ],
+)
+def test_an_edit_of_the_rubric_that_moves_no_points_leaves_a_mark_kept(upgraded, column, cell):
+    upgraded.grade("week1.zip")
+    rows = f"lab,test,points,{column}\n1,file_is_saved,40,\n1,start_is_acked,60,{cell}\n"
+    upgraded.write("rubric.csv", rows)
+    assert "Kept 1 mark" in upgraded.grade("week1.zip") and upgraded.marks() == {"ann_1": ["40"]}
+    report = (upgraded.out / "ann_1/report.md").read_text("utf-8")
+    assert ("antwortet" in report) == (column == "sentence")
+    assert ("hidden checks" in report) == (column == "visibility")
+
+
+def test_work_that_has_the_teacher_s_points_from_the_start_is_still_graded(teacher):
+    teacher.decide("ann,1,10")
+    assert "Kept" not in teacher.grade(teacher.download("week1.zip", work("ann/", 1, 60)))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("chosen", ["6c", "6,6c"])
+def test_a_mark_for_a_lab_that_was_never_there_is_withdrawn_in_the_open(teacher, chosen):
+    def exported():
+        return dict(zip(*teacher.table(), strict=True)).get("Lab 6c")
+
+    rows = (f"{label(lab)},{next(iter(known.get(lab).checks))},0\n" for lab in (6, DURABILITY))
+    teacher.write("rubric.csv", "lab,test,points\n" + "".join(rows))
+    shutil.copytree(PLAIN / "lab6", teacher.folder / "subs/ann/lab6")
+    teacher.grade_with("8452a99", "subs", "--labs", chosen)
+    said = teacher.grade("subs", "--labs", chosen)
+    assert "does not find this lab" in teacher.section("review") and exported() == "0"
+    assert level(said) == 1
+    assert "clear it in the LMS" in teacher.section("review") and not exported()
 
 
 CHANGES = {
@@ -61,8 +126,7 @@ def test_a_change_by_the_student_or_the_teacher_gets_the_new_mark(upgraded, chan
     "rubric", ["", "rubric.csv", pytest.param("rubric.json", marks=pytest.mark.ci)]
 )
 @pytest.mark.parametrize("release", since("1.1.0"))
-def test_an_out_of_an_earlier_release_keeps_its_marks(teacher, release, rubric, monkeypatch):
-    monkeypatch.setattr(basis, "edition", lambda: "next")  # The release may have today's checks.
+def test_an_out_of_an_earlier_release_keeps_its_marks(teacher, release, rubric):
     subs = teacher.download("week1.zip", canvas("ann_1", 10, 1, 60), canvas("bob_2", 11))
     old, own = unpacked(release), ["--rubric", teacher.folder / rubric] if rubric else []
     if rubric == "rubric.json":
@@ -74,6 +138,8 @@ def test_an_out_of_an_earlier_release_keeps_its_marks(teacher, release, rubric, 
     assert "Kept 1 mark" in said and "changed" not in said and "different rubrics" not in said
     assert scores(teacher.out) == {"ann_1": 100, "bob_2": 100}
     assert [row[-1] for row in teacher.table()[1:]] == ["100", "100"]
-    assert "100 of 100" in (teacher.out / "ann_1/report.md").read_text("utf-8")
+    report = (teacher.out / "ann_1/report.md").read_text("utf-8")
+    name = "1.4.0 or earlier" if "1.2.0" <= RELEASES[release] <= "1.4.0" else RELEASES[release]
+    assert "100 of 100" in report and f"Grader: {name}\n" in report
     said, new = teacher.grade(*same, "--new-marks"), scores(teacher.out)["ann_1"]
     assert f"ann_1: Lab 1: changed from 100 to {new:g} (grader)" in said and teacher.graded == 1

@@ -10,6 +10,7 @@ lab = Lab(
     programs={"server": "node.py ID"},
     varies=Variation(
         "6",
+        task_edition="1.6.0",  # TASK.md has the rules of lab 6 as of this release, in any words.
         checks={
             "old_terms_are_refused": (5, "R1"),
             "higher_term_of_a_leader_is_adopted": (5, "R1"),

@@ -1,0 +1,58 @@
+"""The editions of our tasks, which are named after releases, and the rules that older ones lack."""
+
+import re
+from dataclasses import dataclass, field
+
+from labtools import __version__
+from labtools.catalog import REPLICATION, LabId
+
+_OF_ELECTIONS = (
+    "a vote that it refuses does not",
+    "also while other peers do not answer, and after a call has failed",
+)
+# By lab: the words by which a check asks `Scene.waives` about a rule, and its first edition.
+LATER_RULES: dict[LabId, dict[str, str]] = {
+    1: {"A duplicate ends a silence too": "1.4.0"},
+    6: dict.fromkeys(_OF_ELECTIONS, "1.4.0"),
+    REPLICATION: dict.fromkeys(_OF_ELECTIONS, "1.5.0"),
+}
+
+
+@dataclass(frozen=True)
+class Task:
+    """What the grader knows of the task that a student had. By default it is today's."""
+
+    later_rules: dict[str, str] = field(default_factory=dict)  # of its lab
+    edition: str = ""  # as the teacher has set it
+    text: str = ""  # Without an edition, a rule is charged only if its words are here.
+    source: str = ""  # of that text, such as "the rubric"
+
+    def is_settled(self, rule: str) -> bool:
+        """Tell whether the teacher's setting decides on a rule, so that no wording does."""
+        return bool(self.edition) and rule in self.later_rules
+
+    def lacks(self, rule: str) -> bool:
+        if self.is_settled(rule):
+            return _numbers(self.edition) < _numbers(self.later_rules[rule])
+        text = " ".join(self.text.casefold().split())
+        return bool(text) and rule.casefold() not in text
+
+    @property
+    def lacking(self) -> list[str]:
+        return list(filter(self.lacks, self.later_rules))
+
+
+def parse_edition(text: str) -> str:
+    """Return an edition such as 1.4 in the form 1.4.0; raise ValueError if there is none such."""
+    match = re.fullmatch(r"v?([1-9]\d*)[.,](\d+)(?:\.(\d\d?))?", text.strip())
+    edition = ".".join(match.groups("0")) if match else ""
+    if not edition or _numbers(edition) > _numbers(__version__):
+        raise ValueError(
+            f"a task's edition is the release that it came from, 1.0.0 to {__version__}, "
+            f"not {text!r}"
+        )
+    return edition
+
+
+def _numbers(edition: str) -> list[int]:
+    return list(map(int, edition.split(".")))

@@ -1,0 +1,129 @@
+"""Take back the records that an older grader has set aside as damaged, though they are whole.
+
+That grader has begun each student's record again. So what it has entered since is added to the
+old record, by the rules that would have applied if it had been able to read it.
+"""
+
+import time
+from dataclasses import replace
+from itertools import product
+
+from labtools.grading.reports.marks import Entry, Mark
+from labtools.grading.reports.review import some
+from labtools.grading.submissions.exports import MOODLE
+from labtools.grading.submissions.overrides import Override, apply_row
+from labtools.grading.term import intake
+from labtools.grading.term.basis import NEW_WORK, OVERRIDE, RUBRIC
+from labtools.grading.term.downloads import Files
+from labtools.grading.term.record import Account, Run, Term, Work, read_account
+from labtools.grading.term.upgrades import have_same_rubric
+
+
+def take_back(term: Term, run: Run) -> None:
+    """Enter each whole record among the *.damaged files. The next save removes those files."""
+    # A file's name ends in the time at which it was set aside, and the newest must come first.
+    paths = sorted(term.folder.glob("*.damaged"), key=lambda p: p.suffixes[-2:], reverse=True)
+    whole = {path: account for path in paths if (account := read_account(path))}
+    for path, old in whole.items():
+        for later in _successors(old, list(term), list(whole.values())):
+            _continue(old, later)
+            term.drop(later.name)
+        term.restore(old, path)
+    if names := sorted({account.name for account in whole.values()}):
+        run.notices.append(
+            f"An older grader had set the records of {some(names)} aside as damaged. They are "
+            "whole, and their marks count again"
+        )
+
+
+def _successors(old: Account, accounts: list[Account], aside: list[Account]) -> list[Account]:
+    """Return the accounts that have been opened for a student since."""
+
+    def namesakes(among: list[Account]) -> set[str]:
+        return {one.name for one in among if one.student.name == old.student.name} - {old.name}
+
+    by_name = namesakes(accounts) if len(namesakes(accounts + aside)) == 1 else set()
+
+    def fits(new: Account) -> bool:
+        a, b = old.student, new.student
+        if a.id and b.id and old.lms == new.lms != MOODLE:
+            return a.id == b.id
+        if a.email and b.email:
+            return a.email.casefold() == b.email.casefold()
+        if new.name == old.name or old.name in new.aliases:
+            return True
+        owners = {one.name for one in aside if new.name in one.aliases} - {new.name}
+        return (new.name in by_name or owners == {old.name}) and not _are_classmates(old, new)
+
+    return list(filter(fits, accounts))
+
+
+def _are_classmates(one: Account, other: Account) -> bool:
+    """Tell whether two accounts have handed in one lab under different ids."""
+    pairs = product(one.works, other.works)
+    return any(a.lab == b.lab and len({a.receipt.id, b.receipt.id} - {""}) == 2 for a, b in pairs)
+
+
+def _continue(account: Account, later: Account) -> None:
+    """Add the submissions and marks of a student's later account to the earlier one."""
+    account.aliases = sorted({*account.aliases, *later.aliases, later.name})
+    if later.student.email or not account.student.id:
+        account.student, account.lms = later.student, later.lms
+    for lab in later.current:
+        for number, work in enumerate(later.works_on(lab), 1):
+            marks = [entry for entry in later.history if (entry.lab, entry.work) == (lab, number)]
+            if counts := _add_work(account, work, marks):
+                _add_marks(account, marks)
+        last, shown = account.last_mark(lab), later.mark(lab)
+        if not counts and last and shown.is_given and shown.score != last.points:
+            back = replace(last, date=time.time(), before=shown.score, listed=False)
+            account.history.append(replace(back, reasons=["restored record"]))
+
+
+def _add_work(account: Account, new: Work, marks: list[Entry]) -> bool:
+    """Enter a submission, unless the account has it or a later one; tell whether it counts."""
+    works, files = account.works_on(new.lab), Files(seed=new.result.seed)
+    # A submission that was adopted from results.json has no digest, but the very same results.
+    if not new.upload and any(work.result.results == new.result.results for work in works):
+        return works[-1].result.results == new.result.results
+    if works and intake.is_repeat(old := works[-1], new, files):
+        if RUBRIC in new.basis and _is_wanted(old, new, marks):
+            old.result, old.basis = new.result, new.basis
+            old.checks, old.sandbox = new.checks, new.sandbox
+        if new.rows:
+            old.rows, old.rows_file, old.override = new.rows, new.rows_file, new.override
+        return True
+    if works and not intake.is_later(new, works, files):
+        return False
+    # The older grader could not know which overrides were written for an earlier submission.
+    own = [row for row in new.rows if all(row not in work.rows for work in works)]
+    if own != new.rows:
+        new.rows, new.override = own, Override()
+        for row in own:
+            apply_row(row, new.override, new.lab, [result.test for result in new.result.results])
+    account.works.append(new)
+    return True
+
+
+def _is_wanted(old: Work, new: Work, marks: list[Entry]) -> bool:
+    """Tell whether the teacher has asked for a second result of the same files."""
+    if not Mark(old.result, old.override).is_given:
+        return True
+    return Mark(new.result, new.override).judged and (
+        not have_same_rubric(old.result, new.result)
+        or old.basis.get(OVERRIDE, "") != new.basis[OVERRIDE]
+        or any(mark.listed and {*mark.reasons} - {OVERRIDE} for mark in marks[1:])
+    )
+
+
+def _add_marks(account: Account, marks: list[Entry]) -> None:
+    """Enter the marks that a later account has for the submission that counts."""
+    for entry in marks:
+        last, count = account.last_mark(entry.lab), len(account.works_on(entry.lab))
+        if last and entry.date <= last.date:  # A run that was killed has joined the two already.
+            continue
+        entry = replace(entry, work=count, basis=entry.basis | {NEW_WORK: str(count)})
+        if entry.reasons:
+            account.history.append(entry)
+        else:
+            account.enter(replace(entry, listed=False))

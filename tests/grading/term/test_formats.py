@@ -1,0 +1,136 @@
+"""One OUT in the hands of several releases: the record's format, and records set aside."""
+
+import hashlib
+import json
+
+import pytest
+
+from labtools.catalog import ROOT
+from tests.grading.term.test_migration import files
+from tests.grading.term.works import RUBRIC, canvas, moodle, work
+from tests.support.releases import LATEST, unpacked
+from tests.tools.commands import python
+
+V1_4, V1_5 = "16cfb94", "8452a99"
+# It prints the format's number, and then all that the record and results.json store.
+STORED = """
+import dataclasses, typing
+from labtools.grading.engine.grade import Options
+from labtools.grading.term import basis, record
+
+def shape(kind):
+    if dataclasses.is_dataclass(kind):
+        return sorted((field.name, shape(field.type)) for field in dataclasses.fields(kind))
+    return [shape(part) for part in typing.get_args(kind)] or getattr(kind, "__name__", "")
+
+print(record.FORMAT, shape(record.Account), sorted(basis.basis(1, Options([1], []), [])))
+"""
+# An older grader takes an unknown field for damage. So raise results.VERSION, and add a row here.
+DIGESTS = {4: "b939e73f4e98"}
+
+
+def stored_by(tree):
+    number, shape = python("-c", STORED, cwd=tree).stdout.strip().split(" ", 1)
+    return int(number), hashlib.sha256(shape.encode()).hexdigest()[:12]
+
+
+def test_the_stored_fields_change_only_with_the_format_s_number():
+    number, digest = stored_by(ROOT)
+    assert DIGESTS[number] == digest
+    released, its_digest = stored_by(unpacked(LATEST))
+    assert number > released or digest == its_digest
+
+
+@pytest.mark.slow
+def test_that_comparison_tells_the_two_kinds_of_format_3_apart():
+    (one, its), (other, theirs) = (stored_by(unpacked(release)) for release in (V1_4, V1_5))
+    assert one == other == 3 and its != theirs
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+def test_three_releases_in_turn_lose_no_mark(teacher):
+    teacher.download("week1.zip", canvas("ann_1", 10, 1, 60), canvas("bob_2", 11, 1, 40))
+    teacher.download("week2.zip", canvas("ann_1", 20, 2), canvas("bob_2", 21, 2, 60))
+    teacher.download("late.zip", canvas("bob_2", 30), canvas("cy_3", 31, 1, 40))
+    teacher.download("later.zip", canvas("cy_3", 40, 2), canvas("di_4", 41, 2))
+    teacher.grade_with(V1_4, "week1.zip")
+    teacher.grade_with(V1_5, "week2.zip")
+    assert "was damaged" in teacher.grade_with(V1_4, "late.zip")
+    teacher.grade_with(V1_5, "late.zip")
+    said = teacher.grade("later.zip")
+    assert "bob_2: Lab 1: changed from 40 to 100 (new submission" in said
+    assert "(1.5.0 for ann_1, bob_2; " in said and "(1.4.0 or earlier for ann_1; " in said
+    marks = [["60", "100"], ["100", "60"], ["40", "100"], ["", "100"]]
+    assert list(teacher.marks().values()) == marks
+    before = files(teacher.out)
+    for release in V1_4, V1_5:
+        assert "from a newer grader" in teacher.grade_with(release, "late.zip", status=2)
+    assert files(teacher.out) == before
+
+
+def forget(teacher, subs, *more):
+    """Grade as a release does that can read neither the records nor the results in OUT."""
+    records = {path: path.read_bytes() for path in teacher.out.glob("record/*.json")}
+    for path in *records, *teacher.out.glob("*/results.json"):
+        path.unlink()
+    teacher.grade(subs, *more)
+    for path, content in records.items():
+        path.with_suffix(".1.damaged").write_bytes(content)
+
+
+def history(teacher, name):
+    stored = json.loads((teacher.out / f"record/{name}.json").read_bytes())
+    return [(entry["work"], entry["points"]) for entry in stored["history"]]
+
+
+def test_a_record_is_taken_back_once_and_its_override_stays_with_its_submission(teacher):
+    teacher.decide("ann,1,10")
+    teacher.grade(teacher.download("week1.zip", work("ann/", 1, 0), work("bob/", 1, 60)))
+    forget(teacher, teacher.download("appeal.zip", work("ann/")))
+    assert teacher.marks() == {"ann": ["10"]}
+    assert "records of ann, bob aside" in teacher.grade("week1.zip")
+    assert teacher.marks() == {"ann": ["100"], "bob": ["60"]}
+    assert "was for submission 1" in teacher.section("review")
+    assert "aside" not in teacher.grade("week1.zip")
+
+
+def test_an_old_download_has_not_undone_an_appeal(teacher):
+    teacher.grade(teacher.download("week1.zip", work("ann/", 1, 40)))
+    teacher.grade(teacher.download("appeal.zip", work("ann/")))
+    forget(teacher, "week1.zip")
+    assert "changed from 40 to 100 (restored record)" in teacher.grade("week1.zip")
+
+
+@pytest.mark.parametrize("points, counts", [("60", 40), ("70", 110)])
+def test_a_second_mark_of_the_same_files_counts_only_with_a_new_rubric(upgraded, points, counts):
+    upgraded.write("rubric.csv", RUBRIC.replace("60", points))
+    forget(upgraded, "week1.zip")
+    said = upgraded.grade(upgraded.download("week2.zip", canvas("ann_1", 20, 2)))
+    assert f"to {counts} (" in said and upgraded.marks()["ann_1"][0] == str(counts)
+
+
+@pytest.mark.parametrize(
+    "later, rows",
+    [
+        ([moodle("Ann_7", 2)], [["60", "100"]]),
+        ([moodle("Ann_7", 1)], [["60"], ["100"]]),
+        ([moodle("Ann_7", 2), moodle("Ann_8", 2, 40)], [["60", ""], ["", "100"], ["", "40"]]),
+    ],
+    ids=["next week", "a namesake", "two namesakes"],
+)
+def test_a_name_joins_two_records_only_if_it_is_one_student_s(teacher, later, rows):
+    teacher.grade(teacher.download("week1.zip", moodle("Ann_1", 1, 60)))
+    forget(teacher, teacher.download("later.zip", *later))
+    teacher.grade("later.zip")
+    assert list(teacher.marks().values()) == rows
+
+
+@pytest.mark.slow
+def test_a_run_that_is_killed_while_it_takes_records_back_loses_nothing(teacher):
+    roster = "--roster", teacher.write("class.csv", "Name,ID\nAnn,1\nBob,2\n")
+    teacher.grade(teacher.download("week1.zip", work("ann/", 1, 60), work("bob/", 1, 0)), *roster)
+    forget(teacher, teacher.download("appeal.zip", work("2/")), *roster)
+    for _ in teacher.killed_at_each_write("appeal.zip", *roster):
+        assert teacher.marks() == {"ann": ["60"], "bob": ["100"]}
+        assert history(teacher, "bob") == [(1, 0), (2, 100)]
