@@ -101,9 +101,11 @@ def _rows(args: argparse.Namespace, lab: LabId, tests: list[Test]) -> list[Test]
     rows = [test for test in tests if test.lab == lab]
     task = tasks.of_class(lab, args.rubric, rows, args.task_edition)
     if warning := tasks.guessed_waivers(lab, task):
-        print(warning, file=sys.stderr)
-    if warning and args.gradescope:  # That zip has no task, so the class may have an older one.
-        return rows
+        # Only a kit with our own task shows which edition the class has.
+        if args.gradescope or known.get(lab).folder:
+            print(warning, file=sys.stderr)
+            return rows
+        print(f"Unlike this kit, `labs grade` will go by wording. {warning}", file=sys.stderr)
     return rubric.with_edition(rows, task.edition)
 
 

@@ -200,6 +200,12 @@ def test_the_numbers_7_and_8_make_no_raft_of_other_programs(tmp_path, name):
     assert folders(tmp_path) == {}
 
 
+def test_neither_a_comment_nor_the_given_proto_makes_a_lab_6c(tmp_path):
+    files = lab_files(6) | {"raft.proto": lab_files(DURABILITY)["raft.proto"]}
+    files["server.py"] += "# Next week: CompareAndSet\n"
+    assert DURABILITY not in folders(put(tmp_path, files))
+
+
 EXTENSION = """
 from labtools.author import Lab, Signs, check
 

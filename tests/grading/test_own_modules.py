@@ -8,7 +8,7 @@ from labtools.catalog import PLAIN
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.engine.grade import Grader, Options
 from labtools.grading.loader import known
-from labtools.grading.reports import review, words
+from labtools.grading.reports import gradescope, review, words
 from labtools.grading.reports.marks import Sheet
 from labtools.grading.submissions import Submission, own_modules
 from tests.grading.samples import lab, lab_files, put, result
@@ -68,6 +68,7 @@ def test_the_grader_looks_for_the_file(tmp_path):
     gate = Outcome("failed", seen="No module named 'disk'", certain=True)
     [graded] = Grader(ScriptedMachine(gate=[gate]), Options([1], [])).grade(tmp_path)
     assert own_modules.noted(graded) == {"disk": "disk.py"}
+    assert "Missing file: disk.py" in gradescope([graded], "")["output"]
 
 
 def test_a_missing_proto_is_named(tmp_path):

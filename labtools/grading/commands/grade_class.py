@@ -21,7 +21,7 @@ from tqdm import tqdm
 from labtools.catalog import REQUIRED, LabId, label
 from labtools.common.arguments import Parser
 from labtools.grading import reports, submissions
-from labtools.grading.commands import check_lab, cli
+from labtools.grading.commands import check_lab, cli, levelling
 from labtools.grading.commands.cli import parse_path
 from labtools.grading.common.results import LabResult
 from labtools.grading.engine.grade import Grader, Options
@@ -30,7 +30,7 @@ from labtools.grading.reports.marks import Sheet
 from labtools.grading.reports.review import Overview, undecided_packages
 from labtools.grading.submissions import Overrides, Roster, Unusable
 from labtools.grading.submissions.rubrics import lost_caps
-from labtools.grading.term import basis, columns, intake, migration, publishing, restoring
+from labtools.grading.term import columns, intake, migration, publishing, restoring
 from labtools.grading.term.class_lists import read_class_list
 from labtools.grading.term.downloads import HandIn
 from labtools.grading.term.record import Run, Term
@@ -114,8 +114,7 @@ def grade_class(args: argparse.Namespace, scratch: Path) -> int:
         run = Run(_labs_with_tests(args, options), overrides=args.overrides)
         run.class_list = read_class_list(args.roster) if args.roster else None
         columns.choose(run.class_list, args.column, args.out)
-        run.checks = {lab: basis.checks(lab, options) for lab in run.labs}
-        run.to_level = functools.partial(_to_level, args, run)
+        run.to_level = functools.partial(levelling.commands, args, options, run)
         restoring.take_back(term, run)
         kept = migration.adopt(term)
         hand_ins = intake.take_in(term, run, args.subs, scratch, options, args.map)
@@ -134,17 +133,6 @@ def grade_class(args: argparse.Namespace, scratch: Path) -> int:
         roster = term.roster()
         roster.strays = run.strays
         return conclude(args, roster, term.graded(), term.overrides(), overview)
-
-
-def _to_level(args: argparse.Namespace, run: Run, lab: LabId, download: str) -> str:
-    """Return this run's command for one lab of a download, or of SUBS, with --new-marks."""
-    words = ["grade", download or args.subs, args.out, "--labs", cli.as_argument(lab)]
-    # Moodle's worksheet is for one assignment, so it may be of no use for another week's lab.
-    options = "seed", "map", "overrides", "scheduler", *(["roster"] if lab in run.due else [])
-    for option in options:
-        if (value := getattr(args, option)) not in (None, args.out / "overrides.csv"):
-            words += [f"--{option}", value]
-    return cli.command(args, [*words, "--new-marks"])
 
 
 def _labs_with_tests(args: argparse.Namespace, options: Options) -> list[LabId]:

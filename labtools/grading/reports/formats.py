@@ -11,6 +11,7 @@ from labtools.catalog import label, slug
 from labtools.grading.common.results import PASSED, LabResult, Result, as_json
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Mark, Sheet, labs_of, rounded
+from labtools.grading.reports.packages import missing_files
 from labtools.grading.reports.words import number, plain
 
 Table = Iterator[list[str]]
@@ -37,6 +38,7 @@ def _overview(mark: Mark) -> str:
     shown = mark.while_withheld()
     lab, is_whole = shown.lab, not _withheld(mark)
     lines = [f"Lab {label(lab.lab)}: {lab.found}", *lab.notes]
+    lines += [f"Missing file: {name}" for name in missing_files(lab).values()]
     if cap := words.capped(lab, is_whole):
         lines += [cap, words.headline(lab, mark.score, mark.judged)] if is_whole else [cap]
     if not shown.judged:

@@ -282,7 +282,10 @@ class _Folder:
         """Tell whether it has words of this Raft lab, itself or in its packages."""
         if lab not in _RAFT_WORDS:
             return False
-        has_words = any(_has(_RAFT_WORDS[lab], text) for text in self.sources.values())
+        # The .proto of lab 6c is given, and a comment may be about next week: neither shows work.
+        own = (name for name in self.sources if lab != DURABILITY or name.endswith(".py"))
+        code = (re.sub(r"(#|//).*", "", self.sources[name]) for name in own)
+        has_words = any(_has(_RAFT_WORDS[lab], text) for text in code)
         return has_words or any(it.shows(lab) for it in self.children if not it.is_whole_lab())
 
     def is_whole_lab(self) -> bool:

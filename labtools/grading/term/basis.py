@@ -53,8 +53,8 @@ def checks(lab: LabId, options: Options) -> str:
     return hashed(edition(), _own_checks(lab), options.task(lab).lacking)
 
 
-def has_task_edition(recorded: Basis) -> bool:
-    return bool(recorded.get(TASK, "").partition("/")[0])
+def task_edition_of(recorded: Basis) -> str:
+    return recorded.get(TASK, "").partition("/")[0]
 
 
 def edition_of(recorded: Basis) -> str:

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from labtools.catalog import LabId, label
 from labtools.grading.submissions import Roster, Student, Submission, Unusable
+from labtools.grading.term.basis import NEW_WORK
 from labtools.grading.term.class_lists import Line
 from labtools.grading.term.clones import Clones, Owner, slug
 from labtools.grading.term.record import NOTHING, Account, Run, Term, Work
@@ -85,13 +86,14 @@ class ClassroomDirectory(Directory):
                 )
             return self._of_owner(one, owners[0])
         if owners and self._lines_called(name):
-            raise Unusable(f"{name} may be of {whose}: rename it to {_FORM}")
+            raise Unusable(f"{name} may belong to {whose}: rename it to {_FORM}")
         members = super()._members(one, labs, namesakes, has_groups)
         if not any(self._row_of(account) for account, _ in members):
-            why = f"may be of {whose}" if whose else f"fits nobody in the roster as {_FORM}"
+            why = f"may belong to {whose}" if whose else f"fits nobody in the roster as {_FORM}"
             self._notices.append(
-                f"{name} {why}, so it has a row of its own. Give a roster that has its student or "
-                f"team once; or rename it to the identifier or team, and {_removal(members[0][0])}"
+                f"{name} {why}, so it has a row of its own. If the roster lacks its username or "
+                "team, give a newer one. Otherwise correct the names of the folder and its parent, "
+                f"and {_removal(members[0][0])}"
             )
         return members
 
@@ -132,6 +134,12 @@ class ClassroomDirectory(Directory):
         self._term.drop(folder.name)
 
 
+def lacks_roster(term: Term, run: Run) -> bool:
+    """Tell whether an earlier run had the roster of GitHub Classroom, and this one has none."""
+    aliases = (alias for account in term for alias in account.aliases)
+    return not run.class_list and any(alias.startswith("@") for alias in aliases)
+
+
 def _merge(account: Account, other: Account, lab: LabId) -> None:
     """Give an account the submissions and marks that both have in a lab, the later ones last."""
     both = [one for one in (account, other) if lab in one.current]
@@ -139,7 +147,10 @@ def _merge(account: Account, other: Account, lab: LabId) -> None:
     works: list[Work] = []
     history = [entry for entry in account.history if entry.lab != lab]
     for one in both:
-        history += [replace(it, work=it.work + len(works)) for it in one.history if it.lab == lab]
+        marks = [replace(it, work=it.work + len(works)) for it in one.history if it.lab == lab]
+        if marks and works and (last := both[0].last_mark(lab)):
+            marks[0] = replace(marks[0], before=last.points, reasons=[NEW_WORK], listed=False)
+        history += marks
         works += one.works_on(lab)
     account.works = [work for work in account.works if work.lab != lab] + works
     account.history = history

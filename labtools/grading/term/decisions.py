@@ -11,8 +11,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from labtools.catalog import LabId, label
-from labtools.grading.common.results import NOT_FOUND, Test
-from labtools.grading.engine.grade import Options, unjudged
+from labtools.grading.common.results import NOT_FOUND, LabResult, Result, Test
+from labtools.grading.engine.grade import Options
 from labtools.grading.reports.words import number
 from labtools.grading.submissions import Roster, tables
 from labtools.grading.submissions.exports import MOODLE, Receipt
@@ -51,7 +51,7 @@ def tie(
             if current in due:
                 current.override = _override(tied[-1], lab, options.tests(lab))
             elif is_edited:
-                current.override = _override(tied[-1], lab, _tests_of(current))
+                current.override = _override(tied[-1], lab, current.tests)
             if current.like and current.override.findings - findings:
                 current.is_explained = True
             if is_edited and tied[-1] and (last := account.last_mark(lab)):
@@ -98,7 +98,7 @@ def split_groups(term: Term, due: list[LabId]) -> list[str]:
 
 def _read(term: Term, path: Path, options: Options) -> dict[tuple[str, LabId], list[_Row]]:
     roster, rows = term.roster(), defaultdict(list)
-    graded = {work.lab: _tests_of(work) for account in term for work in account.works}
+    graded = {work.lab: work.tests for account in term for work in account.works}
     for place, cells in tables.read_table(path, REQUIRED, OPTIONAL):
         with tables.located(place):
             word, lab = cells.pop("submission"), tables.parse_lab(cells.pop("lab"))
@@ -117,12 +117,15 @@ def _read(term: Term, path: Path, options: Options) -> dict[tuple[str, LabId], l
     return rows
 
 
+def absent(lab: LabId, options: Options, why: str) -> LabResult:
+    """Return the result of a lab that a student has not handed in."""
+    missing = [Result(test, 0, "missing") for test in options.tests(lab)]
+    return LabResult(lab, f"{NOT_FOUND}: {why}", "Nothing was handed in.", missing)
+
+
 def _not_handed_in(account: Account, lab: LabId, options: Options) -> None:
     """Add an empty submission, to which the teacher can give points."""
-    [result] = unjudged(replace(options, labs=[lab]), "")
-    result.found, result.fault = f"{NOT_FOUND}: it was not handed in", "Nothing was handed in."
-    for row in result.results:
-        row.status = "missing"
+    result = absent(lab, options, "it was not handed in")
     receipt = Receipt(account.lms, id=account.student.id if account.lms != MOODLE else "")
     account.works.append(Work(receipt, result, upload="nothing"))
 
@@ -185,7 +188,3 @@ def _override(rows: list[_Row], lab: LabId, tests: list[Test]) -> Override:
         with tables.located(row.place):
             apply_row(row.cells, override, lab, tests)
     return override
-
-
-def _tests_of(work: Work) -> list[Test]:
-    return [result.test for result in work.result.results]

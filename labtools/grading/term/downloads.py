@@ -6,7 +6,7 @@ from collections import defaultdict
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from labtools.catalog import REQUIRED, LabId, label
+from labtools.catalog import OPTIONAL, REQUIRED, LabId, label
 from labtools.grading import submissions
 from labtools.grading.common.files import LITTER, encoding_of, is_library, work_files
 from labtools.grading.common.results import LabResult
@@ -18,6 +18,7 @@ from labtools.grading.submissions import Found, Roster, Submission, Unusable
 from labtools.grading.submissions.finding import MAX_SOURCE
 from labtools.grading.term import basis, upgrades
 from labtools.grading.term.comparable import source_files
+from labtools.grading.term.decisions import absent
 from labtools.grading.term.record import NOTHING, PROGRAMS, STARTER, Account, Term, Work
 from labtools.grading.term.students import Directory, Members
 
@@ -100,6 +101,8 @@ class HandIn:
         for account, work in self.works:
             if not (result := by_lab.get(work.lab)):
                 continue
+            if _is_skipped(work, result):
+                result = absent(work.lab, options, "there is only a starter with open gaps")
             new, today = Mark(result, work.override), basis.basis(work.lab, options, packages)
             is_worse = work.result.judged and not result.judged
             if is_worse or (account.mark(work.lab).judged and not new.judged):
@@ -114,6 +117,15 @@ class HandIn:
                 work.result, work.sandbox, work.basis = result, sandbox, today
                 work.checks = basis.checks(work.lab, options)
         return list({account.name: account for account, _ in self.works}.values())
+
+
+def _is_skipped(work: Work, result: LabResult) -> bool:
+    """Tell whether an optional lab is there only because the kit has its starter."""
+    if work.lab not in OPTIONAL or not result.judged or result.score:
+        return False
+    # Milestone 1 is open also in a finished lab whose author has forgotten to copy election.py.
+    code = "".join(work.sources.values())
+    return all(languages.OPEN_GAP[".py"].format(number) in code for number in (1, 2))
 
 
 def receive(roster: Roster, directory: Directory, labs: list[LabId]) -> list[HandIn]:

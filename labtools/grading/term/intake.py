@@ -10,7 +10,7 @@ from labtools.grading.engine.grade import Options, unjudged
 from labtools.grading.reports.marks import labs_in_order
 from labtools.grading.submissions import Unusable
 from labtools.grading.term import assignments, decisions, downloads, groups
-from labtools.grading.term.classroom import ClassroomDirectory
+from labtools.grading.term.classroom import ClassroomDirectory, lacks_roster
 from labtools.grading.term.downloads import Files, HandIn
 from labtools.grading.term.record import NOTHING, PROGRAMS, Account, Run, Term, Work
 from labtools.grading.term.students import Directory
@@ -62,6 +62,8 @@ def _add_notices(term: Term, run: Run, hand_ins: list[HandIn], options: Options)
     for lab in (lab for lab in options.labs if lab not in run.labs):
         if any(lab in hand_in.others for hand_in in hand_ins):
             run.notices.append(f"Lab {label(lab)} is not graded: the rubric has no check of it")
+    if lacks_roster(term, run):
+        run.notices.append("Repeat this with GitHub Classroom's --roster, or students get two rows")
     for path in term.damaged:
         run.notices.append(f"{path} was damaged, so that student's history starts again")
     first, *others = hand_ins

@@ -19,6 +19,7 @@ from labtools.grading.term.record import NOTHING, PROGRAMS, Account, Term, Work
 from labtools.grading.term.students import Directory
 
 SUMMARIES = "index.html", "summary.csv", "gradebook.csv", "junit.xml"
+RECORDED = 3  # the first version of the grader that had a record
 
 
 @dataclass
@@ -89,7 +90,7 @@ def adopt(term: Term) -> dict[str, Earlier]:
                 _enter(account, receipt, result, term.out / name / "results.json")
     for name in stored.keys() - term.accounts.keys():
         term.drop(name)
-    return {name: old for name, old in stored.items() if old.version < VERSION}
+    return {name: old for name, old in stored.items() if old.version < RECORDED}
 
 
 def _is_there(result: LabResult) -> bool:

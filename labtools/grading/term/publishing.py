@@ -11,13 +11,13 @@ from labtools.grading.reports.marks import Sheet, labs_in_order
 from labtools.grading.reports.review import Overview, Reason, some
 from labtools.grading.reports.words import counted
 from labtools.grading.submissions import Overrides
+from labtools.grading.submissions.overrides import WHOLE_LAB
 from labtools.grading.term import columns, decisions, gradebook, similarity, students
-from labtools.grading.term.basis import GRADER, KEPT, NEW_WORK, OVERRIDE, hashed
+from labtools.grading.term.basis import GRADER, KEPT, NEW_WORK, OVERRIDE, TASK, hashed
 from labtools.grading.term.feedback import feedback_zip, left_out
+from labtools.grading.term.migration import RECORDED
 from labtools.grading.term.notices import of_lab
 from labtools.grading.term.record import Account, Run, Term
-
-_RECORDED = 3  # the first version of the grader that had a record
 
 
 def write_reports_of(term: Term, account: Account) -> None:
@@ -86,7 +86,7 @@ def _notices(term: Term, run: Run) -> list[str]:
     notices = [f"{counted(n, 'lab')} ran with {lacks}" for lacks, n in sandboxes.items()]
     for lab in term.labs:
         notices += of_lab(term, run, lab)
-    if older := labs_in_order(work.lab for work in works if work.result.version < _RECORDED):
+    if older := labs_in_order(work.lab for work in works if work.result.version < RECORDED):
         notices.append(
             f"Lab {', '.join(map(label, older))} has marks of an older version of the grader: "
             "they count until you give their download again with --new-marks"
@@ -112,12 +112,13 @@ def _reasons(account: Account) -> list[str]:
     reasons = []
     for entry in account.history:
         if entry.is_change and entry.reasons != [OVERRIDE]:
-            is_loss = entry.points < (entry.before or 0) and {NEW_WORK, GRADER} & {*entry.reasons}
+            is_unasked = {NEW_WORK, GRADER, TASK} & {*entry.reasons}
+            is_loss = entry.points < (entry.before or 0) and is_unasked
             is_open = entry is account.last_mark(entry.lab) and not entry.answered
             if not entry.listed or (is_loss and is_open):
                 reasons.append(entry.describe())
     for lab, work in account.current.items():
-        if KEPT in work.basis:
+        if KEPT in work.basis and WHOLE_LAB not in work.override.points:
             reasons.append(f"Lab {label(lab)}: {work.basis[KEPT]}")
         reasons += [f"Lab {label(lab)}: {line}" for line in decisions.lapsed(account, lab)]
     return reasons

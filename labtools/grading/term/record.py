@@ -16,7 +16,7 @@ from typing import Any
 from labtools.catalog import LabId
 from labtools.common import system
 from labtools.grading import reports
-from labtools.grading.common.results import UNNAMED_RELEASES, VERSION, LabResult, from_json
+from labtools.grading.common.results import UNNAMED_RELEASES, VERSION, LabResult, Test, from_json
 from labtools.grading.reports.marks import Entry, Mark, labs_in_order
 from labtools.grading.submissions import Overrides, Roster, Student, Submission, Unusable
 from labtools.grading.submissions.exports import Receipt
@@ -63,6 +63,11 @@ class Work:
     @property
     def lab(self) -> LabId:
         return self.result.lab
+
+    @property
+    def tests(self) -> list[Test]:
+        """The rubric of its result."""
+        return [result.test for result in self.result.results]
 
 
 @dataclass(eq=False)
@@ -115,6 +120,8 @@ class Account:
                 causes.remove(OVERRIDE)  # it has only stayed with the submission before
             if KEPT in last.basis and KEPT not in basis and GRADER not in causes:
                 causes.append(GRADER)
+            if self.mark(entry.lab).state == "absent":
+                causes.append("now absent")
             entry.before, entry.reasons = last.points, causes or ["graded again"]
         self.history.append(entry)
 
@@ -141,9 +148,8 @@ class Run:
     facts: list[str] = field(default_factory=list)  # that need no decision
     # Each submission in SUBS that counts, with the id under which SUBS has it.
     handed_in: set[tuple[Work, str]] = field(default_factory=set)
-    checks: dict[LabId, str] = field(default_factory=dict)  # of this run, as in a Work
-    # It returns the command that gives new marks for a lab in a download, or with "" in SUBS.
-    to_level: Callable[[LabId, str], str] = lambda lab, download: "labs grade --new-marks"
+    # It returns the commands that give today's marks to these submissions of one lab.
+    to_level: Callable[[list[Work]], list[str]] = lambda works: []
 
 
 class Term(contextlib.ExitStack):

@@ -16,7 +16,7 @@ from labtools.grading.term import intake
 from labtools.grading.term.basis import NEW_WORK, OVERRIDE, RUBRIC
 from labtools.grading.term.downloads import Files
 from labtools.grading.term.record import Account, Run, Term, Work, read_account
-from labtools.grading.term.upgrades import have_same_rubric
+from labtools.grading.term.upgrades import have_same_rows
 
 
 def take_back(term: Term, run: Run) -> None:
@@ -24,12 +24,14 @@ def take_back(term: Term, run: Run) -> None:
     # A file's name ends in the time at which it was set aside, and the newest must come first.
     paths = sorted(term.folder.glob("*.damaged"), key=lambda p: p.suffixes[-2:], reverse=True)
     whole = {path: account for path in paths if (account := read_account(path))}
+    oldest = {account.name: account for account in whole.values()}
+    uploads = {work.upload for account in oldest.values() for work in account.works}
     for path, old in whole.items():
         for later in _successors(old, list(term), list(whole.values())):
-            _continue(old, later)
+            _continue(old, later, uploads)
             term.drop(later.name)
         term.restore(old, path)
-    if names := sorted({account.name for account in whole.values()}):
+    if names := sorted(oldest):
         run.notices.append(
             f"An older grader had set the records of {some(names)} aside as damaged. They are "
             "whole, and their marks count again"
@@ -64,20 +66,32 @@ def _are_classmates(one: Account, other: Account) -> bool:
     return any(a.lab == b.lab and len({a.receipt.id, b.receipt.id} - {""}) == 2 for a, b in pairs)
 
 
-def _continue(account: Account, later: Account) -> None:
-    """Add the submissions and marks of a student's later account to the earlier one."""
+def _continue(account: Account, later: Account, uploads: set[str]) -> None:
+    """Add the submissions and marks of a student's later account to the earlier one.
+
+    Args:
+        uploads: the digests of all that the class had handed in before.
+    """
     account.aliases = sorted({*account.aliases, *later.aliases, later.name})
     if later.student.email or not account.student.id:
         account.student, account.lms = later.student, later.lms
     for lab in later.current:
         for number, work in enumerate(later.works_on(lab), 1):
             marks = [entry for entry in later.history if (entry.lab, entry.work) == (lab, number)]
-            if counts := _add_work(account, work, marks):
+            is_foreign = work.upload in uploads and _is_of_another_group(account, work)
+            if not is_foreign and _add_work(account, work, marks):
                 _add_marks(account, marks)
-        last, shown = account.last_mark(lab), later.mark(lab)
-        if not counts and last and shown.is_given and shown.score != last.points:
-            back = replace(last, date=time.time(), before=shown.score, listed=False)
-            account.history.append(replace(back, reasons=["restored record"]))
+        mark, shown = account.mark(lab), later.mark(lab)
+        if mark.is_given and shown.is_given and mark.score != shown.score:
+            figures = len(account.works_on(lab)), mark.score, mark.lab.most, time.time()
+            entry = Entry(lab, *figures, {}, shown.score, ["restored record"])
+            account.history.append(replace(entry, release=mark.lab.release))
+
+
+def _is_of_another_group(account: Account, new: Work) -> bool:
+    """Tell whether a student has changed groups, which moves no mark: see groups.py."""
+    old = account.current.get(new.lab, new)
+    return len({work.receipt.group[0] for work in (old, new) if work.receipt.group}) == 2
 
 
 def _add_work(account: Account, new: Work, marks: list[Entry]) -> bool:
@@ -100,7 +114,7 @@ def _add_work(account: Account, new: Work, marks: list[Entry]) -> bool:
     if own != new.rows:
         new.rows, new.override = own, Override()
         for row in own:
-            apply_row(row, new.override, new.lab, [result.test for result in new.result.results])
+            apply_row(row, new.override, new.lab, new.tests)
     account.works.append(new)
     return True
 
@@ -110,7 +124,7 @@ def _is_wanted(old: Work, new: Work, marks: list[Entry]) -> bool:
     if not Mark(old.result, old.override).is_given:
         return True
     return Mark(new.result, new.override).judged and (
-        not have_same_rubric(old.result, new.result)
+        not have_same_rows(old.tests, new.tests)
         or old.basis.get(OVERRIDE, "") != new.basis[OVERRIDE]
         or any(mark.listed and {*mark.reasons} - {OVERRIDE} for mark in marks[1:])
     )

@@ -24,7 +24,8 @@ def is_to_keep(work: Work, result: LabResult, basis: Basis) -> bool:
         return False
     if work.basis.get(OVERRIDE, basis[OVERRIDE]) != basis[OVERRIDE]:
         return False
-    is_same = work.basis.get(SCORING) == basis[SCORING] or have_same_rubric(work.result, result)
+    tests = [each.test for each in result.results]
+    is_same = work.basis.get(SCORING) == basis[SCORING] or have_same_rows(work.tests, tests)
     if edition_of(work.basis) == edition_of(basis):
         return is_same and KEPT in work.basis
     # An upgrade may change all of the default rubric, also its points.
@@ -45,9 +46,9 @@ def _figures(mark: Mark) -> tuple[float, ...]:
     return mark.is_given, mark.score, mark.graded.score, mark.graded.most
 
 
-def have_same_rubric(one: LabResult, other: LabResult) -> bool:
-    """Compare the rubrics of two results, but not the words that each release fills in."""
-    these, those = ({r.test.test: r.test for r in lab.results} for lab in (one, other))
+def have_same_rows(one: list[Test], other: list[Test]) -> bool:
+    """Compare two rubrics of a lab, but not the words that each release fills in."""
+    these, those = ({test.test: test for test in tests} for tests in (one, other))
     return these.keys() == those.keys() and all(_is_same_row(these[n], those[n]) for n in these)
 
 

@@ -75,7 +75,7 @@ def test_the_clones_may_be_inside_subs_or_zipped(teacher, archive, folder, subs,
 def test_a_stranger_has_a_row_until_the_roster_links_the_username(teacher, stranger, into):
     subs = clone(teacher, "udp", {"bob": 100, "mary-ann": 60, stranger: 40}, into=into)
     said = teacher.grade(subs, *roster(teacher), status=2)
-    assert "a row of its own" in said and (f"may be of {ANN}" in said) == (stranger == "ann-1")
+    assert "a row of its own" in said and (f"may belong to {ANN}" in said) == (stranger == "ann-1")
     assert filled(teacher) == {BOB: "100", MARY: "60"}
     teacher.grade(subs, *roster(teacher, [*CLASS[:3], f"{CY},{stranger},4,"]))
     assert filled(teacher)[CY] == "40" and len(teacher.marks()) == 4 and not teacher.graded
@@ -97,10 +97,10 @@ def test_an_assignment_in_a_renamed_folder_may_begin_like_an_earlier_one(teacher
 def test_a_name_that_fits_two_students_is_pointed_out(teacher):
     listed = roster(teacher, [*CLASS, "Di,ann,1,", "Ed,bob-1,5,", "Flo,cy,6,"])
     said = teacher.grade(clone(teacher, "udp", {"ann": 60, "bob-1": 40}), *listed, status=2)
-    assert f"may be of {ANN} or Di" in said and f"second repository of {BOB}" in said
+    assert f"may belong to {ANN} or Di" in said and f"second repository of {BOB}" in said
     assert filled(teacher) == {"Ed": "40"}
     teacher.download("appeal.zip", work("cy/"))
-    assert "may be of Flo or Cy" in teacher.grade("appeal.zip", *listed, status=2)
+    assert "may belong to Flo or Cy" in teacher.grade("appeal.zip", *listed, status=2)
 
 
 def test_overrides_and_own_folders_take_a_username_or_an_identifier(teacher):
@@ -110,6 +110,13 @@ def test_overrides_and_own_folders_take_a_username_or_an_identifier(teacher):
     teacher.download("mail.zip", work("MARY-ANN/", 2), work(f"{BOB}/", 2, 40))
     teacher.grade("mail.zip", *roster(teacher))
     assert filled(teacher) == {ANN: "7,", MARY: "57,100", BOB: "8,40", CY: "9,"}
+
+
+def test_a_forgotten_roster_is_pointed_out_and_the_joined_mark_is_a_change(teacher):
+    teacher.decide("bob,1,0")
+    teacher.grade(clone(teacher, "udp", {"ann": 100}), *roster(teacher))
+    assert "Classroom's --roster" in teacher.grade(subs := clone(teacher, "udp", {"bob": 60}))
+    assert f"{BOB}: Lab 1: changed from 0 to 60" in teacher.grade(subs, *roster(teacher))
 
 
 def test_a_new_username_or_identifier_keeps_the_row(teacher):

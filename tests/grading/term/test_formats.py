@@ -102,6 +102,17 @@ def test_an_old_download_has_not_undone_an_appeal(teacher):
     assert "changed from 40 to 100 (restored record)" in teacher.grade("week1.zip")
 
 
+def test_new_groups_have_not_moved_a_mark(teacher):
+    def roster(ann, bob):
+        return "--roster", teacher.write("class.csv", f"Name,Group\nAnn,{ann}\nBob,{bob}\n")
+
+    teacher.download("week1.zip", work("red/", 1, 60), work("blue/"))
+    teacher.grade("week1.zip", *roster("red", "blue"))
+    forget(teacher, "week1.zip", *roster("blue", "red"))
+    assert "from 100 to 60 (restored record)" in teacher.grade("week1.zip", *roster("blue", "red"))
+    assert teacher.marks() == {"Ann": ["60"], "Bob": ["100"]}
+
+
 @pytest.mark.parametrize("points, counts", [("60", 40), ("70", 110)])
 def test_a_second_mark_of_the_same_files_counts_only_with_a_new_rubric(upgraded, points, counts):
     upgraded.write("rubric.csv", RUBRIC.replace("60", points))

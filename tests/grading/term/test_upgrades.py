@@ -6,12 +6,14 @@ import shutil
 import pytest
 
 from labtools import __version__
-from labtools.catalog import DURABILITY, PLAIN, label
+from labtools.catalog import DURABILITY, OPTIONAL, PLAIN, label
+from labtools.course.starter import starter
 from labtools.grading.commands import grade_class
+from labtools.grading.common.jobs import Outcome
 from labtools.grading.loader import known
 from labtools.grading.submissions import DEFAULT_RUBRIC
 from labtools.grading.term import basis
-from tests.grading.samples import zipped
+from tests.grading.samples import put, zipped
 from tests.grading.scripted import scores
 from tests.grading.term.test_migration import SCRIPTED
 from tests.grading.term.works import RUBRIC, canvas, moodle, work
@@ -54,6 +56,22 @@ def test_the_command_names_the_archive_around_a_download(teacher, monkeypatch):
     assert "different checks" not in teacher.section("review")
 
 
+def test_the_command_has_a_placeholder_for_each_file_that_this_run_lacks(teacher, monkeypatch):
+    mapped = "--map", teacher.write("map.csv", "ann,1,old")
+    teacher.grade(teacher.download("in.zip", work("ann/old/"), work("di/")), *mapped)
+    monkeypatch.setattr(basis, "edition", lambda: "next")
+    said = teacher.grade(teacher.download("in.zip", work("bob/")), "--task-edition", "1.3")
+    assert "grade THEIR_DOWNLOAD" in said and "--map ITS_MAP" in said
+    teacher.write("rubric.csv", RUBRIC.replace("60", "70"))
+    said = teacher.grade(teacher.download("week2.zip", work("bob/", 2)))
+    assert "--rubric ITS_RUBRIC --task-edition 1.3.0" in said
+
+
+def test_the_teacher_s_points_settle_a_kept_mark(upgraded):
+    upgraded.decide("ann,1,40")
+    assert "Kept" not in upgraded.grade("week1.zip") and "nothing" in upgraded.section("review")
+
+
 def test_each_report_names_the_release(upgraded):
     for name in "index.html", "ann_1/report.html", "ann_1/report.md", "ann_1/results.json":
         assert f"Grader: {__version__}" in (upgraded.out / name).read_text("utf-8")
@@ -81,7 +99,18 @@ def test_an_edit_of_the_rubric_that_moves_no_points_leaves_a_mark_kept(upgraded,
 
 def test_work_that_has_the_teacher_s_points_from_the_start_is_still_graded(teacher):
     teacher.decide("ann,1,10")
-    assert "Kept" not in teacher.grade(teacher.download("week1.zip", work("ann/", 1, 60)))
+    teacher.grade(teacher.download("week1.zip", work("ann/", 1, 60)))
+    teacher.decide()
+    assert "changed from 10 to 60 (override)" in teacher.grade("week1.zip")
+
+
+@pytest.mark.parametrize("lab", OPTIONAL)
+@pytest.mark.parametrize("milestone, state", [(0, "absent"), (1, "blocked")])
+def test_the_untouched_starter_of_an_optional_lab_is_absent(teacher, lab, milestone, state):
+    put(teacher.folder / "subs/ann", starter(lab, milestone))
+    teacher.machine.outcomes["gate"] = [Outcome("failed", certain=True)]
+    teacher.grade("subs", "--labs", label(lab), "--rubric", DEFAULT_RUBRIC)
+    assert f'{state}">' in teacher.section("marks").partition("</table>")[0]
 
 
 @pytest.mark.slow
