@@ -143,6 +143,7 @@ _MOVED = {
     "grading.reports.diagram": "compat.single_names",
     "grading.reports.formats": "gradebook=compat.gradebook:gradebook"
     " with_gaps=compat.gradebook:with_gaps moodle_date=grading.term.gradebook:_moodle_date",
+    "grading.reports.packages": "grading.submissions.own_modules",
     "grading.reports.review": "grading.reports.packages",
     "grading.results": "grading.common.results GATE=grading.common.jobs:GATE",
     "grading.retired": "compat.single_names",
