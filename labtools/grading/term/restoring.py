@@ -7,6 +7,7 @@ old record, by the rules that would have applied if it had been able to read it.
 import time
 from dataclasses import replace
 from itertools import product
+from pathlib import Path
 
 from labtools.grading.reports.marks import Entry, Mark
 from labtools.grading.reports.review import some
@@ -18,16 +19,18 @@ from labtools.grading.term.downloads import Files
 from labtools.grading.term.record import Account, Run, Term, Work, read_account
 from labtools.grading.term.upgrades import have_same_rows
 
+_ONE_RUN = 1.0  # s within which a run has renamed all its files
+
 
 def take_back(term: Term, run: Run) -> None:
     """Enter each whole record among the *.damaged files. The next save removes those files."""
-    # A file's name ends in the time at which it was set aside, and the newest must come first.
-    paths = sorted(term.folder.glob("*.damaged"), key=lambda p: p.suffixes[-2:], reverse=True)
+    paths = sorted(term.folder.glob("*.damaged"), key=_time_of, reverse=True)
     whole = {path: account for path in paths if (account := read_account(path))}
     oldest = {account.name: account for account in whole.values()}
     uploads = {work.upload for account in oldest.values() for work in account.works}
     for path, old in whole.items():
-        for later in _successors(old, list(term), list(whole.values())):
+        beside = [whole[it] for it in whole if abs(_time_of(it) - _time_of(path)) < _ONE_RUN]
+        for later in _successors(old, list(term), beside):
             _continue(old, later, uploads)
             term.drop(later.name)
         term.restore(old, path)
@@ -38,31 +41,49 @@ def take_back(term: Term, run: Run) -> None:
         )
 
 
-def _successors(old: Account, accounts: list[Account], aside: list[Account]) -> list[Account]:
-    """Return the accounts that have been opened for a student since."""
+def _time_of(path: Path) -> float:
+    """Return when a file NAME.NANOSECONDS.damaged was set aside."""
+    stamp = path.stem.rpartition(".")[2]
+    return int(stamp) / 1e9 if stamp.isdecimal() else 0
 
-    def namesakes(among: list[Account]) -> set[str]:
-        return {one.name for one in among if one.student.name == old.student.name} - {old.name}
 
-    by_name = namesakes(accounts) if len(namesakes(accounts + aside)) == 1 else set()
+def _successors(old: Account, accounts: list[Account], beside: list[Account]) -> list[Account]:
+    """Return the accounts that have been opened for a student since.
 
-    def fits(new: Account) -> bool:
-        a, b = old.student, new.student
-        if a.id and b.id and old.lms == new.lms != MOODLE:
-            return a.id == b.id
-        if a.email and b.email:
-            return a.email.casefold() == b.email.casefold()
-        if new.name == old.name or old.name in new.aliases:
-            return True
-        owners = {one.name for one in aside if new.name in one.aliases} - {new.name}
-        return (new.name in by_name or owners == {old.name}) and not _are_classmates(old, new)
+    Args:
+        beside: those that were set aside in the same run. They stay apart, even with one name.
+    """
+    verdicts = {one: _is_same_student(old, one) for one in accounts}
+    found = [one for one in accounts if verdicts[one]]
+    taken = {one.name for one in beside}
+    unclear = (one for one in accounts if verdicts[one] is None and one.name not in taken)
+    match [one for one in unclear if _share_a_name(old, one)]:
+        case [only] if sum(_share_a_name(one, only) for one in beside) == 1:
+            found.append(only)
+    return found
 
-    return list(filter(fits, accounts))
+
+def _is_same_student(old: Account, new: Account) -> bool | None:
+    """Tell whether two accounts are one student's; return None if only their names could tell."""
+    a, b = old.student, new.student
+    if a.id and b.id and old.lms == new.lms != MOODLE:
+        return a.id == b.id
+    if a.email and b.email:
+        return a.email.casefold() == b.email.casefold()
+    if old.name == new.name:
+        return True
+    return False if _are_classmates(old, new) else None
+
+
+def _share_a_name(one: Account, other: Account) -> bool:
+    is_alias = one.name in other.aliases or other.name in one.aliases
+    return is_alias or one.student.name == other.student.name
 
 
 def _are_classmates(one: Account, other: Account) -> bool:
     """Tell whether two accounts have handed in one lab under different ids."""
-    pairs = product(one.works, other.works)
+    # What was adopted from results.json has one week's id for all its labs.
+    pairs = product(*([work for work in it.works if not work.adopted] for it in (one, other)))
     return any(a.lab == b.lab and len({a.receipt.id, b.receipt.id} - {""}) == 2 for a, b in pairs)
 
 

@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+from unittest import mock
 
 import pytest
 
@@ -67,6 +68,29 @@ def test_three_releases_in_turn_lose_no_mark(teacher):
     for release in V1_4, V1_5:
         assert "from a newer grader" in teacher.grade_with(release, "late.zip", status=2)
     assert files(teacher.out) == before
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "hand_in",
+    [
+        lambda name, lab: work(f"{name.lower()}/", lab),
+        lambda name, lab: moodle(f"{name}_{lab}", lab),
+    ],
+    ids=["folders", "Moodle"],
+)
+def test_rows_that_a_roster_and_old_reports_have_opened_since_are_joined(teacher, hand_in):
+    roster = "--roster", teacher.write("class.csv", "Name,ID\nAnn,8\nBob,9\n")
+    for release, name, lab in (
+        (V1_5, "Ann", 1),
+        (V1_5, "Ann", 2),
+        (V1_4, "Bob", 1),
+        (V1_5, "Bob", 2),
+    ):
+        subs = teacher.download(f"{name}{lab}.zip", hand_in(name, lab))
+        teacher.grade_with(release, subs, *roster, status=mock.ANY)
+    teacher.grade(subs, *roster)
+    assert list(teacher.marks().values()) == [["100", "100"]] * 2
 
 
 def forget(teacher, subs, *more):
@@ -135,6 +159,15 @@ def test_a_name_joins_two_records_only_if_it_is_one_student_s(teacher, later, ro
     forget(teacher, teacher.download("later.zip", *later))
     teacher.grade("later.zip")
     assert list(teacher.marks().values()) == rows
+
+
+def test_rows_that_were_apart_stay_apart(teacher):
+    teacher.grade(teacher.download("week1.zip", moodle("Ann_1", 1, 60), moodle("Ann_2")))
+    teacher.grade(teacher.download("mail.zip", work("Ann/", 2)))
+    before = teacher.marks()
+    forget(teacher, teacher.download("late.zip", work("bob/")))
+    teacher.grade("late.zip")
+    assert len(before) == 3 and teacher.marks() == before | {"bob": ["100", ""]}
 
 
 @pytest.mark.slow
