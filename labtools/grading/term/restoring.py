@@ -17,6 +17,7 @@ from labtools.grading.term import intake
 from labtools.grading.term.basis import NEW_WORK, OVERRIDE, RUBRIC
 from labtools.grading.term.downloads import Files
 from labtools.grading.term.record import Account, Run, Term, Work, read_account
+from labtools.grading.term.students import add_aliases
 from labtools.grading.term.upgrades import have_same_rows
 
 _ONE_RUN = 1.0  # s within which a run has renamed all its files
@@ -93,7 +94,7 @@ def _continue(account: Account, later: Account, uploads: set[str]) -> None:
     Args:
         uploads: the digests of all that the class had handed in before.
     """
-    account.aliases = sorted({*account.aliases, *later.aliases, later.name})
+    add_aliases(account, {*later.aliases, later.name})
     if later.student.email or not account.student.id:
         account.student, account.lms = later.student, later.lms
     for lab in later.current:
