@@ -99,7 +99,7 @@ def render(name: str, **values: object) -> str:
 def _rows(args: argparse.Namespace, lab: LabId, tests: list[Test]) -> list[Test]:
     """Return a lab's rows of the rubric, with the edition of its task."""
     rows = [test for test in tests if test.lab == lab]
-    task = tasks.of_class(lab, args.rubric, rows, args.task_edition)
+    task = tasks.of_class(lab, args.rubric, rows, cli.task_edition(args))
     if warning := tasks.guessed_waivers(lab, task):
         # Only a kit with our own task shows which edition the class has.
         if args.gradescope or known.get(lab).folder:

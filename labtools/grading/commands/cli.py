@@ -50,6 +50,11 @@ def add_task_edition(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--task-edition", type=parse, metavar="RELEASE", help=had)
 
 
+def task_edition(args: argparse.Namespace) -> str:
+    """Return that option. An older program that builds `args` by itself does not have it."""
+    return getattr(args, "task_edition", None) or ""
+
+
 def add_options(parser: argparse.ArgumentParser) -> None:
     """Add the options that every command of the grader has."""
     add = parser.add_argument
@@ -93,9 +98,10 @@ def read_options(args: argparse.Namespace, labs: list[LabId], *hidden: Path | No
     paths = [str(path.resolve()) for path in (args.rubric, *hidden) if path]
     options = Options(labs, read_rubric(args.rubric), hidden=paths, seed=args.seed)
     options.hurried = bool(args.deadline)
-    edition = getattr(args, "task_edition", "")  # A program may have built `args` by itself.
     for lab in labs:
-        options.tasks[lab] = tasks.of_class(lab, args.rubric, options.tests(lab), edition)
+        options.tasks[lab] = tasks.of_class(
+            lab, args.rubric, options.tests(lab), task_edition(args)
+        )
     if not any(map(options.tests, labs)):
         raise Unusable(
             f"the rubric {args.rubric} has no check of lab {', '.join(map(label, labs))}"
@@ -118,7 +124,7 @@ def command(args: argparse.Namespace, words: Iterable[object]) -> str:
     parts += map(str, words)
     if args.rubric != DEFAULT_RUBRIC:
         parts += ["--rubric", str(args.rubric)]
-    if edition := getattr(args, "task_edition", ""):
+    if edition := task_edition(args):
         parts += ["--task-edition", edition]
     asked = {package for lab in known.every() for package in lab.packages}
     if packages := [package for package in args.packages if package not in asked]:
