@@ -97,6 +97,7 @@ class Outcome:
     scenario: int = 0  # of its job
     has_calls: bool = False  # of gRPC, so a second run may find `lines`
     servers: int = 0  # the lanes of its programs, without those of clients
+    set_up_by: list[str] | None = None  # of a failure in the set-up: the checks about that step
 
 
 def encode(message: Job | Outcome) -> bytes:

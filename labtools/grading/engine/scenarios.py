@@ -41,7 +41,7 @@ class Scenarios:
                 self._conclude(self._joined(deciding))
 
     def _gravity(self, outcome: Outcome) -> int:
-        excuses = self._excuses.intersection(outcome.causes or self._excuses)
+        excuses = outcome.set_up_by or self._excuses.intersection(outcome.causes or self._excuses)
         is_excusable = outcome.status == "failed" and outcome.excusable and excuses
         return _GRAVITY.index("excusable" if is_excusable else outcome.status)
 

@@ -73,6 +73,8 @@ class Tally:
         check = self._checks.get(test.test)
         is_effect = outcome.status == "failed" or (outcome.status == "unsafe" and outcome.harm)
         is_open = is_effect and outcome.excusable and not GAP.search(outcome.seen)
+        if outcome.set_up_by is not None:
+            return [n for n in outcome.set_up_by if is_open and n in self._tests and n != test.test]
         names = [name for name in check.excused_by if name in self._tests] if check else []
         return [name for name in names if is_open and name in (outcome.causes or names)]
 

@@ -19,6 +19,7 @@ class Failed(Exception):
         harm: of an Unsafe, in place of the check's `outcome`.
     """
 
+    _set_up_by: list[str] | None = None  # see setting_up; None in the deciding steps
     excusable = True  # see Scene.essential
     causes: tuple[str, ...] = ()  # if any: only these checks of `excused_by` explain what was seen
     fault = ""  # names its cause; of the checks that fail by the same one, only one pays

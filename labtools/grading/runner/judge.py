@@ -258,6 +258,7 @@ def _outcome_of(scene: Scene, failure: Failed, tracing: Tracing | None = None) -
         delayed=failure.may_be_late,  # `observe` then asks whether the machine was busy
         excusable=failure.excusable,
         causes=list(failure.causes),
+        set_up_by=failure._set_up_by,
         picture=pictures.as_json(failure.picture),
         steps=[without_folders(scene, step) for step in failure.steps],
         printed=[_printed(scene, spans.get(k + 1, Span())) for k in range(len(steps))],

@@ -1,0 +1,94 @@
+"""The parts of a scenario: its set-up, and a table whose rows share one scene."""
+
+import contextlib
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
+from typing import TypeVar
+
+from labtools.grading.common.trace import GRADER
+from labtools.grading.harness.scene import Scene
+from labtools.grading.harness.verdicts import Failed, Spoiled, Unobservable, Unsafe
+
+_Row = TypeVar("_Row")
+
+
+@dataclass
+class RowCount:
+    """The rows of all tables of the scenario that runs."""
+
+    passed: int = 0
+    failed: int = 0
+    total: int = 0
+
+
+@contextlib.contextmanager
+def setting_up(*checks: Callable[..., object] | str) -> Iterator[None]:
+    """Mark steps that only lead to the state that a check is about. Their failure caps nothing.
+
+    Of nested set-ups, the innermost counts.
+
+    Args:
+        checks: those that test these very steps, or their names. If one of them has lost its
+            points, a failure here costs nothing.
+    """
+    try:
+        yield
+    except Failed as cause:
+        if cause._set_up_by is not None:
+            raise
+        # The checks of a batch can share one failure, so this one is a copy.
+        failed = (Spoiled if isinstance(cause, Spoiled) else Failed)(cause.expected, cause.seen)
+        vars(failed).update(vars(cause), harm="")
+        failed.expected = f"to set this check up, {cause.expected}"
+        failed.certain |= isinstance(cause, Unsafe)
+        failed._set_up_by = [it if isinstance(it, str) else it.__name__ for it in checks]
+        raise failed from cause
+
+
+def each_row(
+    scene: Scene, rows: Iterable[_Row], take: Callable[[_Row], object], most_failures: int = 0
+) -> None:
+    """Take each row of a table as a scenario, also after a failure; then raise the gravest.
+
+    A failure shows the steps before the table and those of its own row.
+
+    Args:
+        most_failures: leave the other rows out after so many, if a failure takes long.
+    """
+    table, count, before = list(rows), scene.known(RowCount), list(scene.tried)
+    count.total += len(table)
+    failures: list[Failed] = []
+    unseen: list[Unobservable] = []
+    for row in table:
+        try:
+            take(row)
+            count.passed += 1
+        except Unobservable as why:
+            unseen.append(why)
+        except Failed as failed:
+            if isinstance(failed, Spoiled) and not failures:
+                raise
+            count.failed += 1
+            failures.append(_with_its_report(scene, failed))
+            if len(failures) == most_failures or scene.is_attached:
+                break
+        scene.tried[:] = before
+    if failures or unseen:
+        raise max(failures, key=_gravity) if failures else unseen[0]
+
+
+def _with_its_report(scene: Scene, failed: Failed) -> Failed:
+    """Give a failure the steps, the output and the diagram that the next row would change."""
+    for program in scene.programs:
+        program.out_stream.catch_up()
+    failed.seen = scene.with_exceptions(failed.seen)
+    failed.steps = failed.steps or list(scene.tried)
+    failed.spans = failed.spans or scene.steps.spans(failed.steps)
+    evidence = [event for record in failed.evidence for event in record.events]
+    last = failed.lane or GRADER, failed.expected
+    failed.trace = failed.trace or scene.trace.events(evidence, failure=last)
+    return failed
+
+
+def _gravity(failed: Failed) -> tuple[bool, bool, bool]:
+    return isinstance(failed, Unsafe), not failed._set_up_by, failed.certain
