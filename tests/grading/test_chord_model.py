@@ -84,11 +84,10 @@ def test_the_small_rings_have_a_node_at_each_end(m):
 def test_a_bug_costs_its_check_and_no_other(old, new, check, is_harmful, read):
     failed = failures(changed(old, new), OF_KEYS + OF_TABLES, read)
     own = failed.pop(check)
-    assert isinstance(own, Unsafe) == is_harmful and own.certain and not own.excusable
+    assert isinstance(own, Unsafe) == is_harmful and own.certain and not own._set_up_by
     assert len(own.steps) <= 9
     for other, failure in failed.items():
-        assert failure.excusable, (other.__name__, failure.steps)
-        assert check.__name__ in {*failure.causes} & {*other.declared.excused_by}
+        assert check.__name__ in failure._set_up_by, (other.__name__, failure.steps)
 
 
 def test_a_wrong_predecessor_is_found_even_if_no_node_uses_it():

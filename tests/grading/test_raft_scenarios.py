@@ -190,10 +190,9 @@ def test_a_bug_of_the_log_shows_its_harm_in_its_check(old, new, check):
 
 def test_a_server_that_never_leads_earns_nothing_for_the_rules_of_a_leader():
     found = dict(failures(6, core(("len(self.votes) < self.quorum", "True"))))
-    checks = known.get(6).checks
     for name in "five_servers_need_three", "late_votes_do_not_count":
-        assert not set(found[name].causes) & set(checks[name].excused_by)
-    assert found["one_vote_in_a_term"].causes == ("five_servers_need_three",)
+        assert not found[name]._set_up_by
+    assert found["one_vote_in_a_term"]._set_up_by == ["five_servers_need_three"]
 
 
 def test_a_crash_does_harm_once_it_takes_confirmed_entries_with_it():
@@ -208,4 +207,4 @@ def test_the_walk_finds_what_no_scenario_tries_and_shows_only_its_last_steps():
     kind = core((" and self.voted_for is None", " and self.voted_for in (None, 3)"))
     assert not failures(6, kind)
     failed = failure_of(known.get(6).lab.walk, kind)
-    assert failed.causes == ("one_vote_in_a_term",) and len(failed.steps) < 20
+    assert "voted" in failed.expected and len(failed.steps) < 20

@@ -23,7 +23,7 @@ def vary(tmp_path, monkeypatch):
     return write
 
 
-def test_it_has_the_chosen_checks_with_their_points_and_only_their_excuses(vary):
+def test_it_has_the_chosen_checks_with_their_points(vary):
     own = '@check(points=1, excused_by="one_vote_in_a_term")\ndef mine(scene): ...'
     chosen = {"candidate_asks_every_peer": (30, "R7"), "one_vote_in_a_term": 69}
     lab = known.load(vary(f"Variation(6, {chosen})", more=own))
@@ -33,7 +33,6 @@ def test_it_has_the_chosen_checks_with_their_points_and_only_their_excuses(vary)
         ("candidate_asks_every_peer", 30, "R7", None),
         ("mine", 1, "", None),
     ]
-    assert lab.checks["one_vote_in_a_term"].excused_by == ("candidate_asks_every_peer",)
     assert known.get(6).checks["candidate_asks_every_peer"].points == 4
 
 

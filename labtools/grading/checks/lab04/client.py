@@ -5,7 +5,7 @@ import re
 from collections.abc import Callable
 from typing import TypeVar
 
-from labtools.author import Failed, Scene, check, wait
+from labtools.author import Failed, Scene, check, setting_up, wait
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import OTHER_HOST, check_command_lines
 from labtools.grading.checks.lab04.habits import check_connects, working_client
@@ -44,15 +44,14 @@ def _check_twice(
     scene: Scene, function: str, give: Callable[[Client, _T], None], first: _T, second: _T
 ) -> None:
     """Give a client two commands. The second has an excuse only if it works in a new client."""
-    with scene.essential():
-        give(client := Client(scene, function), first)
+    give(client := Client(scene, function), first)
     try:
-        give(client, second)
+        with setting_up(_GOES_ON):
+            give(client, second)
     except Failed as failed:
         failed.seen = scene.with_exceptions(failed.seen)
         scene.stop_programs()
-        with scene.essential():
-            give(Client(scene, function), second)
+        give(Client(scene, function), second)
         raise
 
 
@@ -100,7 +99,6 @@ def _isprime(client: Client, numbers: list[int]) -> None:
     requirement="R6",
     milestone=1,
     name="The client calls reverse and prints the reply",
-    excused_by=_GOES_ON,
 )
 def client_reverses(scene: Scene) -> None:
     """For reverse TEXT, the client calls reverse with the rest of the line, unchanged, and
@@ -127,7 +125,6 @@ def client_sends_the_whole_text(scene: Scene) -> None:
     requirement="R7",
     milestone=2,
     name="The client calls split and prints the parts",
-    excused_by=_GOES_ON,
 )
 def client_splits(scene: Scene) -> None:
     """For split TEXT, the client calls split with a blank as the delimiter, and prints the
@@ -143,7 +140,6 @@ def client_splits(scene: Scene) -> None:
     requirement="R8",
     milestone=3,
     name="The client asks for several numbers in one command",
-    excused_by=_GOES_ON,
 )
 def client_asks_for_primes(scene: Scene) -> None:
     """For isprime N1 N2 ..., the client sends all the numbers to isprime, and prints each

@@ -2,7 +2,7 @@
 
 import functools
 
-from labtools.author import GRADER, Failed, Scene, check, require
+from labtools.author import GRADER, Scene, check, require, setting_up
 from labtools.grading.checks import primes
 from labtools.grading.checks.lab04 import invariants
 from labtools.grading.checks.lab04.habits import check_answers
@@ -99,29 +99,23 @@ _CHECK_OF = {
     requirement="R5",
     milestone=4,
     name="Clients at the same time each get their own answers",
-    excused_by=_CHECK_OF.values(),
     invariants=[invariants.replies_are_the_clients_own],
     outcome=invariants.MIXED,
 )
 def each_client_gets_its_own_answers(scene: Scene) -> None:
     """Clients that call the server at the same time each get the answers to their own requests."""
     served = scene.known(Habits).served
-    with scene.essential():
-        server = Server(scene)
-        check_answers(server, next(iter(served), "reverse"))
+    server = Server(scene)
+    check_answers(server, next(iter(served), "reverse"))
     words, numbers = some_words(scene, 12), primes.easy(scene.random, 44)
-    for function in served:  # The set-up: one client alone gets right answers.
-        try:
+    for function in served:  # One client alone gets right answers.
+        with setting_up(_CHECK_OF[function]):
             _call(server, function, _LANES[0], words[::4], numbers[:32:4])
-        except Failed as failed:
-            failed.causes = (_CHECK_OF[function],)
-            raise
-    with scene.essential():
-        if "isprime" in served and method_of(scene, "isprime").client_streaming:
-            _interleave_streams(server, numbers[32:])
-        scene.concurrently(
-            *(
-                functools.partial(_call_each, server, lane, words[k::4], numbers[k:32:4])
-                for k, lane in enumerate(_LANES)
-            )
+    if "isprime" in served and method_of(scene, "isprime").client_streaming:
+        _interleave_streams(server, numbers[32:])
+    scene.concurrently(
+        *(
+            functools.partial(_call_each, server, lane, words[k::4], numbers[k:32:4])
+            for k, lane in enumerate(_LANES)
         )
+    )

@@ -64,16 +64,15 @@ class Cluster:
         self._patience = _POLL_TIME
         self._changed = time.perf_counter()
         self.port = port or self.scene.new_port()
-        with scene.essential():
-            self._all = author.Cluster(scene, "node", 0, start=self._start, swaps_ports=True)
-            self.registry = self._all.join("registry", self.port)
-            self._all.await_port(self.registry)
-            self.front = self._relay("client", _REGISTRY)
-            for _ in range(count):
-                self.join()
-            if count:
-                self.learn()
-                self.settle()
+        self._all = author.Cluster(scene, "node", 0, start=self._start, swaps_ports=True)
+        self.registry = self._all.join("registry", self.port)
+        self._all.await_port(self.registry)
+        self.front = self._relay("client", _REGISTRY)
+        for _ in range(count):
+            self.join()
+        if count:
+            self.learn()
+            self.settle()
 
     @property
     def topology(self) -> Topology:

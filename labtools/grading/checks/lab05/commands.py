@@ -4,7 +4,7 @@ import functools
 import itertools
 import re
 
-from labtools.author import HOST, Failed, Program, Scene, check, require, wait
+from labtools.author import HOST, Failed, Program, Scene, check, require, setting_up, wait
 from labtools.grading.checks.habits import CommandLines
 from labtools.grading.checks.lab05 import answers
 from labtools.grading.checks.lab05.answers import DENIED, Result, asked, has_key, ids_in
@@ -112,7 +112,6 @@ def client_lists_nodes_and_quits(scene: Scene) -> None:
 @_of_client(
     points=3,
     name="The client prints the results of save, find and remove",
-    excused_by="ring_of_one_works",
 )
 def client_prints_the_results(scene: Scene) -> None:
     """Each command calls the connected node, and prints the owner's id or the failure."""
@@ -123,15 +122,15 @@ def client_prints_the_results(scene: Scene) -> None:
     for command in ("save", "save", "find", "remove", "find", "remove"):
         result = ring.client.type(owner.front, command, key, "text")
         rpc = result.call.method.name if result.call and has_key(result.call, key) else ""
-        with scene.essential():
-            is_own = rpc and commands.setdefault(rpc, command) == command
-            require(is_own, f"{command} calls its RPC with the key {key}", str(result))
-            if result.success is not None:
-                _check_printed(result, command, owner.id)
+        is_own = rpc and commands.setdefault(rpc, command) == command
+        require(is_own, f"{command} calls its RPC with the key {key}", str(result))
+        if result.success is not None:
+            _check_printed(result, command, owner.id)
         if command == "save" and result.success is None:
-            blocked = Failed("a reply to save", scene.with_exceptions(str(result)))
-            blocked.excusable = _saves_in_a_ring_of_two(scene)
-            raise blocked
+            seen = scene.with_exceptions(str(result))
+            require(_saves_in_a_ring_of_two(scene), "a reply to save", seen)
+            with setting_up("ring_of_one_works"):
+                raise Failed("a reply to save", seen)
 
 
 def _saves_in_a_ring_of_two(scene: Scene) -> bool:

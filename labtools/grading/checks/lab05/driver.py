@@ -5,10 +5,10 @@ import threading
 import time
 from dataclasses import replace
 
-from labtools.author import Failed, Scene, require, wait
+from labtools.author import Scene, require, setting_up, wait
 from labtools.grading.checks.lab05 import steps, traffic
 from labtools.grading.checks.lab05.client import Client
-from labtools.grading.checks.lab05.cluster import Cluster, Node
+from labtools.grading.checks.lab05.cluster import Cluster, M, Node
 from labtools.grading.checks.lab05.programs import Habits
 from labtools.grading.checks.lab05.requests import Requests
 from labtools.grading.checks.lab05.steps import Answer, Ask, Change, Key, Table
@@ -23,13 +23,12 @@ class Driver:
     def __init__(self, scene: Scene, m: int, count: int) -> None:
         self._scene, self._cluster = scene, Cluster(scene, count, m)
         ids = self.topology.nodes
-        if len(set(ids)) < len(ids) or max(ids) >= 2**m:
-            failed = Failed(f"different ids from 0 to {2**m - 1}", str(ids), certain=True)
-            failed.causes = ("ids_are_those_of_the_example",)
-            raise failed
+        # If not even the example's ring can be built, the checks that need a ring earn nothing.
+        with setting_up() if m == M else setting_up("ids_are_those_of_the_example"):
+            are_possible = len(set(ids)) == len(ids) and max(ids) < 2**m
+            require(are_possible, f"different ids from 0 to {2**m - 1}", str(ids), certain=True)
         self._cluster.settle(sure=True)
-        with scene.essential():
-            self._require_nodes()
+        self._require_nodes()
         self.read = scene.known(Habits).read
         self.keys: list[Key] = []  # of all scenarios that have used this ring
         self._requests, self._has_shrunk = Requests(self._cluster), False

@@ -5,19 +5,17 @@ import time
 from collections import Counter
 from collections.abc import Callable
 
-from labtools.author import Scene, check, pass_time, require
+from labtools.author import Scene, check, pass_time, require, setting_up
 from labtools.grading.checks.lab05 import model
 from labtools.grading.checks.lab05.cluster import Cluster
 from labtools.grading.checks.lab05.programs import Habits
-from labtools.grading.checks.lab05.subject import Ring, setting_up
+from labtools.grading.checks.lab05.subject import Ring
 from labtools.grading.checks.lab05.wording import outcome
 
 _of_tables = functools.partial(check, requirement="R6", milestone=2, batch="fingers")
 
 
-@_of_tables(
-    points=7, name="Each node has the right finger table", excused_by="fingers_are_listed_once"
-)
+@_of_tables(points=7, name="Each node has the right finger table")
 def finger_tables_are_right(scene: Scene) -> None:
     """The fingers of p are the successors of p+1, p+2, p+4, and so on."""
     ring = Ring(scene, nodes=6)
@@ -63,7 +61,6 @@ def nodes_ask_the_registry_every_second(scene: Scene) -> None:
     requirement="R10",
     milestone=3,
     name="A lookup jumps over nodes",
-    excused_by=[finger_tables_are_right, "save_goes_to_the_owner"],
     batch="fingers",
 )
 def lookup_takes_the_farthest_finger(scene: Scene) -> None:

@@ -4,7 +4,7 @@ import functools
 import itertools
 import threading
 
-from labtools.author import Call, Failed, Scene, Unobservable, check, require
+from labtools.author import Call, Failed, Scene, Unobservable, check, require, setting_up
 from labtools.grading.checks.lab05 import model
 from labtools.grading.checks.lab05.client import Client
 from labtools.grading.checks.lab05.cluster import Cluster, M
@@ -12,7 +12,7 @@ from labtools.grading.checks.lab05.concurrency import contradictions
 from labtools.grading.checks.lab05.programs import Habits
 from labtools.grading.checks.lab05.requests import Requests
 from labtools.grading.checks.lab05.steps import Answer, Ask, Change, Key
-from labtools.grading.checks.lab05.subject import Ring, setting_up
+from labtools.grading.checks.lab05.subject import Ring
 
 _REMOVES = "removed_key_is_gone", "missing_key_is_not_found"
 _of_joins = functools.partial(check, requirement="R13", milestone=4)
@@ -32,7 +32,6 @@ def _require_handoffs(ring: Ring, changes: list[Change]) -> None:
     points=7,
     name="A node that joins takes over the keys that are now its own",
     outcome=model.LOST,
-    excused_by="find_is_the_same_everywhere",  # only if every key has reached its owner
     batch="growing",
 )
 def keys_move_to_a_node_that_joins(scene: Scene) -> None:
@@ -53,7 +52,6 @@ def keys_move_to_a_node_that_joins(scene: Scene) -> None:
 @_of_joins(
     points=1,
     name="A key that was moved and removed does not come back",
-    excused_by=[keys_move_to_a_node_that_joins, "save_goes_to_the_owner", *_REMOVES],
     outcome=model.CAME_BACK,
 )
 def moved_key_leaves_no_copy(scene: Scene) -> None:
@@ -106,7 +104,6 @@ def neighbours_are_told_of_a_leave(scene: Scene) -> None:
     points=3,
     requirement="R15",
     name="A node that has left is in no table",
-    excused_by="finger_tables_are_right",  # if the tables are wrong without a leave too
     batch="three nodes",
 )
 def finger_tables_follow_a_leave(scene: Scene) -> None:

@@ -3,11 +3,11 @@
 import functools
 import itertools
 
-from labtools.author import Scene, check, require, scenario_of
+from labtools.author import Scene, check, require, scenario_of, setting_up
 from labtools.grading.checks.lab05 import model, steps
 from labtools.grading.checks.lab05.programs import Habits
 from labtools.grading.checks.lab05.steps import Ask
-from labtools.grading.checks.lab05.subject import Ring, setting_up
+from labtools.grading.checks.lab05.subject import Ring
 
 _SAVES, _REMOVES = "save_goes_to_the_owner", "removed_key_is_gone"
 _MISSES = "missing_key_is_not_found"
@@ -20,7 +20,8 @@ _of_three = functools.partial(_of_keys, batch="three nodes")
 def save_goes_to_the_owner(scene: Scene) -> None:
     """A key belongs to the successor of its id, adler32(key) mod 2^m."""
     ring = Ring(scene, nodes=6)
-    with ring.example() as (key, node):
+    key, node = ring.example()
+    with ring.in_the_example():
         ring.save(key, node)
     ring.stored_key()
     for k, node in itertools.product(ring.topology.edges(), ring.nodes):
@@ -62,7 +63,6 @@ def concurrent_clients_see_one_dictionary(scene: Scene) -> None:
     requirement="R9",
     milestone=3,
     name="A large ring and a full ring work",
-    excused_by="ids_are_those_of_the_example",  # if the registry gives out impossible ids
 )
 def larger_ring_works(scene: Scene) -> None:
     """Nodes and keys have ids below 2^m, for the m that the registry was given."""
@@ -82,16 +82,17 @@ def _judge_whole_ring(ring: Ring) -> None:
         ring.judge_owner(ring.judge("find", key))
 
 
-@_of_six(points=6, name="find names the owner, whichever node is asked", excused_by=_SAVES)
+@_of_six(points=6, name="find names the owner, whichever node is asked")
 def find_is_the_same_everywhere(scene: Scene) -> None:
     """find returns True and the id of the node that has the key."""
     ring = Ring(scene, nodes=6)
     with setting_up():
         ring.save(ordinary := ring.key())
     ring.judge_owner(ring.judge("find", ordinary))
-    with ring.example() as (key, node):
-        with setting_up(_SAVES):
-            ring.save(key)
+    key, node = ring.example()
+    with setting_up(_SAVES):
+        ring.save(key)
+    with ring.in_the_example():
         ring.judge(ring.read, key, node)
     for node in ring.nodes:
         ring.judge_owner(ring.judge("find", ordinary, node))
@@ -109,15 +110,15 @@ def find_is_the_same_everywhere(scene: Scene) -> None:
     points=5,
     name="A removed key is gone and can be saved again",
     outcome=model.CAME_BACK,
-    excused_by=[_SAVES, _MISSES],
 )
 def removed_key_is_gone(scene: Scene) -> None:
     """remove deletes the key, and returns True and the id of its owner."""
     ring = Ring(scene, nodes=6)
     ordinary = ring.stored_key()
-    with ring.example() as (key, node):
-        with setting_up(_SAVES):
-            ring.save(key)
+    key, node = ring.example()
+    with setting_up(_SAVES):
+        ring.save(key)
+    with ring.in_the_example():
         ring.judge("remove", key, node)
     unsaved = ring.key()
     for node in ring.near(ordinary):
@@ -157,7 +158,6 @@ def missing_key_is_not_found(scene: Scene) -> None:
     points=2,
     requirement="R9",
     name="Keys with the same id are all kept",
-    excused_by=[_MISSES, _REMOVES],
 )
 def keys_of_one_id_do_not_collide(scene: Scene) -> None:
     """Different keys may have the same id."""

@@ -5,7 +5,7 @@ import itertools
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 
-from labtools.author import Failed, Scene, Span, Unsafe, failure, require
+from labtools.author import Failed, Scene, Span, Unsafe, failure, require, setting_up
 from labtools.grading.checks.lab05 import model, wording
 from labtools.grading.checks.lab05.cluster import M
 from labtools.grading.checks.lab05.driver import Driver
@@ -24,17 +24,6 @@ class _Step:
     words: str
     span: Span | None  # The start of a ring has none if an earlier check has started it.
     answer: Answer | None = None
-
-
-@contextlib.contextmanager
-def setting_up(*excuses: str) -> Iterator[None]:
-    """Take steps whose failure caps nothing, and is excused by these checks alone."""
-    try:
-        yield
-    except Failed as cause:
-        failed = Failed(cause.expected, cause.seen)
-        vars(failed).update(vars(cause), harm="", causes=excuses, excusable=bool(excuses))
-        raise failed from cause
 
 
 def _drivers(scene: Scene) -> list[Driver]:
@@ -89,7 +78,7 @@ class Ring:
 
     @contextlib.contextmanager
     def judging(self, answer: Answer | None = None) -> Iterator[None]:
-        """Allow a failure no excuse, and give it the steps that bear on this answer."""
+        """Give a failure the steps that bear on this answer."""
         try:
             yield
         except Failed as failed:
@@ -97,7 +86,7 @@ class Ring:
             own = [it for it in self._story if it.answer and it.answer.step.key.id == k]
             own = own[:1] + own[-_LAST_REQUESTS:]
             shown = [it for it in self._story if not it.answer or it in own]
-            failed.excusable, failed.steps = False, [it.words for it in shown]
+            failed.steps = [it.words for it in shown]
             failed.spans = {number: it.span for number, it in enumerate(shown, 1) if it.span}
             failed.picture = wording.picture(self.topology, answer) if answer else None
             raise
@@ -175,22 +164,21 @@ class Ring:
             except Failed as failed:
                 self.slip, misses = f"{failed.expected}; but: {failed.seen}", misses + 1
 
+    def example(self) -> tuple[Key, int]:
+        """Return the key and the node of the task's example."""
+        return self.key(self.topology.key_id("Kazan")), self.nodes[2]
+
     @contextlib.contextmanager
-    def example(self) -> Iterator[tuple[Key, int]]:
-        """Yield the key and the node of the task's example, whose proven failure caps the lab."""
+    def in_the_example(self) -> Iterator[None]:
+        """Take steps of the task's example, whose proven failure caps the lab."""
         try:
-            yield self.key(self.topology.key_id("Kazan")), self.nodes[2]
+            yield
         except Failed as failed:
             last = self._story[-1].answer
             assert last
             is_proven = last.has_raised or (last.is_proof and (last.has_flag or last.has_looped))
             is_unfinished = failure("", "", *self._scene.programs).certain
-            if (
-                failed.harm
-                or failed.excusable
-                or is_unfinished
-                or not (failed.certain and is_proven)
-            ):
+            if failed.harm or is_unfinished or not (failed.certain and is_proven):
                 raise
             unsafe = Unsafe(failed.expected, failed.seen)
             vars(unsafe).update(vars(failed), harm=model.EXAMPLE_FAILS)

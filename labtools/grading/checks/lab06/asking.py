@@ -4,14 +4,12 @@ import contextlib
 import re
 from collections.abc import Iterable
 
-from labtools.author import Scene, Spoiled, check, scenario_of
+from labtools.author import Scene, Spoiled, check, scenario_of, setting_up
 from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.sharing import start
 from labtools.grading.checks.lab06.driver.subject import (
-    ADOPTS,
     GET_LEADER,
     LEADS,
-    RESETS,
     STANDS,
     Subject,
 )
@@ -27,7 +25,6 @@ _SLEEPS = "suspended_server_is_silent"
     requirement="R12",
     milestone=4,
     name="A suspended follower or candidate starts no election",
-    excused_by=_SLEEPS,
 )
 def suspended_timer_stands_still(scene: Scene) -> None:
     """The timer does not run during the sleep, and is reset after it."""
@@ -48,7 +45,7 @@ def _timer_sleeps(server: Subject, step: int) -> None:
     server.pause(wakes - asleep)
     if any(asleep < call.time < wakes for call in server.peers.ballots):
         raise server.missed("no election during its sleep", "it sends RequestVote")
-    with server.setting_up(_SLEEPS):
+    with setting_up(_SLEEPS):
         election = server.judge_election("after its sleep")
     timing.judge_delay(server, election.time - wakes, "the end of its sleep")
     if server.state.term > term + step:
@@ -60,7 +57,6 @@ def _timer_sleeps(server: Subject, step: int) -> None:
     requirement="R12",
     milestone=4,
     name="A suspended server is silent until its sleep is over",
-    excused_by=LEADS,
 )
 def suspended_server_is_silent(scene: Scene) -> None:
     """For the given seconds a server neither sends nor answers."""
@@ -74,7 +70,7 @@ def suspended_server_is_silent(scene: Scene) -> None:
 @scenario_of(suspended_server_is_silent)
 def a_leader_sleeps_too(scene: Scene) -> None:
     server = start(scene)
-    server.lead()
+    server.lead(LEADS)
     judge_sleep(server, longer=2)
 
 
@@ -103,7 +99,6 @@ def judge_sleep(server: Subject, longer: int = 0, more: Iterable[Step] = ()) -> 
     requirement="R11",
     milestone=4,
     name="GetLeader is the same at every server",
-    excused_by=[ADOPTS, RESETS, STANDS, LEADS],
 )
 def all_know_the_leader(scene: Scene) -> None:
     """GetLeader returns the id and the address of the leader."""
@@ -114,7 +109,7 @@ def all_know_the_leader(scene: Scene) -> None:
         server.judge_leader()
     if not server.ask(server.heartbeat(term - 1, 2)).result:
         server.judge_leader()
-    server.lead()
+    server.lead(LEADS)
     server.judge_leader()
     server.send(server.heartbeat(server.next_term(), 2))
     server.judge_leader()
@@ -125,7 +120,6 @@ def all_know_the_leader(scene: Scene) -> None:
     requirement="R11",
     milestone=4,
     name="GetLeader names the vote while no leader is known",
-    excused_by=[ADOPTS, RESETS, STANDS],
 )
 def getleader_during_an_election(scene: Scene) -> None:
     """Without a leader in its term, a server names the one that it voted for, or none."""
@@ -134,7 +128,7 @@ def getleader_during_an_election(scene: Scene) -> None:
         server.send(server.ballot(server.next_term(), candidate))
         server.judge_leader()
         server.follow()  # The leader of this term is none of the next.
-    server.stand()
+    server.stand(STANDS)
     server.refuse([0])
     server.judge_leader()
 

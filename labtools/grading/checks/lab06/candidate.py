@@ -114,7 +114,6 @@ def _asks_every_peer(server: Subject, when: str) -> None:
     requirement="R7",
     milestone=2,
     name="Giving a vote resets the timer",
-    excused_by=LEADS,
 )
 def votes_reset_the_timer(scene: Scene) -> None:
     """Each vote that a server gives restarts its timer, and so does stepping down. A vote that
@@ -131,7 +130,7 @@ def votes_reset_the_timer(scene: Scene) -> None:
 @scenario_of(votes_reset_the_timer, milestone=3)
 def stepping_down_resets_the_timer(scene: Scene) -> None:
     server = start(scene)
-    server.lead()
+    server.lead(LEADS)
     server.pause(timing.longest(server))
     server.outdate()
     told = server.peers.beats[-1].time

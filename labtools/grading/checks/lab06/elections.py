@@ -46,7 +46,6 @@ def leader_stays(scene: Scene) -> None:
     milestone=3,
     name="Never two leaders in a term, whatever is lost",
     outcome=TWO_LEADERS,
-    excused_by="new_leader_after_a_death",
 )
 def never_two_leaders_in_a_term(scene: Scene) -> None:
     """No term has two leaders, also when two candidates compete and calls are lost."""

@@ -2,11 +2,11 @@
 
 import itertools
 
-from labtools.author import HOST, Scene, check, require, scenario_of, wait
+from labtools.author import HOST, Scene, check, require, scenario_of, setting_up, wait
 from labtools.grading.checks.habits import CommandLines
 from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.sharing import start
-from labtools.grading.checks.lab06.driver.subject import ADOPTS, LEADS, RESETS, STANDS
+from labtools.grading.checks.lab06.driver.subject import LEADS, STANDS
 from labtools.grading.checks.lab06.driver.timing import in_ms
 from labtools.grading.checks.lab06.programs.habits import Habits
 from labtools.grading.checks.lab06.programs.invariants import OLD_TERM, TWO_LEADERS
@@ -20,7 +20,6 @@ from labtools.grading.checks.lab06.spec import ME
     milestone=1,
     name="A server votes once in a term",
     outcome=TWO_LEADERS,
-    excused_by=[ADOPTS, RESETS, STANDS, LEADS],
 )
 def one_vote_in_a_term(scene: Scene) -> None:
     """The first candidate of a term gets the vote, and no other does."""
@@ -40,7 +39,7 @@ def one_vote_in_a_term(scene: Scene) -> None:
 @scenario_of(one_vote_in_a_term, milestone=3)
 def a_winner_keeps_its_own_vote(scene: Scene) -> None:
     server = start(scene)
-    term = server.stand()
+    term = server.stand(STANDS)
     server.refuse([0])
     is_given = server.ask(server.ballot(term, 0)).result
     server.vote(term, granted=[2])
@@ -50,17 +49,17 @@ def a_winner_keeps_its_own_vote(scene: Scene) -> None:
         if leads:
             raise server.wrong(expected, "it returns True, and leads by the same vote", TWO_LEADERS)
         raise server.wrong(expected, "it returns True", certain=False)
-    server.judge(server.ballot(term if leads else server.lead(), 0), TWO_LEADERS)
+    server.judge(server.ballot(term if leads else server.lead(LEADS), 0), TWO_LEADERS)
 
 
 @scenario_of(one_vote_in_a_term, milestone=2)
 def a_loser_keeps_its_own_vote(scene: Scene) -> None:
     server = start(scene)
-    term = server.stand()
+    term = server.stand(STANDS)
     server.refuse()
     server.ask(server.heartbeat(term, 2))
     server.judge(server.ballot(term, 0))
-    span = timing.timeout(server)
+    span = timing.timeout(server, STANDS)
     server.refuse()
     timing.expire(server, span)
     # If its next election has begun, the request is stale, and gets False too.
@@ -92,7 +91,6 @@ def address_comes_from_the_config(scene: Scene) -> None:
     requirement="R2",
     milestone=1,
     name="A server prints its address and starts as a follower",
-    excused_by="server_prints_the_required_lines",
 )
 def server_tells_where_it_starts(scene: Scene) -> None:
     """A server first prints its address, and is a follower of term 0."""
@@ -100,13 +98,12 @@ def server_tells_where_it_starts(scene: Scene) -> None:
     server.wait()
     server.attempt(VOTE, 0, 0)  # When that has returned, the server has done its start.
     address = f"{HOST}:{server.port}"
-    with scene.essential():
-        line = rf"(?i)server (starts|is started) at:? {address}\b"
-        server.program.expect(line, f"The server starts at {address}", 1)
+    line = rf"(?i)server (starts|is started) at:? {address}\b"
+    server.program.expect(line, f"The server starts at {address}", 1)
     expected = "I am a follower. Term: 0"
-    first = wait(server.states, server.program, timeout=1, expected=expected)[0]
-    with scene.essential():
-        require(first == ("follower", 0), expected, server.program.tail())
+    with setting_up("server_prints_the_required_lines"):
+        first = wait(server.states, server.program, timeout=1, expected=expected)[0]
+    require(first == ("follower", 0), expected, server.program.tail())
 
 
 @check(
@@ -115,7 +112,6 @@ def server_tells_where_it_starts(scene: Scene) -> None:
     milestone=1,
     name="A request with a stale term is refused",
     outcome=OLD_TERM,
-    excused_by=[ADOPTS, RESETS, STANDS, LEADS],
 )
 def old_terms_are_refused(scene: Scene) -> None:
     """A request with a stale term changes nothing, and gets False and the server's own term."""
@@ -138,7 +134,7 @@ def old_terms_are_refused(scene: Scene) -> None:
 @scenario_of(old_terms_are_refused, milestone=2)
 def stale_requests_leave_the_timer_alone(scene: Scene) -> None:
     server = start(scene)
-    server.stand()
+    server.stand(STANDS)
     for stale in server.heartbeat, server.ballot:
         server.follow()
         timing.judge_no_reset(server, stale(server.state.term - 1, 2), "a stale request")
@@ -148,7 +144,7 @@ def stale_requests_leave_the_timer_alone(scene: Scene) -> None:
 def stale_requests_leave_a_leader_alone(scene: Scene) -> None:
     server = start(scene)
     server.send(server.ballot(old := server.next_term(), 0))
-    server.lead()
+    server.lead(LEADS)
     server.judge(server.heartbeat(old, 0), OLD_TERM)
     server.judge(stale := server.ballot(old, 2), OLD_TERM)
     timing.judge_heartbeats(server, 1.5 * server.times.longest, traffic=stale)
@@ -159,7 +155,6 @@ def stale_requests_leave_a_leader_alone(scene: Scene) -> None:
     requirement="R3",
     milestone=1,
     name="A higher term in a request is adopted",
-    excused_by=[RESETS, STANDS],
 )
 def higher_term_of_a_leader_is_adopted(scene: Scene) -> None:
     """A higher term in a request becomes the server's term."""
@@ -173,7 +168,7 @@ def higher_term_of_a_leader_is_adopted(scene: Scene) -> None:
 def a_candidate_adopts_a_higher_term(scene: Scene) -> None:
     server = start(scene)
     for request in server.ballot, server.heartbeat:
-        server.stand()
+        server.stand(STANDS)
         server.refuse()
         server.judge_adoption(request(server.next_term(), 2))
 
@@ -183,7 +178,6 @@ def a_candidate_adopts_a_higher_term(scene: Scene) -> None:
     requirement="R5",
     milestone=1,
     name="Replies carry the new term and the result",
-    excused_by=[ADOPTS, RESETS, STANDS],
 )
 def replies_have_term_and_result(scene: Scene) -> None:
     """A heartbeat of the same or a higher term gets True, and makes a candidate a follower; a
@@ -207,7 +201,7 @@ def replies_have_term_and_result(scene: Scene) -> None:
 @scenario_of(replies_have_term_and_result, milestone=2)
 def a_candidate_follows_the_leader_of_its_term(scene: Scene) -> None:
     server = start(scene)
-    span = timing.timeout(server)
+    span = timing.timeout(server, STANDS)
     server.refuse()
     began = server.judge(server.heartbeat(server.state.term, 2)).began
     # A candidate needs two timeouts for its next election, and a follower one.

@@ -6,7 +6,7 @@ import statistics
 from labtools.author import Scene, check, scenario_of
 from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.sharing import start
-from labtools.grading.checks.lab06.driver.subject import ADOPTS, STANDS_AGAIN, servers
+from labtools.grading.checks.lab06.driver.subject import servers
 from labtools.grading.checks.lab06.driver.timing import in_ms
 from labtools.grading.checks.lab06.programs.invariants import TWO_LEADERS
 from labtools.grading.checks.lab06.spec import ME, AppendEntries, RequestVote
@@ -20,7 +20,6 @@ _SILENCE = 2.5  # s in which two silent peers take 100 threads of a leader
     milestone=3,
     name="Two votes of four or five are no majority",
     outcome=TWO_LEADERS,
-    excused_by=STANDS_AGAIN,
 )
 def five_servers_need_three(scene: Scene) -> None:
     """A majority is more than half of all servers, in one election."""
@@ -45,7 +44,6 @@ def half_of_the_votes_are_too_few(scene: Scene) -> None:
     milestone=3,
     name="Votes that arrive after their election do not count",
     outcome=TWO_LEADERS,
-    excused_by=ADOPTS,
 )
 def late_votes_do_not_count(scene: Scene) -> None:
     """An election ends when the timer runs out or a higher term arrives."""

@@ -1,20 +1,19 @@
 """Lab 6: a random walk, as a net for what the scenarios miss. It ends at its first wrong step.
 
-A move is a few steps that right peers could take in any state. It yields the name of a check
-before the steps that this check is about.
+A move is a few steps that right peers could take in any state.
 """
 
 import random
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from typing import TypeVar
 
 from labtools.author import GRADER, Failed, Scene, Spoiled
-from labtools.grading.checks.lab06.driver.subject import ADOPTS, LEADS, Subject
+from labtools.grading.checks.lab06.driver.subject import Subject
 from labtools.grading.checks.lab06.programs.invariants import OLD_TERM, TWO_LEADERS
 from labtools.grading.checks.lab06.spec import LEADER, ME
 
 _Server = TypeVar("_Server", bound=Subject)
-_Move = Callable[[_Server, random.Random], Iterator[str]]
+_Move = Callable[[_Server, random.Random], None]
 
 
 def walk(scene: Scene, start: Callable[[], _Server], moves: Sequence[_Move[_Server]]) -> None:
@@ -26,16 +25,14 @@ def walk(scene: Scene, start: Callable[[], _Server], moves: Sequence[_Move[_Serv
     def take(begin: int, end: int) -> tuple[int, Failed] | None:
         scene.tried.clear()
         scene.trace.clear()
-        server, check = start(), ""
+        server = start()
         for place, (number, move) in enumerate(plan[begin:end], begin):
             try:
-                for check in move(server, random.Random(seed + number)):  # noqa: B007
-                    pass
-            except Spoiled:  # A new server takes the rest, so that a stall costs no points.
+                move(server, random.Random(seed + number))
+            except Spoiled:  # A new server takes the rest, since a stall is no finding.
                 return take(place + 1, end)
             except Failed as failed:
-                failed.causes = (check,)
-                failed.seen = scene.with_exceptions(f"{failed.seen}\nA random walk has found this.")
+                failed.seen = scene.with_exceptions(failed.seen)
                 failed.trace = scene.trace.events(failure=(GRADER, failed.expected))
                 return place + 1, failed
         return None
@@ -43,7 +40,7 @@ def walk(scene: Scene, start: Callable[[], _Server], moves: Sequence[_Move[_Serv
     if found := take(0, len(plan)):
         end, failed = found
         shorter = filter(None, (take(end - n, end) for n in (1, 2, 4, 8, 16) if n < end))
-        alike = (it for _, it in shorter if (it.causes, it.harm) == (failed.causes, failed.harm))
+        alike = (it for _, it in shorter if it.harm == failed.harm)
         raise next(alike, failed)
 
 
@@ -52,8 +49,7 @@ def walk_elections(scene: Scene) -> None:
     walk(scene, lambda: Subject(scene, size=5), moves)
 
 
-def _ballot(server: Subject, rng: random.Random) -> Iterator[str]:
-    yield "one_vote_in_a_term"
+def _ballot(server: Subject, rng: random.Random) -> None:
     state, candidate = server.state, rng.choice(server.others)
     if not state.term or rng.random() < 0.3:
         server.judge(server.ballot(server.next_term(), candidate))
@@ -62,30 +58,25 @@ def _ballot(server: Subject, rng: random.Random) -> Iterator[str]:
         server.judge(server.ballot(state.term, candidate), TWO_LEADERS if can_count else "")
 
 
-def _heartbeat(server: Subject, rng: random.Random) -> Iterator[str]:
+def _heartbeat(server: Subject, rng: random.Random) -> None:
     state, leader = server.state, rng.choice(server.others)
     if not state.term or state.role == LEADER or rng.random() < 0.3:
-        yield ADOPTS
         server.judge_adoption(server.heartbeat(server.next_term(), leader))
     else:
-        yield "replies_have_term_and_result"
         server.judge(server.heartbeat(state.term, leader if state.leader is None else state.leader))
 
 
-def _stale(server: Subject, rng: random.Random) -> Iterator[str]:
-    yield "old_terms_are_refused"
+def _stale(server: Subject, rng: random.Random) -> None:
     if (term := server.state.term - rng.choice((1, 1, 2))) > 0:
         request = server.ballot if rng.random() < 0.5 else server.heartbeat
         server.judge(request(term, rng.choice(server.others)), OLD_TERM)
 
 
-def _get_leader(server: Subject, rng: random.Random) -> Iterator[str]:
-    yield "getleader_during_an_election" if server.state.leader is None else "all_know_the_leader"
+def _get_leader(server: Subject, rng: random.Random) -> None:
     server.judge_leader()
 
 
-def _election(server: Subject, rng: random.Random) -> Iterator[str]:
-    yield LEADS
+def _election(server: Subject, rng: random.Random) -> None:
     if server.state.role == LEADER:
         server.follow()
     peers, count = rng.sample(server.others, len(server.others)), rng.randint(0, len(server.others))

@@ -29,7 +29,6 @@ def elections_keep_their_rules(scene: Scene) -> None:
         follower.a_winner_keeps_its_own_vote,
         leader.leader_steps_down_for_a_higher_term,
         leader.minority_elects_no_leader,
-        can_cap=True,
     )
 
 
@@ -40,7 +39,6 @@ def votes_are_counted(scene: Scene) -> None:
         leader.late_votes_do_not_count,
         leader.half_of_the_votes_are_too_few,
         leader.five_servers_need_three,
-        can_cap=True,
     )
 
 

@@ -3,14 +3,13 @@
 import functools
 import itertools
 
-from labtools.author import Scene, check
+from labtools.author import Scene, check, setting_up
 from labtools.grading.checks.lab06.programs.messages import agrees
 from labtools.grading.checks.lab06.programs.server import APPEND, described
 from labtools.grading.checks.lab06b.driver.store import (
     DIVERGENCE,
     Pair,
     StoreCluster,
-    needing,
     pair,
 )
 
@@ -23,7 +22,6 @@ _FAILOVER, _MAJORITY = "leader_is_elected_and_replaced", "majority_is_enough"
     milestone=4,
     name="The stores agree after clients have written through faults",
     outcome=DIVERGENCE,
-    excused_by=[_FAILOVER, _MAJORITY],
 )
 def stores_agree_after_faults(scene: Scene) -> None:
     """No acknowledged write is lost and the stores agree, under lost, late and repeated calls."""
@@ -35,9 +33,9 @@ def stores_agree_after_faults(scene: Scene) -> None:
     old = store.leader
     cluster.isolate(old)
     replies = cluster.servers[old].launch("SetVal", *doubtful)
-    with needing(_FAILOVER):
+    with setting_up(_FAILOVER):
         store.find_leader(store.followers, above=store.term)
-    with needing(_MAJORITY):  # Two entries make the new log the longer one too: see BY_INDEX.
+    with setting_up(_MAJORITY):  # Two entries make the new log the longer one too: see BY_INDEX.
         kept += [store.set(*pair(scene)) for _ in range(2)]
         store.expect([store.leader], *kept[-1])
     cluster.heal()

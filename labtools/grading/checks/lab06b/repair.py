@@ -3,7 +3,7 @@
 import itertools
 from collections.abc import Iterable
 
-from labtools.author import Failed, Scene, Spoiled, check, scenario_of
+from labtools.author import Failed, Scene, Spoiled, check, scenario_of, setting_up
 from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.spec import ME, Entry, RequestVote
 from labtools.grading.checks.lab06b.driver.store import (
@@ -12,7 +12,6 @@ from labtools.grading.checks.lab06b.driver.store import (
     DIVERGENCE,
     LOSS,
     StoreCluster,
-    needing,
     pair,
 )
 from labtools.grading.checks.lab06b.driver.subject import APPLIES, ELECTIONS, LogSubject, text_of
@@ -36,7 +35,6 @@ def _follower(scene: Scene, entries: int, size: int = 3) -> LogSubject:
     milestone=3,
     name="A follower refuses entries after a gap, but follows their sender",
     outcome=DIVERGENCE,
-    excused_by=ELECTIONS,
 )
 def follower_refuses_a_gap(scene: Scene) -> None:
     """AppendEntries fails when the follower lacks the previous entry. The request still counts as
@@ -62,7 +60,7 @@ def a_refused_request_is_still_a_heartbeat(scene: Scene) -> None:
     except Failed as failed:
         if not isinstance(failed, Spoiled):
             failed.expected = f"a refused request still counts as a heartbeat, so {failed.expected}"
-        with server.setting_up(ELECTIONS):  # Does a request that it accepts do all that?
+        with setting_up(ELECTIONS):  # Does a request that it accepts do all that?
             server.follow()
             server.judge_leader()
             timing.judge_reset(server, server.heartbeat(server.state.term, 0), "each heartbeat")
@@ -113,7 +111,6 @@ def follower_commits_only_confirmed_entries(scene: Scene) -> None:
     milestone=3,
     name="A repeated request deletes no later entry",
     outcome=LOSS,
-    excused_by=APPLIES,
 )
 def repeated_request_deletes_nothing(scene: Scene) -> None:
     """A follower keeps entries that do not conflict, and appends none twice."""
@@ -134,7 +131,6 @@ def repeated_request_deletes_nothing(scene: Scene) -> None:
     milestone=3,
     name="Conflicting entries are replaced",
     outcome=LOSS,
-    excused_by=APPLIES,
 )
 def conflicting_entries_are_replaced(scene: Scene) -> None:
     """An entry that conflicts with the leader's is deleted, with all after it."""
@@ -144,7 +140,7 @@ def conflicting_entries_are_replaced(scene: Scene) -> None:
     server.judge(leader.request(1, 1))
     leader.commit = 1
     server.judge(beat := leader.request(2), DIVERGENCE)
-    with server.setting_up(APPLIES):
+    with setting_up(APPLIES):
         server.judge_applied(leader.log[0], meanwhile=lambda: server.call(beat))
     server.judge_store()
     if call := server.next_election(server.times.soon):
@@ -177,7 +173,6 @@ def a_replaced_write_gets_no_true(scene: Scene) -> None:
     milestone=3,
     name="A candidate with an outdated log gets no vote",
     outcome=LOSS,
-    excused_by=APPLIES,
 )
 def no_vote_for_a_shorter_log(scene: Scene) -> None:
     """A server votes only for a log that is at least as up to date as its own."""
@@ -227,7 +222,6 @@ def _compare_logs(server: LogSubject, table: Iterable[tuple[int, int]]) -> None:
     milestone=3,
     name="Copies of an earlier term's entry commit nothing",
     outcome=LOSS,
-    excused_by=_CONFLICTS,
 )
 def earlier_terms_are_not_counted(scene: Scene) -> None:
     """A leader commits only by copies of an entry of its own term, and by replies of that term."""
@@ -254,7 +248,7 @@ def replies_of_an_earlier_term_do_not_count(scene: Scene) -> None:
         return  # Among three servers, any peer's copy is a majority.
     server.lead()
     server.reach([2])
-    with server.setting_up():
+    with setting_up():
         for write in [server.begin_write() for _ in range(3)]:
             server.judge_sent(write)
     server.note("the next reply of server 2 is slow")
@@ -276,7 +270,6 @@ def replies_of_an_earlier_term_do_not_count(scene: Scene) -> None:
     requirement="R8",
     milestone=3,
     name="A restarted follower gets the whole log",
-    excused_by=APPLIES,
 )
 def lagging_log_is_repaired(scene: Scene) -> None:
     """After a refusal the leader sends from an earlier index."""
@@ -332,7 +325,6 @@ def _refills(server: LogSubject, entries: Iterable[Entry]) -> None:
     milestone=3,
     name="A committed value survives its leader",
     outcome=LOSS,
-    excused_by=[_FAILOVER, _MAJORITY],
 )
 def values_survive_the_leader(scene: Scene) -> None:
     """A new leader has every committed value."""
@@ -342,11 +334,11 @@ def values_survive_the_leader(scene: Scene) -> None:
     if cluster.relayed:
         cluster.allow(lambda it: lagging not in it[:2], f"server {lagging} is cut off")
         store.followers = [other]
-        with needing(_MAJORITY):
+        with setting_up(_MAJORITY):
             pairs.append(store.set(*pair(scene)))
             store.expect([store.leader, *store.followers], *pairs[-1])
     cluster.kill(store.leader)
-    with needing(_FAILOVER):
+    with setting_up(_FAILOVER):
         if cluster.relayed:  # The server that lacks a committed entry gets the first chance.
             (other,) = cluster.others(lagging)
             if not cluster.favour(lagging, [other]):

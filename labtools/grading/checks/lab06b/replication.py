@@ -1,6 +1,6 @@
 """Lab 6b, milestone 2: entries are sent, committed and applied."""
 
-from labtools.author import Scene, check, scenario_of
+from labtools.author import Scene, check, scenario_of, setting_up
 from labtools.grading.checks.lab06.spec import Entry
 from labtools.grading.checks.lab06b.driver.store import (
     APPLY_TIME,
@@ -137,7 +137,7 @@ def missing_key_has_no_value(scene: Scene) -> None:
     server.follow()
     has_no_value()
     server.lead()
-    with server.setting_up():
+    with setting_up():
         server.judge_applied(server.write())
     before = entries()
     has_no_value()

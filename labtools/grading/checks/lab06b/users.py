@@ -5,12 +5,12 @@ import re
 
 from google.protobuf.message import Message
 
-from labtools.author import Call, Failed, Scene, check, require, scenario_of
+from labtools.author import Call, Failed, Scene, check, require, scenario_of, setting_up
 from labtools.grading.checks.lab06.programs.client import Client, FakeServer
 from labtools.grading.checks.lab06.programs.messages import value_in
 from labtools.grading.checks.lab06.programs.runs import number_of
 from labtools.grading.checks.lab06.programs.server import Server, choose_ports
-from labtools.grading.checks.lab06b.driver.store import LOSS, StoreCluster, carries, needing, pair
+from labtools.grading.checks.lab06b.driver.store import LOSS, StoreCluster, carries, pair
 from labtools.grading.checks.lab06b.driver.subject import LogSubject
 
 _MAJORITY = "majority_is_enough"
@@ -21,7 +21,6 @@ _MAJORITY = "majority_is_enough"
     requirement="R11",
     milestone=4,
     name="A follower passes SetVal on to the leader",
-    excused_by=_MAJORITY,
 )
 def follower_forwards_setval(scene: Scene) -> None:
     """A follower forwards SetVal, and returns the leader's result."""
@@ -31,7 +30,7 @@ def follower_forwards_setval(scene: Scene) -> None:
             store.set_and_read(*pair(scene), at=follower)
     # Now the leader needs this follower's copy, which it must take while it waits for the result.
     store.cluster.kill(store.followers.pop(0))
-    with needing(_MAJORITY):
+    with setting_up(_MAJORITY):
         store.set_and_read(*pair(scene))
     try:
         with scene.essential():

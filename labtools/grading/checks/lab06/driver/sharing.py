@@ -8,7 +8,7 @@ import contextlib
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from labtools.author import GRADER, Failed, Scene, Spoiled, Unsafe
+from labtools.author import Failed, Scene, each_row
 from labtools.grading.checks.lab06.driver.subject import Subject
 
 _Scenario = Callable[[Scene], None]
@@ -32,21 +32,9 @@ def start(scene: Scene, size: int = 3) -> Subject:
     return shared.server
 
 
-def in_turn(scene: Scene, *scenarios: _Scenario, can_cap: bool = False) -> None:
-    """Take scenarios up to the first failure; with `can_cap`, go on to find a harmful one."""
-    failures = []
-    for scenario in scenarios:
-        try:
-            _take(scene, scenario)
-        except Failed as failed:
-            scene.known(_Shared).server = None
-            if isinstance(failed, Unsafe | Spoiled) or not can_cap:
-                raise
-            failed.seen = scene.with_exceptions(failed.seen)
-            failed.trace = scene.trace.events(failure=(GRADER, failed.expected))
-            failures.append(failed)
-    if failures:
-        raise max(failures, key=lambda failed: failed.certain)
+def in_turn(scene: Scene, *scenarios: _Scenario) -> None:
+    """Take all these scenarios, each as a row of a table."""
+    each_row(scene, scenarios, lambda scenario: _take(scene, scenario))
 
 
 def _take(scene: Scene, scenario: _Scenario) -> None:
@@ -58,4 +46,8 @@ def _take(scene: Scene, scenario: _Scenario) -> None:
     shared.is_on = False
     scene.tried.clear()
     scene.trace.clear()
-    scenario(scene)
+    try:
+        scenario(scene)
+    except Failed:
+        shared.server = None
+        raise

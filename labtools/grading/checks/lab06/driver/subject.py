@@ -2,14 +2,16 @@
 
 A method whose name begins with `judge` is a deciding step: spec.py says what is allowed, and no
 other check excuses a failure. The other methods set a scenario up. They ask only whether their
-state was reached, and if it was not, they name the check that is about that step.
+state was reached. A server that never stands or leads has earned nothing for the rules of these
+roles, so `stand` and `lead` have only the `excuses` that a scenario gives them.
 """
 
 import contextlib
 import math
 from collections.abc import Callable, Collection, Iterable, Iterator
+from typing import NoReturn
 
-from labtools.author import Failed, RowsPicture, Scene, Spoiled, Unsafe
+from labtools.author import Failed, RowsPicture, Scene, Spoiled, Unsafe, setting_up
 from labtools.grading.checks.lab06.driver.link import Answer, Link, PeerCall, Reply
 from labtools.grading.checks.lab06.driver.peers import Peers
 from labtools.grading.checks.lab06.driver.wire import Command, Step, rpc_of
@@ -38,7 +40,6 @@ IN_FLIGHT = 0.15  # s in which a call that was made has arrived
 BLOCKS = "does it hold its lock during a call, call its peers in turn, or run out of threads?"
 _BLOCKED = 0.1  # s without a reply, after which the server may be waiting for its own calls
 _ELECTIONS = 3  # for one victory, since a busy machine can make the votes late
-_SET_UP = "to set this check up, "
 
 
 def servers(ids: Collection[int]) -> str:
@@ -93,9 +94,7 @@ class Subject:
     def wrong(self, expected: str, seen: str, harm: str = "", certain: bool = True) -> Failed:
         """Return the failure of a deciding step. One with a `harm` caps the lab."""
         steps, kind = self.scene.tried, Unsafe if harm else Failed
-        failed = kind(expected, seen, "", certain, picture=self.picture(), steps=steps, harm=harm)
-        failed.excusable = False
-        return failed
+        return kind(expected, seen, "", certain, picture=self.picture(), steps=steps, harm=harm)
 
     def missed(self, expected: str, seen: str) -> Failed:
         """Return the failure of a long wait. It is tried again only if the machine has stalled."""
@@ -105,23 +104,11 @@ class Subject:
         if not fact:
             raise self.wrong(expected, seen, harm)
 
-    def spoiled(self) -> Spoiled:
+    def spoil(self) -> NoReturn:
+        """Let the scenario begin again, since the server's timer has run out in it."""
         expected, seen = "no election while requests come", "its timer runs out between two steps"
-        spoiled = Spoiled(_SET_UP + expected, seen, steps=self.scene.tried)
-        spoiled.causes = (RESETS,)
-        return spoiled
-
-    @contextlib.contextmanager
-    def setting_up(self, cause: str = "") -> Iterator[None]:
-        """Make steps a part of the set-up. `cause` is the check that may excuse their failure."""
-        try:
-            yield
-        except Failed as own:
-            if own.expected.startswith(_SET_UP):
-                raise
-            failed = Failed(_SET_UP + own.expected, own.seen, "", own.certain, steps=own.steps)
-            failed.causes, failed.excusable = (cause,), bool(cause)
-            raise failed from None
+        with setting_up(RESETS):
+            raise Spoiled(expected, seen, steps=self.scene.tried)
 
     @contextlib.contextmanager
     def if_demanded(self, words: str) -> Iterator[None]:
@@ -199,7 +186,7 @@ class Subject:
 
     def send(self, request: Request) -> Answer:
         """Send a request that gives the server its term. Nothing excuses a failure of the first."""
-        with self.setting_up(ADOPTS if self.state.term else ""):
+        with setting_up(ADOPTS) if self.state.term else setting_up():
             return self.judge_adoption(request)
 
     def follow(self) -> Answer:
@@ -221,7 +208,7 @@ class Subject:
             return any(term >= self.state.term for term in terms - self._stood)
 
         if self.wait(has_stood, IN_FLIGHT if is_wrong else 0):
-            raise self.spoiled()
+            self.spoil()
 
     def require_answer(self, step: Step, answer: Answer) -> None:
         if answer.error:
@@ -302,10 +289,10 @@ class Subject:
         expected = f"it sends RequestVote for a new term {when}"
         raise self.missed(expected, f"none in {self.habits.patience:.1f} s")
 
-    def stand(self) -> int:
+    def stand(self, *excuses: str) -> int:
         """Wait until it is a candidate whose election has just begun; return the term."""
         for _ in range(_ELECTIONS):
-            with self.setting_up(STANDS_AGAIN if self.state.role == CANDIDATE else STANDS):
+            with setting_up(STANDS_AGAIN) if self.state.role == CANDIDATE else setting_up(*excuses):
                 if self.judge_election().time > self.link.now() - self.times.shortest / 2:
                     break
         return self.state.term
@@ -357,11 +344,15 @@ class Subject:
         self.scene.is_in_doubt |= self.peers.was_late
 
     def judge_victory(
-        self, granted: Collection[int], refused: Collection[int] = (), lost: Collection[int] = ()
+        self,
+        granted: Collection[int],
+        refused: Collection[int] = (),
+        lost: Collection[int] = (),
+        excuses: Collection[str] = (),
     ) -> None:
         """Judge that these answers make it the leader."""
         for _ in range(_ELECTIONS):
-            self.vote(term := self.stand(), granted, refused, lost)
+            self.vote(term := self.stand(*excuses), granted, refused, lost)
             if self.leads(term):
                 self.peers.undecided_from = math.inf
                 return self._become(it if it.role == LEADER else it.lead() for it in self.possible)
@@ -372,17 +363,17 @@ class Subject:
         expected = f"with {len(granted) + 1} of {self.state.size} votes it leads"
         raise self.missed(expected, f"it sends no heartbeat{hint}")
 
-    def lead(self) -> int:
+    def lead(self, *excuses: str) -> int:
         """Let all peers elect the server; return the term."""
-        with self.setting_up(LEADS):
-            self.judge_victory(self.others)
+        with setting_up(*excuses):
+            self.judge_victory(self.others, excuses=excuses)
         return self.state.term
 
     def outdate(self) -> int:
         """Answer its calls with a term that its own elections do not reach soon; return that."""
         term = self.peers.later_term = self.next_term() + 10
         self.note(f"its calls get the reply (term {term}, False)")
-        with self.setting_up():
+        with setting_up():
             if not self.wait(lambda: self.state.term == term, self.habits.patience):
                 raise self.missed("it calls its peers", "it has stopped")
         return term

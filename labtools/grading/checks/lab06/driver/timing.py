@@ -4,8 +4,9 @@ import itertools
 from collections.abc import Collection
 from dataclasses import replace
 
+from labtools.author import setting_up
 from labtools.grading.checks.lab06.driver.link import Answer, PeerCall
-from labtools.grading.checks.lab06.driver.subject import BLOCKS, IN_FLIGHT, STANDS, Subject, servers
+from labtools.grading.checks.lab06.driver.subject import BLOCKS, IN_FLIGHT, Subject, servers
 from labtools.grading.checks.lab06.driver.wire import Command
 from labtools.grading.checks.lab06.programs.runs import STRAY
 from labtools.grading.checks.lab06.spec import Request
@@ -23,12 +24,12 @@ def longest(server: Subject) -> float:
     return max(server.times.longest, server.habits.timeout)
 
 
-def timeout(server: Subject) -> float:
+def timeout(server: Subject, *excuses: str) -> float:
     """Make it a follower, and return how long it then takes to become a candidate."""
     server.dismiss()
     server.pause(0.01)  # A server that still waits for replies would be late for that reason.
     began = server.follow().began
-    with server.setting_up(STANDS):
+    with setting_up(*excuses):
         return server.judge_election("after the last heartbeat").time - began
 
 
@@ -76,7 +77,7 @@ def judge_reset(server: Subject, request: Request, what: str, rises: int = 0) ->
         return
     # The last request may have crossed the timer, so the one before it has to show the fault.
     if len(answers) < 2 or election.time - answers[-2].began > 0.8 * server.times.shortest:
-        raise server.spoiled()
+        server.spoil()
     waited = in_ms([max(election.time - answers[-1].began, 0)])
     raise server.missed(f"{what} resets the timer", f"it starts an election {waited} after one")
 

@@ -257,8 +257,7 @@ class Cluster:
     def settled_leader(self) -> tuple[int, int]:
         """Return (id, term) of the leader, if possible after all have answered its heartbeats."""
         if not self.reigns():
-            with self.scene.essential():
-                self.leader()
+            self.leader()
         begun = time.perf_counter()
 
         def is_heard() -> bool:
@@ -277,5 +276,4 @@ class Cluster:
             announced = Announced(term, sender=f"server {leader}")
             self.scene.record(announced, f"has printed that it leads term {term}")
         if isinstance(violation := one_leader(self.scene.history), Failed):
-            violation.excusable = False
             raise violation

@@ -84,9 +84,8 @@ class Server:
     """A server in a copy of the submission, whose config.conf has these ports."""
 
     def __init__(self, scene: Scene, number: int, ports: Sequence[int]) -> None:
-        with scene.essential():
-            why = scene.known(Habits).no_server
-            require(not why, "a server that listens on its port", why, certain=True)
+        why = scene.known(Habits).no_server
+        require(not why, "a server that listens on its port", why, certain=True)
         self.scene, self.id, self.ports = scene, number, ports
         self.port, self.lane = ports[number], f"server {number}"
         folder = scene.copy_folder()
@@ -109,8 +108,7 @@ class Server:
     def wait(self) -> set[int]:
         """Wait until it listens; return the ports."""
         expected = f"{self.lane} listens on port {self.port}"
-        with self.scene.essential():
-            return await_server(self.program, self.port, expected)
+        return await_server(self.program, self.port, expected)
 
     def states(self) -> list[tuple[str, int]]:
         """Return each (state, term) that it has printed."""

@@ -37,16 +37,6 @@ def carries(call: Call, key: str) -> bool:
     return any(key.encode() in request.SerializeToString() for request in call.requests)
 
 
-@contextlib.contextmanager
-def needing(check: str) -> Iterator[None]:
-    """Let only this check excuse a failure of these steps, which set a scenario up."""
-    try:
-        yield
-    except Failed as failed:
-        failed.causes = (check,)
-        raise
-
-
 class StoreCluster:
     """A cluster that has elected its leader."""
 

@@ -5,7 +5,7 @@ from collections.abc import Callable, Collection, Iterator
 from concurrent.futures import Future
 from dataclasses import dataclass, replace
 
-from labtools.author import Box, Failed, RowsPicture, Scene, Unobservable
+from labtools.author import Box, Failed, RowsPicture, Scene, Unobservable, setting_up
 from labtools.grading.checks.lab06.driver.link import Answer, PeerCall, Reply
 from labtools.grading.checks.lab06.driver.subject import BLOCKS, Subject, servers
 from labtools.grading.checks.lab06.driver.wire import Command, Dialect, Step
@@ -87,7 +87,7 @@ class LogSubject(Subject):
     def _need_entries(self) -> None:
         if self.log_habits.unreadable:
             raise Unobservable(self.log_habits.unreadable)
-        with self.setting_up():
+        with setting_up():
             is_known = isinstance(self.scene.known(Dialect).wire, LogWire)
             self.require(is_known, "a leader sends an entry for a write", "it has sent none")
 
@@ -211,7 +211,7 @@ class LogSubject(Subject):
     def take(self, count: int = 0, key: str = "", cause: str = "") -> None:
         """Give it the fake leader's log, with so many new writes."""
         self.append(count, key)
-        with self.setting_up(cause):
+        with setting_up(cause):
             self.judge_entries()
 
     def judge_store(self) -> None:
@@ -227,7 +227,7 @@ class LogSubject(Subject):
 
     def commit(self, cause: str = "") -> None:
         """Let the fake leader commit its log, and wait until the server has applied it."""
-        with self.setting_up(cause):
+        with setting_up(cause):
             self.judge_store()
 
     def judge_unapplied(self, beat: AppendEntries, harm: str) -> None:
@@ -368,7 +368,7 @@ class LogSubject(Subject):
     def write(self, key: str = "") -> Entry:
         """Make an ordinary write, without which a check earns nothing."""
         self.pause(0.01)  # No reply is in flight when the entry is appended.
-        with self.setting_up():
+        with setting_up():
             self.judge_commit(write := self.begin_write(key))
         if not any(Entry(write.term) in request.entries for request in self.sent()):
             # It would have sent an empty entry by now, so only a wrong index has suggested one.
