@@ -98,12 +98,12 @@ def test_a_wrong_predecessor_is_found_even_if_no_node_uses_it():
 def test_a_lookup_that_fails_for_far_keys_costs_save_find_and_remove():
     ring = changed("return route", "return route * 2 if len(route) > 2 else route")
     failed = failures(ring, [SAVES, FINDS, REMOVES])
-    assert [it.excusable for it in failed.values()] == [False] * 3
+    assert [it._set_up_by for it in failed.values()] == [None] * 3
 
 
 def test_a_ring_that_saves_nothing_earns_nothing_for_keys_and_fails_the_example():
     failed = failures(changed("if key in texts:", "if True:"), OF_KEYS + OF_SEVERAL_RULES)
-    assert [check for check in failed if not failed[check].excusable] == OF_KEYS + OF_SEVERAL_RULES
+    assert [it for it in failed if not failed[it]._set_up_by] == OF_KEYS + OF_SEVERAL_RULES
     assert [it.harm for it in failed.values() if it.harm] == [model.EXAMPLE_FAILS]
 
 

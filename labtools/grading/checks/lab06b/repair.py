@@ -234,7 +234,7 @@ def earlier_terms_are_not_counted(scene: Scene) -> None:
         server.reach(server.others[1:])
         server.note("from now on, requests with an entry of its own term fail")
         server.peers.loses = lambda request: any(it.term == request.term for it in request.entries)
-        term = server.lead(lacking)
+        term = server.lead(lacking=lacking)
         server.pause(2 * server.log_habits.round)
         why = f"no majority has an entry of term {term}, so a later leader can replace it"
         for entry in leader.log[-2:]:

@@ -261,14 +261,14 @@ class LogSubject(Subject):
             count = len(self.possible)
             self._become([*self.possible, *(new for it in self.possible for new in it.appends())])
 
-    def lead(self, lacking: int = 0) -> int:
+    def lead(self, *excuses: str, lacking: int = 0) -> int:
         """Let all peers elect the server, though each lacks so many of its entries."""
         log = self.state.log[: len(self.state.log) - lacking]
         if not self.log_habits.unreadable:
             self.peers.logs = dict.fromkeys(self.others, log)
         if lacking:
             self.note(f"its peers have its log only up to index {len(log)}")
-        return super().lead()
+        return super().lead(*excuses)
 
     def reach(self, peers: Collection[int], is_silent: bool = False) -> None:
         """Let its AppendEntries reach only these peers. The others are down, or else silent."""
@@ -290,7 +290,7 @@ class LogSubject(Subject):
 
         if not self.wait(calls_all, self.times.soon):
             self.ask(RequestVote(self.next_term(), 0))
-            super().lead()
+            super().lead(*excuses)
             self.begin_write()  # Only an entry of its new term can commit the older ones.
 
     def begin_write(self, key: str = "") -> Entry:
