@@ -290,7 +290,7 @@ class LogSubject(Subject):
 
         if not self.wait(calls_all, self.times.soon):
             self.ask(RequestVote(self.next_term(), 0))
-            super().lead(*excuses)
+            super().lead()
             self.begin_write()  # Only an entry of its new term can commit the older ones.
 
     def begin_write(self, key: str = "") -> Entry:
