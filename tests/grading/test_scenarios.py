@@ -5,13 +5,15 @@ from dataclasses import replace
 
 import pytest
 
-from labtools.author import check, scenario_of
+from labtools.author import Failed, Unsafe, check, each_row, scenario_of, setting_up
 from labtools.grading import submissions
 from labtools.grading.common.jobs import WALK, Outcome
 from labtools.grading.engine import grade
+from labtools.grading.harness.scenarios import RowCount
 from labtools.grading.loader import known
-from labtools.grading.reports.words import to_repeat
+from labtools.grading.reports.words import progress, to_repeat
 from labtools.grading.runner.machine import Machine
+from tests.grading.memory_raft import empty_scene
 from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine
 
@@ -89,7 +91,9 @@ def test_only_the_late_scenario_is_repeated_and_none_of_a_later_milestone_runs(g
 
 
 @pytest.mark.parametrize("hunts, seed", [(False, 0), (True, 5)])
-def test_the_walk_fails_the_check_that_it_names_and_only_a_hunt_varies_it(graded, hunts, seed):
+def test_a_teacher_s_walk_fails_the_check_that_it_names_and_only_a_hunt_varies_it(
+    graded, hunts, seed
+):
     lab = graded(machine := ByScenario(**{WALK: [FOUND]}), seed=5, hunts=hunts)
     assert lab.capped_by.test.test == "rule" and machine.jobs[WALK][0].seed == seed
     assert to_repeat(lab, lab.capped_by) == f"labs check several --repeat 1 --seed {seed}"
@@ -113,6 +117,31 @@ def test_each_result_comes_while_a_batch_still_runs_and_a_spoiled_scenario_begin
     assert (basic.status, endless.status) == ("passed", "unjudged")
     assert rule.expected == "the third" and rule.remarks == ["from the second"]
     assert rule.counts == {"starts": 3}
+    assert progress(rule) == "2 of 3 scenarios pass"
+
+
+def test_a_set_up_does_no_harm_and_the_innermost_names_its_excuses():
+    with pytest.raises(Failed) as raised, setting_up("outer"), setting_up("inner"):
+        raise Unsafe("a vote", "none", harm="two leaders")
+    failed = raised.value
+    assert (type(failed), failed.harm, failed._set_up_by) == (Failed, "", ["inner"])
+    assert failed.expected == "to set this check up, a vote" and failed.certain
+
+
+@pytest.mark.parametrize("most, shown, passed, failed", [(0, 3, 3, 2), (1, 1, 1, 1)])
+def test_a_table_counts_its_rows_and_shows_the_steps_of_the_gravest(most, shown, passed, failed):
+    scene, count = empty_scene(), RowCount()
+    scene.known, scene.tried = lambda kind: count, ["start"]
+
+    def take(row):
+        scene.tried.append(f"row {row}")
+        if kind := {1: Failed, 3: Unsafe}.get(row):
+            raise kind("an ack", "none")
+
+    with pytest.raises(Failed) as raised:
+        each_row(scene, range(5), take, most)
+    assert raised.value.steps == ["start", f"row {shown}"]
+    assert count.with_verdict("failed") == {"all": 5, "passed": passed, "failed": failed}
 
 
 @pytest.mark.parametrize("owner", ["a name", check(points=1, batch="a")(lambda scene: None)])

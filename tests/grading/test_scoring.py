@@ -11,7 +11,7 @@ from labtools.catalog import ROOT
 from labtools.grading.common import results
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.engine import grade
-from labtools.grading.engine.scoring import Tally
+from labtools.grading.engine.walk_scoring import WalkTally
 from labtools.grading.reports import words
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric
 
@@ -41,7 +41,7 @@ def tallied(outcomes, **rows):
     """Return the lab's result, which must be the same in whatever order the tests end."""
     tests, labs = [rows.get(name, row(name)) for name in outcomes], []
     for order in itertools.permutations(tests):
-        tally = Tally(CHECKS, tests)
+        tally = WalkTally(CHECKS, tests)
         told = [r for test in order for r in tally.add(test, replace(outcomes[test.test]))]
         assert len(told) == len(tests)
         labs.append(results.LabResult(1, "", "", [tally.results[name] for name in outcomes]))

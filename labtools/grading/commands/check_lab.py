@@ -172,12 +172,12 @@ def check(args: argparse.Namespace) -> int:
     if left := len(chosen) - len(result.results):
         _say(f"{STOPPED.capitalize()}: {left} of {len(chosen)} checks have not run.")
     _write_reports(args, top.name, result)
-    return _status(result)
+    return _status(result, args)
 
 
 def _write_reports(args: argparse.Namespace, name: str, result: LabResult) -> None:
     paths = args.report
-    if args.repeat and _status(result) and not paths:  # a rare failure may not come again
+    if args.repeat and _status(result, args) and not paths:  # a rare failure may not come again
         paths = [Path(f"report-seed-{result.seed}.html")]
     for path in paths:
         write_report(path, name, result)
@@ -196,16 +196,16 @@ def _repeat(
         result = grader.grade_lab(args.lab, found, args.path.resolve(), chosen)
         points = f"{reports.number(result.score)} of {reports.number(result.most)} points"
         _say(f"run {run} of {args.repeat}, seed {options.seed}: {points}")
-        if _status(result):
+        if _status(result, args):
             break
     return result
 
 
-def _status(lab: LabResult) -> int:
+def _status(lab: LabResult, args: argparse.Namespace) -> int:
     has_failed = lab.score < lab.most or lab.fault or any(r.status in LOST for r in lab.results)
     if not lab.judged:
         return 2
-    return 1 if has_failed else 0
+    return 1 if has_failed or (args.repeat and lab.finding) else 0
 
 
 def write_report(path: Path, name: str, result: LabResult) -> None:

@@ -98,6 +98,7 @@ class Outcome:
     has_calls: bool = False  # of gRPC, so a second run may find `lines`
     servers: int = 0  # the lanes of its programs, without those of clients
     set_up_by: list[str] | None = None  # of a failure in the set-up: the checks about that step
+    scenarios: dict[str, int] = field(default_factory=dict)  # as in a Result
 
 
 def encode(message: Job | Outcome) -> bytes:

@@ -8,7 +8,7 @@ from labtools import __version__
 from labtools.catalog import LabId
 from labtools.grading.common.trace import Event
 
-VERSION = 4  # the format of OUT; the results of version 1 name none
+VERSION = 5  # the format of OUT; the results of version 1 name none
 UNNAMED_RELEASES = {1: "1.0.1", 2: "1.1.0", 3: "1.5.0 or earlier"}  # by version
 PASSED = "passed", "unsteady", "excused", "remarked"  # statuses that bring all points
 LOST = "failed", "unsafe"
@@ -77,11 +77,12 @@ class Result:
     excused_by: str = ""
     witness: str = ""
     picture: dict[str, Any] = field(default_factory=dict)  # see harness/pictures.py
-    steps: list[str] = field(default_factory=list)  # of a walk: those that lead to the failure
+    steps: list[str] = field(default_factory=list)  # the few that lead to the failure
     harm: str = ""  # that a violation does, if it is not the check's `outcome`
     counts: dict[str, int] = field(default_factory=dict)  # how often each of its rules was tried
     printed: list[list[str]] = field(default_factory=list)  # in each of `steps`, or else of `tried`
     lines: dict[str, Any] = field(default_factory=dict)  # the student's own; see runner/lines.py
+    scenarios: dict[str, int] = field(default_factory=dict)  # how many: all, passed and failed
 
 
 @dataclass
@@ -99,6 +100,7 @@ class LabResult:
     version: int = VERSION
     python: str = ""  # the version that ran the programs, such as "3.12.1"
     release: str = __version__  # of the grader that gave these results
+    finding: Result | None = None  # of its walk, which gives and takes no points
 
     @property
     def score(self) -> float:
@@ -146,9 +148,13 @@ def from_json(data: dict[str, Any]) -> list[LabResult]:
     labs = [LabResult(**{"version": 1, **_with_events(lab)}) for lab in data["labs"]]
     for lab, stored in zip(labs, data["labs"], strict=True):
         lab.release = stored.get("release") or UNNAMED_RELEASES[lab.version]
-        rows = map(_with_events, stored["results"])
-        lab.results = [Result(**{**row, "test": Test(**row["test"])}) for row in rows]
+        lab.results = list(map(_result, stored["results"]))
+        lab.finding = _result(stored["finding"]) if lab.finding else None
     return labs
+
+
+def _result(row: dict[str, Any]) -> Result:
+    return Result(**{**_with_events(row), "test": Test(**row["test"])})
 
 
 def _with_events(fields: dict[str, Any]) -> dict[str, Any]:

@@ -33,12 +33,13 @@ from labtools.grading.common.results import (
 from labtools.grading.engine import second_run
 from labtools.grading.engine.scenarios import Scenarios
 from labtools.grading.engine.scoring import Tally, without_unsafe_parts
+from labtools.grading.engine.walk_scoring import WalkTally
 from labtools.grading.loader import known
 from labtools.grading.runner.machine import Machine
 from labtools.grading.submissions import Found, Unusable, own_modules, tasks
 
 TRIES = 3  # a check fails only if it fails each time
-_WALK_SEED = 0  # A mark must not depend on the steps that a walk happens to take.
+_WALK_SEED = 0  # The same work gets the same report, unless its author hunts with --repeat.
 T = TypeVar("T")
 R = TypeVar("R")
 _Conclude = Callable[[Test, Outcome], None]
@@ -75,7 +76,7 @@ class Listener:
         """A check, or the gate, has failed for the first time."""
 
     def judged(self, result: Result) -> None:
-        """A check has its result. If that is a pass, the lab's walk may yet replace it."""
+        """A check has its result. If that is a pass, a teacher's walk may yet replace it."""
 
     def changed(self, lab: LabResult) -> None:
         """A lab has a new result; its checks that have not ended are unjudged."""
@@ -220,7 +221,8 @@ class Grader:
             return
         lab.results = [Result(test, 0, "unjudged", seen="it has not ended") for test in tests]
 
-        tally, lock = Tally(known.get(lab.lab).checks, tests), threading.Lock()
+        kind = WalkTally if job.source else Tally
+        tally, lock = kind(known.get(lab.lab).checks, tests), threading.Lock()
         waiting = list(lab.results)
         job = replace(job, findings=gate.findings)
 
@@ -254,6 +256,7 @@ class Grader:
         )
         if walked:
             publish(tally.add_walk(walked))
+            lab.finding = tally.finding
 
     def _walk(self, job: Job, tests: list[Test], tally: Tally) -> Outcome | None:
         """Run a lab's walk. It may try any rule, so it runs only beside all the lab's checks."""
@@ -261,8 +264,8 @@ class Grader:
         if not own.lab.walk or len(tests) < len(own.checks):
             return None
         job = replace(job, test=WALK, seed=job.seed if self.options.hunts else _WALK_SEED)
-        tries = _Tries("A random walk", 0, lambda failure: False, ended.append)
-        self._try(job, {WALK: tries}, len(tests) // 2, lambda: not tally.has_failure)
+        tries = _Tries("A random walk", 0, lambda failure: bool(tally.failures), ended.append)
+        self._try(job, {WALK: tries}, len(tests) // 2, tally.needs_a_walk)
         return replace(ended[0], witness=f"{WALK} {job.seed}")
 
     def _run_batch(
@@ -283,12 +286,12 @@ class Grader:
     def _run_scenarios(
         self, job: Job, batch: list[Test], place: int, tally: Tally, conclude: _Conclude
     ) -> None:
-        """Run the scenarios of one check side by side; conclude it when they have decided."""
+        """Run the scenarios of one check side by side; conclude it when all have ended."""
         (test,) = batch
         if _is_the_teachers(test):
             return conclude(test, Outcome("teacher", tries=0))
         check = known.get(test.lab).checks.get(test.test)
-        scenarios = Scenarios(check, job.milestone, functools.partial(conclude, test))
+        scenarios = Scenarios(check, job.milestone)
 
         def is_moot(failure: Outcome) -> bool:
             return scenarios.has_failed or self._is_moot(tally, test, failure)
@@ -296,10 +299,10 @@ class Grader:
         def run(number: int) -> None:
             add = functools.partial(scenarios.add, number)
             tries = {test.test: _Tries(test.name, test.milestone, is_moot, add)}
-            own = replace(job, test=test.test, scenario=number)
-            self._try(own, tries, place, lambda: not scenarios.is_decided)
+            self._try(replace(job, test=test.test, scenario=number), tries, place)
 
         self._each(run, scenarios.numbers)
+        conclude(test, scenarios.joined())
 
     def _is_moot(self, tally: Tally, test: Test, failure: Outcome) -> bool:
         """Tell whether another try would tell nothing new."""

@@ -1,19 +1,22 @@
 """From the outcomes of a lab's checks to their results. Only here is a failure ever excused."""
 
+import re
 from collections import Counter, defaultdict
 from collections.abc import Mapping
 from dataclasses import replace
 
-from labtools.grading.common.jobs import Outcome
+from labtools.grading.common.jobs import WALK, Outcome
 from labtools.grading.common.results import GAP, IN_CHECK, LOST, PASSED, UNOBSERVED, Result, Test
 from labtools.grading.harness.lab import Check
+
+_FINDING = "Random steps, which cost no points"
 
 
 class Tally:
     """Takes the outcomes of the chosen checks as they end, and tells which results are final.
 
-    A result waits for other checks if one of them may yet excuse its failure, fail by the same
-    fault, or break one of its invariants.
+    A result waits for other checks if one of them may yet excuse its failure, or break one of its
+    invariants.
     """
 
     def __init__(self, checks: Mapping[str, Check], tests: list[Test]) -> None:
@@ -23,13 +26,14 @@ class Tally:
         self._violations: dict[str, Outcome] = {}
         self._counts: dict[str, Counter[str]] = defaultdict(Counter)
         self._decided: set[str] = set()  # invariants that pass even if they have seen no record
-        self.has_failure = False
+        self.failures: list[Outcome] = []
+        self.finding: Result | None = None  # of the lab's walk
         self.results: dict[str, Result] = {}  # that are final
 
     def add(self, test: Test, outcome: Outcome) -> list[Result]:
         """Take the outcome of a check; return the results that have become final."""
         self._outcomes[test.test] = outcome
-        self.has_failure |= outcome.status in LOST or bool(outcome.violations)
+        self.failures += [it for it in (outcome, *outcome.violations.values()) if it.status in LOST]
         self._decided.update(outcome.decided)
         for owner, counts in outcome.counts.items():
             self._counts[owner].update(counts)
@@ -47,13 +51,20 @@ class Tally:
             self._settle(name)
         return list(self.results.values())[before:]
 
+    def needs_a_walk(self) -> bool:
+        """Tell whether it is worth hunting for a further bug: not in unsafe or unfinished work."""
+        return not any(it.status == "unsafe" or GAP.search(it.seen) for it in self.failures)
+
     def add_walk(self, outcome: Outcome) -> list[Result]:
-        """Take the walk's outcome, after all others; return the result that it changes."""
-        test = next(filter(None, map(self._tests.get, outcome.causes)), None)
-        if not test or outcome.status not in LOST or self.has_failure:
-            return []
-        self.results[test.test] = scored(test, outcome)
-        return [self.results[test.test]]
+        """Take the walk's outcome, after all others; return the results that it changes."""
+        # Beside failed checks, a walk is tried only once, and mostly meets one of their bugs.
+        own, *others = (re.sub(r"\d+", "", it.expected) for it in (outcome, *self.failures))
+        is_new = outcome.certain and outcome.set_up_by is None and own not in others
+        if outcome.status in LOST and self.needs_a_walk() and (is_new or not others):
+            lab = next(iter(self._tests.values())).lab
+            test = Test(lab, WALK, 0, _FINDING, "The task's rules hold in any order of steps.")
+            self.finding = _result(test, outcome)
+        return []
 
     def is_excused(self, test: Test, outcome: Outcome) -> bool:
         """Tell whether a failure is excused already, so that another try would change no mark."""
@@ -69,58 +80,27 @@ class Tally:
         return has_paid and cause.test.points > 0 and (has_capped or outcome.status != "unsafe")
 
     def _causes(self, test: Test, outcome: Outcome) -> list[str]:
-        """Return the chosen checks that could excuse this outcome. An open gap has none."""
-        check = self._checks.get(test.test)
-        is_effect = outcome.status == "failed" or (outcome.status == "unsafe" and outcome.harm)
-        is_open = is_effect and outcome.excusable and not GAP.search(outcome.seen)
-        if outcome.set_up_by is not None:
-            return [n for n in outcome.set_up_by if is_open and n in self._tests and n != test.test]
-        names = [name for name in check.excused_by if name in self._tests] if check else []
-        return [name for name in names if is_open and name in (outcome.causes or names)]
+        """Return the chosen checks that could excuse this outcome."""
+        return [it for it in excuses(self._checks.get(test.test), outcome) if it in self._tests]
 
-    def _payers(self, test: Test, outcome: Outcome) -> list[str]:
-        """Return the checks that may pay for an outcome in place of this one."""
-        faults = [outcome.fault, *outcome.faults] if outcome.fault and outcome.has_held else []
-        payers = [self._payer(fault) or test.test for fault in faults]
-        return [*self._causes(test, outcome), *([] if test.test in payers else payers[:1])]
+    def _payers(self, test: Test, outcome: Outcome) -> list[str] | None:
+        """Return the checks that may pay for an outcome; None while that is not known."""
+        return self._causes(test, outcome)
 
-    def _payer(self, fault: str) -> str | None:
-        """Return the one check that pays for a fault, of those that have met it.
-
-        That is a check whose rule has never held, or else the dearest of the earliest milestone.
-        Other bugs must not change who pays, so it may be one that has also failed for another
-        reason. One with an excuse, an open gap or no points does not pay.
-        """
-
-        def rank(name: str) -> tuple[bool, bool, int, float]:
-            own, test = self._outcomes[name], self._tests[name]
-            is_main = own.fault == fault
-            is_unsafe = is_main and own.status == "unsafe"
-            return is_main and not own.has_held, is_unsafe, -test.milestone, test.points
-
-        def can_pay(name: str) -> bool:
-            own, test = self._outcomes[name], self._tests[name]
-            is_excused = any(self._outcomes[it].status in LOST for it in self._causes(test, own))
-            is_free = is_excused or not test.points or GAP.search(own.seen)
-            return fault in (own.fault, *own.faults) and not is_free
-
-        return max(filter(can_pay, self._tests), key=rank, default=None)
-
-    def _settle(self, name: str) -> Result | None:
-        if name not in self.results and (result := self._final(self._tests[name])):
+    def _settle(self, name: str, *waiting: str) -> Result | None:
+        if name not in self.results and (result := self._final(self._tests[name], name, *waiting)):
             self.results[name] = replace(result, counts=dict(self._counts[name]))
         return self.results.get(name)
 
-    def _final(self, test: Test) -> Result | None:
+    def _final(self, test: Test, *waiting: str) -> Result | None:
         if violation := self._violations.get(test.test):
             return scored(test, violation)
         outcome, check = self._outcomes.get(test.test), self._checks.get(test.test)
-        if not outcome:
+        if not outcome or (payers := self._payers(test, outcome)) is None:
             return None
         result = scored(test, outcome)
-        if outcome.fault and outcome.has_held and len(self._outcomes) < len(self._tests):
-            return None
-        causes = [self._settle(name) for name in self._payers(test, outcome)]
+        # Of checks whose set-ups name each other, one has to pay.
+        causes = [self._settle(name, *waiting) for name in payers if name not in waiting]
         if cause := next((it for it in causes if it and self._excuses(it, outcome)), None):
             root = cause.excused_by or cause.test.test
             result = replace(result, status="excused", score=test.points, excused_by=root, trace=[])
@@ -137,6 +117,16 @@ class Tally:
         return result
 
 
+def excuses(check: Check | None, outcome: Outcome) -> list[str]:
+    """Return the checks that could excuse an outcome. An open gap of the starter has none."""
+    is_effect = outcome.status == "failed" or (outcome.status == "unsafe" and outcome.harm)
+    if not (check and is_effect and outcome.excusable) or GAP.search(outcome.seen):
+        return []
+    if outcome.set_up_by is not None:
+        return [name for name in outcome.set_up_by if name != check.test]
+    return [name for name in check.excused_by if name in (outcome.causes or check.excused_by)]
+
+
 def _in_words(outcome: Outcome) -> str:
     return f"Expected: {outcome.expected}. Seen: {outcome.seen}"
 
@@ -148,6 +138,10 @@ def scored(test: Test, outcome: Outcome) -> Result:
         later = f'"{test.name}" can be tried when the gaps are filled.'
         remark = later if GAP.search(outcome.seen) else _in_words(outcome)
         outcome = Outcome("remarked", tried=outcome.tried, remarks=[*outcome.remarks, remark])
+    return _result(test, outcome)
+
+
+def _result(test: Test, outcome: Outcome) -> Result:
     return Result(
         test,
         test.points if outcome.status in PASSED else 0,
@@ -164,6 +158,7 @@ def scored(test: Test, outcome: Outcome) -> Result:
         steps=outcome.steps,
         harm=outcome.harm,
         printed=outcome.printed,
+        scenarios=outcome.scenarios,
     )
 
 

@@ -81,8 +81,8 @@ class Lab:
             read it through `scene.known`.
         exceptions_are_final: take a program's exception for its answer, though it goes on. A wait
             then ends soon after a thread has died, and the failure is not tried again.
-        walk: takes random steps, to find what the checks miss. Its failure counts only if all
-            checks pass, and then fails the check that it names in `causes`.
+        walk: takes random steps, to find what the checks miss. Its failure is reported, and costs
+            no points unless it has `causes`.
     """
 
     name: str
@@ -175,8 +175,8 @@ def check(
         points: with 0, a failure is only a remark.
         requirement: its id in the task, such as "R3".
         name: a short title (default: the sentence).
-        excused_by: checks, or their names, whose fault would fail this one too. If one of them is
-            in the rubric and has failed, a failure here costs nothing.
+        excused_by: for labs without `setting_up`: checks, or their names, whose loss excuses a
+            failure in any step of this one.
         invariants: they judge the history of every check of the lab. A violation anywhere fails
             this check, and no other. If one has nothing to judge anywhere, it is not judged.
         outcome: the harm that a violation does, such as "a corrupt file". The lab then gets at

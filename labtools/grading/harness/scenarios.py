@@ -1,10 +1,11 @@
 """The parts of a scenario: its set-up, and a table whose rows share one scene."""
 
 import contextlib
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass
 from typing import TypeVar
 
+from labtools.grading.common.results import LOST
 from labtools.grading.common.trace import GRADER
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.verdicts import Failed, Spoiled, Unobservable, Unsafe
@@ -12,13 +13,14 @@ from labtools.grading.harness.verdicts import Failed, Spoiled, Unobservable, Uns
 _Row = TypeVar("_Row")
 
 
-@dataclass
-class RowCount:
-    """The rows of all tables of the scenario that runs."""
+class RowCount(Counter[str]):
+    """The rows in the tables of the scenario that runs: all, passed and failed."""
 
-    passed: int = 0
-    failed: int = 0
-    total: int = 0
+    def with_verdict(self, status: str) -> dict[str, int]:
+        """Return the counts. Without a table, or if it fails outside one, it is a row itself."""
+        key = "failed" if status in LOST else status
+        own = ["all", key] if not self or (key == "failed" and not self[key]) else []
+        return dict(self + Counter(own))
 
 
 @contextlib.contextmanager
@@ -31,6 +33,8 @@ def setting_up(*checks: Callable[..., object] | str) -> Iterator[None]:
         checks: those that test these very steps, or their names. If one of them has lost its
             points, a failure here costs nothing.
     """
+    if not all(isinstance(it, str) or hasattr(it, "declared") for it in checks):
+        raise TypeError("setting_up takes functions with @check(...), or their names")
     try:
         yield
     except Failed as cause:
@@ -56,19 +60,19 @@ def each_row(
         most_failures: leave the other rows out after so many, if a failure takes long.
     """
     table, count, before = list(rows), scene.known(RowCount), list(scene.tried)
-    count.total += len(table)
+    count["all"] += len(table)
     failures: list[Failed] = []
     unseen: list[Unobservable] = []
     for row in table:
         try:
             take(row)
-            count.passed += 1
+            count["passed"] += 1
         except Unobservable as why:
             unseen.append(why)
         except Failed as failed:
             if isinstance(failed, Spoiled) and not failures:
                 raise
-            count.failed += 1
+            count["failed"] += 1
             failures.append(_with_its_report(scene, failed))
             if len(failures) == most_failures or scene.is_attached:
                 break

@@ -33,16 +33,13 @@ def varied_checks(variation: Variation, base: Mapping[str, Check]) -> dict[str, 
         return dict(base)
     for name in chosen:
         _require_among(name, base, f"lab {variation.lab} has no check")
-    return {name: _varied(it, chosen[name], chosen) for name, it in base.items() if name in chosen}
+    return {name: _varied(it, chosen[name]) for name, it in base.items() if name in chosen}
 
 
-def _varied(check: Check, row: object, chosen: Collection[str]) -> Check:
+def _varied(check: Check, row: object) -> Check:
     match row if isinstance(row, tuple | list) else (row, check.requirement):
         case (int() | float() as points, str() as requirement) if points >= 0:
-            causes = tuple(name for name in check.excused_by if name in chosen)
-            return dataclasses.replace(
-                check, points=points, requirement=requirement, excused_by=causes
-            )
+            return dataclasses.replace(check, points=points, requirement=requirement)
     raise Unusable(f'{check.test} takes its points, such as 5 or (5, "R2"), not {row!r}')
 
 

@@ -54,8 +54,8 @@ def line(result: Result) -> str:
     score = "-" if result.status in ("teacher", "unjudged") else number(result.score)
     points = f"{score}/{number(result.test.points)}"
     tag = "ok" if result.status == "unsteady" else TAGS[words.tone(result)]
-    note = "" if result.status in ("passed", "failed") else f" ({words.status(result)})"
-    lines = [f"{tag:<4} {points:>6}  {result.test.name}{note}"]
+    note = words.progress(result) if result.status in ("passed", "failed") else words.status(result)
+    lines = [f"{tag:<4} {points:>6}  {result.test.name}" + (note and f" ({note})")]
     if result.status in LOST:
         lines.append(f"Expected: {words.shorten(result.expected)}")
         lines.append(f"Seen: {words.gist(result)}")

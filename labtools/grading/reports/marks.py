@@ -73,7 +73,8 @@ class Mark:
             return result
 
         shown = [discreet(r) for r in self.lab.results if r.test.visibility == "visible"]
-        return replace(self.lab, results=shown)
+        # The walk may have tried the rule of a hidden check.
+        return replace(self.lab, results=shown, finding=None if hidden else self.lab.finding)
 
     def while_withheld(self) -> "Mark":
         """Return the mark of the visible checks, as if no hidden one had excused or failed them."""

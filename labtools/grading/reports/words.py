@@ -44,7 +44,17 @@ UNPRINTABLE = re.compile(
 
 def status(result: Result) -> str:
     """Return how a check has ended, in words."""
-    return STATUS[result.status] + (f" by {result.excused_by}" if result.excused_by else "")
+    verdict = STATUS[result.status] + (f" by {result.excused_by}" if result.excused_by else "")
+    return "; ".join(filter(None, [verdict, progress(result)]))
+
+
+def progress(result: Result) -> str:
+    """Return how many scenarios of a failed check pass, if it has several."""
+    total, passed, failed = (result.scenarios.get(key, 0) for key in ("all", "passed", "failed"))
+    if result.status not in LOST or total < 2:
+        return ""
+    left = total - passed - failed
+    return f"{passed} of {total} scenarios pass" + (f", {left} not reached" if left else "")
 
 
 def excuse(result: Result) -> str:
@@ -163,6 +173,8 @@ def explain(result: Result, brief: bool = False) -> str:
             lines += steps
     else:
         lines += [*steps, expected, f"Seen: {seen(result)}"]
+    if progress(result):
+        lines.append(f"{progress(result)}.")
     if result.tries > 1:
         lines.append(f"It was tried {result.tries} times.")
     return plain("\n".join(lines))
@@ -226,7 +238,15 @@ def tried_rules(lab: LabResult) -> str:
 def remarks(lab: LabResult) -> list[str]:
     """Return the remarks on a lab and its checks, each once."""
     of_tests = (text for result in lab.results for text in result.remarks)
-    return list(dict.fromkeys([*lab.remarks, *of_tests]))
+    return list(dict.fromkeys(filter(None, [*lab.remarks, *of_tests, finding(lab)])))
+
+
+def finding(lab: LabResult) -> str:
+    """Return one line on what the lab's walk has found, if anything."""
+    if not (found := lab.finding):
+        return ""
+    bug = f"a bug that permits {found.harm}" if found.harm else "a bug"
+    return f"A random walk has found {bug}. Expected: {found.expected}. Seen: {gist(found)}"
 
 
 def is_unfinished(lab: LabResult) -> bool:
@@ -268,7 +288,7 @@ def to_explain(lab: LabResult) -> list[list[Result]]:
         if result.status in (*LOST, "unjudged"):
             gap = GAP.search(result.seen)
             alike.setdefault(gap[0] if gap else result.test.test, []).append(result)
-    return list(alike.values())
+    return [*alike.values(), *([[lab.finding]] if lab.finding else [])]
 
 
 def explain_once(alike: list[Result], brief: bool = False) -> str:

@@ -23,6 +23,7 @@ from labtools.grading.harness.delays import Delays
 from labtools.grading.harness.history import History, Record
 from labtools.grading.harness.lab import sentence_of
 from labtools.grading.harness.program import Program
+from labtools.grading.harness.scenarios import RowCount
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import Span
 from labtools.grading.harness.verdicts import Failed, NothingToJudge, Spoiled, Unobservable, Unsafe
@@ -102,6 +103,7 @@ def observe(scene: Scene, job: Job, tell: _Tell | None = None) -> Outcome:
     outcomes = {}
     for name in job.batch or [job.test]:
         scene.counts.clear()
+        scene.known(RowCount).clear()
         scene.steps.forget_spans()  # The check before may be a hidden one.
         scene.is_in_doubt = False
         steps = lab.checks[name].steps(job.scenario)
@@ -109,8 +111,12 @@ def observe(scene: Scene, job: Job, tell: _Tell | None = None) -> Outcome:
         outcome.delayed |= outcome.status == "passed" and scene.is_in_doubt
         outcome.counts = {name: dict(scene.counts)}
         outcome.scenario = job.scenario
+        outcome.scenarios = scene.known(RowCount).with_verdict(outcome.status)
         outcome.has_calls = ".py" in lab.suffixes and bool(scene.history.of(Call))
         outcome.servers = len({it.lane for it in scene.programs if it.role != "client"})
+        unknown = set(outcome.set_up_by or ()) - lab.checks.keys()
+        if unknown and lab.folder and not lab.lab.varies:  # A variation may leave checks out.
+            raise ValueError(f"the set-up of {name} names {min(unknown)}, which is no check")
         _judge_history(scene, lab, name, outcome)
         if job.batch and tell:
             tell(Outcome("passed", batch={name: outcome}))
@@ -213,6 +219,7 @@ def _unspoiled(scene: Scene, test: Callable[[Scene], object]) -> object:
             return test(scene)
         except Spoiled as spoiled:
             scene.begin_again(spoiled)
+            scene.known(RowCount).clear()
     return test(scene)
 
 

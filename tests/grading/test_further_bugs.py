@@ -1,0 +1,75 @@
+"""A further bug never raises a mark, so the walks of our labs only report what they find."""
+
+import random
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from labtools.catalog import DURABILITY, PLAIN, REPLICATION, label
+from labtools.grading import reports, submissions
+from labtools.grading.common import results
+from labtools.grading.common.jobs import WALK, Outcome
+from labtools.grading.engine import grade
+from labtools.grading.loader import known
+from tests.grading.scripted import ScriptedMachine
+from tests.support.marks import seeds
+
+FAILED = Outcome("failed", "a line", "none", certain=True)
+UNSAFE = Outcome("unsafe", "one vote", "two", certain=True, harm="two leaders", steps=["Vote(2)"])
+PRINTS, VOTES = "server_prints_the_required_lines", "one_vote_in_a_term"
+
+
+def graded(lab, outcomes):
+    machine = ScriptedMachine(**{name: [outcome] for name, outcome in outcomes.items()})
+    folder = PLAIN / f"lab{label(lab)}"
+    grader = grade.Grader(machine, grade.Options([lab], known.get(lab).rubric()))
+    return grader.grade_lab(lab, submissions.find_lab(folder, lab), folder)
+
+
+def to_review(lab):
+    sheet = reports.Sheet.of(submissions.Submission("ann", Path()), [lab])
+    return " ".join(text for _, texts in reports.needs_review([sheet]) for text in texts)
+
+
+@pytest.mark.parametrize("seed", seeds(10))
+@pytest.mark.parametrize("lab", [1, 6, REPLICATION, DURABILITY])
+def test_a_further_bug_never_raises_the_mark(lab, seed):
+    """A bug shows in the walk, or fails a check and some set-ups that take the same step."""
+    rng, names = random.Random(seed), list(known.get(lab).checks)
+    found = replace(UNSAFE, causes=[rng.choice(names)])
+    bugs = [{WALK: found}]
+    for name in rng.sample(names, 5):
+        stopped = dict.fromkeys(rng.sample(names, 2), replace(FAILED, set_up_by=[name]))
+        bugs.append(stopped | {name: rng.choice([FAILED, FAILED, UNSAFE])})
+    marks, outcomes = [], {}
+    for bug in bugs:
+        outcomes = bug | outcomes
+        marks.append(graded(lab, outcomes).score)
+    assert marks == sorted(marks, reverse=True) and marks[0] == 100 > marks[-1]
+
+
+def test_an_excuse_that_can_have_raised_the_mark_is_listed_for_review():
+    cheap = graded(6, {PRINTS: FAILED, VOTES: replace(FAILED, set_up_by=[PRINTS])})
+    dear = graded(6, {VOTES: FAILED, PRINTS: replace(FAILED, set_up_by=[VOTES])})
+    assert (cheap.score, dear.score) == (97, 93)
+    assert "may hide other bugs" in to_review(cheap) and not to_review(dear)
+
+
+def test_of_two_checks_whose_set_ups_name_each_other_one_pays():
+    both = replace(FAILED, set_up_by=[PRINTS, VOTES])
+    assert graded(6, {PRINTS: both, VOTES: both}).score == 97
+
+
+@pytest.mark.parametrize("others, score", [({}, 100), ({PRINTS: FAILED}, 97)])
+def test_a_finding_is_stored_shown_and_listed_for_review(others, score):
+    [lab] = results.from_json(results.as_json([graded(6, {WALK: UNSAFE, **others})]))
+    assert lab.score == score and "a bug that permits two leaders" in to_review(lab)
+    for text in reports.terminal(lab), reports.markdown("", [lab]), reports.html("", [lab]):
+        assert "Vote(2)" in text and "--repeat" in text
+    lab.results[0].test.visibility = "hidden"
+    assert "one vote" not in reports.html("", [lab])
+
+
+def test_a_finding_that_a_check_has_charged_is_left_out():
+    assert not graded(6, {WALK: FAILED, PRINTS: FAILED}).finding
