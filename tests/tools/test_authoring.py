@@ -18,6 +18,7 @@ from labtools.grading.submissions import find, pack
 from tests.tools.commands import labs, python, score
 
 PAGE = (ROOT / "docs/authoring.md").read_text("utf-8")
+WALKS = (ROOT / "docs/authoring-walks.md").read_text("utf-8")
 FILES = dict(re.findall(r"(?ms)^`counter/(\S+)`.*?\n\n```\w+\n(.*?)^```", PAGE))
 SECRET = "self.total += request.n"
 
@@ -75,6 +76,22 @@ def test_the_lab_is_sound_after_all_steps_of_the_guide(counter):
         checks.writelines(re.findall(r"(?s)to `checks.py`:\n\n```python\n(.*?)```", PAGE))
     done = labs("author", "check", counter)
     assert done.returncode == 0 and "passes every check: 140" in done.stdout, done.stdout
+
+
+@pytest.mark.slow
+def test_the_table_of_the_guide_counts_the_rows_that_pass(counter, tmp_path):
+    add_the_crash(counter)
+    add_to_the_checks(counter, re.search(r"(?s)from itertools.*?\n(?=```)", PAGE)[0])
+    mine = solved(counter, tmp_path / "mine")
+    change(mine / "server.py", "self.file))", "self.file)); open(self.file.name, 'w')")
+    assert "4 of 8 scenarios pass" in labs("check", counter, mine, "--only", "any_total").stdout
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("adds, points", [("self.total = request.n", 50), ("pass", 20)])
+def test_the_guide_excuses_a_wrong_sum_but_no_empty_reply(counter, tmp_path, adds, points):
+    change(solved(counter, tmp_path / "mine") / "server.py", SECRET, adds)
+    assert score(labs("check", counter, tmp_path / "mine")) == (points, 100)
 
 
 REPLICAS_PROTO = """
@@ -152,7 +169,7 @@ def test_author_check_names_a_check_that_the_starter_passes(counter):
 def test_the_walk_of_the_page_fails_a_server_that_ends(
     counter, tmp_path, at_the_second_call, points
 ):
-    walk = re.search(r"(?s)\nADDS = Rule.*?\n(?=```)", PAGE)[0]
+    walk = re.search(r"(?s)\nADDS = Rule.*?\n(?=```)", WALKS)[0]
     add_to_the_checks(counter, walk)
     mine = solved(counter, tmp_path / "mine")
     counted = f"self.calls = getattr(self, 'calls', 0) + 1\n{' ' * 12}if self.calls == 2: "
@@ -220,7 +237,7 @@ def test_an_invariant_that_has_seen_nothing_needs_review(counter, tmp_path, body
 @pytest.mark.slow
 def test_the_walk_of_the_page_finds_a_rare_bug_and_shrinks_it(counter, tmp_path):
     add_the_crash(counter)  # A replay must not find the files of the run before.
-    walk = re.search(r"(?s)ADDS = Rule.*?\n(?=```)", PAGE)[0]
+    walk = re.search(r"(?s)ADDS = Rule.*?\n(?=```)", WALKS)[0]
     add_to_the_checks(counter, walk)
     mine = solved(counter, tmp_path / "mine")
     assert score(labs("check", counter, mine, "--only", "totals_add_up")) == (10, 10)
@@ -306,8 +323,8 @@ def test_a_given_file_of_any_kind_is_handed_out_whole(counter, tmp_path):
         ("checks.py", "import Lab,", "import Lap,", r'checks.py", line 1'),
         ("checks.py", 'Lab("counter"', 'Lab("lab7"', "a word in lower case"),
         ("checks.py", "lab = ", "", "one `lab = Lab"),
-        ("checks.py", "=add_is_counted", '="add"', "excused by add, which is no check"),
-        ("checks.py", "=add_is_counted", '="concurrent_adds_all_count"', "excuse each other"),
+        ("checks.py", "=30", '=30, excused_by="add"', "excused by add, which is no check"),
+        ("checks.py", "=30", '=30, excused_by="concurrent_adds_all_count"', "excuse each other"),
         ("checks.py", '(points=20, requirement="R2", milestone=2)', "", r"as in @check\(points"),
         ("checks.py", "points=50", "points=-1", "points must be"),
         ("checks.py", "server.py PORT", "main.py PORT", "main.py is neither in"),

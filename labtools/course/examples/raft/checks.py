@@ -1,6 +1,6 @@
 """A variation of lab 6: some of its checks, with other times and messages, and one more check."""
 
-from labtools.author import Cluster, Lab, Scene, Variation, check, require, wait
+from labtools.author import Cluster, Lab, Scene, Variation, check, require, setting_up, wait
 
 ELECTION_TIMEOUT, HEARTBEAT = (2, 4), 0.5  # s, as in solution/node.py and TASK.md
 CONFIG, LINE = "nodes.conf", "{id} {host} {port}"
@@ -47,14 +47,14 @@ def await_leader(nodes: Cluster, ids: list[int], expected: str) -> int:
     return named[ids[0]]
 
 
-@check(points=10, requirement="R8", milestone=4, excused_by="all_know_the_leader")
+@check(points=10, requirement="R8", milestone=4)
 def all_agree_after_a_partition(scene: Scene) -> None:
     """A leader that is cut off is replaced, and all agree once the network heals."""
     nodes, everyone = Cluster(scene, "server", 3, config=CONFIG, config_line=LINE), [0, 1, 2]
-    with scene.essential():  # Empty replies all name node 0, so only a change shows an election.
+    with setting_up():
         old = await_leader(nodes, everyone, "all three name one leader")
-        scene.network.isolate(f"server {old}")
-        others = [i for i in everyone if i != old]
-        await_leader(nodes, others, f"a new leader while server {old} is cut off")
+    scene.network.isolate(f"server {old}")
+    others = [i for i in everyone if i != old]
+    await_leader(nodes, others, f"a new leader while server {old} is cut off")
     scene.network.heal()
     await_leader(nodes, everyone, "all three name one leader after the network has healed")
