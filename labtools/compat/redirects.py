@@ -29,14 +29,13 @@ _MOVED = {
     " grading.checks.lab01.client grading.checks.lab01.habits grading.checks.lab01.protocol",
     "grading.checks.lab01.bad_network": "grading.checks.lab01.server grading.checks.lab01.client"
     " compat.udp.trials",
-    "grading.checks.lab01.client": "SENDS=grading.checks.lab01.sender_model:SENDS",
     "grading.checks.lab01.habits": "compat.udp.trials",
-    "grading.checks.lab01.invariants": "compat.udp.invariants grading.checks.lab01.rules",
+    "grading.checks.lab01.invariants": "compat.udp.invariants grading.checks.lab01.protocol",
     "grading.checks.lab01.peers": "compat.udp.peers",
     "grading.checks.lab01.played_client": "compat.udp.played_client",
     "grading.checks.lab01.played_server": "compat.udp.played_server grading.checks.lab01.peers",
     "grading.checks.lab01.sessions": "grading.checks.lab01.server"
-    " SWEEP_TIME=grading.checks.lab01.receiver_model:SWEEP_TIME",
+    " SWEEP_TIME=grading.checks.lab01.protocol:SWEEP_TIME",
     "grading.checks.lab01_client": "grading.checks.lab01.client",
     "grading.checks.lab01_dialects": "grading.checks.lab01.habits",
     "grading.checks.lab01_peers": "grading.checks.lab01.peers grading.checks.lab01.protocol"

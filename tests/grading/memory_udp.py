@@ -1,168 +1,162 @@
-"""Lab 1's plain programs in memory and in virtual time, as drivers of its walks."""
+"""Lab 1's plain programs in memory and in virtual time, under its real checks and fake peers."""
 
+import contextlib
+import itertools
 import random
-from collections import Counter
+import threading
+from collections import deque
 from pathlib import PurePath
+from queue import SimpleQueue
 from types import SimpleNamespace
-from unittest.mock import MagicMock, Mock
+from unittest.mock import Mock
 
-from labtools.author import Scene
+from labtools.author import HOST
 from labtools.catalog import PLAIN
-from labtools.grading.checks.lab01.protocol import ACK, Disk, Habits
-from labtools.grading.checks.lab01.receiver_driver import ReceiverDriver
-from labtools.grading.checks.lab01.receiver_model import Look, Pause, Seen
-from labtools.grading.checks.lab01.sender_driver import SenderDriver
+from labtools.grading.checks.lab01 import disk, fake_client, fake_server, peers, server
+from labtools.grading.checks.lab01.protocol import OWN_NAME, Habits
+from labtools.grading.common.trace import Trace
+from labtools.grading.harness.scenarios import RowCount
+from labtools.grading.harness.steps import Steps
 
 
-class Blocked(BaseException):
-    """A program waits for what has not happened yet."""
+class Program:
+    """A script in a thread that runs only while the check waits for it. It is its own socket."""
 
+    err, crashed, stopped, has_own_error = "", False, False, False
 
-def compiled(script, edits):
-    source = (PLAIN / "lab1" / script).read_text("utf-8")
-    for old, new in edits:
-        assert source.count(old) == 1, old
-        source = source.replace(old, new)
-    return compile(source, script, "exec")
+    def __init__(self, world, role, *arguments):
+        self.scene, self.role, self.lane, self.running = world.scene, role, role, True
+        self._world, self._timeout, self._inbox, self._rests = (
+            world,
+            0.1,
+            SimpleQueue(),
+            SimpleQueue(),
+        )
+        names = {"__name__": __name__, "print": lambda *_: None, "time": world}
+        exec(world.code[role], names)
+        names.update(Path=world.path, traceback=Mock())
+        main = names["serve" if role == "server" else "send_file"]
+        threading.Thread(target=self._run, args=(main, arguments), daemon=True).start()
+        self._rests.get()
 
+    def _run(self, main, arguments):
+        with contextlib.suppress(Exception, SystemExit):
+            main(self, *arguments)
+        self.running = False
+        self._rests.put(None)
 
-class MemoryServer:
-    """Runs the server's loop for one datagram at a time. It is its own socket."""
-
-    def __init__(self, edits):
-        kept = "    sessions: Sessions = {}\n", "    sessions = sock.sessions\n"
-        self._code = compiled("server.py", [kept, *edits])
-        self.crashes = {}
-
-    def start(self, state):
-        self.now, self.sessions, self.disk, self.has_ended, self._cut = 0.0, {}, {}, False, {}
-
-        def path(name):
-            def write(data):
-                self.disk[name] = bytes(data)
-
-            return SimpleNamespace(name=PurePath(name).name, write_bytes=write)
-
-        self._names = {"__name__": __name__, "print": lambda *_: None}
-        exec(self._code, self._names)
-        clock = SimpleNamespace(monotonic=lambda: self.now)
-        self._names.update(time=clock, Path=path, traceback=Mock())
+    def wake(self, event):
+        if self.running:
+            self._inbox.put(event)
+            self._rests.get()
 
     def recvfrom(self, size):
-        if not self._inbox:
-            raise Blocked
-        message, client = self._inbox.pop()
-        return message[:size], client
+        self.due = self._world.now + self._timeout + 1e-6
+        self._rests.put(None)
+        if isinstance(event := self._inbox.get(), BaseException):
+            raise event
+        return event[0][:size], event[1]
 
-    def sendto(self, reply, client):
-        self._reply = reply
+    def recv(self, size):
+        return self.recvfrom(size)[0]
 
-    def _serve(self, *inbox):
-        self._inbox, self._reply, known = [*inbox], b"", list(self.sessions.values())
+    def sendto(self, data, address):
+        self._world.inboxes[address].append(data)
+
+    def settimeout(self, seconds):
+        self._timeout = seconds
+
+    def ends(self, seconds):
+        self._world.sleep(seconds)
+        return not self.running
+
+    def stop(self):
+        self.wake(SystemExit())
+
+    def tail(self):
+        return ""
+
+    def processes(self):
+        return []
+
+
+class World:
+    """The clock, the network and the disk. It runs one program at a time."""
+
+    def __init__(self, monkeypatch, *edits):
+        self.now, self.inboxes, self.files, self.program = 0.0, {}, {}, None
+        self._ports, self.code = itertools.count(1), {}
+        sources = {it.stem: it.read_text("utf-8") for it in (PLAIN / "lab1").glob("*.py")}
+        assert all("".join(sources.values()).count(old) == 1 for old, _ in edits)
+        for role, source in sources.items():
+            for old, new in [("import time\n", ""), *edits]:
+                source = source.replace(old, new)
+            self.code[role] = compile(source, role, "exec")
+        fakes = {"time": self, "wait": self._wait, "UdpPeer": self._peer}
+        fakes["_read"] = lambda path, most=0: path and self.files[path.name]
+        fakes["start_server"] = lambda scene: self._start("server")
+        fakes["start_client"] = lambda scene, port, data, name, host: self._start(
+            "client", (host, port), data, name
+        )
+        for module in disk, fake_client, fake_server, peers, server:
+            for name in fakes.keys() & vars(module).keys():
+                monkeypatch.setattr(module, name, fakes[name])
+        monkeypatch.setattr(disk.Target, "_files", lambda _: [*map(PurePath, self.files)])
+
+    def run(self, scenario):
+        """Take a scenario in a new scene, as after the gate of a right lab."""
+        habits = Habits(
+            buf_size=1024, acks_a_file=True, saved_as=OWN_NAME, client_sends_a_file=True
+        )
+        habits.many_pieces = 120
+        steps, known = Steps(str, str), {Habits: habits, RowCount: RowCount()}
+        self.scene = Mock(steps=steps, tried=steps, known=known.get, random=random.Random(0))
+        self.scene.configure_mock(is_attached=False, programs=[], broken=[], trace=Trace())
+        self.scene.configure_mock(allow=float, with_exceptions=str, waives=lambda _: False)
+        self.scene.new_port = lambda kind: next(self._ports)
+        self.files.clear()
         try:
-            self.has_ended = self.has_ended or not self._names["serve"](self)
-        except Blocked:
-            # The default of this field has bound the real clock, so a new session is dated here.
-            for session in (it for it in self.sessions.values() if all(it is not k for k in known)):
-                session.last_heard = self.now
-        except Exception:
-            self.has_ended = True
-        return self._reply
+            scenario(self.scene)
+        finally:
+            self.program.stop()
 
-    def take(self, step):
-        if isinstance(step, Pause):
-            self.now += step.seconds
-            self._serve()
-            return Seen(has_ended=self.has_ended)
-        if isinstance(step, Look):
-            found = self.disk.get(step.file.name)
-            names = tuple(name for name, data in self.disk.items() if data == step.file.data)
-            return Seen(disk=Disk(names, (step.file.name,) if found else (), found, None, True))
-        messages, seen = self._cut.setdefault(step.file, step.file.messages(1024)), Seen()
-        for number in range(step.first, min(step.last + 1, len(messages))):
-            reply = self._serve((messages[number], step.file.follows or step.file))
-            seen = Seen(number, messages[number], reply, passed_after=0, has_ended=self.has_ended)
-            if ack := ACK.fullmatch(reply):
-                seen = seen._replace(asks=int(ack[1]) - step.file.seqno0, buf_size=int(ack[2] or 0))
-            if seen.asks != number + 1:
-                break
-        return seen
+    def monotonic(self):
+        return self.now
 
+    def sleep(self, seconds):
+        end = self.now + seconds + 1e-6
+        while self.program.running and self.program.due <= end:
+            self.now = self.program.due
+            self.program.wake(TimeoutError())
+        self.now = end
 
-class MemoryClient(SenderDriver):
-    """The real driver, on a client that is run anew on all inputs so far to get its next output."""
+    def path(self, name):
+        return SimpleNamespace(
+            name=name, write_bytes=lambda data: self.files.update({name: bytes(data)})
+        )
 
-    def __init__(self, scene, edits):
-        super().__init__(scene)
-        self._names = {"__name__": __name__}
-        exec(compiled("client.py", edits), self._names)
-        self._names["time"] = SimpleNamespace(monotonic=lambda: self._now)
+    def _start(self, role, *arguments):
+        if self.program:
+            self.program.stop()
+        self.program = Program(self, role, *arguments)
+        return self.program
 
-    def start(self, state):
-        self._state, self.taken, self._inputs, self._read = state, [], [], 0
-        self._udp = SimpleNamespace(lane="", post=self._post, listen=self._listen)
-        self.program = Mock(running=True, err="", tail=lambda *_: "")
-        self._run()
+    def _wait(self, fact, *programs, idle=2.0, timeout=None):
+        end = self.now + (timeout or idle)
+        while not (value := fact()) and self.now < end:
+            self.sleep(0.02)
+        return value or None
 
-    def _run(self):
-        self._now, self._out, inputs = 0.0, [], self._inputs[::-1]
+    def _peer(self, scene, program=None, lane="", *, host=HOST, port=0, show=None):
+        address = host, port or next(self._ports)
+        inbox = self.inboxes[address] = deque()
 
-        def recv(size):
-            due = self._now + sock.timeout
-            while inputs:
-                if isinstance(ack := inputs.pop(), bytes):
-                    return ack
-                if not ack or self._now + ack >= due:
-                    self._now = due
-                    raise TimeoutError
-                self._now += ack  # seconds without a datagram
-            raise Blocked
+        def poll(seconds):
+            self.sleep(0 if inbox else seconds)
+            return inbox.popleft() if inbox else None
 
-        sock = SimpleNamespace(recv=recv, sendto=lambda message, _: self._out.append(message))
-        sock.settimeout = lambda seconds: setattr(sock, "timeout", seconds)
-        try:
-            self._names["send_file"](sock, None, self._state.data, self._state.name)
-        except Blocked:
-            return
-        except (SystemExit, Exception):
-            pass
-        self.program.running = False
+        def post(data, lost=False):
+            if not lost:
+                self.program.wake((data, address))
 
-    def _post(self, ack, lost):
-        if not lost:
-            self._inputs.append(ack)
-            self._run()
-
-    def _noise(self, count):
-        """Each old ack comes 0.2 s after the one before, so the client's clock goes on."""
-        while len(self._waits) < count and not self._got:
-            self._ack(1)
-            self._post(0.2, lost=False)
-            self._got, self._waits = self._listen(0), [*self._waits, 0.2]
-
-    def _listen(self, seconds):
-        unread, self._read = self._out[self._read :], len(self._out)
-        return unread
-
-    def _next(self, idle=0):
-        begun = self._now
-        if self._read == len(self._out):
-            self._post(None, lost=False)  # Its timeout comes.
-        self._waits.append(self._now - begun)
-        found = self._out[self._read : self._read + 1]
-        self._got, self._read = self._got + found, self._read + len(found)
-        return b"".join(found)
-
-
-def scene_with(seed, *edits, role="server", milestone=0):
-    """Return a scene whose driver of this role is the plain program with these edits."""
-    habits = Habits(buf_size=1024, acks_a_file=True, saved_as="{}.txt", is_slow=False)
-    scene = MagicMock(random=random.Random(seed), milestone=milestone, counts=Counter())
-    scene.time_limit, scene.expects_failure, scene.is_attached = 240, False, False
-    scene.waives.return_value = False
-    scene.known, scene.with_exceptions = lambda _: habits, str
-    scene.essential = lambda: Scene.essential(scene)
-    kind = ReceiverDriver if role == "server" else SenderDriver
-    shared = {kind: MemoryServer(edits) if role == "server" else MemoryClient(scene, edits)}
-    scene.once = lambda make: shared.get(make) or shared.setdefault(make, make(scene))
-    return scene
+        return SimpleNamespace(lane=lane, port=address[1], poll=poll, post=post)

@@ -27,7 +27,7 @@ def test_the_file_is_valid_from_the_start_and_grows_with_each_test(machine, argu
     def run(job, *_, **__):
         if job.test == "gate":
             assert (stored()["score"], sum(t["max_score"] for t in stored()["tests"])) == (0, 25)
-        if "file_is_saved" in job.batch:
+        if job.test == "file_is_saved":
             wait_until(lambda: stored()["score"] == 5, "the test of the client is stored")
         return Outcome("passed")
 

@@ -229,8 +229,9 @@ def test_tests_that_could_disturb_each_other_take_turns(turns, first, second):
     assert started(waiting) == [True]
 
 
-def test_a_batch_runs_once_and_again_only_for_its_checks_that_may_yet_pass():
+def test_a_batch_runs_once_and_again_only_for_its_checks_that_may_yet_pass(monkeypatch):
     names = ["start_is_acked", "data_is_acked", "file_is_saved"]
+    monkeypatch.setattr(grade, "_batch_of", lambda test: "server")
     first = Outcome(
         "passed", batch=dict(zip(names, [Outcome("passed"), CERTAIN, CALM], strict=True))
     )

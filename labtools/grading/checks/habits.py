@@ -88,10 +88,14 @@ class Role:
         return scene.start(self.name, *arguments, lane=lane, folder=folder)
 
     def listen(
-        self, scene: Scene, *ports: int, kind: socket.SocketKind = socket.SOCK_STREAM
+        self,
+        scene: Scene,
+        *ports: int,
+        kind: socket.SocketKind = socket.SOCK_STREAM,
+        lane: str = "",
     ) -> Program:
         """Start it, and wait until it listens. Of several ports, it may bind some only later."""
-        server = self.start(scene, *ports)
+        server = self.start(scene, *ports, lane=lane)
         protocol = "TCP" if kind == socket.SOCK_STREAM else "UDP"
         if not wait(lambda: listening_ports(kind) & {*ports}, server, idle=3, busy=15):
             expected = f"{server.title} listens on {protocol} port {', '.join(map(str, ports))}"

@@ -152,6 +152,8 @@ def solutions(labs: list[int]) -> list[Specimen]:
             Specimen("plain solution", row | {"base": "today"}),
             Specimen("full solution", full),
         ]
+        if lab == 1:  # In the client of BASE, each old ack restarts the timeout, against R14.
+            row = {"lab": lab, "test": "client_waits_half_a_second", "also_fails": []}
         if lab != DURABILITY:  # BASE has no lab 6c.
             found.append(Specimen(f"solution of {BASE}", row))
     return found

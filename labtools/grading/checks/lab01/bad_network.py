@@ -1,75 +1,116 @@
-"""The submission's two programs together, with the grader as a bad network between them."""
+"""The submission's two programs together: by themselves, and with a bad network between them."""
 
-from labtools.author import Failed, Program, Scene, UdpPeer, failure, wait
-from labtools.grading.checks.lab01 import protocol
-from labtools.grading.checks.lab01.peers import Target, next_datagram, start_client, start_server
-from labtools.grading.checks.lab01.protocol import DATA, MAX_DATAGRAM, Habits, ack_number, show
-from labtools.grading.checks.lab01.walks import declare, stop_at
+from collections import Counter
 
+from labtools.author import (
+    Failed,
+    Scene,
+    UdpPeer,
+    Unsafe,
+    check,
+    failure,
+    scenario_of,
+    setting_up,
+    wait,
+)
+from labtools.grading.checks.lab01 import peers, protocol
+from labtools.grading.checks.lab01.disk import Target
+from labtools.grading.checks.lab01.protocol import ALL, DATA, RETRY_TIME, Habits, show
 
-def _carry(scene: Scene, front: UdpPeer, client: Program, server: Program, left: int) -> str:
-    """Carry the datagrams of a file of this size; return the sentence that they break, if any."""
-    habits, rng, back = scene.known(Habits), scene.random, UdpPeer(scene, server, show=show)
-    first, second = rng.sample(range(2, 8), 2)
-    plan = {0: ["lose ack"], first: ["lose", "lose ack"], second: ["late", "lose ack"]}
-    sent, acks, faults = [b""], list[bytes](), list[str]()
-    passed = 1  # acks to the latest message that have reached the client
-    while passed < 9 and (message := next_datagram(front, client, protocol.RETRY_TIME)):
-        data = DATA.fullmatch(message)
-        if message != sent[-1]:
-            if not passed or not (data or protocol.START.match(message)):
-                break
-            if data and len(message) > (habits.buf_size or MAX_DATAGRAM):
-                return "the client keeps to the buf_size"
-            left, passed = left - len(data[2] if data else b""), 0
-            faults = plan.get(len(sent) - 1, []) if left > 0 else ["lose ack"]
-            sent.append(message)
-        if (fault := faults.pop(0) if faults else "") == "late":
-            back.post(rng.choice(sent[1:-1]))
-            front.post(rng.choice(acks))
-        back.post(message, lost=fault in ("lose", "late"))
-        if fault in ("", "lose ack"):
-            due = int(message.split(b"|")[1]) + habits.dialect.step(is_start=not data)
-            if not (ack := _ack(back, server, due)):
-                kind = "start" if not data else "data" if left > 0 or fault else "last"
-                return f"the server acknowledges the {kind} message"
-            front.post(ack, lost=bool(fault))
-            acks, passed = [*acks, ack], passed if fault else passed + 1
-    if not passed:
-        return "the client retries until its ack comes"
-    return "the client takes the server's ack" if left > 0 or passed > 8 else ""
+NO_COPY = "a client and a server that cannot copy a file"
+LOST, ACK_LOST, LATE = "it is lost", "its ack is lost", "old datagrams arrive in its place"
+_MOST_SENDS = 9  # of one message; some clients retry for ever
+_MOST_MESSAGES = 5000  # some clients never find the end of the file
+_LONGEST = 16_000  # bytes in a piece, so that a buf_size beyond UDP's limit stops no small file
 
 
-def _ack(back: UdpPeer, server: Program, due: int) -> bytes | None:
-    return wait(lambda: it if ack_number(it := back.poll() or b"") == due else None, server)
-
-
-@declare(
-    3,
-    "R14",
-    5,
-    "The two programs copy files although datagrams are lost, repeated and late",
-    "command_lines",
-    "client_sends_any_file",
+@check(
+    points=3,
+    requirement="R14",
+    milestone=5,
+    name="The two programs copy files although datagrams are lost, repeated and late",
+    outcome=NO_COPY,
 )
 def own_programs_survive_a_bad_network(scene: Scene) -> None:
     """Client and server together copy a file intact when datagrams are lost, repeated or late."""
-    habits, name = scene.known(Habits), protocol.new_name(scene)
-    with scene.essential():
-        server = start_server(scene)
-    if not (habits.acks_a_file and (habits.client_sends_a_file or habits.takes_pictures)):
-        seen = "one of them does not get through a file even without faults"
-        stop_at(scene, Failed("a server and a client that can copy a file", seen, certain=True))
-    data = protocol.content(scene, int(9.5 * min(habits.buf_size or 1024, MAX_DATAGRAM)))
-    target, front = Target(scene, server, name, data), UdpPeer(scene, show=show)
-    client = front.program = start_client(scene, front.port, data, name)
-    # The copy of a fixed file would lie among the server's files, and pass for a saved one.
-    wrong = "the client sends any file" if habits.own_file or habits.takes_pictures else ""
-    wrong = wrong or _carry(scene, front, client, server, len(data))
-    wrong = wrong or ("the client ends after the last ack" if client.running else "")
-    if wrong := wrong or ("" if target.look().names else "the server saves the file"):
-        failed = failure(wrong, "it does not; the diagram has the datagrams", client, server)
-        # Only the set-up has an excuse: the client did not take the file that it was given.
-        failed.excusable = bool(habits.own_file or habits.takes_pictures)
-        failed.causes = ("command_lines" if habits.own_file else "client_sends_any_file",)
-        raise failed
+    pair = Pair(scene, pieces=9.5)
+    if not pair.copies_through({0: [ACK_LOST], 1: [LOST, ACK_LOST], 5: [LATE], ALL: [ACK_LOST]}):
+        raise pair.wrong("the server saves the client's file", "no file has its bytes")
+    if not pair.is_answered or pair.client.running:
+        raise pair.wrong("the client gets its last ack, and ends", "it does not")
+
+
+@scenario_of(own_programs_survive_a_bad_network)
+def without_any_fault(scene: Scene) -> None:
+    """Each may suit the fake peer and yet not the other. That caps the lab, if it is seen twice."""
+    if Pair(scene).copies():
+        return
+    pair, seen = Pair(scene), "no file has its bytes"
+    if pair.copies_through({}):  # The relay shows the datagrams, but it hides the client's port.
+        pair, seen = Pair(scene), f"{seen}. Does the client send all from one socket?"
+        if pair.copies() or pair.client.running:
+            return
+    raise pair.wrong("the two programs copy a file when no datagram is lost", seen, NO_COPY)
+
+
+class Pair:
+    """A new server, and a text file for its own client."""
+
+    def __init__(self, scene: Scene, pieces: float = 3.5) -> None:
+        self._scene, habits = scene, scene.known(Habits)
+        with setting_up("client_sends_any_file"):
+            peers.require_any_file(scene)
+        scene.stop_programs()
+        scene.tried.clear()
+        scene.trace.clear()
+        self._server = peers.start_server(scene)
+        data = protocol.content(scene, int(pieces * min(habits.buf_size or 1024, _LONGEST)))
+        self._file = Target(scene, self._server, protocol.new_name(scene), data)
+        self.is_answered = False  # An ack has reached the client since its last datagram.
+
+    def copies(self) -> bool:
+        """Let the client send straight to the server; tell whether the file arrives."""
+        self._start_client(self._server.port)
+        wait(lambda: not self.client.running, self.client, self._server, idle=4)
+        return bool(self._file.saved()) if self.client.crashed else self._file.arrives()
+
+    def copies_through(self, plan: dict[int, list[str]]) -> bool:
+        """Carry the datagrams. `plan` has the fates of a message's first sends; ALL is the last."""
+        front, back = UdpPeer(self._scene, show=show), UdpPeer(self._scene, self._server, show=show)
+        self._start_client(front.port)
+        front.program, steps, left, fate = self.client, self._scene.tried, len(self._file.data), ""
+        sends, acks = Counter[bytes](), list[bytes]()
+
+        def next_message() -> bytes | None:
+            if ack := back.poll(0.001):
+                front.post(ack, lost=bool(fate))
+                acks.append(ack)
+                steps[-1] += "" if " -> " in steps[-1] else f" -> `{show(ack)}`"
+                self.is_answered |= not fate
+            return front.poll(0.001)
+
+        while message := wait(next_message, self.client, idle=RETRY_TIME):
+            if not sends[message]:
+                left -= len(data[2]) if (data := DATA.fullmatch(message)) else 0
+                fates = iter(plan.get(len(sends) if left > 0 else ALL, []))
+            sends[message] += 1
+            if sends[message] > _MOST_SENDS or len(sends) > _MOST_MESSAGES:
+                break
+            fate, self.is_answered = next(fates, ""), False
+            steps.append(f"the client sends `{show(message)}`" + (fate and f" ({fate})"))
+            back.post(message, lost=fate in (LOST, LATE))
+            if fate == LATE and acks:
+                back.post(list(sends)[1])
+                front.post(acks[-1])
+        return self._file.arrives()
+
+    def wrong(self, expected: str, seen: str, harm: str = "") -> Failed:
+        failed = failure(expected, seen, self.client, self._server)
+        is_unfinished = failed.certain
+        harm = "" if is_unfinished else harm
+        return (Unsafe if harm else Failed)(
+            expected, failed.seen, certain=is_unfinished, steps=self._scene.tried, harm=harm
+        )
+
+    def _start_client(self, port: int) -> None:
+        self.client = peers.start_client(self._scene, port, self._file.data, self._file.name)

@@ -1,29 +1,37 @@
-"""The checks of the client, and of both command lines."""
+"""Lab 1, milestones 4 and 5: the client, and both command lines.
 
+The tables vary the message in flight (START, FIRST, MIDDLE, LAST), the fate of its ack (late, lost
+once or for ever, another in its place), the file (size, bytes, name), and the buf_size. To the
+client, a lost message is a lost ack. Each `FakeServer` starts a new client.
+"""
+
+import contextlib
+import statistics
 from functools import partial
 
-from labtools.author import Scene, Walk, require
+from labtools.author import Scene, check, each_row, require, scenario_of, setting_up
 from labtools.grading.checks.habits import OTHER_HOST, check_command_lines
-from labtools.grading.checks.lab01 import rules, sender_world
-from labtools.grading.checks.lab01.habits import client_begins
-from labtools.grading.checks.lab01.peers import CLIENT, SERVER, start_server
-from labtools.grading.checks.lab01.protocol import Habits
-from labtools.grading.checks.lab01.walks import (
-    as_effect,
-    client_phase,
-    client_walk,
-    declare,
-    judge,
-    stop_at,
+from labtools.grading.checks.lab01 import peers
+from labtools.grading.checks.lab01.fake_server import FIRST, LAST, MIDDLE, START, FakeServer
+from labtools.grading.checks.lab01.protocol import (
+    CORRUPT,
+    INCOMPLETE,
+    NAMES,
+    SENDS,
+    Habits,
+    content,
+    new_name,
+    raw_files,
+    seqno,
+    show,
 )
 
-_walked = partial(declare, batch="client", outcome=rules.INCOMPLETE)
-_WAITS = "client_waits_for_each_ack"
-_REPEATS = "client_repeats_what_is_not_acked"
-_BEFORE_RETRIES = rules.WAITS, rules.RETRIES
+_check = partial(check, milestone=5)
+_early = partial(_check, starts_early=True)  # for checks that take long, or often fail
+_each = partial(each_row, most_failures=2)  # A client that hangs takes seconds in each row.
 
 
-@declare(5, "R16", 4, "Both programs take the task's arguments")
+@_check(points=5, requirement="R16", milestone=4, name="Both programs take the task's arguments")
 def command_lines(scene: Scene) -> None:
     """They start as server.py PORT and client.py HOST:PORT FILE NAME, with any port and host."""
 
@@ -32,110 +40,250 @@ def command_lines(scene: Scene) -> None:
         seen = f"it opens {own}; the other checks put their data there"
         require(not own, "the client sends the file that it is given", seen, certain=True)
         for host in (OTHER_HOST, "localhost"):
-            client_begins(scene, host)
+            FakeServer(scene, host=host)
 
-    check_command_lines(scene, {SERVER: start_server, CLIENT: client})
-
-
-def _waits(scene: Scene, *plans: sender_world.Plan) -> Walk:
-    walk = Walk(scene, shrinks=False)
-    if scene.known(Habits).needs_own_peer and plans != (sender_world.SILENCE,):
-        client_phase(walk, {2: []}, finishes=False)  # If plain acks fail, no loss gets the blame.
-    for plan in plans or sender_world.LOST_ACKS:
-        client_phase(walk, plan, finishes=False)
-    return walk
+    check_command_lines(scene, {peers.SERVER: peers.start_server, peers.CLIENT: client})
 
 
-@_walked(3, "R10", 4, "The client begins with a start message of name and size", outcome="")
+@_check(
+    points=3,
+    requirement="R10",
+    milestone=4,
+    name="The client begins with a start message of name and size",
+)
 def client_sends_start(scene: Scene) -> None:
     """The client begins with s | seqno0 | filename | total_size; filename is its last argument."""
-    judge(scene.once(client_walk), rules.BEGINS, rules.ANNOUNCES)
+
+    def scenario(form: str) -> None:
+        server = FakeServer(scene, name=new_name(scene, form))
+        server.expect_name()
+        server.expect_size()
+
+    _each(scene, NAMES, scenario)
 
 
-@_walked(5, "R11", 5, "The client sends the whole file, numbered one by one", outcome="")
+@_early(points=5, requirement="R11", name="The client sends the whole file, numbered one by one")
 def client_sends_file(scene: Scene) -> None:
     """The client sends the whole file, in data messages numbered from seqno0 + 1."""
-    judge(scene.once(client_walk), rules.SENDS_ON, rules.IN_ORDER, rules.INTACT)
+
+    def scenario(pieces: int) -> None:
+        server = FakeServer(scene, content(scene, 1000 * pieces), is_basic=True)
+        server.ack_up_to(LAST)
+        for due, message in enumerate(server.messages, seqno(server.messages[START])):
+            if seqno(message) != due:
+                raise server.wrong(f"the seqno {due}", f"`{show(message)}`")
+        server.expect_the_file()
+
+    with peers.without_a_cap():
+        _each(scene, [3, scene.known(Habits).many_pieces], scenario)
 
 
-@_walked(2, "R11", 5, "The client sends tiny, binary and large files", outcome=rules.CORRUPT)
+@_check(
+    points=2,
+    requirement="R11",
+    name="The client sends tiny, binary and large files",
+    outcome=CORRUPT,
+)
 def client_sends_any_file(scene: Scene) -> None:
     """The client sends the whole file, whatever its bytes and size."""
-    seen = "it takes pictures only"
-    require(not scene.known(Habits).takes_pictures, "the client sends any file", seen, certain=True)
-    walk = scene.once(client_walk)
-    if damage := walk.broken.get(rules.INTACT):  # Even plain text does not arrive.
-        stop_at(scene, as_effect(damage))
-    judge(walk, rules.ANY_FILE)
+    peers.require_any_file(scene)
+    if not (habits := scene.known(Habits)).client_sends_a_file:
+        peers.leave_unknown_habit(scene)
+
+    def scenario(data: bytes) -> None:
+        server = FakeServer(scene, data)
+        server.ack_up_to(LAST)
+        server.expect_size()
+        server.expect_the_file()
+
+    sizes = 0, 1, 2 * habits.client_piece, 2 * habits.client_piece + 1, habits.many_pieces * 1024
+    each_row(scene, [*raw_files(scene), *(content(scene, size) for size in sizes)], scenario, 4)
 
 
-@_walked(4, "R12", 5, "No data message of the client is longer than buf_size")
+@_check(
+    points=4,
+    requirement="R12",
+    name="No data message of the client is longer than buf_size",
+    outcome=INCOMPLETE,
+)
 def client_keeps_to_buf_size(scene: Scene) -> None:
     """No data message, with its header, is longer than the buf_size that the server has named."""
-    judge(scene.once(client_walk), rules.FITS)
+    longest = {}
+
+    def scenario(buf_size: int, pieces: int) -> None:
+        # The header grows with each digit of the seqno.
+        data = content(scene, buf_size * pieces)
+        server = FakeServer(scene, data, buf_size=buf_size)
+        server.ack_up_to(LAST)
+        longest[buf_size] = len(message := max(server.messages[FIRST:], key=len, default=b""))
+        if len(message) > buf_size:
+            seen = f"`{show(message)}` has {len(message)} bytes with its header"
+            raise server.wrong(f"no data message is longer than {buf_size} bytes", seen)
+
+    _each(scene, [(1500, 12), (417, scene.known(Habits).many_pieces)], lambda row: scenario(*row))
+    # A client with small pieces of a fixed size shows only now. But one that follows the buf_size
+    # may leave so much room for the header that 120 is too few.
+    if longest[417] >= longest[1500]:
+        scenario(120, 12)
 
 
-@_walked(3, "R13", 5, "The client sends the next message only after an ack")
+@_check(
+    points=3,
+    requirement="R13",
+    name="The client sends the next message only after an ack",
+    outcome=INCOMPLETE,
+)
 def client_waits_for_each_ack(scene: Scene) -> None:
     """The client sends a new message only after the ack to the one before."""
-    judge(scene.once(client_walk), rules.WAITS)
+    server = FakeServer(scene)
+    for number in START, FIRST, FIRST + 1, MIDDLE, LAST:
+        server.ack_up_to(number)
+        server.hold_ack()
 
 
-@_walked(2, "R13", 5, "A duplicate ack is not taken for the next one", _WAITS)
+@_early(
+    points=2,
+    requirement="R13",
+    name="A duplicate ack is not taken for the next one",
+    outcome=INCOMPLETE,
+)
 def client_takes_the_awaited_ack_only(scene: Scene) -> None:
     """An ack with another number than the awaited one does not count."""
-    judge(scene.once(client_walk), rules.OWN_ACK, after=[rules.WAITS])
+
+    def scenario(number: int, offset: int) -> None:
+        server = _server_at(scene, number)
+        with setting_up(client_waits_for_each_ack):
+            server.hold_ack()
+        # No network makes an ack to a later message, so taking one does no harm.
+        with peers.without_a_cap() if offset > 0 else contextlib.nullcontext():
+            server.send_other_ack(offset)
+        server.ack_up_to(LAST)
+
+    # At message 9, the old ack has a digit fewer than the awaited one.
+    old = (9, -1), (FIRST, -1), (MIDDLE, -2), (MIDDLE, -MIDDLE), (LAST, -1)
+    each_row(scene, [*old, (START, 9), (MIDDLE, 1)], lambda row: scenario(*row), 4)
 
 
-@declare(3, "R14", 5, "The client retries a message when no ack comes", batch="retries")
+@_early(points=3, requirement="R14", name="The client retries a message when no ack comes")
 def client_repeats_what_is_not_acked(scene: Scene) -> None:
     """If the ack to a start or data message does not come, the client sends the same again."""
-    walk = scene.once(_waits)
-    if skips := walk.broken.get(rules.WAITS):
-        raise as_effect(skips)
-    judge(walk, rules.RETRIES)
+
+    def scenario(number: int) -> None:
+        server = _server_at(scene, number)
+        server.lose_ack()
+        server.ack_up_to(LAST)
+
+    with peers.without_a_cap():
+        _each(scene, [START, FIRST, MIDDLE, LAST], scenario)
 
 
-@declare(2, "R14", 5, "The client's timeout is 0.5 s", _REPEATS, batch="retries")
+@_early(points=2, requirement="R14", name="The client's timeout is 0.5 s")
 def client_waits_half_a_second(scene: Scene) -> None:
     """The client waits 0.5 s for the ack to a start or data message."""
-    judge(walk := scene.once(_waits), rules.PACE, after=_BEFORE_RETRIES)
-    # The task's hint at settimeout leads to this, and it only delays a retry.
-    if rules.KEEPS_PACE in walk.broken:
-        scene.remark("Each old ack restarts the client's timeout. Count the 0.5 s from the send.")
+
+    def scenario(number: int) -> None:
+        server = _server_at(scene, number)
+        with setting_up(client_repeats_what_is_not_acked, client_gives_up):
+            server.lose_ack(times=3)
+        if not 0.35 < (waited := statistics.median(server.waits[-3:])) < 0.75:
+            raise server.wrong("a retry after 0.5 s", f"after {waited:.1f} s", certain=False)
+
+    _each(scene, [START, MIDDLE], scenario)
 
 
-@declare(3, "R15", 4, "The client ends after 5 retries when no server answers", _REPEATS)
+@scenario_of(client_waits_half_a_second)
+def old_acks_do_not_put_off_a_retry(scene: Scene) -> None:
+    server = _server_at(scene, MIDDLE)
+    with setting_up(client_repeats_what_is_not_acked):
+        server.lose_ack()
+    with setting_up(client_takes_the_awaited_ack_only):
+        has_retried = any(server.send_other_ack(-1, seconds=0.2) for _ in range(7))
+    if not has_retried:
+        seen = "none in 1.4 s. Count the 0.5 s from the send, not from the last datagram"
+        raise server.wrong("a retry after 0.5 s, also while old acks come", seen, certain=False)
+
+
+@_check(
+    points=3,
+    requirement="R15",
+    milestone=4,
+    name="The client ends after 5 retries when no server answers",
+)
 def client_gives_up(scene: Scene) -> None:
     """After 5 retries of its start message without an ack, the client ends."""
-    judge(_waits(scene, sender_world.SILENCE), rules.GIVES_UP, after=_BEFORE_RETRIES)
+    _expect_five_retries(FakeServer(scene))
 
 
-@declare(2, "R15", 5, "The client ends when the server falls silent", _REPEATS)
+@_early(points=2, requirement="R15", name="The client ends when the server falls silent")
 def client_gives_up_in_the_middle(scene: Scene) -> None:
     """After 5 retries of one data message without an ack, the client ends."""
-    walk = _waits(scene, sender_world.LATER_SILENCE)
-    judge(walk, rules.GIVES_UP, after=_BEFORE_RETRIES)
+    _lose_four_then_all(scene, FIRST, MIDDLE)
 
 
-@_walked(
-    1, "R11", 5, "The client completes a transfer to the grader's server, and ends", outcome=""
+@scenario_of(client_gives_up_in_the_middle)
+def silence_at_the_last_message(scene: Scene) -> None:
+    _lose_four_then_all(scene, START, LAST)
+
+
+def _lose_four_then_all(scene: Scene, earlier: int, later: int) -> None:
+    """The fifth send of one message gets through, and a later message has its own retries."""
+    server = _server_at(scene, earlier)
+    with setting_up(client_repeats_what_is_not_acked):
+        server.lose_ack()
+    with peers.without_a_cap():
+        server.lose_ack(times=3)
+        server.ack_up_to(later)
+    _expect_five_retries(server)
+
+
+def _expect_five_retries(server: FakeServer) -> None:
+    sends = server.fall_silent()
+    if sends == 1 and server.waits[-1] > 0.3:  # It has a timeout, and only lacks the retries.
+        with setting_up(client_repeats_what_is_not_acked):
+            raise server.wrong("the client retries", "it ends at its first timeout")
+    if sends not in SENDS:
+        raise server.wrong("5 retries, then the client ends", f"it ends after {sends - 1}")
+
+
+@_check(
+    points=1,
+    requirement="R11",
+    name="The client completes a transfer to the grader's server, and ends",
 )
 def client_works_with_the_reference(scene: Scene) -> None:
     """The client takes the task's acks, and ends after the last one."""
-    is_right = scene.known(Habits).client_steps == Habits.client_steps
+    is_right = (habits := scene.known(Habits)).client_steps == Habits.client_steps
     seen = "it goes on only with the numbers that its own server sends"
     require(is_right, "the client awaits `a | seqno + 1`", seen, certain=True)
-    judge(scene.once(client_walk), rules.ENDS)
+
+    def scenario(size: int) -> None:
+        server = FakeServer(scene, content(scene, size))
+        server.ack_up_to(LAST)
+        server.expect_end()
+
+    each_row(scene, [2500, 2 * habits.client_piece, 0], scenario, most_failures=1)
 
 
-@_walked(
-    3, "R13", 5, "The client's file arrives whole although datagrams are lost, repeated and late"
+@_early(
+    points=3,
+    requirement="R13",
+    name="The client's file arrives whole although datagrams are lost, repeated and late",
+    outcome=INCOMPLETE,
 )
 def client_survives_a_bad_network(scene: Scene) -> None:
     """The client repeats each message until its own ack comes, under losses and late acks."""
-    walk = scene.once(client_walk)
-    causes = rules.OWN_ACK, *_BEFORE_RETRIES
-    if walk.broken.keys().isdisjoint(causes):
-        client_phase(walk, sender_world.anything(scene.random))
-    judge(walk, rules.SENDS_ANYHOW, after=causes)
+    server = FakeServer(scene)
+    # This leaves room for a client that spends a retry on each old ack.
+    for number in MIDDLE, 9, LAST:
+        server.ack_up_to(number)
+        server.send_other_ack(-1)
+        server.lose_ack()
+        server.send_other_ack(-number if number == MIDDLE else -1)
+
+
+def _server_at(scene: Scene, number: int) -> FakeServer:
+    """Return the server of a new client that has this message in flight."""
+    with setting_up():
+        server = FakeServer(scene)
+        server.ack_up_to(number)
+    return server

@@ -1,27 +1,33 @@
 """The gate of lab 1. It finds the habits that would fail every check, so that they cost one."""
 
+import contextlib
 import copy
 import re
 import time
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
-from labtools.author import HOST, Failed, Scene, Wrong, failure, require, sources, wait
+from labtools.author import Failed, Scene, require, sources, wait
 from labtools.grading.checks.habits import CommandLines, attempt, note_broken
-from labtools.grading.checks.lab01 import protocol, rules
-from labtools.grading.checks.lab01 import sender_model as sender
+from labtools.grading.checks.lab01.bad_network import Pair
+from labtools.grading.checks.lab01.fake_client import FIRST, START, FakeClient, Server
+from labtools.grading.checks.lab01.fake_server import FakeServer
 from labtools.grading.checks.lab01.peers import (
     CLIENT,
     SERVER,
-    Target,
     own_file,
-    start_client,
     start_server,
 )
-from labtools.grading.checks.lab01.protocol import ACK, ALL, SAVE_TIME, Dialect, Habits
-from labtools.grading.checks.lab01.receiver_driver import ReceiverDriver
-from labtools.grading.checks.lab01.receiver_model import File, Look, Send
-from labtools.grading.checks.lab01.sender_driver import SenderDriver, first_state
+from labtools.grading.checks.lab01.protocol import (
+    ACK,
+    ALL,
+    SAVE_TIME,
+    Dialect,
+    Habits,
+    buf_size_in,
+    seqno,
+)
 
 DISK_TIME = 1.5  # s for the file of a server that does not put off writing it
 
@@ -39,9 +45,9 @@ def learn_client(scene: Scene) -> Failed | None:
     """Learn how the client starts, and whether it opens a fixed file, or its file as a picture."""
     habits, lines = scene.known(Habits), scene.known(CommandLines)
     code = b"".join(path.read_bytes() for path in sources(scene.folder))
-    if re.search(rb"Image\.open|imread", code) and attempt(scene, client_begins):
+    if re.search(rb"Image\.open|imread", code) and attempt(scene, FakeServer):
         habits.takes_pictures = True
-    failed = CLIENT.learn(scene, client_begins)
+    failed = CLIENT.learn(scene, FakeServer)
     learned = copy.deepcopy(vars(lines))
     for name in _fixed_names(scene, code, failed):
         habits.own_file = name
@@ -52,21 +58,8 @@ def learn_client(scene: Scene) -> Failed | None:
     return failed
 
 
-def client_begins(scene: Scene, host: str = HOST, sends: bool = False) -> bool:
-    """Have the client begin, and perhaps send its file; return whether it tells the right size."""
-    driver, ignored = SenderDriver(scene, host), frozenset([rules.ANNOUNCES, rules.IN_ORDER])
-    driver.start(state := replace(first_state(scene), ignored=ignored))
-    try:
-        for step in [sender.Step(sender.BEGIN), sender.Step(sender.ACK, ALL)][: 2 if sends else 1]:
-            state = sender.Sender().after(state, step, driver.take(step))
-    except Wrong as wrong:
-        raise failure(wrong.expected, wrong.seen, driver.program) from None
-    driver.program.stop()  # It may have bound a fixed port of its own.
-    return driver.taken[0].strip().endswith(b"%d" % state.size)
-
-
 def _check_size(scene: Scene) -> None:
-    require(client_begins(scene), "the file's size in the start message", "another")
+    FakeServer(scene).expect_size()
 
 
 def _fixed_names(scene: Scene, code: bytes, failed: Failed | None) -> list[str]:
@@ -89,7 +82,14 @@ def learn(scene: Scene) -> None:
         learn_server(scene)
 
     def receive(scene: Scene) -> None:
-        client_begins(scene, sends=True)
+        server = FakeServer(scene)
+        server.ack_up_to(ALL)
+        server.expect_the_file()
+        habits.client_piece = len(b"".join(server.pieces[:1]))
+        with contextlib.suppress(Failed):
+            server.hold_ack()
+            sleeps = min(server.waits[2:], default=1) > 0.005  # Load slows only some messages.
+            habits.many_pieces = 120 if sleeps else 1100
         habits.client_sends_a_file = not habits.takes_pictures
 
     steps = habits.dialect.start_step, habits.dialect.data_step
@@ -98,7 +98,6 @@ def learn(scene: Scene) -> None:
         if attempt(scene, receive):
             habits.client_steps = Habits.client_steps
     is_usual = habits.saved_as and habits.client_sends_a_file
-    # A fixed file lies among the server's files, and would pass for a saved one.
     can_copy = scene.milestone in (0, 5) and not (habits.own_file or habits.takes_pictures)
     if SERVER.works(scene) and can_copy and not is_usual:
         habits.needs_own_peer = not attempt(scene, _copy_together)
@@ -106,38 +105,35 @@ def learn(scene: Scene) -> None:
 
 def _copy_together(scene: Scene) -> None:
     """Raise Failed unless the submission's client gets a file to its own server."""
-    server, file = start_server(scene), first_state(scene)
-    target = Target(scene, server, file.name, file.data)
-    client = start_client(scene, server.port, file.data, file.name)
-    wait(lambda: not client.running, client, server)
-    wait(target.saved, server, idle=0 if client.crashed else SAVE_TIME, expected="a saved file")
+    require(Pair(scene).copies(), "a saved file", "none")
 
 
 def _transfer(scene: Scene) -> None:
     """Send a file, and note what the server does on the way; raise Failed unless it saves it."""
-    habits, driver = scene.known(Habits), ReceiverDriver(scene)
-    file = File(protocol.new_name(scene), protocol.content(scene, 1400), dialect=habits.dialect)
-    driver.start()
-    for number in 0, 1:
-        if not (ack := ACK.fullmatch(driver.take(Send(file, number, number)).reply)):
-            raise failure("an ack", "", driver.server)
+    habits, server = scene.known(Habits), Server(scene, is_basic=True)
+    client = FakeClient(server, size=1400)
+    for number in START, FIRST:
+        if client.offer(number, 0.15) <= number:  # Its ack is slow, or has another number.
+            wait(partial(client.is_acked, number), server.program, idle=0.5 if client.reply else 2)
+        if not (ack := ACK.fullmatch(client.reply)):
+            raise server.wrong("an ack", "none")
         habits.first_acks += (ack[0],)
-        start_step = habits.dialect.start_step if number else int(ack[1])
-        habits.dialect = Dialect(
-            file.dialect.delimiter, start_step, int(ack[1]) - 1 if number else 1
-        )
-        habits.buf_size = habits.buf_size if number else int(ack[2] or 0)
-    begun, seen, sent = time.monotonic(), driver.take(Send(file, 2, ALL)), time.monotonic()
-    require(seen.asks == seen.number + 1, "an ack to each message", "none")
-    habits.acks_a_file, habits.ack_time = True, (sent - begun) / (seen.number - 1)
-    if wait(driver.clients[file].target.saved, driver.server, idle=SAVE_TIME):
+        steps = [seqno(it) - k for k, it in enumerate(habits.first_acks)]
+        habits.dialect = Dialect(habits.dialect.delimiter, *steps)
+        habits.buf_size = buf_size_in(habits.first_acks[START])
+        client.cut(habits.buf_size)
+    client.awaited, begun = FIRST + 1, time.monotonic()
+    client.send_the_rest()
+    sent = time.monotonic()
+    habits.acks_a_file, habits.ack_time = True, (sent - begun) / (len(client.messages) - 2)
+    if client.file.arrives():
         habits.save_time = SAVE_TIME if time.monotonic() - sent > 0.4 else DISK_TIME
-        habits.is_slow = habits.save_time == SAVE_TIME or habits.ack_time > 0.05
-        stem, names = Path(file.name).stem, driver.take(Look(file)).disk.names or [file.name]
+        wait(lambda: client.file.name in client.file.saved(), timeout=0.3)  # It may yet rename it.
+        stem, names = Path(client.file.name).stem, client.file.saved() or [client.file.name]
         habits.saved_as = min(names, key=lambda n: (stem not in n, len(n))).replace(stem, "{}")
-    # Each copy of the file is a new client: one opens a session, and one has none.
-    driver.take(Send(replace(file, name="other.txt"), 0, 0, 0.4))
-    habits.has_one_session = driver.take(Send(replace(file), 1, 1, 0.15)).asks >= 0
+    with contextlib.suppress(Failed):  # The server may end at either message.
+        FakeClient(server).offer(START, 0.4)
+        habits.has_one_session = FakeClient(server).offer(FIRST, 0.15) >= 0
     habits.only_saving_fails = not (habits.saved_as or habits.has_one_session)
     require(habits.saved_as, "a saved file", "none")
 

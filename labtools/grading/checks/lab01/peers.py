@@ -1,14 +1,26 @@
-"""The submission's two programs, and the files that its server saves."""
+"""The submission's two programs: how they start, and how their failures are told."""
 
 import contextlib
+import os
 import socket
+from collections.abc import Iterator
 from pathlib import Path
 
-import psutil
-
-from labtools.author import GRADER, HOST, Program, Scene, UdpPeer, wait
+from labtools.author import (
+    GRADER,
+    HOST,
+    Failed,
+    Program,
+    Scene,
+    UdpPeer,
+    Unobservable,
+    Unsafe,
+    failure,
+    require,
+    wait,
+)
 from labtools.grading.checks.habits import SERVER_FORMS, Role
-from labtools.grading.checks.lab01.protocol import Disk, Habits, new_name, show
+from labtools.grading.checks.lab01.protocol import Habits, new_name, show
 
 PORT = 12300
 SERVER = Role("server", SERVER_FORMS, (PORT,), words=["PORT"])
@@ -18,7 +30,7 @@ CLIENT_FORMS = (
     *("{host}:{0} {path}", "{path} {name}"),
 )
 CLIENT = Role("client", CLIENT_FORMS, (PORT,), words=["PORT"])
-_MOST_READ = 2_000_000  # bytes of a wrong file; far more than any check sends
+SOURCE_DATE = 10**9  # of the file that a client is given, so that it never passes for a saved one
 
 
 def own_file(scene: Scene, name: str) -> Path | None:
@@ -31,17 +43,21 @@ def own_file(scene: Scene, name: str) -> Path | None:
 def start_client(
     scene: Scene, port: int, data: bytes, name: str, host: str = HOST, lane: str = ""
 ) -> Program:
-    """Start the submission's client with a file of this data."""
-    path = scene.work() / new_name(scene)
-    path.write_bytes(data)
-    if own := own_file(scene, scene.known(Habits).own_file):
-        own.parent.mkdir(parents=True, exist_ok=True)
-        own.write_bytes(data)
+    """Start the submission's client with a file of this data, in place of the one before."""
+    lane, path = lane or "client", scene.work() / new_name(scene)
+    for old in (it for it in scene.programs if it.lane == lane and not it.stopped):
+        old.stop()  # It may have bound a fixed port of its own.
+        scene.trace.clear()
+    for file in filter(None, [path, own_file(scene, scene.known(Habits).own_file)]):
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_bytes(data)
+        os.utime(file, (SOURCE_DATE, SOURCE_DATE))
     return CLIENT.start(scene, port, host=host, lane=lane, path=path, file=path, name=name)
 
 
 def start_server(scene: Scene) -> Program:
-    server = SERVER.listen(scene, port := scene.new_port(socket.SOCK_DGRAM), kind=socket.SOCK_DGRAM)
+    port = scene.new_port(socket.SOCK_DGRAM)
+    server = SERVER.listen(scene, port, kind=socket.SOCK_DGRAM, lane="server")
     server.port = port
     return server
 
@@ -59,61 +75,41 @@ def has_caught_up(scene: Scene, server: Program, idle: float = 2.0) -> bool:
     return bool(next_datagram(other, server, idle)) or not server.running
 
 
-def has_raised(program: Program, known: int) -> bool:
-    """Tell whether it has raised an exception since its stderr had this length."""
-    program.ends(0)  # If it has ended, this reads the rest of its output.
-    return len(program.err) > known and program.has_own_error
+def answer(program: Program, datagram: bytes) -> str:
+    """Return a program's datagram, or its lack, in words."""
+    said = f"`{show(datagram)}`" if datagram else "nothing"
+    return said if program.running else f"{said}, and the {program.role} has ended"
 
 
-class Target:
-    """A file on its way to the submission's server, as the server's disk shows it."""
-
-    def __init__(self, scene: Scene, server: Program, name: str, data: bytes) -> None:
-        self._scene, self._server, self._habits = scene, server, scene.known(Habits)
-        self.name, self._data, self._stem = name, data, Path(name).stem
-        self._older = _read(self._path())
-
-    def _files(self) -> list[Path]:
-        work = self._scene.work()  # has what clients send
-        paths = (path for path in self._scene.folder.parent.rglob("*") if path.parent != work)
-        return [path for path in paths if path.is_file() and not path.is_symlink()]
-
-    def namesakes(self) -> list[Path]:
-        return [path for path in self._files() if self._stem in path.name]
-
-    def saved(self) -> list[Path]:
-        """Return the files that have the data, under any name."""
-        paths = self._files() if self._data else self.namesakes()
-        return [path for path in paths if _read(path, len(self._data) + 1) == self._data]
-
-    def look(self, is_due: bool = True) -> Disk:
-        """Return what the disk has. If the file is due, wait for it, and then for its own name."""
-        idle = self._habits.save_time if is_due else 0
-        if wait(self.saved, self._server, idle=idle) and self._habits.saved_as in ("", "{}.txt"):
-            wait(lambda: self.name in (path.name for path in self.saved()), timeout=0.3)
-        path = None if self.saved() else self._path()
-        is_final = bool(is_due and path and self._is_done_with(path))
-        found, names = _read(path), tuple(each.name.strip() for each in self.saved())
-        left = tuple(each.name for each in self.namesakes() if _read(each, 1))
-        return Disk(names, left, found, self._older, is_final)
-
-    def _is_done_with(self, path: Path) -> bool:
-        # The first new client may make it remove a session, and save after its ack.
-        if all(has_caught_up(self._scene, self._server) for _ in range(2)):
-            with contextlib.suppress(psutil.Error, OSError):
-                opened = [file for each in self._server.processes() for file in each.open_files()]
-                return all(Path(file.path).name != path.name for file in opened)
-        return False
-
-    def _path(self) -> Path | None:
-        """Return the one file that the server must mean for this transfer and for no other."""
-        name = (self._habits.saved_as or "{}.txt").replace("{}", self._stem)
-        paths = [path for path in self.namesakes() if path.name.strip() in (name, self.name)]
-        return paths[0] if len(paths) == 1 else None
+def wrong(
+    program: Program, expected: str, seen: str, certain: bool = False, harm: str = ""
+) -> Failed:
+    """Return a failure with the steps so far. One with a harm caps the lab."""
+    told = failure(expected, seen, program)
+    certain = certain or told.certain or program.has_own_error
+    kind, seen = Unsafe if harm else Failed, told.seen if program.crashed else seen
+    return kind(expected, seen, program.lane, certain, steps=program.scene.tried, harm=harm)
 
 
-def _read(path: Path | None, most: int = _MOST_READ) -> bytes | None:
-    if path:
-        with contextlib.suppress(OSError), path.open("rb") as file:
-            return file.read(most)
-    return None
+@contextlib.contextmanager
+def without_a_cap() -> Iterator[None]:
+    """Let a harm in these steps only cost the check's points."""
+    try:
+        yield
+    except Unsafe as unsafe:
+        failed = Failed(unsafe.expected, unsafe.seen)
+        vars(failed).update(vars(unsafe), harm="", certain=True)
+        raise failed from None
+
+
+def require_any_file(scene: Scene) -> None:
+    seen = "it takes pictures only"
+    require(not scene.known(Habits).takes_pictures, "the client sends any file", seen, certain=True)
+
+
+def leave_unknown_habit(scene: Scene) -> None:
+    """Leave a check to the teacher if the transfer that it needs works only between the two."""
+    if scene.known(Habits).needs_own_peer:
+        raise Unobservable(
+            "the two programs copy a file with each other, but not with the grader's peer"
+        )

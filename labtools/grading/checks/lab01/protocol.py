@@ -1,14 +1,23 @@
 """Lab 1's messages, and what the gate has learned about a submission's reading of them."""
 
-import random
 import re
 import string
 from dataclasses import dataclass
-from typing import NamedTuple, Protocol
+from typing import NamedTuple
+
+from labtools.author import Scene
+
+CORRUPT = "a corrupt file"
+INCOMPLETE = "a client that leaves out a piece of the file"
+STALLED = "a transfer that one lost or repeated message stalls for good"
 
 ABANDON_AFTER = 3.0  # s of silence
 KEEP_FINISHED = 1.0  # s
+SWEEP_TIME = 1.3  # s by which a server may be late: many look for old sessions once a second
 RETRIES = 5
+SENDS = 5, 6  # of one message; "5 retries" is read with and without the first
+OWN_NAME = "{}.txt"  # of an ordinary file
+NAMES = "My  {} 2.tar.GZ", "s{}d", "{}" + "-long" * 20 + "..txt"
 ALL = 10**6  # messages; more than any file has
 MAX_DATAGRAM = 65507  # bytes
 SAVE_TIME = 4.5  # s; some servers write the file when they remove its session
@@ -52,18 +61,23 @@ class Habits:
     takes_pictures: bool = False  # only
     own_file: str = ""  # which the client opens, whatever it is given
     first_acks: tuple[bytes, ...] = ()  # to `s | 0` and to `d | 1`
-    is_slow: bool = True  # to acknowledge or to save
     needs_own_peer: bool = False  # The two copy a file, but one does not with the grader's peer.
+    client_piece: int = 1016  # bytes in its first data message, for a buf_size of 1024
+    many_pieces: int = 50  # of a long file; more would flood a socket, unless the client waits
+
+    @property
+    def piece(self) -> int:
+        """The bytes in an ordinary data message to the server: well below its buf_size."""
+        return min(292, max(8, (self.buf_size // 2 or 100) - 8))
 
 
-class Disk(NamedTuple):
-    """What a server has made of a file."""
+def seqno(message: bytes) -> int:
+    return int(message.split(b"|", 2)[1])
 
-    names: tuple[str, ...] = ()  # of the files that have its data
-    left: tuple[str, ...] = ()  # files that are named like it, and are not empty
-    found: bytes | None = None  # under its name, if no file has its data
-    older: bytes | None = None  # under its name before the transfer
-    is_final: bool = False  # the server has closed it, and has since ended or answered a client
+
+def buf_size_in(datagram: bytes) -> int:
+    """Return the buf_size of an ack, or 0 if it has none."""
+    return int(ack[2] or 0) if (ack := ACK.fullmatch(datagram)) else 0
 
 
 def ack_number(datagram: bytes) -> int | None:
@@ -75,22 +89,23 @@ def show(datagram: bytes) -> str:
     """Return a datagram as reports have it."""
     if data := DATA.fullmatch(datagram):
         return f"{datagram[: data.start(2)].decode()}<{len(data[2])} bytes>"
-    return repr(datagram[:80])[2:-1] or "an empty datagram"
+    return repr(datagram[:160])[2:-1] or "an empty datagram"
 
 
-class _Seeded(Protocol):  # a scene or a world
-    random: random.Random
-
-
-def content(scene: _Seeded, size: int) -> bytes:
+def content(scene: Scene, size: int) -> bytes:
     """Return random letters: only the checks about raw data need more than text."""
     return scene.random.randbytes(size).translate((string.ascii_letters.encode() * 5)[:256])
 
 
-def binary(scene: _Seeded) -> bytes:
+def binary(scene: Scene) -> bytes:
     """Return data that a program changes if it decodes, strips or splits it."""
     return b" | d | 2 | " + bytes(range(256)) + scene.random.randbytes(1500) + b"| |\r\n | 7 | \n"
 
 
-def new_name(scene: _Seeded) -> str:
-    return f"{content(scene, 6).decode().lower()}.txt"
+def raw_files(scene: Scene) -> list[bytes]:
+    """Return binary data, UTF-8 text, and files of equal pieces that look like padding."""
+    return [binary(scene), "añ€\r\n".encode() * 300, b" " * 3100, bytes(3100)]
+
+
+def new_name(scene: Scene, form: str = OWN_NAME) -> str:
+    return form.format(content(scene, 6).decode().lower())

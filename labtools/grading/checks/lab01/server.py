@@ -1,128 +1,276 @@
-"""The checks of how the server acknowledges and saves. One walk judges them all."""
+"""Lab 1, milestones 1 and 2: how the server acknowledges and saves.
 
-from collections.abc import Iterable
+The tables vary the message (START, FIRST, MIDDLE, LAST), its fate (doubled, late, early), the file
+(size, bytes, seqno0), and the clients. To the server, a lost ack is a doubled message. Each `send`
+demands the right ack. `finish` sends the rest of the file, and compares what the server has saved.
+"""
+
 from functools import partial
 
-from labtools.author import Failed, Rule, Scene, require
-from labtools.grading.checks.lab01 import rules
-from labtools.grading.checks.lab01.protocol import ACK, Habits, show
-from labtools.grading.checks.lab01.walks import as_effect, declare, judge, server_walk, stop_at
+from labtools.author import GRADER, HOST, Scene, UdpPeer, check, scenario_of, setting_up
+from labtools.grading.checks.habits import OTHER_HOST
+from labtools.grading.checks.lab01.fake_client import FIRST, LAST, MIDDLE, START, FakeClient, Server
+from labtools.grading.checks.lab01.protocol import (
+    CORRUPT,
+    MAX_DATAGRAM,
+    Habits,
+    ack_number,
+    buf_size_in,
+    raw_files,
+    show,
+)
 
-_walked = partial(declare, batch="server", outcome=rules.CORRUPT)
-AGAIN, GOES_ON = "duplicate_data_is_acked_once_saved", "server_works_with_the_reference"
-
-
-def require_work(scene: Scene) -> None:
-    """Acks alone show nothing if the server merely answers each number with the next."""
-    habits, seen = scene.known(Habits), "it saves no file, and acknowledges data without a session"
-    if not (habits.saved_as or habits.only_saving_fails):
-        stop_at(scene, Failed("a server that takes data", seen))
-
-
-def _judge(scene: Scene, *which: Rule, after: Iterable[Rule] = ()) -> None:
-    judge(scene.once(server_walk), *which, after=after)
-    require_work(scene)
+_check = partial(check, milestone=2, outcome=CORRUPT)
 
 
-def _check_form(scene: Scene, number: int, expected: str) -> None:
-    """The walk follows a server's own form of acks, so the gate's first two are judged here."""
-    for ack in filter(None, map(ACK.fullmatch, scene.known(Habits).first_acks[number:][:1])):
-        is_right = int(ack[1]) == number + 1 and bool(int(ack[2] or 0)) == (number == 0)
-        require(is_right, expected, f"`{show(ack[0])}`", certain=True)
-
-
-@_walked(
-    4, "R1", 1, "A start message is acknowledged with the next number and a buf_size", outcome=""
+@_check(
+    points=4,
+    requirement="R1",
+    milestone=1,
+    name="A start message is acknowledged with the next number and a buf_size",
+    outcome="",
 )
 def start_is_acked(scene: Scene) -> None:
     """The server answers a start message with a | seqno0 + 1 | buf_size."""
-    _check_form(scene, 0, "`a | 1 | buf_size` for a start message with the seqno0 0")
-    judge(scene.once(server_walk), rules.ACKS_START)
+    server = Server(scene, is_basic=True)
+    client = FakeClient(server)
+    client.send(START)
+    if ack_number(client.reply) != 1 or not buf_size_in(client.reply):
+        raise server.wrong("`a | 1 | buf_size`", f"`{show(client.reply)}`")
 
 
-@_walked(4, "R2", 2, "A data message is acknowledged with the next number", outcome="")
+@_check(
+    points=4,
+    requirement="R2",
+    name="A data message is acknowledged with the next number",
+    outcome="",
+)
 def data_is_acked(scene: Scene) -> None:
     """The server answers the data message that it awaits with a | next_seqno."""
-    _check_form(scene, 1, "`a | 2` for the data message with the seqno 1")
-    judge(scene.once(server_walk), rules.ACKS_DATA)
+    server = Server(scene, is_basic=bool(scene.known(Habits).first_acks))
+    client = FakeClient(server)
+    client.send(START)
+    for number in range(FIRST, LAST + 1):
+        client.send(number)
+        if ack_number(client.reply) != number + 1 or buf_size_in(client.reply):
+            raise server.wrong(f"`a | {number + 1}`", f"`{show(client.reply)}`")
 
 
-@_walked(7, "R3", 2, "A file of several messages is saved under its name")
+@_check(points=7, requirement="R3", name="A file of several messages is saved under its name")
 def file_is_saved(scene: Scene) -> None:
     """Once total_size bytes have come, they are saved under the name from the start message."""
-    _judge(scene, rules.SAVES, rules.NAMES)
+    client = FakeClient(Server(scene, is_basic=scene.known(Habits).acks_a_file))
+    client.send_up_to(LAST)
+    client.file.expect_saved(by_name=True)
 
 
-@_walked(2, "R2", 2, "A transfer may begin with any seqno0")
+@_check(points=2, requirement="R2", name="A transfer may begin with any seqno0")
 def numbers_begin_at_seqno0(scene: Scene) -> None:
     """Data messages are numbered from seqno0 + 1, for any seqno0."""
-    _judge(scene, rules.ANY_SEQNO0)
+    server = Server(scene)
+    # During most of these files the number gains a digit, or a byte.
+    firsts = 1, 9, 97, 2**16 - 3, 10**5 - 2, 2**32 - 3
+    server.each(firsts, lambda seqno0: FakeClient(server, seqno0=seqno0).finish())
 
 
-@_walked(4, "R4", 2, "A file with delimiters and every byte value arrives unchanged")
+@_check(
+    points=4, requirement="R4", name="A file with delimiters and every byte value arrives unchanged"
+)
 def data_is_raw(scene: Scene) -> None:
     """A file may have any bytes."""
-    _judge(scene, rules.RAW)
+    server = Server(scene)
+    server.each(raw_files(scene), lambda data: upload(FakeClient(server, data)))
 
 
-@_walked(3, "R4", 2, "Data messages of the whole buf_size are taken")
+@_check(points=3, requirement="R4", name="Data messages of the whole buf_size are taken")
 def datagram_of_buf_size(scene: Scene) -> None:
     """A data message may be as long as buf_size."""
-    _judge(scene, rules.FULL)
+    server = Server(scene)
+    buf_size = min(server.habits.buf_size or 100, MAX_DATAGRAM)
+    room = buf_size - len(server.habits.dialect.join("d", 1, ""))
+    sizes = 3 * buf_size, room, 2 * room, 2 * room + 1  # The last message is short, or full too.
+    server.each(sizes, lambda size: FakeClient(server, size=size, fills=True).finish())
 
 
-@_walked(1, "R4", 2, "An empty file is saved")
+@_check(points=1, requirement="R4", name="An empty file is saved")
 def empty_file_is_saved(scene: Scene) -> None:
     """An empty file is complete with its start message."""
-    judge(scene.once(server_walk), rules.EMPTY)
+    upload(FakeClient(Server(scene), b""))
 
 
-@_walked(2, "R4", 2, "Files of one byte and of over a thousand messages are saved")
+@_check(
+    points=2, requirement="R4", name="Files of one byte and of over a thousand messages are saved"
+)
 def small_and_large_files_are_saved(scene: Scene) -> None:
     """A file may have any size."""
-    _judge(scene, rules.SIZES)
+    server = Server(scene)
+    piece = server.habits.piece
+    sizes = 1, piece, piece + 1, 4096, 350_000
+    server.each(sizes, lambda size: upload(FakeClient(server, size=size)))
 
 
-@_walked(3, "R5", 2, "A start message that comes twice is acknowledged twice")
+@_check(points=3, requirement="R5", name="A start message that comes twice is acknowledged twice")
 def duplicate_start_is_acked(scene: Scene) -> None:
     """A duplicate of a start message is acknowledged again and changes nothing."""
-    _judge(scene, rules.START_AGAIN)
+    server = Server(scene)
+
+    def scenario(copies: int) -> None:
+        client = FakeClient(server)
+        for _ in range(copies):
+            client.send(START)
+            if server.habits.buf_size and not buf_size_in(client.reply):
+                raise server.wrong("the buf_size in this ack too", f"`{show(client.reply)}`")
+        client.finish()
+
+    server.each([2, 6], scenario)
 
 
-@_walked(4, "R5", 2, "A data message that comes twice is acknowledged twice and saved once")
+@_check(
+    points=4,
+    requirement="R5",
+    name="A data message that comes twice is acknowledged twice and saved once",
+)
 def duplicate_data_is_acked_once_saved(scene: Scene) -> None:
     """A duplicate of a data message is acknowledged again and changes nothing."""
-    _judge(scene, rules.DATA_AGAIN)
+    server = Server(scene)
+    # The last message ends the session, so its duplicate belongs to R9.
+    rows = [(number, [number] * times) for times in (1, 5) for number in (FIRST, MIDDLE, LAST - 1)]
+    server.each(rows, lambda row: send_again(server, *row))
 
 
-@_walked(1, "R5", 2, "Duplicates of earlier messages do not damage the file", AGAIN)
+@_check(points=1, requirement="R5", name="Duplicates of earlier messages do not damage the file")
 def late_duplicates_change_nothing(scene: Scene) -> None:
     """A duplicate is acknowledged again and changes nothing, however late it comes."""
-    _judge(scene, rules.LATE, after=[rules.DATA_AGAIN])
+    server = server_that_takes_twice(scene, FIRST)
+    rows = [(sent, [late]) for sent in range(FIRST, LAST) for late in range(FIRST, sent)]
+    server.each(rows, lambda row: send_again(server, *row))
 
 
-@_walked(1, "R2", 2, "A data message with a later number than the awaited one is not saved")
+@scenario_of(late_duplicates_change_nothing)
+def late_start(scene: Scene) -> None:
+    server = server_that_takes_twice(scene, START)
+    server.each([FIRST, MIDDLE, LAST - 1], lambda sent: send_again(server, sent, [START]))
+
+
+@_check(
+    points=1,
+    requirement="R2",
+    name="A data message with a later number than the awaited one is not saved",
+)
 def early_data_is_not_taken(scene: Scene) -> None:
     """The server stores and acknowledges only the message that it awaits."""
-    _judge(scene, rules.EARLY)
+    server = Server(scene)
+
+    def scenario(sent: int, early: int) -> None:
+        client = FakeClient(server)
+        client.send_up_to(sent)
+        client.send_early(early)
+        client.finish()
+
+    rows = (START, FIRST + 1), (START, LAST), (FIRST, MIDDLE), (FIRST, LAST), (MIDDLE, LAST)
+    server.each(rows, lambda row: scenario(*row))
 
 
-@_walked(5, "R6", 2, "Two clients send files at the same time, message by message in turns")
+@_check(
+    points=5,
+    requirement="R6",
+    name="Two clients send files at the same time, message by message in turns",
+)
 def two_clients_at_once(scene: Scene) -> None:
     """The server keeps a session for each client address, so several clients can send at once."""
-    _judge(scene, rules.SEVERAL)
+    server = Server(scene)
+
+    def in_turns(*clients: FakeClient) -> None:
+        for number in range(START, LAST + 1):
+            for client in clients:
+                client.send(number)
+        for client in clients:
+            client.finish()
+
+    def two() -> None:
+        in_turns(FakeClient(server), FakeClient(server))
+
+    def five() -> None:
+        in_turns(*(FakeClient(server) for _ in range(5)))
+
+    def one_overtakes() -> None:
+        slow, quick = FakeClient(server), FakeClient(server, size=2 * server.habits.piece)
+        slow.send_up_to(MIDDLE)
+        quick.send_the_rest()
+        slow.finish()
+        quick.finish()
+
+    def one_port_on_two_hosts() -> None:
+        one, lane = FakeClient(server), f"{GRADER} as a client with that port on {OTHER_HOST}"
+        port = 0 if OTHER_HOST == HOST else one.udp.port
+        udp = UdpPeer(scene, server.program, lane, host=OTHER_HOST, port=port, show=show)
+        in_turns(one, FakeClient(server, udp=udp))
+
+    server.each([two, five, one_overtakes, one_port_on_two_hosts], lambda scenario: scenario())
 
 
-@_walked(1, "R8", 2, "Data without a session does not stop the server")
+@_check(points=1, requirement="R8", name="Data without a session does not stop the server")
 def data_without_a_session_is_survived(scene: Scene) -> None:
     """Data of a session that the server does not have gets no ack, and does not stop it."""
-    _judge(scene, rules.NO_SESSION)
+    server = Server(scene)
+
+    def scenario(sent: int, number: int) -> None:
+        client, stranger = FakeClient(server), FakeClient(server)
+        client.send_up_to(sent)
+        stranger.send_without_a_session(number)
+        client.finish()
+
+    # The stranger comes before any session, or with the number that another session awaits.
+    rows = (START - 1, FIRST), (START - 1, MIDDLE), (START, FIRST), (LAST - 1, LAST)
+    server.each(rows, lambda row: scenario(*row))
 
 
-@_walked(5, "R5", 2, "Files arrive whole although datagrams are lost, repeated and late", GOES_ON)
+@_check(
+    points=5,
+    requirement="R5",
+    name="Files arrive whole although datagrams are lost, repeated and late",
+)
 def files_survive_a_bad_network(scene: Scene) -> None:
     """Files are saved as they were sent, under all faults together and with several clients."""
-    with scene.essential():
-        _judge(scene, rules.RECEIVES_ANYHOW, after=[rules.GOES_ON])
-    if later := scene.once(server_walk).broken.get(rules.GOES_ON):
-        raise as_effect(later)  # It may have gone wrong only after many files.
+    server = Server(scene)
+
+    def scenario(firsts: list[int], last: int) -> None:
+        size = last * server.habits.piece
+        clients = [FakeClient(server, size=size, seqno0=seqno0) for seqno0 in firsts]
+        for number in range(START, last + 1):
+            for client in clients:
+                client.send(number)
+            # The first piece never follows a late start message: that looks like a new upload.
+            for again in (number, FIRST, START) if FIRST < number < last else ():
+                for client in clients:
+                    client.send(again)
+        for client in clients:
+            client.finish()
+
+    # Each row has the seqno0 of each client, and the number of pieces.
+    server.each([([7], LAST), ([0], 20), ([0, 7, 9997], LAST)], lambda row: scenario(*row))
+
+
+def upload(client: FakeClient) -> None:
+    """Send a whole file, which must be saved."""
+    client.send_the_rest()
+    client.file.expect_saved()
+
+
+def send_again(server: Server, sent: int, duplicates: list[int]) -> None:
+    """Send a file up to one message, then the duplicates, then the rest."""
+    client = FakeClient(server)
+    client.send_up_to(sent)
+    for number in duplicates:
+        client.send(number)
+    client.finish()
+
+
+def server_that_takes_twice(scene: Scene, number: int) -> Server:
+    """Return a new server, once an ordinary duplicate of this message has worked."""
+    server = Server(scene)
+    own = duplicate_start_is_acked if number == START else duplicate_data_is_acked_once_saved
+    with setting_up(own) if server.habits.saved_as else setting_up():
+        send_again(server, number, [number])
+    server.restart()
+    return server

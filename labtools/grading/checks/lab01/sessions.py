@@ -1,110 +1,183 @@
-"""The checks of the server over time. Each mostly waits, so each has a walk of its own."""
+"""Lab 1, milestone 3: the server over time. The scenarios mostly wait, so they run side by side.
+
+They vary the session (just opened, half done, finished), the pause (just short enough, too long),
+the other clients (silent, sending), and what comes next (a new piece, a duplicate, a new file).
+"""
 
 from functools import partial
 
-from labtools.author import Failed, Rule, Scene, Unsafe, Walk
-from labtools.grading.checks.lab01 import rules
-from labtools.grading.checks.lab01.protocol import Habits
-from labtools.grading.checks.lab01.receiver_world import (
-    NEW_PIECE,
-    SAME_PIECE,
-    SAME_START,
-    Scenario,
-    World,
+from labtools.author import Failed, Scene, check, scenario_of
+from labtools.grading.checks.lab01.fake_client import FIRST, LAST, MIDDLE, START, FakeClient, Server
+from labtools.grading.checks.lab01.peers import without_a_cap
+from labtools.grading.checks.lab01.protocol import (
+    ABANDON_AFTER,
+    CORRUPT,
+    KEEP_FINISHED,
+    NAMES,
+    new_name,
 )
-from labtools.grading.checks.lab01.server import AGAIN, require_work
-from labtools.grading.checks.lab01.walks import (
-    as_effect,
-    declare,
-    judge,
-    stop_at,
-    timed_server_walk,
+from labtools.grading.checks.lab01.server import (
+    server_that_takes_twice,
+    upload,
 )
 
-_START_AGAIN = "duplicate_start_is_acked"
-_timed = partial(declare, outcome=rules.CORRUPT)
+_check = partial(check, milestone=3, outcome=CORRUPT)
+_early = partial(_check, starts_early=True)  # for the longest
+_IDLE_TIME = 5.3  # s; more than a socket's timeout of 5 s
+_LISTEN_TIME = 0.4  # s for an ack that need not come
 
 
-def _require_running(walk: Walk) -> None:
-    """Fail if the server has ended in a pause."""
-    if end := walk.broken.get(rules.STAYS):
-        end.excusable = False
-        raise end
-
-
-def _judge(scene: Scene, rule: Rule, scenario: Scenario, like: str = "") -> None:
-    """Judge a rule by one scenario. `like` is the check of the duplicates that its set-up sends."""
-    walk = timed_server_walk(scene, scenario)
-    _require_running(walk)
-    if like and rule in walk.broken:
-        raise as_effect(walk.broken[rule], like)
-    if end := walk.broken.get(rules.NO_SESSION):
-        with scene.essential():
-            raise as_effect(end)
-    if rule is rules.REMOVES and not walk.broken and not walk.has_tried(rule):
-        require_work(scene)
-        if scene.known(Habits).has_one_session:
-            raise Failed("no ack without a session", "it acknowledges data of any address")
-    judge(walk, rule)
-    require_work(scene)
-    if refusal := walk.broken.get(rules.RETURNS):
-        refusal.excusable = False
-        raise refusal
-
-
-@_timed(3, "R7", 3, "A session whose client is silent is abandoned")
+@_early(points=3, requirement="R7", name="A session whose client is silent is abandoned")
 def silent_session_is_abandoned(scene: Scene) -> None:
     """An unfinished session is abandoned after 3 s of silence, and nothing of its file is left."""
-    _judge(scene, rules.ABANDONS, partial(World.falls_silent, is_busy=False))
+    server = Server(scene)
+    client = FakeClient(server)
+    client.send_up_to(MIDDLE)
+    server.outwait(ABANDON_AFTER)
+    _expect_abandoned(server, client, MIDDLE + 1)
+    if not server.habits.has_one_session:
+        FakeClient(server, name=client.file.name, udp=client.udp).finish()
 
 
-@_timed(1, "R7", 3, "A silent session is abandoned while another client sends")
+@_early(points=1, requirement="R7", name="A silent session is abandoned while another client sends")
 def busy_server_abandons_sessions(scene: Scene) -> None:
     """An unfinished session is abandoned after 3 s of silence, also while others are sending."""
-    _judge(scene, rules.ABANDONS, partial(World.falls_silent, is_busy=True))
+    server = Server(scene)
+    client = FakeClient(server)
+    client.send(START)
+    server.outwait(ABANDON_AFTER, is_busy=True)
+    _expect_abandoned(server, client, FIRST)
 
 
-@_timed(2, "R7", 3, "Pauses of less than 3 s do not end a session", AGAIN, _START_AGAIN)
+def _expect_abandoned(server: Server, client: FakeClient, awaited: int) -> None:
+    client.file.expect_nothing_left()
+    if not server.habits.has_one_session:
+        client.send_without_a_session(awaited, _LISTEN_TIME)
+    # This server acknowledges anyone's data, so only a saved file shows that it kept the session.
+    elif all(client.offer(number, _LISTEN_TIME) > number for number in range(awaited, LAST + 1)):
+        client.file.arrives()
+    client.file.expect_nothing_left()
+
+
+@_early(points=2, requirement="R7", name="Pauses of less than 3 s do not end a session")
 def short_silence_is_survived(scene: Scene) -> None:
     """An unfinished session lasts until its client has been silent for more than 3 s.
     A duplicate ends a silence too.
     """
-    habits = scene.known(Habits)
-    manners = {NEW_PIECE: "", SAME_PIECE: AGAIN, SAME_START: _START_AGAIN}  # and their excuses
-    if not (habits.is_slow or habits.has_one_session):
-        # All clients at once save time, but a failure would not tell which rule is broken.
-        walk = timed_server_walk(scene, partial(World.hesitates, manners=manners))
-        if walk.tried[rules.SAVES] >= len(manners) and not walk.broken:
-            return judge(walk, rules.PATIENT)
-    for manner, like in manners.items():
-        try:
-            _judge(scene, rules.PATIENT, partial(World.hesitates, manners=[manner]), like)
-        except Failed:
-            if manner == NEW_PIECE or not scene.waives("A duplicate ends a silence too"):
-                raise
+    _pause_twice(Server(scene), START, FIRST)
 
 
-@_timed(3, "R9", 3, "The last data message is acknowledged again after the end")
+@scenario_of(short_silence_is_survived)
+def duplicate_data_ends_a_silence(scene: Scene) -> None:
+    _pause_around_a_duplicate(scene, MIDDLE)
+
+
+@scenario_of(short_silence_is_survived)
+def duplicate_start_ends_a_silence(scene: Scene) -> None:
+    _pause_around_a_duplicate(scene, START)
+
+
+def _pause_around_a_duplicate(scene: Scene, number: int) -> None:
+    server = server_that_takes_twice(scene, number)
+    try:
+        with without_a_cap():
+            _pause_twice(server, number, number)
+    except Failed:
+        if not scene.waives("A duplicate ends a silence too"):
+            raise
+
+
+def _pause_twice(server: Server, before: int, between: int) -> None:
+    """Pause for more than 3 s in all, with one message between the pauses."""
+    client = FakeClient(server)
+    client.send_up_to(before)
+    server.pause(1.7)
+    client.send(between)
+    server.pause(ABANDON_AFTER - 0.4)
+    client.finish()
+
+
+@_check(
+    points=3, requirement="R9", name="The last data message is acknowledged again after the end"
+)
 def finished_session_is_kept(scene: Scene) -> None:
     """A finished session is kept for 1 s, so that a duplicate of its last message gets an ack."""
-    try:
-        _judge(scene, rules.KEEPS, partial(World.repeats_the_end, is_late=False))
-    except Unsafe as harm:  # A lost last ack only costs points.
-        raise as_effect(harm) from None
+    server = Server(scene)
+
+    def scenario(last: int, before: float, after: float) -> None:
+        client = FakeClient(server, size=last * server.habits.piece)
+        client.send_up_to(last - 1)
+        server.pause(before)
+        client.send(last)
+        if not (after or server.habits.has_one_session):
+            FakeClient(server).offer(START)
+        server.pause(after)
+        client.send(last)
+        client.send(last)
+        if last != START:  # R4 has a check of its own for saving an empty file.
+            client.finish()
+
+    # The second counts from the end, however long the file took and whoever comes next.
+    rows = (LAST, 0, 0), (FIRST, 1.0, KEEP_FINISHED - 0.35), (START, 0, 0.1)
+    with without_a_cap():  # A lost last ack only costs points.
+        server.each(rows, lambda row: scenario(*row), most_failures=1)
 
 
-@_timed(2, "R9", 3, "A finished session is removed")
+@_check(points=2, requirement="R9", name="A finished session is removed")
 def finished_session_is_removed(scene: Scene) -> None:
     """A finished session is removed after 1 s."""
-    _judge(scene, rules.REMOVES, partial(World.repeats_the_end, is_late=True))
-    _judge(scene, rules.REMOVES, partial(World.repeats_the_end, is_late=True, is_busy=True))
+    _outwait_the_end(Server(scene), is_busy=False)
 
 
-@_timed(1, "R3", 2, "Several files in a row: a name with a blank, and a name that exists")
+@scenario_of(finished_session_is_removed)
+def removed_while_another_client_sends(scene: Scene) -> None:
+    _outwait_the_end(Server(scene), is_busy=True)
+
+
+def _outwait_the_end(server: Server, is_busy: bool) -> None:
+    client = FakeClient(server)
+    client.send_up_to(LAST)
+    server.outwait(KEEP_FINISHED, is_busy)
+    client.send_without_a_session(LAST, _LISTEN_TIME)
+    if not (is_busy or server.habits.has_one_session):
+        client.finish()  # The file must outlast its session.
+        FakeClient(server, udp=client.udp).finish()
+
+
+@_early(
+    points=1,
+    requirement="R3",
+    milestone=2,
+    name="Several files in a row: a name with a blank, and a name that exists",
+)
 def server_works_with_the_reference(scene: Scene) -> None:
     """After a file, and after an idle time, the server goes on serving. It replaces older files."""
-    walk = timed_server_walk(scene, partial(World.serves_on, idles=scene.milestone != 2))
-    _require_running(walk)
-    judge(walk, rules.GOES_ON, *(rule for rule in walk.broken if not rule.vital))
-    if not scene.known(Habits).saved_as:
-        stop_at(scene, Failed("a saved file", "none, even of the first transfer"))
+    server = Server(scene)
+
+    def one_name() -> None:
+        name = new_name(scene)
+        for size in 1400, 1000, 1000, 100_000, 0:  # shorter, as long, longer, empty
+            upload(FakeClient(server, size=size, name=name))
+
+    def other_names() -> None:
+        for form in NAMES:
+            upload(FakeClient(server, name=new_name(scene, form)))
+
+    def one_address() -> None:
+        upload(first := FakeClient(server))
+        second = FakeClient(server, udp=first.udp)
+        # While it keeps the finished session, a server may refuse this file, but not drop it.
+        if second.offer(START, _LISTEN_TIME) == FIRST:
+            second.awaited = FIRST
+            with without_a_cap():
+                upload(second)
+
+    server.each([one_name, other_names, one_address], lambda scenario: scenario(), most_failures=1)
+
+
+@scenario_of(server_works_with_the_reference, milestone=3)
+def after_an_idle_time(scene: Scene) -> None:
+    server = Server(scene)
+    FakeClient(server).finish()
+    server.pause(_IDLE_TIME)
+    FakeClient(server).finish()

@@ -1,0 +1,95 @@
+"""The files that the submission's server saves."""
+
+import contextlib
+from os.path import commonprefix
+from pathlib import Path
+
+import psutil
+
+from labtools.author import Program, Scene, wait
+from labtools.grading.checks.lab01.peers import SOURCE_DATE, has_caught_up, wrong
+from labtools.grading.checks.lab01.protocol import CORRUPT, OWN_NAME, Habits
+
+_MOST_READ = 2_000_000  # bytes of a wrong file; more than any check sends
+
+
+class Target:
+    """A file on its way to the submission's server, as the server's disk shows it."""
+
+    def __init__(self, scene: Scene, server: Program, name: str, data: bytes) -> None:
+        self._scene, self._server, self._habits = scene, server, scene.known(Habits)
+        self.name, self.data, self._stem = name, data, Path(name).stem
+        self._older = _read(self._path())
+
+    def saved(self) -> list[str]:
+        """Return the names of all files that have the data."""
+        paths = self._files() if self.data else self._namesakes()
+        return [it.name.strip() for it in paths if _read(it, len(self.data) + 1) == self.data]
+
+    def arrives(self) -> bool:
+        """Wait until some file has the data."""
+        return bool(wait(self.saved, self._server, idle=self._habits.save_time))
+
+    def expect_saved(self, by_name: bool = False) -> None:
+        """Without `by_name`, a server that renames every file may rename this one too."""
+        self._scene.tried.append(f"look for {self.name}")
+        if not self.arrives():
+            self.expect_no_damage(is_due=True)
+        if not (names := self.saved()):
+            is_there = _read(self._path()) is not None
+            seen = "the file has other bytes" if is_there else "there is no such file"
+            raise wrong(self._server, self._expected(), seen, certain=not self._habits.saved_as)
+        if by_name or self._habits.saved_as == OWN_NAME:
+            is_named = wait(lambda: self.name in self.saved(), timeout=0.3)
+        else:
+            is_named = " " not in self.name or self._stem in " ".join(names)
+        if not is_named:
+            raise wrong(self._server, f"the file is called {self.name}", ", ".join(names))
+
+    def expect_no_damage(self, is_due: bool) -> None:
+        """Raise Unsafe if the file has bytes that no further writing will put right."""
+        path = self._path()
+        is_final = is_due and path and self._is_done_with(path)
+        if (found := _read(path)) is None or found in (self._older, self.data):
+            return
+        same = len(commonprefix([self.data, found]))
+        # A file that is being written is a beginning of the data, perhaps in reserved space.
+        if is_final or (self._older is None and same < len(found.rstrip(b"\0"))):
+            seen = f"the file has {len(found)} bytes, of which the first {same} are right"
+            raise wrong(self._server, self._expected(), seen, harm=CORRUPT)
+
+    def expect_nothing_left(self) -> None:
+        self._scene.tried.append(f"look for {self.name}")
+        if left := self.saved() or [path.name for path in self._namesakes() if _read(path, 1)]:
+            raise wrong(self._server, "nothing is left of an abandoned file", f"there is {left[0]}")
+
+    def _expected(self) -> str:
+        return f"the server has saved {self.name} with the {len(self.data)} bytes sent"
+
+    def _files(self) -> list[Path]:
+        paths = self._scene.folder.parent.rglob("*")
+        return [path for path in paths if path.is_file() and not path.is_symlink()]
+
+    def _namesakes(self) -> list[Path]:
+        return [path for path in self._files() if self._stem in path.name]
+
+    def _is_done_with(self, path: Path) -> bool:
+        # The first new client may make it remove a session, and save after its ack.
+        if all(has_caught_up(self._scene, self._server) for _ in range(2)):
+            with contextlib.suppress(psutil.Error, OSError):
+                opened = [file for each in self._server.processes() for file in each.open_files()]
+                return all(Path(file.path).name != path.name for file in opened)
+        return False
+
+    def _path(self) -> Path | None:
+        """Return the one file that the server must mean for this transfer and for no other."""
+        name = (self._habits.saved_as or OWN_NAME).replace("{}", self._stem)
+        paths = [path for path in self._namesakes() if path.name.strip() in (name, self.name)]
+        return paths[0] if len(paths) == 1 else None
+
+
+def _read(path: Path | None, most: int = _MOST_READ) -> bytes | None:
+    if path:
+        with contextlib.suppress(OSError), path.open("rb") as file:
+            return None if path.stat().st_mtime == SOURCE_DATE else file.read(most)
+    return None

@@ -1,0 +1,250 @@
+"""The steps that a check takes with the submission's server, as its clients.
+
+The messages of a file count from START, which is 0, whatever its seqno0.
+"""
+
+import contextlib
+import math
+import time
+from collections.abc import Callable, Iterable
+from typing import Any, NoReturn
+
+from labtools.author import GRADER, Failed, Scene, Spoiled, UdpPeer, Unsafe, each_row, require, wait
+from labtools.grading.checks.lab01 import peers, protocol
+from labtools.grading.checks.lab01.disk import Target
+from labtools.grading.checks.lab01.protocol import ABANDON_AFTER, ACK, KEEP_FINISHED, Habits, show
+
+START, FIRST, MIDDLE, LAST = 0, 1, 3, 5  # the messages of an ordinary file
+_TIMEOUT = 0.15  # s for an ack before a retry; one that is merely slow costs only a duplicate
+_BUSY_GAP = 0.2  # s between the messages of a client that keeps the server busy
+
+
+class Server:
+    """The submission's server. A basic check is judged even if only its own client suits it."""
+
+    def __init__(self, scene: Scene, is_basic: bool = False) -> None:
+        self.scene, self.habits, self.clients = scene, scene.known(Habits), 0
+        if not (is_basic or self.habits.saved_as):
+            peers.leave_unknown_habit(scene)
+        self.program = peers.start_server(scene)
+
+    def restart(self) -> None:
+        """Go on with a new server, unless the student runs it in a debugger."""
+        if not self.scene.is_attached:
+            self.program.stop()
+            self.scene.tried.clear()
+            self.scene.trace.clear()
+            self.program, self.clients = peers.start_server(self.scene), 0
+
+    def each(
+        self, rows: Iterable[Any], scenario: Callable[[Any], object], most_failures: int = 3
+    ) -> None:
+        """Take a scenario for each row. To save time they share the server, until one fails."""
+        has_passed = False
+
+        def take(row: Any) -> None:
+            nonlocal has_passed
+            if has_passed and not self.scene.is_attached:
+                # An earlier file may be the cause, so only a failure on a new server counts.
+                with contextlib.suppress(Failed):
+                    scenario(row)
+                    return
+            if self.clients:
+                self.restart()
+            has_passed = False
+            scenario(row)
+            has_passed = True
+
+        each_row(self.scene, rows, take, most_failures if self.habits.saved_as else 1)
+
+    def pause(self, seconds: float, is_busy: bool = False) -> None:
+        """Let time pass, in which the server must not end."""
+        if not seconds:
+            return
+        step = f"{'only another' if is_busy else 'no'} client sends for {seconds:g} s"
+        self.scene.tried.append(step)
+        self.scene.trace.fault(self.program.lane, step)
+        if is_busy:
+            other = FakeClient(self, size=30_000)
+            for message in other.messages[: math.ceil(seconds / _BUSY_GAP)]:
+                other.udp.post(message)
+                self.program.ends(_BUSY_GAP)
+        if self.program.ends(0 if is_busy else seconds):
+            raise self.wrong("the server runs until it is stopped", "it has ended")
+
+    def outwait(self, lifetime: float, is_busy: bool = False) -> None:
+        """Pause until a session with this lifetime must be gone."""
+        has_sessions = self.habits.saved_as or self.habits.only_saving_fails
+        require(has_sessions, "a server that takes data", "it saves no file", certain=True)
+        self.pause(lifetime + protocol.SWEEP_TIME, is_busy)
+        # Some servers remove old sessions only after a message, and some have room for only one.
+        if not (is_busy or self.habits.has_one_session):
+            peers.has_caught_up(self.scene, self.program, idle=0.5)
+
+    def wrong(self, expected: str, seen: str, certain: bool = True, harm: str = "") -> Failed:
+        return peers.wrong(self.program, expected, seen, certain, harm)
+
+
+class FakeClient:
+    """Sends one file: by default, letters in five pieces, under a new name, from a new address.
+
+    Args:
+        fills: its messages are as long as buf_size.
+    """
+
+    def __init__(
+        self,
+        server: Server,
+        data: bytes | None = None,
+        *,
+        size: int | None = None,
+        name: str = "",
+        seqno0: int = 0,
+        fills: bool = False,
+        udp: UdpPeer | None = None,
+    ) -> None:
+        scene, self._server, self._habits = server.scene, server, server.habits
+        server.clients += 1
+        if data is None:
+            data = protocol.content(scene, LAST * self._habits.piece - 4 if size is None else size)
+        lane = f"{GRADER} as client {server.clients}"
+        self.udp: UdpPeer = udp or UdpPeer(scene, server.program, lane, show=show)
+        self.file = Target(scene, server.program, name or protocol.new_name(scene), data)
+        self._scene, self._program = scene, server.program
+        self._seqno0, self._fills = seqno0, fills
+        self.cut(self._habits.buf_size)
+        self.reply = b""  # the last one to the latest message
+        self._asked = -1  # the highest message that a reply to it asks for
+        self.awaited = START  # by a right server
+        self._heard_at = time.monotonic()  # when the last message with an ack was sent
+        self._has_repeated = self._has_failed = False
+
+    def cut(self, buf_size: int) -> None:
+        """Cut the file into messages."""
+        join, data, done = self._habits.dialect.join, self.file.data, 0
+        self.messages = [join("s", self._seqno0, self.file.name, len(data))]
+        while done < len(data):
+            header = join("d", self._seqno0 + len(self.messages), "")
+            room = min(buf_size, protocol.MAX_DATAGRAM) - len(header)
+            room = room if self._fills and room > 0 else self._habits.piece
+            self.messages.append(header + data[done : done + room])
+            done += room
+
+    def send(self, number: int) -> None:
+        """Send the awaited message or a duplicate, which must get its ack."""
+        tell = self._begin(number, " again" if number < self.awaited else "")
+        self._exchange(number, tell)
+
+    def send_up_to(self, last: int) -> None:
+        """Send the next messages, each after the ack to the one before."""
+        first = self.awaited
+        while (number := self.awaited) <= min(last, len(self.messages) - 1):
+            if number <= first + LAST:
+                self.send(number)
+            else:  # A long run is one step of the report.
+                self._exchange(number, self._tell_run)
+
+    def send_the_rest(self) -> None:
+        self.send_up_to(protocol.ALL)
+
+    def finish(self) -> None:
+        """Send the rest, and compare the file. A server that never saves is judged by its acks."""
+        self.send_the_rest()
+        if not self._habits.only_saving_fails:
+            self.file.expect_saved()
+
+    def offer(self, number: int, seconds: float = 0.1) -> int:
+        """Send a message that needs no ack; return the message that an ack asks for, or -1."""
+        tell = self._begin(number)
+        self._post(number, seconds + min(4 * self._habits.ack_time, 0.4))
+        tell(number)
+        if not self._program.running:
+            raise self._server.wrong(f"the server survives {self._shown(number)}", self._answer())
+        return self._asked
+
+    def send_early(self, number: int) -> None:
+        """Send a later message than the awaited one. It may get the last ack again, or none."""
+        self.offer(number)
+        self._expect_no_skip(number)
+
+    def send_without_a_session(self, number: int, seconds: float = 0.1) -> None:
+        """Send data that must get no ack."""
+        if self.offer(number, seconds) >= 0:
+            expected = f"no ack to {self._shown(number)}, as this client has no session now"
+            raise self._server.wrong(expected, self._answer(), certain=not self.awaited)
+
+    def _exchange(self, number: int, tell: Callable[[int], None]) -> None:
+        self._has_repeated |= number < self.awaited
+        is_finished, sent_at = self.awaited == len(self.messages), time.monotonic()
+        expires = self._heard_at + (KEEP_FINISHED if is_finished else ABANDON_AFTER)
+        timeout = self._scene.allow(min(_TIMEOUT + 4 * self._habits.ack_time, 0.5))
+        # The loopback loses nothing, so retries only serve to prove a stall after a duplicate.
+        sends, is_stalled = 1 + protocol.RETRIES if self._has_repeated else 1, False
+        if not any(self._post(number, timeout) for _ in range(sends)):
+            is_stalled = self._has_repeated and self._is_passed_over(expires)
+            wait(lambda: self.is_acked(number), self._program)
+        tell(number)
+        if self._asked <= number:
+            if self.awaited and sent_at > expires:
+                raise Spoiled("the grader sends within the session's time", "it was held up")
+            # A client can do without the ack to a late duplicate, but not without any other.
+            is_needed = number >= self.awaited - 1 or not self._program.running
+            if is_stalled and is_needed and not is_finished:
+                self._miss(number, True, protocol.STALLED)
+            self._miss(number, is_stalled or self._is_passed_over(expires))
+        if self._fills and not self.awaited:
+            self.cut(protocol.buf_size_in(self.reply))
+        self.awaited, self._heard_at = max(self.awaited, number + 1), sent_at
+        self._expect_no_skip(number)
+
+    def _is_passed_over(self, expires: float) -> bool:
+        """Silence proves nothing, but an answer to a later client during the session does."""
+        is_alive = time.monotonic() < expires and peers.has_caught_up(self._scene, self._program)
+        return is_alive and time.monotonic() < expires
+
+    def _miss(self, number: int, certain: bool, harm: str = "") -> NoReturn:
+        expected = f"an ack with next_seqno {self._seqno0 + number + 1} to {self._shown(number)}"
+        seen = self._answer() + ("; 5 retries get no such ack either" if harm else "")
+        failed = self._server.wrong(expected, seen, certain or not self._habits.acks_a_file, harm)
+        if number and not harm:  # It may have taken the file for complete, and saved it.
+            self.file.expect_no_damage(is_due=False)
+        raise failed
+
+    def _expect_no_skip(self, number: int) -> None:
+        if self._asked > self.awaited and not self._has_failed:
+            expected = f"next_seqno {self._seqno0 + self.awaited} at most"
+            failed = self._server.wrong(f"{expected} for {self._shown(number)}", self._answer())
+            self._has_failed = True
+            try:
+                self.finish()  # The rest of the transfer shows whether this does harm.
+            except Failed as later:
+                failed = later if isinstance(later, Unsafe) else failed
+            raise failed
+
+    def _post(self, number: int, timeout: float) -> bool:
+        wait(lambda: not self.udp.poll(0), timeout=0.1)  # A server may send each ack twice.
+        self.reply, self._asked = b"", -1
+        self.udp.post(self.messages[number])
+        return bool(wait(lambda: self.is_acked(number), self._program, timeout=timeout))
+
+    def is_acked(self, number: int) -> bool:
+        """Read a reply. An older ack is always allowed, and a duplicate may get the latest."""
+        self.reply = self.udp.poll(0.005) or self.reply
+        if ack := ACK.fullmatch(self.reply):
+            step = self._habits.dialect.step(is_start=bool(ack[2]) or not number)
+            self._asked = max(self._asked, 0, int(ack[1]) - step + 1 - self._seqno0)
+        return self._asked > number
+
+    def _begin(self, number: int, how: str = "") -> Callable[[int], None]:
+        step = f"{self.udp.lane.removeprefix(f'{GRADER} as ')} sends {self._shown(number)}{how}"
+        reword = self._scene.steps.begin(step)
+        return lambda _: reword(f"{step} -> {self._answer()}")
+
+    def _tell_run(self, number: int) -> None:
+        self._scene.tried[-1] = f"and so on, up to {self._shown(number)} -> {self._answer()}"
+
+    def _shown(self, number: int) -> str:
+        return f"`{show(self.messages[number])}`"
+
+    def _answer(self) -> str:
+        return peers.answer(self._program, self.reply)

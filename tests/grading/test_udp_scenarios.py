@@ -1,0 +1,148 @@
+"""The scenarios of lab 1, against the plain programs in memory."""
+
+import pytest
+
+from labtools.author import Failed, Spoiled, Unsafe
+from labtools.grading.checks.lab01.disk import Target
+from labtools.grading.checks.lab01.fake_client import FIRST, START, FakeClient, Server
+from labtools.grading.loader import known
+from tests.grading.memory_udp import World
+
+CHECKS = known.get(1).checks
+NEED_PROCESSES = {"command_lines", "own_programs_survive_a_bad_network"}
+AWAITED, HEARS = "int(seqno) == session.next_seqno", "if client in sessions:"
+OPENS = "client not in sessions or sessions[client].start != message"
+IS_NEW = "int(message.split(b'|')[1]) == sessions[client].next_seqno"
+STORES, REMOVES = "session.data += data", "del sessions[client]"
+OWN_ACK = 'ack[:2] == [b"a", b"%d" % (seqno + 1)]'
+
+# By check: edits that fail it in its deciding steps.
+HARMFUL = {
+    "duplicate_data_is_acked_once_saved": [(AWAITED, "int(seqno) <= session.next_seqno")],
+    "early_data_is_not_taken": [(AWAITED, "int(seqno) >= session.next_seqno")],
+    "late_duplicates_change_nothing": [(OPENS, "True")],
+    "data_is_raw": [(STORES, f"{STORES}.replace(b'\\r', b'-')")],
+    "client_sends_any_file": [("header + piece,", "header + piece.replace(b'\\r', b'-'),")],
+    "client_takes_the_awaited_ack_only": [
+        (OWN_ACK, "True"),
+        (OWN_ACK, 'ack[1] >= b"%d" % (seqno + 1)'),
+    ],
+    "client_survives_a_bad_network": [(OWN_ACK, "True")],
+}
+HARMLESS = {
+    "numbers_begin_at_seqno0": [(AWAITED, f"{AWAITED} % 2**16")],
+    "data_is_raw": [
+        (AWAITED, f"{AWAITED} and not session.data.endswith(data)"),
+        (STORES, f"{STORES}.rstrip(bytes(1))"),
+    ],
+    "datagram_of_buf_size": [("sock.recvfrom(BUF_SIZE)", "sock.recvfrom(BUF_SIZE - 1)")],
+    "empty_file_is_saved": [("save_if_whole(sessions[client])", "")],
+    "two_clients_at_once": [
+        ('if message.startswith(b"s"):\n', "if message[0] == 115 and len(sessions) < 4:\n")
+    ],
+    "data_without_a_session_is_survived": [(" and client in sessions:", ":")],
+    "server_works_with_the_reference": [
+        (OPENS, "client not in sessions"),
+        ("Path(session.filename).name", "session.filename.lower()"),
+    ],
+    "silent_session_is_abandoned": [(REMOVES, "session.is_finished, session.next_seqno = True, 0")],
+    "busy_server_abandons_sessions": [("AFTER = 3.0", "AFTER = 5.0")],
+    "short_silence_is_survived": [
+        ("AFTER = 3.0", "AFTER = 2.0"),
+        (HEARS, "if client in sessions and message != sessions[client].start:"),
+        (HEARS, f"if client in sessions and (message[0] == 115 or {IS_NEW}):"),
+    ],
+    "finished_session_is_kept": [("FINISHED = 1.0", "FINISHED = 0.5")],
+    "finished_session_is_removed": [("FINISHED = 1.0", "FINISHED = 3.0")],
+    "client_sends_start": [("{len(data)}", "{len(data) + 1}"), ("| {name}", "| {name.split()[0]}")],
+    "client_sends_file": [("seqno, sent = 1, 0", "seqno, sent = 2, 0")],
+    "client_sends_any_file": [("sent < len(data):", "sent < len(data) - 1:")],
+    "client_keeps_to_buf_size": [("buf_size - len(header)]", "buf_size - 9]")],
+    "client_takes_the_awaited_ack_only": [(OWN_ACK, "int(ack[1]) > seqno")],
+    "client_repeats_what_is_not_acked": [("RETRIES = 5", "RETRIES = 0")],
+    "client_waits_half_a_second": [
+        ("TIMEOUT = 0.5", "TIMEOUT = 1.0"),
+        ("return ack\n", f"return ack\n{' ' * 16}deadline = time.monotonic() + 0.5\n"),
+    ],
+    "client_gives_up": [("RETRIES = 5", "RETRIES = 6"), ("RETRIES = 5", "RETRIES = 3")],
+    "client_gives_up_in_the_middle": [('sys.exit("The server does not answer")', "")],
+}
+
+
+def run_check(world, name):
+    for number in range(1 + len(CHECKS[name].scenarios)):
+        world.run(CHECKS[name].steps(number))
+
+
+def failure_of(monkeypatch, name, edit):
+    with pytest.raises(Failed) as caught:
+        run_check(World(monkeypatch, edit), name)
+    return caught.value
+
+
+@pytest.mark.parametrize("name", sorted(CHECKS.keys() - NEED_PROCESSES))
+def test_the_right_programs_pass(monkeypatch, name):
+    run_check(World(monkeypatch), name)
+
+
+@pytest.mark.parametrize(
+    "name, edit, is_harmful",
+    [
+        (name, edit, bugs is HARMFUL)
+        for bugs in (HARMFUL, HARMLESS)
+        for name in bugs
+        for edit in bugs[name]
+    ],
+)
+def test_a_bug_costs_the_check_of_its_rule(monkeypatch, name, edit, is_harmful):
+    failed = failure_of(monkeypatch, name, edit)
+    assert (isinstance(failed, Unsafe), failed._set_up_by) == (is_harmful, None)
+
+
+def test_a_failure_shows_only_the_steps_of_its_row(monkeypatch):
+    edit = 'return f"a | {session.next_seqno}"', 'return f"a | {session.next_seqno % 100}"'
+    assert failure_of(monkeypatch, "numbers_begin_at_seqno0", edit).steps[1:] == [
+        "client 1 sends `d | 98 | <292 bytes>` -> `a | 99`",
+        "client 1 sends `d | 99 | <292 bytes>` -> `a | 0`",
+    ]
+
+
+@pytest.mark.parametrize(
+    "found, older, is_final, is_corrupt",
+    [
+        (b"abab", None, False, True),
+        (b"ab", None, True, True),
+        (b"ab", None, False, False),
+        (b"ab\0\0", None, False, False),
+        (b"wxyz", b"wxyz", True, False),
+        (b"abyz", b"wxyz", False, False),
+        (b"wxyzabcd", b"wxyz", True, True),
+    ],
+)
+def test_a_file_that_may_still_be_written_is_not_corrupt(
+    monkeypatch, found, older, is_final, is_corrupt
+):
+    def scenario(scene):
+        world.files["a.txt"] = older
+        target = Target(scene, Server(scene).program, "a.txt", b"abcd")
+        world.files["a.txt"] = found
+        target.expect_saved()
+
+    world = World(monkeypatch)
+    monkeypatch.setattr(Target, "_is_done_with", lambda *_: is_final)
+    with pytest.raises(Failed) as caught:
+        world.run(scenario)
+    assert isinstance(caught.value, Unsafe) == is_corrupt
+
+
+def test_a_session_that_a_busy_grader_has_let_run_out_accuses_no_server(monkeypatch):
+    def scenario(scene):
+        client = FakeClient(Server(scene))
+        client.send(START)
+        client.send(START)
+        world.sleep(3.5)
+        client.send(FIRST)
+
+    world = World(monkeypatch)
+    with pytest.raises(Spoiled):
+        world.run(scenario)
