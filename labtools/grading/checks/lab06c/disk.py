@@ -1,158 +1,183 @@
 """Lab 6c, milestone 1: what a server has promised is still there after a kill."""
 
-from labtools.author import Scene, check, pass_time, require, scenario_of, show
+from collections.abc import Callable
+from functools import partial
+
+from labtools.author import Scene, check, pass_time, require, show
 from labtools.grading.checks.lab06.programs.invariants import TWO_LEADERS
-from labtools.grading.checks.lab06.programs.server import VOTE
+from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
 from labtools.grading.checks.lab06.programs.settings import Times
 from labtools.grading.checks.lab06b.driver.store import DIVERGENCE, LOSS
 from labtools.grading.checks.lab06c.driver.lone import LoneServer, Place
 from labtools.grading.checks.lab06c.driver.store import Store, new_key
 
+NEWS: dict[str, Callable[[LoneServer], object]] = {  # that change only a server's term
+    "heartbeat": lambda server: server.append((0, 0)),
+    "refused heartbeat": lambda server: server.append((99, server.term)),
+    "refused vote": lambda server: server.vote(2, is_behind=True),
+    "reply": lambda it: it.until(lambda: it.term_of(1) >= it.term, "it takes a reply's term"),
+}
+TEXTS = "", "Волга", "None", """0,;:|='"\\n"""  # that a file format may garble
+_check = partial(check, milestone=1)
 
-@check(points=5, requirement="R2", milestone=1, name="The term is saved", outcome=LOSS)
+
+@_check(points=5, requirement="R2", name="The term is saved", outcome=LOSS)
 def term_is_saved(scene: Scene) -> None:
     """A restarted server has the term of the last heartbeat that it has answered."""
-    server = LoneServer(scene)
-    server.take()
+    # Each row costs a restart, so each kind of news meets only one role.
+    roles = "follower", "candidate", "follower", "leader"
+    LoneServer(scene).each(zip(roles, NEWS, strict=True), _keeps_its_term)
+
+
+def _keeps_its_term(server: LoneServer, role: str, news: str) -> None:
+    if news == "refused vote":
+        server.write("a")
+    server.become(role)
+    server.next_term()
+    NEWS[news](server)
     server.restart()
     term = server.term_of(1)
     server.require(term >= server.term, f"a term of at least {server.term}", f"the term {term}")
 
 
-@check(points=6, requirement="R2", milestone=1, name="A vote is saved", outcome=TWO_LEADERS)
+@_check(points=6, requirement="R2", name="A vote is saved", outcome=TWO_LEADERS)
 def vote_is_saved(scene: Scene) -> None:
     """A server that has voted gives no other candidate of that term a vote after a restart."""
-    server = LoneServer(scene)
-    reply = server.vote(0)
-    require(reply.result, "it votes for the first candidate of a term", show(reply))
-    _keeps_its_vote(server, "server 0")
+    LoneServer(scene).each([("candidate", False, 0, 1), ("follower", True, 2, 2)], _votes_once)
 
 
-@scenario_of(vote_is_saved)
-def only_the_vote_changes(scene: Scene) -> None:
-    server = LoneServer(scene)
-    last = server.take(values=["a"])
+def _votes_once(server: LoneServer, role: str, knows_term: bool, chosen: int, kills: int) -> None:
+    server.write("a")
+    server.become(role)
     server.next_term()
-    server.vote(2)  # It refuses this empty log, but takes the term.
-    if server.vote(0, last).result:
-        _keeps_its_vote(server, "server 0", last)
-    else:
-        scene.is_in_doubt = True  # Its timer has run out.
+    if knows_term:
+        require(not server.vote(0, is_behind=True).result, "no vote for an empty log", "a vote")
+    server.elect(chosen)
+    _keeps_its_vote(server, chosen, kills)
 
 
-@check(
-    points=5,
-    requirement="R2",
-    milestone=1,
-    name="A candidate saves its own vote",
-    outcome=TWO_LEADERS,
-)
+@_check(points=5, requirement="R2", name="A candidate saves its own vote", outcome=TWO_LEADERS)
 def own_vote_is_saved(scene: Scene) -> None:
     """A candidate that is killed as it asks for votes gives no other one a vote in that term."""
-    server = LoneServer(scene)
-    server.term_of(1)
-    kill = server.cluster.kill_at(lambda call: call.method.name == VOTE, f"the next {VOTE}")
+    LoneServer(scene).each([["follower"], ["candidate"]], _is_killed_as_it_asks)
+
+
+def _is_killed_as_it_asks(server: LoneServer, role: str) -> None:
+    server.become(role)
+    kill = server.cluster.kill_at(lambda it: getattr(it.request, "term", 0) > server.term, VOTE)
     server.term = server.until(lambda: kill.caught, "it stands for election")[0].request.term
-    _keeps_its_vote(server, "itself")
+    _keeps_its_vote(server, chosen=1)
 
 
-def _keeps_its_vote(server: LoneServer, chosen: str, last: Place = (0, 0)) -> None:
-    server.restart()
-    reply = server.vote(2, last)
-    expected = f"it refuses server 2, since it has voted for {chosen} in term {server.term}"
+def _keeps_its_vote(server: LoneServer, chosen: int, kills: int = 1) -> None:
+    for _ in range(kills):
+        server.restart()
+    reply = server.vote(rival := 0 if chosen == 2 else 2)
+    expected = f"it refuses server {rival}: it has voted for server {chosen} in term {server.term}"
     server.require(not reply.result, expected, "it votes again")
     server.scene.is_in_doubt |= reply.term > server.term  # Its timer was faster than the request.
     server.next_term()
-    require(server.vote(2, last).result, "it votes again in a later term", "it refuses")
+    server.elect(rival)
 
 
-@check(points=7, requirement="R3", milestone=1, name="A follower saves entries", outcome=LOSS)
+@_check(points=7, requirement="R3", name="A follower saves entries", outcome=LOSS)
 def follower_saves_before_it_replies(scene: Scene) -> None:
     """A follower that is killed right after it has returned True still has the entries."""
-    server, last = LoneServer(scene), (0, 0)
-    for values in ["a", "b"], ["c"]:
-        server.take(last)  # The term comes first, so that the entries alone must cause a save.
-        last = server.take(last, values)
-        server.restart()
-        _require_end(server, last, (last[0] + 1, last[1]))
+    # The new entries' keys; whether their term is over; how many known ones are sent with them.
+    rows = (["a", "b"], False, 0), ([""], False, 0), (["c"], True, 1)
+    LoneServer(scene).each(rows, _keeps_entries)
 
 
-@check(points=5, requirement="R3", milestone=1, name="A repaired log is saved", outcome=LOSS)
+def _keeps_entries(server: LoneServer, keys: list[str], are_older: bool, known: int) -> None:
+    server.become("follower")
+    end = len(server.log)
+    server.write(*keys)
+    if are_older:
+        server.has(server.place(end))  # The term comes first, so the entries must cause a save.
+    server.take(after=end - known, commit=end)
+    _keeps_its_log(server, absent=(len(server.log) + 1, server.log[-1]["term"]))
+
+
+@_check(points=5, requirement="R3", name="A repaired log is saved", outcome=LOSS)
 def replaced_entries_stay_replaced(scene: Scene) -> None:
     """Entries that a new leader has replaced do not come back at a restart."""
-    _replace(LoneServer(scene), ["b", "c"], by=["x"])
+    # Of three entries, so many stay, and so many new ones follow: fewer, as many and more.
+    LoneServer(scene).each([(0, 1), (2, 1), (1, 3)], _keeps_a_repair)
 
 
-@scenario_of(replaced_entries_stay_replaced)
-def the_log_keeps_its_length(scene: Scene) -> None:
-    _replace(LoneServer(scene), ["b"], by=["x"])
-
-
-def _replace(server: LoneServer, values: list[str], by: list[str]) -> None:
-    first, old = (1, server.term), server.take(values=["a", *values])
+def _keeps_a_repair(server: LoneServer, kept: int, new: int) -> None:
+    server.log.clear()
     server.next_term()
-    server.take(first)
-    new = server.take(first, by)
-    _let_it_save(server, new)
-    server.restart()
-    _require_end(server, new, old)
+    server.write(*"abc")
+    server.become("follower")
+    old_end = server.place(3)
+    del server.log[kept:]
+    server.write(*"xyz"[:new])
+    server.take(after=kept)
+    _let_it_save(server)
+    _keeps_its_log(server, absent=old_end)
 
 
-def _let_it_save(server: LoneServer, last: Place) -> None:
+def _let_it_save(server: LoneServer) -> None:
     """Send a few heartbeats, since a save that is only late is for another check."""
     for _ in range(3):
-        server.append(last)
+        server.append(server.place(len(server.log)))
         pass_time(Times().often)
 
 
-def _require_end(server: LoneServer, last: Place, absent: Place) -> None:
+def _keeps_its_log(server: LoneServer, absent: Place) -> None:
+    server.restart()
+    last = server.place(len(server.log))
     expected = "its log ends with entry {} of term {}, as before the kill".format(*last)
     server.require(server.has(last), expected, "it refuses a heartbeat that follows this entry")
     seen = "it accepts a heartbeat that follows entry {} of term {}".format(*absent)
     server.require(not server.has(absent), expected, seen)
 
 
-@check(points=6, requirement="R4", milestone=1, name="A leader saves its entry", outcome=LOSS)
+@_check(points=6, requirement="R4", name="A leader saves its entry", outcome=LOSS)
 def leader_saves_its_own_entry(scene: Scene) -> None:
     """A write that a leader has committed with one follower survives on the leader's disk."""
     store = Store(scene, down=[2])
-    store.client().set(store.key, "a").send()
+    store.other.set(key := new_key(scene), "a").send()
     leader = store.leader()
     store.kill(leader, 1 - leader)
-    store.doubt_after(min((term for _, term in store.entries(store.key)), default=store.term))
+    store.doubt_after(min((term for _, term in store.entries(key)), default=store.term))
     store.cluster.start(leader, 2)
-    store.require_kept({store.key: "a"}, f"server {leader} has saved the entry that it has counted")
+    store.require_kept({key: "a"}, f"server {leader} has saved the entry that it has counted")
 
 
-@check(
-    points=4,
-    requirement="R5",
-    milestone=1,
-    name="A restart commits nothing",
-    outcome=DIVERGENCE,
-)
+@_check(points=4, requirement="R5", name="A restart commits nothing", outcome=DIVERGENCE)
 def restart_applies_only_what_is_committed(scene: Scene) -> None:
     """A restarted server applies a saved entry when a leader calls it committed, and not before."""
     server = LoneServer(scene)
-    last = server.take(values=["a"])
-    _let_it_save(server, last)
+    server.write(*"abc")
+    server.take(commit=1)
+    _let_it_save(server)
+    server.become("leader")
     server.restart()
-    reply = server.call("GetVal", key=server.key)
-    server.require(not reply.success, "no value, since the entry is not committed", show(reply))
-    server.next_term()
-    server.take(last, commit=1)
-    server.await_value(1, server.key)
+    first = server.until(server.watch(1, VOTE, APPEND), "it stands for election")[0]
+    server.each([(0, "", "bc"), (1, "a", "bc"), (2, "b", "c")], _applies)
+    require(hasattr(first, "candidate_id"), "a leader restarts as a follower", f"it sends {APPEND}")
+    if not scene.is_attached:  # Its election tells which term it has loaded.
+        server.cluster[1].expect(rf"\b{first.term - 1}\b", "it prints its term at the restart", 1)
 
 
-@check(points=6, requirement="R1", milestone=1, name="Writes outlive all servers", outcome=LOSS)
+def _applies(server: LoneServer, commit: int, last_applied: str, uncommitted: str) -> None:
+    if commit:
+        server.next_term()
+        server.take(after=3, commit=commit)
+        server.await_value(1, last_applied)
+    for reply in (server.grader.call("GetVal", key=key) for key in uncommitted):
+        server.require(not reply.success, "no value, since the entry is not committed", show(reply))
+
+
+@_check(points=6, requirement="R1", name="Writes outlive all servers", outcome=LOSS)
 def writes_survive_a_kill_of_all(scene: Scene) -> None:
     """After a kill of all servers, a majority rebuilds the store from its data directories."""
-    store, values = Store(scene, down=[2]), {new_key(scene): it for it in ("a", "Волга")}
-    client = store.client()
-    for key, value in values.items():
-        client.set(key, value).send()
-    store.kill_all_at_rest()
+    store, values = Store(scene, down=[2]), {new_key(scene) + text: text for text in TEXTS}
+    for key, value in (min(values), "old"), *values.items():
+        store.other.set(key, value).send()
+    store.restart_all()
+    store.require_kept(values, "no write that has returned success is lost")
     has_files = any(store.cluster.data(0).iterdir())
     require(has_files, "server 0 has files in its --data-dir", "that is empty", certain=True)
-    store.cluster.start(0, 1)
-    store.require_kept(values, "no write that has returned success is lost")

@@ -1,85 +1,103 @@
-"""Lab 6c, milestone 3: a confirmed read is fresh.
-
-Each key is written once, so a stale read finds no value, and no bug about retries matters.
-"""
+"""Lab 6c, milestone 3: a confirmed read is fresh."""
 
 import time
+from functools import partial
+from itertools import product
 from typing import Any
 
-from labtools.author import Scene, check, pass_time, wait
+from labtools.author import Call, Scene, Unsafe, check, require, show, wait
+from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
 from labtools.grading.checks.lab06.programs.settings import HEARTBEAT
+from labtools.grading.checks.lab06c import spec
 from labtools.grading.checks.lab06c.driver.store import SENDING_TIME, Store, is_append, new_key
 
 STALE = "a confirmed read that is stale"
 _CALL_TIMEOUT = 1.0  # s after which the starter no longer waits for a reply
+_LEAST_WAIT = 0.8  # s for a majority; the task says 1 to 2
+_check = partial(check, milestone=3, outcome=STALE)
 
 
-@check(
-    points=8,
-    requirement="R10",
-    milestone=3,
-    name="A leader confirms reads",
-    outcome=STALE,
-    starts_early=True,
-)
+@_check(points=8, requirement="R10", name="A leader confirms reads", starts_early=True)
 def confirmed_reads_are_fresh(scene: Scene) -> None:
     """A leader with a majority confirms its reads; a follower that is behind confirms none."""
     store = Store(scene)
-    client, follower = store.client(), (store.leader() + 1) % 3
-    client.read(store.key)
-    store.isolate(follower)
-    client.set(store.key, "a").send()
-    client.read_at(follower, store.key)
-    client.read(store.key)
-    store.judge("a confirmed read has the value of the write before it", STALE)
+    store.other.read(key := new_key(scene))  # No client has written yet.
+    store.other.set(key, "new").send()
+    store.await_value(behind := store.follower(), store.settle())
+    store.isolate(behind)
+    store.other.set(key, "a").send()
+    store.each(product([key], [behind], ["follower", "candidate"]), _cannot_confirm, goes_on=True)
+    store.each([(new_key(scene), ""), (key, "b")], _confirms)
+    store.each([(store.settle(), store.leader(), "leader")], _cannot_confirm)
 
 
-@check(
-    points=8,
-    requirement="R11",
-    milestone=3,
-    name="A deposed leader confirms no read",
-    outcome=STALE,
-)
+def _confirms(store: Store, key: str, value: str) -> None:
+    store.other.read(key)
+    store.other.set(key, value).send()
+    store.other.read(key)
+    store.judge(key, "a confirmed read has the value of the write before it", STALE)
+
+
+def _cannot_confirm(store: Store, key: str, number: int, role: str) -> None:
+    if role == "candidate":
+        wait(store.watch(number, VOTE), timeout=_CALL_TIMEOUT)
+    elif role == "leader":
+        store.lose_calls_to(number)
+        store.hold_calls(number)
+    began, reply = time.monotonic(), store.grader.attempt("GetVal", number, key=key)
+    expected = f"a {role} that is cut off answers within 2 s from its own store: 'new'"
+    if reply and reply.confirmed and role != "leader":
+        raise Unsafe(f"a {role} confirms no old value", show(reply), steps=store.steps(key))
+    require(reply and spec.value_in(reply) == "new", expected, show(reply) if reply else "nothing")
+    if role == "leader" and not reply.confirmed and time.monotonic() < began + _LEAST_WAIT:
+        leads = wait(store.watch(number, APPEND), timeout=SENDING_TIME)
+        require(not leads, "a leader waits 1 to 2 s for its majority", "it gives up sooner")
+
+
+@_check(points=8, requirement="R11", name="A deposed leader confirms no read", starts_early=True)
 def deposed_leader_does_not_confirm(scene: Scene) -> None:
     """A leader that was cut off and replaced confirms no read, even if old replies reach it."""
-    store = Store(scene)
-    client = store.client()
-    client.read(store.key)
-    old = store.leader()
-    late = scene.network.hold(
-        lambda call: call.sender == f"server {old}",
-        f"the replies to server {old} are held back",
-        replies=True,
-    )
-    held_at = time.perf_counter()
-    wait(lambda: any(call.began > held_at for call in late.caught), timeout=SENDING_TIME)
-    pass_time(HEARTBEAT)
-    store.isolate(old)
-    store.doubt_after(store.term)
-    client.set(store.key, "a").send()
-    read = store.begin(lambda: client.read_at(old, store.key))
-    pass_time(3 * HEARTBEAT)
-    late.lift()
-    scene.is_in_doubt |= time.perf_counter() > held_at + _CALL_TIMEOUT
-    read.result()
-    store.judge(f"server {old} confirms no read, since no majority follows it any more", STALE)
+    news = "old replies", "refusals", "new requests"
+    Store(scene).each(product(news), _is_deposed, goes_on=True)
 
 
-@check(
-    points=8,
-    requirement="R12",
-    milestone=3,
-    name="A new leader commits before it confirms",
-    outcome=STALE,
-)
+def _is_deposed(store: Store, news: str) -> None:
+    """Read at a leader as it is cut off, and when it is replaced. Then let some news reach it."""
+    scene, client = store.scene, store.client()
+    client.read(key := store.settle())
+    old, began, reads, faults = store.leader(), time.perf_counter(), [], {}
+    if news == "old replies":
+        faults[news] = store.hold_calls(old, replies=True)
+        reads.append(client.begin_read(old, key))
+    faults |= {"refusals": store.hold_calls(old), "new requests": store.lose_calls_to(old)}
+    store.cut_off.add(old)
+    reads.append(client.begin_read(old, key))
+    store.other.set(key, "a").send()
+    reads.append(client.begin_read(old, key))
+    faults[news].lift()
+    if news == "old replies":  # They tell it nothing, so its time for the read runs out.
+        scene.is_in_doubt |= time.perf_counter() > began + _CALL_TIMEOUT
+        reads[-1].result()
+    wait(reads[-1].done, timeout=2 * HEARTBEAT)
+    store.heal()
+    scene.concurrently(*(read.result for read in reads))
+    store.judge(key, f"server {old} confirms no old value, since it has been replaced", STALE)
+    calls = [it for it in scene.history.of(Call) if it.sender == f"server {old}"]
+    for read in (it for it in store.cluster.operations if it.name == "GetVal" and it.reply):
+        is_backed = any(read.called < it.began < it.returned < read.returned for it in calls)
+        expected = "a leader confirms once a peer has answered a request sent after the read came"
+        require(is_backed or read.called < began, expected, f"no peer had: {read}", certain=True)
+
+
+@_check(points=8, requirement="R12", name="A new leader commits before it confirms")
 def new_leader_commits_before_it_confirms(scene: Scene) -> None:
     """A new leader that has not heard of the last commit confirms no read without that write."""
     store, network = Store(scene, down=[2]), scene.network
-    client = store.client()
+    (client := store.client()).read(key := new_key(scene))
+    store.change_leader()  # So the new leader will have led, and confirmed, once before.
 
     def reaches_the_write(index: int) -> bool:
-        places = store.entries(store.key)
+        places = store.entries(key)
         return bool(places) and index >= max(places)[0]
 
     def acknowledges_the_write(call: Any) -> bool:
@@ -91,7 +109,7 @@ def new_leader_commits_before_it_confirms(scene: Scene) -> None:
         lambda call: is_append(call) and reaches_the_write(call.request.leader_commit),
         "the requests that tell of the next write's commit are lost",
     )
-    client.set(store.key, "a").send()
+    client.set(key, "a").send()
     blocked = store.block_commits()
     store.kill(store.leader())
     secret.lift()
@@ -102,13 +120,12 @@ def new_leader_commits_before_it_confirms(scene: Scene) -> None:
     network.lose(acknowledges_the_write, "each True for that write is lost", replies=True)
     refusals = network.hold(is_append, "the other replies are held back", replies=True)
     blocked.lift()
-    read = store.begin(lambda: client.read_at(new, store.key))
-    pass_time(3 * HEARTBEAT)
+    read = client.begin_read(new, key)
     refusals.lift()
-    wait(read.done, timeout=4 * HEARTBEAT)
+    read.result()  # This read waits in vain, and the next one sees the commit.
+    read = client.begin_read(new, key)
     store.doubt_after(store.term)
     network.heal()
     read.result()
-    client.read(store.key)
-    client.read(new_key(scene))
-    store.judge("a new leader confirms a read only after it has committed an entry", STALE)
+    client.read(key)
+    store.judge(key, "a new leader confirms a read only after it has committed an entry", STALE)

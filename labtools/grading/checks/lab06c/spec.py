@@ -1,8 +1,9 @@
 """Lab 6c: the one dictionary that a cluster must look like to its clients (R6 to R10)."""
 
+from dataclasses import replace
 from typing import Any, NamedTuple
 
-from labtools.author import IMPOSSIBLE
+from labtools.author import IMPOSSIBLE, can_be_ordered
 
 
 class State(NamedTuple):
@@ -31,6 +32,25 @@ def apply(operation: Any, state: State | None) -> object:
     if compares and reply is not None and reply.swapped != swapped:
         return IMPOSSIBLE
     return State(frozenset(values.items()), frozenset(sessions.items()))
+
+
+def first_wrong(operations: list[Any]) -> tuple[Any, str] | None:
+    """Return the first operation on a key that no order explains, and the answers that fit."""
+    ended = sorted(operations, key=lambda it: it.returned)
+
+    def fits(place: int, reply: Any) -> bool:
+        later = [replace(it, reply=None) for it in ended[place + 1 :]]
+        return can_be_ordered([*ended[:place], replace(ended[place], reply=reply), *later], apply)
+
+    for place, wrong in ((k, it) for k, it in enumerate(ended) if not fits(k, it.reply)):
+        if wrong.name == "CompareAndSet":
+            expected, swaps = _optional(wrong.request, "expected"), not wrong.reply.swapped
+            found = "not " * (not swaps) + ("absent" if expected is None else repr(expected))
+            return wrong, f"swapped={swaps}: its first try must find the key {found}"
+        reply, values = type(wrong.reply), [it.request.value for it in ended if it.name != "GetVal"]
+        right = [f"value={it!r}" for it in values if fits(place, reply(success=True, value=it))]
+        return wrong, " or ".join(right) or "success=False"
+    return None
 
 
 def has_result(reply: Any) -> bool:

@@ -3,29 +3,26 @@
 import functools
 from typing import Any
 
-from labtools.author import Failed, Scene
-from labtools.grading.checks.lab06c.driver.store import Client, Store, is_append
-from labtools.grading.checks.lab06c.writes import WRONG_SWAP
+from labtools.author import GRADER, Failed, Scene
+from labtools.grading.checks.lab06c import spec
+from labtools.grading.checks.lab06c.driver.store import Client, Store, is_append, new_key
 
 _KILLS = 2
 _SWAPS = 2  # that each of two clients tries around each kill
 
 
 def swap_through_kills(scene: Scene) -> None:
-    try:
-        store = Store(scene)
-        clients = store.client(), store.client()
-        clients[0].swap(None, "first").send()
-        for kill in range(_KILLS):
-            store.cluster.start(*{0, 1, 2}.difference(store.cluster.alive))
-            values = {it: [f"{kill}.{it.id}.{k}" for k in range(_SWAPS)] for it in clients}
-            _kill_the_sender(store, scene.random.choice(values[clients[0]]))
-            scene.concurrently(*(functools.partial(_swap, store, *it) for it in values.items()))
-        clients[0].read(store.key)
-        store.require_order("clients see one dictionary while leaders are killed", WRONG_SWAP)
-    except Failed as failed:
-        failed.causes = ("retry_at_a_new_leader",)
-        raise
+    store, key = Store(scene), new_key(scene)
+    clients = store.client(), store.other
+    clients[0].swap(key, None, "first").send()
+    for kill in range(_KILLS):
+        store.cluster.start(*{0, 1, 2}.difference(store.cluster.alive))
+        values = {it: [f"{kill}.{it.id}.{k}" for k in range(_SWAPS)] for it in clients}
+        _kill_the_sender(store, scene.random.choice(values[clients[0]]))
+        scene.concurrently(*(functools.partial(_swap, key, *it) for it in values.items()))
+    clients[0].read(key)
+    if found := spec.first_wrong([it for it in store.cluster.operations if it.sender != GRADER]):
+        raise Failed("a single dictionary", "{}, but must be {}".format(*found), certain=True)
 
 
 def _kill_the_sender(store: Store, value: str) -> None:
@@ -35,6 +32,6 @@ def _kill_the_sender(store: Store, value: str) -> None:
     store.cluster.kill_at(has_it, f"the entry with {value}")
 
 
-def _swap(store: Store, client: Client, values: list[str]) -> None:
+def _swap(key: str, client: Client, values: list[str]) -> None:
     for value in values:
-        client.swap(client.read(store.key), value).send()
+        client.swap(key, client.read(key), value).send()

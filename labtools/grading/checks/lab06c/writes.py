@@ -3,118 +3,147 @@
 A scenario only makes the calls. `judge` then compares all their answers with spec.py.
 """
 
+from functools import partial
+from itertools import product
+
 from labtools.author import Scene, check
-from labtools.grading.checks.lab06c.driver.store import Store, Write, new_key
+from labtools.grading.checks.lab06b.driver.store import LOSS
+from labtools.grading.checks.lab06c.driver.row import ANY, Kind, Row
+from labtools.grading.checks.lab06c.driver.store import Store, shared_store
 
 WRONG_SWAP = "a compare-and-set that does not do what it answers"
 TWICE = "a write that is applied twice"
 _ONCE = "a retry changes nothing, and gets the result of the first try"
+_OWN = "a write gets `success` only once its own entry is committed and applied"
+
+VALUES = None, "", "a"  # None stands for an absent value.
+# A kind of write is the key's value before, the expected value, and the new one.
+SET, CHANGE, REFUSED = (None, ANY, "b"), ("a", "a", "b"), (None, "a", "b")
+RESULTS: list[Kind] = [SET, CHANGE, REFUSED]
+KINDS: list[Kind] = [*RESULTS, (None, None, ""), ("", "", None)]
+COMPARISONS = [*product(VALUES, VALUES, ["b"]), ("a", "A", "b")]
+REMOVALS = ("a", "a", ""), ("a", "a", None), ("a", None, None)
+_swap_check = partial(check, milestone=2, outcome=WRONG_SWAP)
+_check = partial(check, milestone=2, outcome=TWICE, starts_early=True)
 
 
-@check(
-    points=7,
-    requirement="R6",
-    milestone=2,
-    name="CompareAndSet works",
-    outcome=WRONG_SWAP,
-    starts_early=True,
-)
+@_swap_check(points=7, requirement="R6", name="CompareAndSet works", starts_early=True)
 def swaps_only_the_expected_value(scene: Scene) -> None:
     """CompareAndSet creates, changes or deletes a key only if that has the expected value."""
     store = Store(scene)
-    client = store.client()
-    for expected, value in [
-        ("", "x"),  # refused: an absent key is not empty
-        (None, "a"),
-        (None, "x"),  # refused
-        ("b", None),  # refused
-        ("a", ""),
-        (None, "x"),  # refused: an empty key is not absent
-        ("", None),
-        (None, "b"),
-    ]:
-        client.swap(expected, value).send()
-    client.swap("b", "c").send_once((store.leader() + 1) % 3)  # A follower may refuse.
-    store.client().probe("c")
-    store.judge("CompareAndSet swaps if, and only if, the key has the expected value", WRONG_SWAP)
+    store.each(product([SET, *COMPARISONS, *REMOVALS]), _swaps)
+    store.each(product(_sent_to_a_deposed_leader(store)), lambda _, row: row.judge(_OWN, LOSS))
+    (row := Row(store, ("", "", None))).write.send()
+    store.require_kept({row.key: None}, "GetVal finds no value for a deleted key")
 
 
-@check(points=5, requirement="R7", milestone=2, name="One of two rivals wins", outcome=WRONG_SWAP)
+def _swaps(store: Store, kind: Kind) -> None:
+    (row := Row(store, kind)).send_through_a_follower()
+    row.judge("CompareAndSet swaps if, and only if, the key has the expected value", WRONG_SWAP)
+
+
+def _sent_to_a_deposed_leader(store: Store) -> list[Row]:
+    """Return writes that have waited in vain, and later ones whose entries were replaced."""
+    store.isolate(old := store.leader())
+    first, later = ([Row(store, SET), Row(store, CHANGE)] for _ in range(2))
+    store.scene.concurrently(*(partial(row.write.send_once, old) for row in first))
+    waiting = [store.begin(row.write.send_once, old) for row in later]
+    for _ in later:  # The new leader's log grows beyond their indexes.
+        store.settle()
+    store.heal()
+    store.scene.concurrently(*(write.result for write in waiting))
+    return first + later
+
+
+@_swap_check(points=5, requirement="R7", name="One of two rivals wins", batch="races")
 def one_of_two_rivals_swaps(scene: Scene) -> None:
     """Of two clients that try to change the same value at once, exactly one swaps."""
-    store = Store(scene)
-    one, other = store.client(), store.client()
-    one.swap(None, "free").send()
-    store.overlap(one.swap("free", "a"), other.swap("free", "b"))
-    one.probe("a")
-    store.judge("exactly one of the two swaps, and the key has its value", WRONG_SWAP)
+    shared_store(scene).each([(None, "b"), ("", None), ("a", "b")], _compete)
 
 
-@check(points=6, requirement="R8", milestone=2, name="A retry is applied once", outcome=TWICE)
+def _compete(store: Store, old: str | None, new: str | None) -> None:
+    row = Row(store, (old, old, new))
+    store.overlap(row.key, row.write, store.other.swap(row.key, old, "c"))
+    row.judge("exactly one of the two swaps, and the key has its value", WRONG_SWAP)
+
+
+@_check(points=6, requirement="R8", name="A retry is applied once", batch="retries")
 def retry_gets_the_first_result(scene: Scene) -> None:
     """A retry of a write changes nothing and gets the first result; an older write is ignored."""
-    store = Store(scene)
-    writes = _write_and_undo(store)
-    _retry(store, writes)
-    client, old = writes[0].client, writes[0]
-    (plain := client.set(store.key, "d")).send()
-    store.client().swap("d", "a").send()
-    plain.send()
-    old.send_once(store.leader())
-    client.probe("a")
-    store.judge(_ONCE, TWICE)
+    store = shared_store(scene)
+    store.each(product(KINDS), _retry_twice)
+    store.each([(SET, True), (CHANGE, False)], _is_overtaken)
+    store.each([(SET, 0), (CHANGE, 1)], _has_no_session)
 
 
-@check(
-    points=5,
-    requirement="R9",
-    milestone=2,
-    name="A retry may meet its first try in the log",
-    outcome=TWICE,
-)
+def _retry_twice(store: Store, kind: Kind) -> None:
+    (row := _written_and_undone(store, kind)).send_through_a_follower()
+    _retry(store, row)
+
+
+def _is_overtaken(store: Store, kind: Kind, was_applied: bool) -> None:
+    row = _written_and_undone(store, kind) if was_applied else Row(store, kind)
+    (later := row.client.swap(row.key, "b", "c")).send()
+    row.write.send_once(store.leader())
+    store.other.swap(row.key, kind[0], "b").send()
+    later.send()
+    row.judge("an older write changes nothing, nor does a retry after it", TWICE)
+
+
+def _has_no_session(store: Store, kind: Kind, sequence: int) -> None:
+    row = Row(store, kind)
+    row.write.fields.update(client_id=0, sequence=sequence)
+    for write in row.write, row.undo(), row.write:
+        write.send()
+    row.judge("a write with the client id 0 is applied each time", LOSS)
+
+
+@_check(points=5, requirement="R9", name="A retry may meet its first try in the log", batch="races")
 def retry_before_the_commit(scene: Scene) -> None:
     """A retry that arrives before its first try is committed is not applied again."""
-    store = Store(scene)
-    one, other = store.client(), store.client()
-    one.swap(None, "a").send()
-    write = one.swap("a", "b")
-    store.overlap(write, other.swap("b", "a"), write)
-    other.probe("b")
-    store.judge(_ONCE, TWICE)
+    shared_store(scene).each(product(RESULTS), _retry_at_once)
 
 
-@check(points=5, requirement="R9", milestone=2, name="A new leader knows a retry", outcome=TWICE)
+def _retry_at_once(store: Store, kind: Kind) -> None:
+    row = Row(store, kind)
+    store.overlap(row.key, row.write, row.undo(), row.write)
+    row.judge(_ONCE, TWICE)
+
+
+@_check(points=5, requirement="R9", name="A new leader knows a retry", batch="retries")
 def retry_at_a_new_leader(scene: Scene) -> None:
     """A retry gets the first result also from a server that was a follower at the first try."""
-    store = Store(scene)
-    writes = _write_and_undo(store)
+    store = shared_store(scene)
+    answered = [_written_and_undone(store, kind) for kind in RESULTS]
+    store.change_leader()
+    store.each(product(answered), _retry)
+    waiting = [Row(store, kind) for kind in RESULTS]
+    store.block_commits()
+    for row in waiting:
+        store.begin_write(row.key, partial(row.write.send_once, store.leader()))
     store.kill(store.leader())
-    _retry(store, writes)
+    store.heal()
+    store.settle()  # Now the leader has applied all first tries, however it looks for duplicates.
+    store.each(product(answered + waiting), _retry)
 
 
-@check(points=4, requirement="R9", milestone=2, name="A retry outlives a restart", outcome=TWICE)
+@_check(points=4, requirement="R9", name="A retry outlives a restart", batch="races")
 def retry_after_a_restart(scene: Scene) -> None:
     """A retry gets the first result also after a kill of all servers."""
-    store = Store(scene)
-    writes = _write_and_undo(store)
-    store.kill_all_at_rest()
-    store.cluster.start(0, 1, 2)
-    _retry(store, writes)
+    store = shared_store(scene)
+    rows = [_written_and_undone(store, kind) for kind in KINDS]
+    store.restart_all()
+    store.settle()
+    store.each(product(rows), lambda _, row: row.judge("a restart changes no key", LOSS))
+    store.each(product(rows), _retry)
 
 
-def _write_and_undo(store: Store) -> list[Write]:
-    """Return a write that has swapped and one that has not. Both would swap if applied again."""
-    other = store.client()
-    writes = [store.client().swap("a", "b"), store.client().swap("a", "c")]
-    for write in other.swap(None, "a"), *writes, other.swap("b", "a"):
-        write.send()
-    return writes
+def _written_and_undone(store: Store, kind: Kind) -> Row:
+    (row := Row(store, kind)).write.send()
+    row.undo().send()
+    return row
 
 
-def _retry(store: Store, writes: list[Write]) -> None:
-    # After a new write the leader has applied all earlier ones, however it looks for duplicates.
-    store.client().set(new_key(store.scene), "new").send()
-    for write in writes:
-        write.send()
-    store.client().probe("a")
-    store.judge(_ONCE, TWICE)
+def _retry(store: Store, row: Row) -> None:
+    row.write.send()
+    row.judge(_ONCE, TWICE)

@@ -1,62 +1,86 @@
 """Lab 6c: one server of a cluster of three, which the grader calls in the name of its peers."""
 
-from collections.abc import Sequence
 from typing import Any
 
-from labtools.author import Scene, Spoiled, Unsafe, require, show
+from labtools.author import GrpcPeer, Scene, Spoiled, Unsafe, fill, require, setting_up, show
 from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
-from labtools.grading.checks.lab06c.driver.store import Servers, new_key
+from labtools.grading.checks.lab06c.driver.store import Servers
 
 _LEAP = 1000  # terms; the server's own elections do not get so far
 Place = tuple[int, int]  # the index and the term of an entry
 
 
 class LoneServer(Servers):
-    """Server 1. Its peer 0 leads `term`, and writes `key`."""
+    """Server 1. Its peer 0 leads `term`, and has `log`."""
 
     def __init__(self, scene: Scene) -> None:
         super().__init__(scene, down=[0, 2])
-        self.key, self.term = new_key(scene), _LEAP
+        self.term = _LEAP
+        self.log: list[dict[str, Any]] = []
+        self._is_electing = False
+        GrpcPeer(scene, self.cluster.ports[0], self._answer, self.cluster.lanes[0])
 
-    def next_term(self) -> int:
+    def next_term(self) -> None:
         self.term += _LEAP
-        return self.term
 
-    def call(self, name: str, **fields: object) -> Any:
-        return self.grader.call(name, **fields)
+    def write(self, *keys: str) -> None:
+        """Add entries to the leader's log; "" stands for a new leader's empty one."""
+        self.log += [{"term": self.term, "key": key, "value": key.upper()} for key in keys]
 
-    def vote(self, candidate: int, last: Place = (0, 0)) -> Any:
-        log = {"last_log_index": last[0], "last_log_term": last[1]}
-        return self.call(VOTE, term=self.term, candidate_id=candidate, **log)
+    def place(self, index: int) -> Place:
+        return index, self.log[index - 1]["term"] if index else 0
 
-    def append(self, after: Place = (0, 0), values: Sequence[str] = (), commit: int = 0) -> Any:
-        return self.call(
-            APPEND,
-            term=self.term,
-            leader_id=0,
-            prev_log_index=after[0],
-            prev_log_term=after[1],
-            entries=[{"term": self.term, "key": self.key, "value": value} for value in values],
-            leader_commit=commit,
-        )
+    def vote(self, candidate: int, is_behind: bool = False) -> Any:
+        log = {} if is_behind else {"last_log_index": 9, "last_log_term": self.term - 1}
+        return self.grader.call(VOTE, term=self.term, candidate_id=candidate, **log)
 
-    def take(self, after: Place = (0, 0), values: Sequence[str] = (), commit: int = 0) -> Place:
-        """Send a request that fits its log; return the place of that request's last entry."""
-        reply = self.append(after, values, commit)
-        expected = "it accepts a request that fits its log"
+    def append(self, after: Place, **fields: object) -> Any:
+        fields |= {"prev_log_index": after[0], "prev_log_term": after[1]}
+        return self.grader.call(APPEND, term=self.term, leader_id=0, **fields)
+
+    def take(self, after: int = 0, commit: int = 0) -> None:
+        """Send the leader's entries after an index up to which the logs agree."""
+        reply = self.append(self.place(after), entries=self.log[after:], leader_commit=commit)
+        self._require_consent(reply, reply.success, "it accepts a request that fits its log")
+
+    def elect(self, candidate: int) -> None:
+        reply = self.vote(candidate)
+        self._require_consent(reply, reply.result, "it votes for a term's first fit candidate")
+
+    def _require_consent(self, reply: Any, consents: bool, expected: str) -> None:
         if reply.term > self.term:
             raise Spoiled(expected, "it has begun an election between two requests")
-        require(reply.success, expected, show(reply))
-        return (after[0] + len(values), self.term) if values else after
+        require(consents, expected, show(reply))
 
     def has(self, place: Place) -> bool:
         """Tell whether its log has an entry: only then does it accept a heartbeat after that."""
         self.next_term()
         return bool(self.append(place).success)
 
+    def become(self, role: str) -> None:
+        """Let it follow in a new term; then perhaps let it stand for election, or even win."""
+        with setting_up():
+            self.next_term()
+            self.take()
+            if role != "follower":
+                self.scene.note_step(f"let it become a {role}")
+                self._is_electing = role == "leader"
+                sent = self.watch(1, APPEND if self._is_electing else VOTE)
+                self.term = self.until(sent, f"it becomes a {role}")[-1].term
+                self._is_electing = False
+
+    def _answer(self, call: Any) -> Any:
+        """Answer as server 0: give a vote during `become`, and refuse a leader of an old term."""
+        reply, name = type(fill(call.method.output_type, [])), call.method.name
+        if name == VOTE and self._is_electing:
+            return reply(term=call.request.term, result=True)
+        if name == APPEND and call.request.term < self.term:
+            self.scene.note_step(f"server 0 answers its {APPEND} with the term {self.term}")
+            return reply(term=self.term)
+        return None
+
     def restart(self) -> None:
-        if self.cluster.alive:
-            self.cluster[1].kill()
+        self.kill(*self.cluster.alive)
         self.doubt_after(self.term)  # An election saves everything.
         self.cluster.start(1)
 

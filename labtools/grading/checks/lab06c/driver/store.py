@@ -2,8 +2,7 @@
 
 import contextlib
 import itertools
-from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any, NamedTuple, TypeVar
 
@@ -17,14 +16,15 @@ from labtools.author import (
     Scene,
     Spoiled,
     Unsafe,
+    each_row,
     failure,
     pass_time,
+    setting_up,
     wait,
 )
-from labtools.grading.checks.lab06.programs.runs import number_of
 from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
 from labtools.grading.checks.lab06.programs.settings import HEARTBEAT
-from labtools.grading.checks.lab06b.driver.store import LOSS, pair
+from labtools.grading.checks.lab06b.driver.store import pair
 from labtools.grading.checks.lab06c import spec
 
 TIMEOUT = 6.0  # s for a result; that is many elections
@@ -40,15 +40,6 @@ def is_append(call: Call) -> bool:
     return bool(call.method.name == APPEND)
 
 
-@contextlib.contextmanager
-def _expecting(expected: str) -> Iterator[None]:
-    try:
-        yield
-    except Failed as failed:
-        failed.expected = expected
-        raise
-
-
 class Servers:
     """The programs of a cluster, and the calls between them."""
 
@@ -57,11 +48,32 @@ class Servers:
         self.cluster = Cluster(scene, "server", 3, config="config.conf", down=down)
         self.grader = ClusterClient(scene, self.cluster, lane=GRADER, timeout=TIMEOUT)
 
-    def sent(self, *names: str) -> list[tuple[int, Any]]:
+    def each(self, rows: Iterable[Any], steps: Callable[..., None], goes_on: bool = False) -> None:
+        """Call `steps(self, *row)` for each row; again, if a timer has disturbed it."""
+        scene = self.scene
+
+        def take(row: Iterable[Any]) -> None:
+            if not scene.is_in_doubt and not scene.is_attached:
+                with contextlib.suppress(Spoiled):
+                    steps(self, *row)
+                    if not scene.is_in_doubt:
+                        return
+                scene.is_in_doubt = False
+            steps(self, *row)
+
+        # After a failure, the servers' state is unknown, unless the steps see to it.
+        each_row(scene, rows, take, most_failures=0 if goes_on else 1)
+
+    def sent(self, *names: str, of_last: int = 0) -> list[tuple[int, Any]]:
         """Return each request of these RPCs that a server has made, after that server's id."""
-        calls = self.scene.history.of(Call)[self._earlier :]
+        calls = self.scene.history.of(Call)[self._earlier :][-of_last:]
         own = (it for it in calls if it.method.name in names and it.sender in self.cluster.lanes)
-        return [(number_of(call.sender), call.request) for call in own]
+        return [(self.cluster.lanes.index(call.sender), call.request) for call in own]
+
+    def watch(self, number: int, *names: str) -> Callable[[], list[Any]]:
+        """Return a function that lists such requests of a server from now on."""
+        known = len(self.sent(*names))
+        return lambda: [it for sender, it in self.sent(*names)[known:] if sender == number]
 
     def term_of(self, number: int) -> int:
         """Return a server's term, which it tells in its reply to a request of term 0."""
@@ -69,8 +81,15 @@ class Servers:
 
     def await_value(self, number: int, key: str) -> None:
         polling = ClusterClient(self.scene, self.cluster, spec.value_in, GRADER, TIMEOUT)
-        with _expecting(f"server {number} applies the committed write of {key}"):
+        try:
             polling.call("GetVal", [number], key=key)
+        except Failed as failed:
+            failed.expected = f"server {number} applies the committed write of {key}"
+            raise
+
+    def kill(self, *ids: int) -> None:
+        for number in ids:
+            self.cluster[number].kill()
 
     def doubt_after(self, term: int) -> None:
         """Ask for another try if a later election has begun, which can hide a bug."""
@@ -89,17 +108,19 @@ class Servers:
 
 
 class Store(Servers):
-    """A cluster that has elected a leader. `key` is for the scenario's use."""
+    """A cluster that has elected a leader. `other` is a client for the steps around a test."""
 
     def __init__(self, scene: Scene, down: Sequence[int] = ()) -> None:
         super().__init__(scene, down)
-        self.key, self.term = new_key(scene), 0
-        self._cut_off: set[int] = set()
-        self._client_ids = itertools.count(1)
-        self._threads = ThreadPoolExecutor(4)
-        scene.callback(self._threads.shutdown, wait=False)
-        self.term_of(0)  # A starter holds no election, and only a call shows its gap.
-        self.leader()
+        self.term, self._client_ids = 0, itertools.count(3)
+        self.cut_off: set[int] = set()
+        self.other = Client(self, 1, "other client")
+        threads = ThreadPoolExecutor(8)
+        self.begin = threads.submit  # lets a client go on in the background
+        scene.callback(threads.shutdown, wait=False)
+        with setting_up():
+            self.term_of(0)  # A starter holds no election, and only a call shows its gap.
+            self.leader()
 
     # Servers
 
@@ -107,29 +128,47 @@ class Store(Servers):
         """Wait until a server that is not cut off sends heartbeats; return it, and set `term`."""
 
         def latest() -> tuple[int, int] | None:
-            among = self.connected()
-            reigns = ((it.term, sender) for sender, it in self.sent(APPEND) if sender in among)
-            return max(reigns, default=None)
+            beats = self.sent(APPEND, of_last=50)
+            reign = max(((it.term, sender) for sender, it in beats), default=None)
+            return reign if reign and reign[1] in self.connected() else None
 
         self.term, leader = self.until(latest, f"the servers {self.connected()} elect a leader")
         return leader
 
+    def follower(self) -> int:
+        return min(set(self.connected()) - {self.leader()})
+
     def connected(self) -> list[int]:
-        return [number for number in self.cluster.alive if number not in self._cut_off]
+        return [number for number in self.cluster.alive if number not in self.cut_off]
 
     def isolate(self, number: int) -> None:
-        self._cut_off.add(number)
+        self.cut_off.add(number)
         self.scene.network.isolate(self.cluster.lanes[number])
 
-    def kill(self, *ids: int) -> None:
-        for number in ids:
-            self.cluster[number].kill()
+    def heal(self) -> None:
+        self.cut_off.clear()
+        self.scene.network.heal()
 
-    def kill_all_at_rest(self) -> None:
-        """Kill all servers after a further write and a pause: a late save is for other checks."""
-        self.client().set(new_key(self.scene), "last").send()
-        pass_time(3 * HEARTBEAT)
-        self.kill(*self.cluster.alive)
+    def hold_calls(self, number: int, replies: bool = False) -> Fault:
+        lane = self.cluster.lanes[number]
+        what = f"the {'replies to' if replies else 'requests of'} {lane} are held back"
+        return self.scene.network.hold(lambda call: call.sender == lane, what, replies=replies)
+
+    def lose_calls_to(self, number: int) -> Fault:
+        lane = self.cluster.lanes[number]
+        return self.scene.network.lose(lambda it: it.receiver == lane, f"calls to {lane} are lost")
+
+    def change_leader(self) -> None:
+        self.hold_calls(old := self.leader())
+        self.until(lambda: self.leader() != old, "another server is elected")
+        self.heal()
+        self.settle()
+
+    def restart_all(self) -> None:
+        self.settle()
+        pass_time(3 * HEARTBEAT)  # A save that is only late is for other checks.
+        self.kill(*(ids := self.cluster.alive))
+        self.cluster.start(*ids)
 
     def block_commits(self) -> Fault:
         """Keep the leader in office, but let it commit nothing."""
@@ -147,106 +186,103 @@ class Store(Servers):
     # Clients
 
     def client(self) -> "Client":
-        return Client(self, next(self._client_ids))
+        """Return a new client. Every other one has an id that needs 63 bits, as drawn ones do."""
+        number = next(self._client_ids)
+        return Client(self, number if number % 2 else 9 * 10**18 + number, "client")
 
-    def begin(self, operation: Callable[[], _T]) -> Future[_T]:
-        """Let a client go on in the background."""
-        return self._threads.submit(operation)
+    def settle(self) -> str:
+        """Write a new key, and return it. A server that has it has applied all earlier writes."""
+        self.other.set(key := new_key(self.scene), "new").send()
+        return key
 
-    def overlap(self, *writes: "Write") -> None:
-        """Send writes of `key` in this order, and let none be committed before the last is sent."""
+    def begin_write(self, key: str, send: Callable[[], _T]) -> Future[_T]:
+        """Send a write in the background, and wait until the leader has sent the entry."""
+        before, pending = len(self.entries(key)), self.begin(send)
+        wait(lambda: len(self.entries(key)) > before, timeout=SENDING_TIME, every=0.02)
+        return pending
+
+    def overlap(self, key: str, *writes: "Write") -> None:
+        """Send writes in this order, and let none be committed before the last is sent."""
         fault = self.block_commits()
-
-        def append(write: Write) -> Future[Any]:
-            before, pending = len(self.entries(self.key)), self.begin(write.send)
-            wait(lambda: len(self.entries(self.key)) > before, timeout=SENDING_TIME, every=0.02)
-            return pending
-
-        in_flight = [append(write) for write in writes]
+        in_flight = [self.begin_write(key, write.send) for write in writes]
         fault.lift()
-        for pending in in_flight:
-            pending.result()
+        self.scene.concurrently(*(pending.result for pending in in_flight))
 
     # Verdicts
 
-    def require_order(self, expected: str, harm: str) -> None:
-        """Raise Unsafe unless spec.py explains all that the clients were told."""
-        self.grader.require_order(_apply, expected, harm)
+    def steps(self, key: object, last: object = None) -> list[str]:
+        """Return the faults and the calls about one key, perhaps only up to an operation."""
+        own = [it for it in self.scene.tried if "(key=" not in it or f"(key={key!r}" in it]
+        ends = [number for number, step in enumerate(own, 1) if step == str(last)]
+        return own[: max(ends, default=None)]
 
-    def judge(self, expected: str, harm: str) -> None:
-        """Do `require_order`, but begin again if it fails after an unplanned retry.
+    def judge(self, key: str, expected: str, harm: str) -> None:
+        """Raise Unsafe unless spec.py explains all that the clients were told of a key."""
+        of_clients = (it for it in self.cluster.operations if it.sender != GRADER)
+        operations = [it for it in of_clients if it.request.key == key]
+        if not (found := spec.first_wrong(operations)):
+            return
+        wrong, right = found
+        seen, steps = f"{wrong}, but must be {right}", self.steps(key, wrong)
+        # A busy machine causes retries. A bug about them must cost only in its own checks.
+        if any(it.tries > 1 and it.name != "GetVal" for it in operations):
+            raise Spoiled(expected, seen, steps=steps)
+        calls = [wrong.last_try]
+        raise Unsafe(expected, seen, wrong.receiver, evidence=calls, steps=steps, harm=harm)
 
-        A busy machine can cause such a retry. A bug about retries must cost only in its own checks.
-        """
-        try:
-            self.require_order(expected, harm)
-        except Unsafe as unsafe:
-            if self._has_unplanned_retry():
-                raise Spoiled(expected, unsafe.seen, steps=unsafe.steps) from None
-            raise
-
-    def _has_unplanned_retry(self) -> bool:
-        swaps = (it.request for it in self.cluster.operations if it.name == "CompareAndSet")
-        planned = Counter((it.client_id, it.sequence) for it in swaps)
-        logged = Counter((it.client_id, it.sequence) for it in self.entries(self.key).values())
-        return any(logged[write] > count for write, count in planned.items())
-
-    def require_kept(self, values: dict[str, str], expected: str) -> None:
-        """Check that the leader has these values, without the confirmed reads of milestone 3.
-
-        A new write comes first: a server that shows it has applied all earlier ones.
-        """
-        self.client().set(marker := new_key(self.scene), "new").send()
+    def require_kept(self, values: Mapping[str, str | None], expected: str) -> None:
+        """Check that the leader has these values, without the confirmed reads of milestone 3."""
+        marker = self.settle()
         self.await_value(leader := self.leader(), marker)
         for key, value in {**values, marker: "new"}.items():
             if (found := spec.value_in(self.grader.call("GetVal", [leader], key=key))) != value:
-                seen = f"server {leader} has {found or 'no value'} for {key}, and not {value},"
-                seen += " though it has applied a later write"
-                raise Unsafe(expected, seen, steps=self.scene.tried, harm=LOSS)
+                seen = f"server {leader} has {found!r} for {key}, but must have {value!r}"
+                raise Unsafe(expected, seen, steps=self.steps(key))
 
 
-def _apply(operation: Any, state: spec.State | None) -> object:
-    return state if operation.sender == GRADER else spec.apply(operation, state)
+def shared_store(scene: Scene) -> Store:
+    """Return the cluster of the check before in this batch, unless that has failed."""
+    stores = scene.known(list[Store])
+    if not stores or not stores[-1].cluster.alive:
+        stores.append(Store(scene))
+    return stores[-1]
 
 
 class Client:
-    """A client with a session. It tries the leader first, and then the other connected servers."""
+    """A client that tries the leader first, and then the other connected servers."""
 
-    def __init__(self, store: Store, number: int) -> None:
-        self._store, self.id, self._sequences = store, number, itertools.count(1)
-        self.connection = ClusterClient(
-            store.scene, store.cluster, spec.has_result, f"client {number}", TIMEOUT
-        )
+    def __init__(self, store: Store, client_id: int, lane: str) -> None:
+        self._store, self.id, self._sequences = store, client_id, itertools.count(1)
+        self.connection = ClusterClient(store.scene, store.cluster, spec.has_result, lane, TIMEOUT)
 
-    def set(self, key: str, value: str) -> "Write":
+    def set(self, key: str, value: str | None) -> "Write":
         return self._write("SetVal", key=key, value=value)
 
-    def swap(self, expected: str | None, value: str | None) -> "Write":
-        """Return a CompareAndSet of the store's `key`; None stands for an absent value."""
-        return self._write("CompareAndSet", key=self._store.key, expected=expected, value=value)
-
-    def probe(self, value: str | None) -> None:
-        """Ask whether `key` has a value, without the confirmed reads of milestone 3."""
-        self.swap(value, value).send()
+    def swap(self, key: str, expected: str | None, value: str | None) -> "Write":
+        """Return a CompareAndSet; None stands for an absent value."""
+        return self._write("CompareAndSet", key=key, expected=expected, value=value)
 
     def read(self, key: str) -> str | None:
         return spec.value_in(self.call("GetVal", key=key))
 
-    def read_at(self, number: int, key: str) -> None:
-        """Ask one server, which may leave the read unconfirmed."""
-        self.connection.attempt("GetVal", number, key=key)
+    def begin_read(self, number: int, key: str) -> Future[Any]:
+        """Ask one server, which may leave the read unconfirmed; return when it has the request."""
+        pending = self._store.begin(self.connection.attempt, "GetVal", number, key=key)
+        wait(pending.done, timeout=2 * HEARTBEAT)
+        return pending
 
     def call(self, name: str, **fields: object) -> Any:
         leader = self._store.leader()
         ids = sorted(self._store.connected(), key=lambda number: number != leader)
-        flag = "confirmed" if name == "GetVal" else "success"
-        with _expecting(f"a leader with a majority answers {name} with `{flag}`"):
-            before, term = len(self._store.scene.history.of(Call)), self._store.term
-            try:
-                return self.connection.call(name, ids, **fields)
-            except Failed as failed:
-                failed.certain |= _is_calm(self._store.scene.history.of(Call)[before:], term)
-                raise
+        before, term = len(self._store.scene.history.of(Call)), self._store.term
+        try:
+            return self.connection.call(name, ids, **fields)
+        except Failed as failed:
+            flag = "confirmed" if name == "GetVal" else "success"
+            failed.expected = f"a leader with a majority answers {name} with `{flag}`"
+            failed.certain |= _is_calm(self._store.scene.history.of(Call)[before:], term)
+            failed.steps = self._store.steps(fields["key"])
+            raise
 
     def _write(self, name: str, **fields: object) -> "Write":
         return Write(self, name, fields | {"client_id": self.id, "sequence": next(self._sequences)})
