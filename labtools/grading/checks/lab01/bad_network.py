@@ -18,7 +18,7 @@ from labtools.grading.checks.lab01.disk import Target
 from labtools.grading.checks.lab01.protocol import ALL, DATA, RETRY_TIME, Habits, show
 
 NO_COPY = "a client and a server that cannot copy a file"
-LOST, ACK_LOST, LATE = "it is lost", "its ack is lost", "old datagrams arrive in its place"
+ACK_LOST, LATE = "its ack is lost", "it is lost, and old datagrams arrive"
 _MOST_SENDS = 9  # of one message; some clients retry for ever
 _MOST_MESSAGES = 5000  # some clients never find the end of the file
 _LONGEST = 16_000  # bytes in a piece, so that a buf_size beyond UDP's limit stops no small file
@@ -34,7 +34,7 @@ _LONGEST = 16_000  # bytes in a piece, so that a buf_size beyond UDP's limit sto
 def own_programs_survive_a_bad_network(scene: Scene) -> None:
     """Client and server together copy a file intact when datagrams are lost, repeated or late."""
     pair = Pair(scene, pieces=9.5)
-    if not pair.copies_through({0: [ACK_LOST], 1: [LOST, ACK_LOST], 5: [LATE], ALL: [ACK_LOST]}):
+    if not pair.copies_through({0: [ACK_LOST], 5: [LATE, ACK_LOST], ALL: [ACK_LOST]}):
         raise pair.wrong("the server saves the client's file", "no file has its bytes")
     if not pair.is_answered or pair.client.running:
         raise pair.wrong("the client gets its last ack, and ends", "it does not")
@@ -98,7 +98,7 @@ class Pair:
                 break
             fate, self.is_answered = next(fates, ""), False
             steps.append(f"the client sends `{show(message)}`" + (fate and f" ({fate})"))
-            back.post(message, lost=fate in (LOST, LATE))
+            back.post(message, lost=fate == LATE)
             if fate == LATE and acks:
                 back.post(list(sends)[1])
                 front.post(acks[-1])

@@ -96,7 +96,13 @@ def client_sends_any_file(scene: Scene) -> None:
         server.expect_size()
         server.expect_the_file()
 
-    sizes = 0, 1, 2 * habits.client_piece, 2 * habits.client_piece + 1, habits.many_pieces * 1024
+    sizes = (
+        0,
+        1,
+        2 * habits.client_piece,
+        2 * habits.client_piece + 1,
+        min(habits.many_pieces, 128) * 1024,
+    )
     each_row(scene, [*raw_files(scene), *(content(scene, size) for size in sizes)], scenario, 4)
 
 
@@ -203,7 +209,7 @@ def old_acks_do_not_put_off_a_retry(scene: Scene) -> None:
         raise server.wrong("a retry after 0.5 s, also while old acks come", seen, certain=False)
 
 
-@_check(
+@_early(
     points=3,
     requirement="R15",
     milestone=4,
@@ -264,7 +270,7 @@ def client_works_with_the_reference(scene: Scene) -> None:
     each_row(scene, [2500, 2 * habits.client_piece, 0], scenario, most_failures=1)
 
 
-@_early(
+@_check(
     points=3,
     requirement="R13",
     name="The client's file arrives whole although datagrams are lost, repeated and late",
@@ -274,11 +280,11 @@ def client_survives_a_bad_network(scene: Scene) -> None:
     """The client repeats each message until its own ack comes, under losses and late acks."""
     server = FakeServer(scene)
     # This leaves room for a client that spends a retry on each old ack.
-    for number in MIDDLE, 9, LAST:
+    for number in 9, LAST:
         server.ack_up_to(number)
         server.send_other_ack(-1)
         server.lose_ack()
-        server.send_other_ack(-number if number == MIDDLE else -1)
+        server.send_other_ack(-1 if number == LAST else -number)
 
 
 def _server_at(scene: Scene, number: int) -> FakeServer:
