@@ -112,6 +112,7 @@ _MOVED = {
     " grading.checks.lab06b.driver.store",
     "grading.checks.lab06b.logs": "compat.raft.logs",
     "grading.checks.lab06b.pictures": "compat.raft.pictures",
+    "grading.checks.lab06b.repair": "grading.checks.lab06b.succession",
     "grading.checks.lab06b.replay": "compat.raft.replay",
     "grading.checks.lab06b.store": "grading.checks.lab06b.driver.store compat.raft.store",
     "grading.checks.lab06b_replay": "grading.checks.lab06b.replay",

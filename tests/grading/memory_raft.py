@@ -49,6 +49,7 @@ class MemoryLink:
     def __init__(self, kind, scene, size):
         self.time, self.inbox, self.writes, self.wakes = 1.0, collections.deque(), {}, 0.0
         self.raft = kind(ME, range(size), lambda: scene.random.uniform(0.15, 0.3), self.time)
+        self.passed_on, self.failing = [], set()
         scene.tried.append("start")
 
     def now(self):
@@ -92,6 +93,9 @@ class MemoryLink:
         elif rpc == "SetVal" and (leadership := self.raft.leadership):
             self.writes[end] = leadership.propose(protocol.Command(*values))
             leadership.replicate()
+        elif rpc == "SetVal":
+            self.passed_on.append((self.raft.leader_id, values[0].encode()))
+            end(result=False)
         elif rpc == "GetVal":
             end(value=self.raft.values.get(*values))
         else:

@@ -1,20 +1,24 @@
 """The scenarios and walks of labs 6 and 6b, with a server in memory."""
 
+import contextlib
 import functools
 import inspect
 import random
+from unittest import mock
 
 import pytest
 
-from labtools.author import Unsafe
+from labtools.author import Failed, Unobservable, Unsafe, setting_up
 from labtools.catalog import REPLICATION
+from labtools.grading.checks.lab06.driver.sharing import table
+from labtools.grading.checks.lab06.driver.subject import Subject
 from labtools.grading.loader import known
 from tests.grading.memory_raft import MemoryLink, core, failure_of
 from tests.support.marks import seeds
 
 RIGHT = core()
 NO_EMPTY_ENTRY = "        self.log.append([Entry(term)])\n", ""
-NEED_A_PROCESS = "Cluster(", "Cluster.", "Server(", "client", ".program", ".history"
+NEED_A_PROCESS = "Cluster(", "Cluster.", "Server(", "client", ".program", "lone_leader"
 
 
 @functools.cache
@@ -198,8 +202,9 @@ def test_a_server_that_never_leads_earns_nothing_for_the_rules_of_a_leader():
 def test_a_crash_does_harm_once_it_takes_confirmed_entries_with_it():
     gap = "and not self.log.holds(prev, prev_term):"
     kind = core((gap, f"{gap}\n            self.has_crashed = True"))
-    check = known.get(REPLICATION).checks["follower_refuses_a_gap"]
-    with_entries, without = (failure_of(check.steps(number), kind) for number in (0, 1))
+    checks = known.get(REPLICATION).checks
+    with_entries = failure_of(checks["follower_compares_the_previous_term"].function, kind)
+    without = failure_of(checks["follower_refuses_a_gap"].function, kind)
     assert "crash" in with_entries.harm and not without.harm
 
 
@@ -208,3 +213,24 @@ def test_the_walk_finds_what_no_scenario_tries_and_shows_only_its_last_steps():
     assert not failures(6, kind)
     failed = failure_of(known.get(6).lab.walk, kind)
     assert "voted" in failed.expected and len(failed.steps) < 20
+
+
+@pytest.mark.parametrize("is_set_up", [False, True])
+def test_a_used_server_s_failure_counts_only_in_a_deciding_step(is_set_up):
+    def row(server):
+        with setting_up() if is_set_up else contextlib.nullcontext():
+            server.require(not server.state.term, "a new server", "a used one")
+        server.follow()
+
+    failed = failure_of(lambda scene: table(scene, Subject, [row, row]), RIGHT)
+    assert (
+        not failed
+        if is_set_up
+        else failed.steps[1:] == ["other scenarios pass, and leave it as a follower of term 2"]
+    )
+
+
+def test_no_row_fails_after_one_that_cannot_be_judged():
+    taken = [mock.Mock(side_effect=Unobservable("why")), mock.Mock(side_effect=Failed("", ""))]
+    with pytest.raises(Unobservable):
+        failure_of(lambda scene: table(scene, Subject, taken), RIGHT)

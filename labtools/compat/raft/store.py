@@ -1,12 +1,15 @@
 """The key-value cluster of version 1.2.0, of any size and with the steps of its schedules."""
 
+import contextlib
+from collections.abc import Iterator
+
 from labtools.author import Failed, Scene, wait
 from labtools.grading.checks.lab06.programs.cluster import Cluster
 from labtools.grading.checks.lab06.programs.habits import Habits
 from labtools.grading.checks.lab06.programs.messages import agrees
-from labtools.grading.checks.lab06.programs.server import APPEND, described
+from labtools.grading.checks.lab06.programs.server import APPEND, VOTE, described
 from labtools.grading.checks.lab06.programs.settings import HEARTBEAT
-from labtools.grading.checks.lab06b.driver.store import Pair, StoreCluster, carries, pair
+from labtools.grading.checks.lab06b.driver.store import BY_INDEX, Pair, StoreCluster, carries, pair
 
 CHANGE_OF_LEADER = "leader_is_elected_and_replaced", "majority_is_enough", "lagging_log_is_repaired"
 
@@ -28,6 +31,30 @@ class Store(StoreCluster):
     def small(cls, scene: Scene) -> "Store":
         """Return a leader with one follower, which starts sooner; two if the size is built in."""
         return cls(scene, 3 if scene.known(Habits).fixed_port else 2)
+
+    def bar(self, candidate: int) -> None:
+        """Keep a server from being elected, whatever the others think of its log.
+
+        Its requests still arrive: some leaders notice a peer again only after a new election.
+        """
+        vote, lane = described(self.scene, VOTE), f"server {candidate}"
+        self.scene.network.lose(
+            lambda call: call.sender == lane and call.method is vote,
+            f"the votes for {lane} are lost",
+            replies=True,
+        )
+
+    @contextlib.contextmanager
+    def accepting_votes_by_index(self) -> Iterator[None]:
+        """Turn a failure into the task's remark if the votes compare the index first."""
+        try:
+            yield
+        except Failed:
+            voter, candidate = self.cluster.others()[:2]
+            term = max(term for term, _ in self.cluster.elections()) + 100
+            if not agrees(self.cluster.servers[voter].attempt(VOTE, term, candidate, 1000, 0)):
+                raise
+            self.scene.remark(BY_INDEX)
 
     def await_successor(self) -> None:
         """Wait until one of the followers leads."""

@@ -2,6 +2,7 @@
 
 The checks are in follower, candidate, leader, elections, asking and commands, in the task's order.
 spec.py says what is allowed, and driver/subject.py has the steps that their scenarios take.
+roles.py has the rows that are taken in each role.
 """
 
 from labtools.author import Lab, Signs

@@ -5,6 +5,7 @@ import re
 from collections.abc import Iterable
 
 from labtools.author import Scene, Spoiled, check, scenario_of, setting_up
+from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.sharing import start
 from labtools.grading.checks.lab06.driver.subject import (
@@ -62,7 +63,8 @@ def suspended_server_is_silent(scene: Scene) -> None:
     """For the given seconds a server neither sends nor answers."""
     server = start(scene)
     server.ask(server.ballot(server.next_term(), 0))
-    judge_sleep(server)
+    with roles.keeping_its_vote(server):
+        judge_sleep(server)
     if server.habits.asks_for_votes:
         server.judge_election("after its sleep")
 
@@ -79,12 +81,15 @@ def judge_sleep(server: Subject, longer: int = 0, more: Iterable[Step] = ()) -> 
     probes: list[Step] = [RequestVote(0, 0), AppendEntries(0, 0), *more]  # They change nothing.
     probes += [GET_LEADER] if GET_LEADER.rpc in server.link.rpcs else []
     wakes, asleep = timing.suspend(server, longer), server.link.now()
+    calls = len(server.link.passed_on)
     for probe in probes:
         answer = server.call(probe, timeout=0.1)
         # An empty reply is as good as none.
         has_content = answer.leader is not None if probe == GET_LEADER else (answer.term or 0) > 0
-        if has_content and answer.ended < wakes:
+        if (has_content or answer.value and probe in more) and answer.ended < wakes:
             raise server.missed("no answer during its sleep", f"it answers {server.words(probe)}")
+    if len(server.link.passed_on) > calls and server.link.now() < wakes:
+        raise server.missed("no request during its sleep", "it passes a call on")
     server.pause(wakes - server.link.now())
     if any(asleep < call.time < wakes for call in server.peers.beats):
         raise server.missed("no request during its sleep", "it sends AppendEntries")
@@ -107,6 +112,8 @@ def all_know_the_leader(scene: Scene) -> None:
         server.send(server.ballot(term := server.next_term(), vote))
         server.ask(server.heartbeat(term, leader))
         server.judge_leader()
+        with roles.keeping_its_vote(server):
+            server.ask(GET_LEADER)
     if not server.ask(server.heartbeat(term - 1, 2)).result:
         server.judge_leader()
     server.lead(LEADS)
@@ -127,6 +134,8 @@ def getleader_during_an_election(scene: Scene) -> None:
     for candidate in 0, 2:
         server.send(server.ballot(server.next_term(), candidate))
         server.judge_leader()
+        with roles.keeping_its_vote(server):
+            server.ask(GET_LEADER)
         server.follow()  # The leader of this term is none of the next.
     server.stand(STANDS)
     server.refuse([0])

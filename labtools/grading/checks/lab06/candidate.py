@@ -134,7 +134,7 @@ def stepping_down_resets_the_timer(scene: Scene) -> None:
     server.pause(timing.longest(server))
     server.outdate()
     told = server.peers.beats[-1].time
-    if election := server.next_election(server.times.soon):  # Otherwise it has not stepped down.
+    if election := server.next_election(server.soon):  # Otherwise it has not stepped down.
         timing.judge_delay(server, election.time - told, "stepping down")
 
 

@@ -11,6 +11,7 @@ from labtools.grading.checks.lab06.programs.invariants import TWO_LEADERS
 from labtools.grading.checks.lab06.programs.server import (
     APPEND,
     VOTE,
+    Server,
     described,
     patience,
     times_of,
@@ -138,7 +139,12 @@ def three_of_five_are_enough(scene: Scene) -> None:
 
 @scenario_of(clusters_of_one_and_five_elect)
 def the_only_server_elects_itself(scene: Scene) -> None:
-    alone, longest = Cluster(scene, 1), times_of(scene).longest
+    lone_leader(scene)
+
+
+def lone_leader(scene: Scene) -> Server:
+    """Return the only server of a cluster, once it leads."""
+    alone, longest = Cluster(scene, 1), max(times_of(scene).longest, scene.known(Habits).timeout)
 
     def leads() -> bool:  # It has no peer to send heartbeats to, but its term stands still.
         if wait(lambda: alone.printed("leader"), timeout=longest):
@@ -149,3 +155,4 @@ def the_only_server_elects_itself(scene: Scene) -> None:
         return keeps_term and not alone.printed("candidate")
 
     alone.until(leads, "the only server of a cluster elects itself")
+    return alone.servers[0]

@@ -4,14 +4,15 @@ import itertools
 
 from labtools.author import HOST, Scene, check, require, scenario_of, setting_up, wait
 from labtools.grading.checks.habits import CommandLines
+from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver import timing
-from labtools.grading.checks.lab06.driver.sharing import start
-from labtools.grading.checks.lab06.driver.subject import LEADS, STANDS
+from labtools.grading.checks.lab06.driver.sharing import start, table
+from labtools.grading.checks.lab06.driver.subject import LEADS, STANDS, Subject
 from labtools.grading.checks.lab06.driver.timing import in_ms
 from labtools.grading.checks.lab06.programs.habits import Habits
 from labtools.grading.checks.lab06.programs.invariants import OLD_TERM, TWO_LEADERS
 from labtools.grading.checks.lab06.programs.server import VOTE, Server, choose_ports
-from labtools.grading.checks.lab06.spec import ME
+from labtools.grading.checks.lab06.spec import CANDIDATE, LEADER, ME
 
 
 @check(
@@ -23,17 +24,12 @@ from labtools.grading.checks.lab06.spec import ME
 )
 def one_vote_in_a_term(scene: Scene) -> None:
     """The first candidate of a term gets the vote, and no other does."""
-    server = start(scene)
-    for first, second in (0, 2), (2, 0):  # The id 0 is easily taken for no vote.
-        term = server.next_term()
-        server.judge(server.ballot(term, first))
-        server.judge(server.ballot(term, second), TWO_LEADERS)
-        server.judge(server.ballot(term, first))
-        server.ask(server.heartbeat(term, first))
-        server.judge(server.ballot(term, second), TWO_LEADERS)
-    server.send(server.heartbeat(term := server.next_term(), 0))
-    for candidate in 0, 2:
-        server.judge(server.ballot(term, candidate), TWO_LEADERS)
+    table(scene, Subject, roles.second_votes(roles.NEW, *roles.FOLLOWERS))
+
+
+@scenario_of(one_vote_in_a_term, milestone=3)
+def one_vote_after_stepping_down(scene: Scene) -> None:
+    table(scene, Subject, roles.second_votes(CANDIDATE, LEADER))
 
 
 @scenario_of(one_vote_in_a_term, milestone=3)
@@ -41,7 +37,7 @@ def a_winner_keeps_its_own_vote(scene: Scene) -> None:
     server = start(scene)
     term = server.stand(STANDS)
     server.refuse([0])
-    is_given = server.ask(server.ballot(term, 0)).result
+    is_given = any(server.ask(server.ballot(term, 0)).result for _ in range(2))
     server.vote(term, granted=[2])
     leads = server.leads(term)
     if is_given:  # This does harm only if the server also counts that vote for itself.
@@ -49,7 +45,10 @@ def a_winner_keeps_its_own_vote(scene: Scene) -> None:
         if leads:
             raise server.wrong(expected, "it returns True, and leads by the same vote", TWO_LEADERS)
         raise server.wrong(expected, "it returns True", certain=False)
-    server.judge(server.ballot(term if leads else server.lead(LEADS), 0), TWO_LEADERS)
+    term = term if leads else server.lead(LEADS)
+    for rival in roles.PEERS:
+        server.judge(server.ballot(term, rival), TWO_LEADERS)
+        server.pause(server.times.heartbeat)
 
 
 @scenario_of(one_vote_in_a_term, milestone=2)
@@ -57,7 +56,9 @@ def a_loser_keeps_its_own_vote(scene: Scene) -> None:
     server = start(scene)
     term = server.stand(STANDS)
     server.refuse()
-    server.ask(server.heartbeat(term, 2))
+    for rival in roles.PEERS:
+        server.judge(server.ballot(term, rival))
+        server.ask(server.heartbeat(term, 2))
     server.judge(server.ballot(term, 0))
     span = timing.timeout(server, STANDS)
     server.refuse()
@@ -115,20 +116,13 @@ def server_tells_where_it_starts(scene: Scene) -> None:
 )
 def old_terms_are_refused(scene: Scene) -> None:
     """A request with a stale term changes nothing, and gets False and the server's own term."""
-    server = start(scene)
-    for opening in server.ballot, server.heartbeat:  # After a heartbeat, its vote is still free.
-        term = server.next_term()
-        server.send(opening(term, 0))
-        for stale, sender in itertools.product(server.requests, [2, 0]):
-            told = server.judge(stale(term - 1, sender), OLD_TERM).term
-            server.require(told != term - 1, f"it stays in term {term}", f"it tells term {told}")
+    table(scene, Subject, roles.stale_terms(*roles.FOLLOWERS), [_accepts_a_new_term])
+
+
+def _accepts_a_new_term(server: Subject) -> None:
     is_given = server.send(server.ballot(term := server.next_term(), 0)).result
     is_followed = server.ask(server.heartbeat(term, 0)).result
     server.require(is_given or is_followed, "only a stale term gets False", "every request does")
-    if not server.ask(server.ballot(term, 2)).result:  # It keeps its vote, so far.
-        server.judge(server.ballot(term - 1, 2), OLD_TERM)
-        server.judge(server.heartbeat(term - 1, 2), OLD_TERM)
-        server.judge(server.ballot(term, 2), TWO_LEADERS)
 
 
 @scenario_of(old_terms_are_refused, milestone=2)
@@ -141,13 +135,8 @@ def stale_requests_leave_the_timer_alone(scene: Scene) -> None:
 
 
 @scenario_of(old_terms_are_refused, milestone=3)
-def stale_requests_leave_a_leader_alone(scene: Scene) -> None:
-    server = start(scene)
-    server.send(server.ballot(old := server.next_term(), 0))
-    server.lead(LEADS)
-    server.judge(server.heartbeat(old, 0), OLD_TERM)
-    server.judge(stale := server.ballot(old, 2), OLD_TERM)
-    timing.judge_heartbeats(server, 1.5 * server.times.longest, traffic=stale)
+def stale_requests_change_no_role(scene: Scene) -> None:
+    table(scene, Subject, roles.stale_terms(CANDIDATE, LEADER))
 
 
 @check(
@@ -166,11 +155,7 @@ def higher_term_of_a_leader_is_adopted(scene: Scene) -> None:
 
 @scenario_of(higher_term_of_a_leader_is_adopted, milestone=2)
 def a_candidate_adopts_a_higher_term(scene: Scene) -> None:
-    server = start(scene)
-    for request in server.ballot, server.heartbeat:
-        server.stand(STANDS)
-        server.refuse()
-        server.judge_adoption(request(server.next_term(), 2))
+    table(scene, Subject, roles.higher_terms(CANDIDATE))
 
 
 @check(

@@ -4,12 +4,18 @@ import itertools
 import statistics
 
 from labtools.author import Scene, check, scenario_of
+from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver import timing
-from labtools.grading.checks.lab06.driver.sharing import start
-from labtools.grading.checks.lab06.driver.subject import servers
+from labtools.grading.checks.lab06.driver.sharing import start, table
+from labtools.grading.checks.lab06.driver.subject import Subject, servers
 from labtools.grading.checks.lab06.driver.timing import in_ms
 from labtools.grading.checks.lab06.programs.invariants import TWO_LEADERS
-from labtools.grading.checks.lab06.spec import ME, AppendEntries, RequestVote
+from labtools.grading.checks.lab06.spec import (
+    LEADER,
+    ME,
+    AppendEntries,
+    RequestVote,
+)
 
 _SILENCE = 2.5  # s in which two silent peers take 100 threads of a leader
 
@@ -52,7 +58,7 @@ def late_votes_do_not_count(scene: Scene) -> None:
         term = server.stand()
         server.send(server.ballot(server.next_term(), 2))
         if stands_again:
-            server.next_election(server.times.soon, keep=True)
+            server.next_election(server.soon, keep=True)
         server.vote(term, granted=[0], lost=[2])
         server.judge_defeat(term)
         server.send(server.ballot(server.next_term(), 2))
@@ -166,10 +172,4 @@ def heartbeats_go_on_beside_absent_peers(scene: Scene) -> None:
 )
 def leader_steps_down_for_a_higher_term(scene: Scene) -> None:
     """A higher term in a request makes a leader a follower."""
-    server = start(scene)
-    for request in server.ballot, server.heartbeat:
-        server.lead()
-        server.require_answer(step := request(server.next_term(), 0), server.ask(step))
-        timing.judge_retreat(server, TWO_LEADERS)
-        server.refuse()
-        server.ask(server.ballot(server.next_term(), 0))
+    table(scene, Subject, roles.higher_terms(LEADER))

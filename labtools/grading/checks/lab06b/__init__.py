@@ -1,6 +1,6 @@
 """Lab 6b, Raft's log replication. It begins as a copy of lab 6.
 
-The checks are in elections, replication, repair, users and hard_states, in the task's order.
+The checks are in elections, replication, repair, succession, users and hard_states.
 spec.py says what is allowed, and driver/subject.py has the steps that their scenarios take.
 """
 

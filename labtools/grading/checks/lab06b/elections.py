@@ -1,13 +1,28 @@
 """Lab 6b, milestone 1: the elections of lab 6, but for its printed lines and timeout's length."""
 
+import contextlib
+from dataclasses import replace
+
 from labtools.author import Failed, Scene, Spoiled, Unobservable, check, scenario_of
-from labtools.grading.checks.lab06 import asking, candidate, elections, follower, leader
+from labtools.grading.checks.lab06 import asking, candidate, elections, follower, leader, roles
 from labtools.grading.checks.lab06.driver import timing
-from labtools.grading.checks.lab06.driver.sharing import in_turn
+from labtools.grading.checks.lab06.driver.sharing import in_turn, rows, table
+from labtools.grading.checks.lab06.driver.subject import Subject
+from labtools.grading.checks.lab06.driver.wire import Command
 from labtools.grading.checks.lab06.programs.cluster import Cluster
 from labtools.grading.checks.lab06.programs.invariants import OLD_TERM, TWO_LEADERS
-from labtools.grading.checks.lab06.spec import RequestVote
+from labtools.grading.checks.lab06.spec import (
+    CANDIDATE,
+    FOLLOWER,
+    LEADER,
+    AppendEntries,
+    Request,
+    RequestVote,
+)
 from labtools.grading.checks.lab06b.driver.subject import LogSubject
+
+_ROLES = *roles.FOLLOWERS, CANDIDATE, LEADER
+_SENDERS = _OLDER, _NEWER, _WRITER = "an older log", "a longer log", "a leader with an entry"
 
 
 @check(
@@ -22,23 +37,27 @@ def elections_keep_their_rules(scene: Scene) -> None:
     vote that it refuses does not reset a server's timer, and heartbeats go on also while other
     peers do not answer, and after a call has failed.
     """
-    in_turn(
-        scene,
-        follower.one_vote_in_a_term,
-        follower.old_terms_are_refused,
-        follower.a_winner_keeps_its_own_vote,
-        leader.leader_steps_down_for_a_higher_term,
-        leader.minority_elects_no_leader,
-    )
+    table(scene, Subject, roles.second_votes(roles.NEW, *_ROLES), [_sleeps_as_the_leader])
+
+
+@scenario_of(elections_keep_their_rules)
+def only_a_higher_term_ends_a_role(scene: Scene) -> None:
+    table(scene, Subject, roles.stale_terms(*_ROLES), roles.higher_terms(LEADER, CANDIDATE))
+
+
+def _sleeps_as_the_leader(server: Subject) -> None:
+    roles.enter(server, LEADER)
+    asking.judge_sleep(server)
 
 
 @scenario_of(elections_keep_their_rules)
 def votes_are_counted(scene: Scene) -> None:
     in_turn(
         scene,
+        follower.a_winner_keeps_its_own_vote,
+        leader.minority_elects_no_leader,
         leader.late_votes_do_not_count,
         leader.half_of_the_votes_are_too_few,
-        leader.five_servers_need_three,
     )
 
 
@@ -47,6 +66,7 @@ def absent_peers_hold_nothing_up(scene: Scene) -> None:
     in_turn(
         scene,
         candidate.candidate_asks_every_peer,
+        leader.five_servers_need_three,
         elections.three_of_five_are_enough,
         leader.heartbeats_go_on_beside_absent_peers,
     )
@@ -68,6 +88,7 @@ def the_timer_is_reset(scene: Scene) -> None:
 def terms_begin_and_end(scene: Scene) -> None:
     in_turn(
         scene,
+        follower.higher_term_of_a_leader_is_adopted,
         follower.replies_have_term_and_result,
         follower.a_loser_keeps_its_own_vote,
         leader.votes_after_the_timer_do_not_count,
@@ -89,24 +110,66 @@ def commands_are_obeyed(scene: Scene) -> None:
 
 @scenario_of(elections_keep_their_rules, milestone=3)
 def the_rules_also_hold_with_a_log(scene: Scene) -> None:
+    changes = rows(_meets, role=(FOLLOWER, CANDIDATE, LEADER), sender=_SENDERS)
+    entries = rows(_keeps_its_vote, gap=(0, 1))
+    with contextlib.suppress(Unobservable):  # The other scenarios have tried all that it does.
+        table(scene, _with_a_log, changes, [_refuses_without_a_reset, _sleeps], entries)
+
+
+def _with_a_log(scene: Scene) -> LogSubject:
     server = LogSubject(scene)
     try:
-        old = server.new_leader()
-        server.take(1)
+        server.fill(1)
         server.commit()
-    except (Failed, Unobservable) as obstacle:
-        if isinstance(obstacle, Spoiled):
-            raise
-        return  # It keeps no log yet, so the other scenarios have tried all that it does.
-    server.append(1)
-    old.commit = 2
-    server.judge_adoption(RequestVote(server.next_term(), 2))  # It refuses this empty log.
-    server.judge(old.request(1, 1), OLD_TERM)
-    server.judge_value(old.log[1].key, OLD_TERM)
-    wakes = timing.suspend(server)
-    answer = server.read(old.log[0].key, timeout=0.1)
-    if answer.value and answer.ended < wakes:
-        raise server.missed("no answer during its sleep", "it answers GetVal")
+    except Failed as obstacle:
+        raise obstacle if isinstance(obstacle, Spoiled) else Unobservable("no log") from None
+    return server
+
+
+def _meets(server: LogSubject, role: str, sender: str) -> None:
+    """A request comes with a stale term and with the server's, and then with a higher one."""
+    (index, last), entry = server.state.end, server.new_entry(server.next_term() - 1)
+    request: Request = RequestVote(entry.term, 2)
+    if sender == _NEWER:
+        request = RequestVote(entry.term, 2, index + 3, last)
+    elif sender == _WRITER:
+        request = AppendEntries(entry.term, 2, index, last, (entry,), index + 1)
+    roles.enter(server, role)
+    with roles.keeping_its_vote(server):
+        server.judge(request, OLD_TERM)
+        server.judge_value(entry.key, OLD_TERM)
+        if sender != _WRITER:
+            harm = "" if role == CANDIDATE else TWO_LEADERS
+            server.judge(replace(request, term=server.state.term), harm)
+    server.judge_leader()
+    term = server.next_term()
+    later = (server.heartbeat if sender == _WRITER else server.ballot)(term, 2)
+    answer = server.judge_adoption(RequestVote(term, 2) if sender == _OLDER else later)
+    server.require((answer.term or 0) >= term, f"its reply has the term {term}", "an older one")
+    if answer.result == (sender != _OLDER):  # The result is for the checks of the log.
+        server.judge_leader()
+    if sender == _OLDER:
+        timing.judge_retreat(server, TWO_LEADERS)
+
+
+def _keeps_its_vote(server: LogSubject, gap: int) -> None:
+    leader = server.new_leader(entries=2)
+    with roles.keeping_its_vote(server):
+        server.is_spent = server.ask(leader.request(server.agreed + gap, 1)).result == bool(gap)
+
+
+def _refuses_without_a_reset(server: LogSubject) -> None:
+    roles.enter(server, FOLLOWER)
+    if not server.ask(older := RequestVote(server.next_term(), 2)).result:
+        with server.if_demanded("a vote that it refuses does not"):
+            timing.judge_no_reset(server, older, "a vote that it refuses")
+
+
+def _sleeps(server: LogSubject) -> None:
+    roles.enter(server, FOLLOWER)
+    key, write = server.state.log[0].key, server.new_entry(0)
+    asking.judge_sleep(server, more=[Command("GetVal", (key,)), Command("SetVal", write[1:])])
+    server.judge_value(key, harm="")
 
 
 @check(

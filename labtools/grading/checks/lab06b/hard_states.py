@@ -6,14 +6,8 @@ import itertools
 from labtools.author import Scene, check, setting_up
 from labtools.grading.checks.lab06.programs.messages import agrees
 from labtools.grading.checks.lab06.programs.server import APPEND, described
-from labtools.grading.checks.lab06b.driver.store import (
-    DIVERGENCE,
-    Pair,
-    StoreCluster,
-    pair,
-)
-
-_FAILOVER, _MAJORITY = "leader_is_elected_and_replaced", "majority_is_enough"
+from labtools.grading.checks.lab06b.driver.store import DIVERGENCE, Pair, StoreCluster, pair
+from labtools.grading.checks.lab06b.driver.subject import FAILOVER, MAJORITY
 
 
 @check(
@@ -33,15 +27,14 @@ def stores_agree_after_faults(scene: Scene) -> None:
     old = store.leader
     cluster.isolate(old)
     replies = cluster.servers[old].launch("SetVal", *doubtful)
-    with setting_up(_FAILOVER):
+    with setting_up(FAILOVER):
         store.find_leader(store.followers, above=store.term)
-    with setting_up(_MAJORITY):  # Two entries make the new log the longer one too: see BY_INDEX.
+    with setting_up(MAJORITY):  # Two entries make the new log the longer one too: see BY_INDEX.
         kept += [store.set(*pair(scene)) for _ in range(2)]
         store.expect([store.leader], *kept[-1])
     cluster.heal()
-    with scene.essential():
-        store.follow_the_leader()
-        store.audit([*kept, *(doubtful for reply in replies if agrees(reply))], [doubtful[0]])
+    store.follow_the_leader()
+    store.audit([*kept, *(doubtful for reply in replies if agrees(reply))], [doubtful[0]])
 
 
 def _write_at_once(store: StoreCluster, pairs: list[Pair]) -> list[Pair]:

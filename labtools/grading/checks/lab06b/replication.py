@@ -1,15 +1,27 @@
 """Lab 6b, milestone 2: entries are sent, committed and applied."""
 
-from labtools.author import Scene, check, scenario_of, setting_up
-from labtools.grading.checks.lab06.spec import Entry
+from dataclasses import replace
+from functools import partial
+
+from labtools.author import Scene, check, each_row, require, scenario_of, setting_up, show
+from labtools.grading.checks.lab06 import roles
+from labtools.grading.checks.lab06.driver.sharing import rows, table
+from labtools.grading.checks.lab06.elections import lone_leader
+from labtools.grading.checks.lab06.programs.habits import Habits
+from labtools.grading.checks.lab06.programs.messages import agrees
+from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER, Entry
 from labtools.grading.checks.lab06b.driver.store import (
-    APPLY_TIME,
     DIVERGENCE,
     LOSS,
     StoreCluster,
     pair,
 )
-from labtools.grading.checks.lab06b.driver.subject import OUTAGE, LogSubject
+from labtools.grading.checks.lab06b.driver.subject import (
+    OUTAGE,
+    LogSubject,
+)
+
+_NO_TRUE = "SetVal does not return True: no peer has its entry"
 
 
 def _leader(scene: Scene, size: int = 3) -> LogSubject:
@@ -18,6 +30,18 @@ def _leader(scene: Scene, size: int = 3) -> LogSubject:
     server.lead()
     server.write()
     return server
+
+
+def _recover(server: LogSubject) -> None:
+    """End the faults of the row before, so that it leads peers that have its whole log."""
+    server.peers.delays = lambda request: False
+    if server.state.role != LEADER:
+        server.lead()
+    elif server.peers.down or server.peers.silent:
+        with setting_up():
+            server.reconnect()
+            server.judge_true(server.begin_write())
+            server.pause(server.log_habits.round)
 
 
 @check(
@@ -29,21 +53,34 @@ def _leader(scene: Scene, size: int = 3) -> LogSubject:
 )
 def no_commit_without_a_majority(scene: Scene) -> None:
     """No server applies an entry that no majority has."""
-    server = _leader(scene, size=4)
-    server.reach(few := server.others[:-2])
-    write = server.begin_write()
-    server.answer_to(write, OUTAGE)
-    server.judge_uncommitted(write, f"only {len(few) + 1} of {server.state.size} servers have it")
+
+    def steps(server: LogSubject, others: str) -> None:
+        server.reach(few := server.others[:-2], is_silent=others == "are silent")
+        write = server.begin_write()
+        server.answer_to(write, OUTAGE if others == "are down" else 0)
+        if others == "refuse":
+            server.note("they are restarted, and only the requests that they refuse reach them")
+            server.peers.logs |= dict.fromkeys(server.peers.down, ())
+            server.peers.loses, server.peers.down = lambda request: not request.previous, ()
+        why = f"only {len(few) + 1} of {server.state.size} servers have it"
+        server.judge_uncommitted(write, why)
+
+    table(scene, partial(_leader, size=4), rows(steps, others=("are silent", "are down", "refuse")))
 
 
 @scenario_of(no_commit_without_a_majority)
 def a_follower_waits_for_the_commit_index(scene: Scene) -> None:
-    server = LogSubject(scene)
-    leader = server.new_leader()
-    server.take(2)
-    leader.commit = 1
-    server.ask(beat := leader.request(2))
-    server.judge_unapplied(beat, LOSS)
+    def steps(server: LogSubject, commit: int, then: str) -> None:
+        server.new_leader()
+        server.take(2)
+        server.leader.commit += commit
+        server.ask(beat := server.leader.request(server.agreed))
+        if then != "nothing":
+            roles.enter(server, then)
+            beat = server.new_leader().request(server.agreed)
+        server.judge_unapplied(beat, LOSS)
+
+    table(scene, LogSubject, rows(steps, then=("nothing", CANDIDATE), commit=(0, 1)))
 
 
 @check(
@@ -51,17 +88,37 @@ def a_follower_waits_for_the_commit_index(scene: Scene) -> None:
     requirement="R2",
     milestone=2,
     name="SetVal does not return True early",
+    starts_early=True,
     outcome=LOSS,
 )
 def true_means_committed(scene: Scene) -> None:
     """SetVal returns True when its entry is committed, and not before."""
-    server = LogSubject(scene)
-    server.lead()
-    server.judge_true(server.begin_write())
+    table(scene, LogSubject, [_while_another_write_is_committed, _while_no_peer_answers])
+
+
+def _while_no_peer_answers(server: LogSubject) -> None:
+    _recover(server)
+    server.judge_true(first := server.begin_write())
+    server.pause(0.01)
+    for write in [server.begin_write() for _ in range(2)]:  # They are committed together.
+        server.judge_true(write)
     server.reach([])
-    answer = server.answer_to(server.begin_write(), OUTAGE)
-    expected = "SetVal does not return True: no peer has its entry"
-    server.require(not (answer and answer.result), expected, "it returns True", LOSS)
+    # The store has neither the key nor the value, only the key, or both.
+    writes = [server.begin_write(*known) for known in ((), [first.key], [first.key, first.value])]
+    server.wait(lambda: all(server.writes[it].done() for it in writes), OUTAGE)
+    for answer in (server.answer_to(write, 0) for write in writes):
+        server.require(not (answer and answer.result), _NO_TRUE, "it returns True", LOSS)
+
+
+def _while_another_write_is_committed(server: LogSubject) -> None:
+    server.lead()
+    write = _overtake_the_replies(server, has_entry=True)
+    answer = server.answer_to(write, 3 * server.log_habits.round)
+    if answer and answer.result:
+        server.pause(2 * server.log_habits.round)
+        # If it takes the entry for committed, that is for the check of its match index.
+        is_miscounted = server.has_announced(write) or server.read(write.key, 0.5).value
+        server.require(is_miscounted, _NO_TRUE, "it returns True", LOSS)
 
 
 @check(
@@ -69,37 +126,38 @@ def true_means_committed(scene: Scene) -> None:
     requirement="R3",
     milestone=2,
     name="A value that is set at the leader is sent on and can be read",
+    starts_early=True,
     outcome=LOSS,
 )
 def value_is_set_and_read(scene: Scene) -> None:
     """The leader sends a new entry to its peers in AppendEntries."""
-    server = LogSubject(scene)
-    server.lead()
-    for _ in range(2):
-        _passes_a_write(server)
 
+    def steps(server: LogSubject, inherited: int, committed: int = 0) -> None:
+        if inherited:
+            leader = server.new_leader()
+            server.take(inherited)
+            leader.commit += committed
+            server.ask(leader.request(server.agreed))
+        server.lead()
+        for _ in range(1 if inherited else 2):
+            _passes_a_write(server)
+        for entry in server.leader.log[-inherited:]:
+            server.judge_applied(entry)
 
-@scenario_of(value_is_set_and_read)
-def a_later_leader_goes_on_with_the_log(scene: Scene) -> None:
-    server = LogSubject(scene)
-    leader = server.new_leader()
-    server.take(2)
-    leader.commit = 2
-    server.ask(leader.request(2))
-    server.lead()
-    _passes_a_write(server)
+    later = rows(steps, inherited=[2], committed=(2, 0))
+    table(scene, LogSubject, rows(steps, inherited=[0]), later)
 
 
 def _passes_a_write(server: LogSubject) -> None:
     server.pause(0.01)
     server.judge_sent(write := server.begin_write())
     server.judge_requests()
-    if not server.wait(lambda: write in server.peers.logs[0], server.times.soon):
+    if not server.wait(lambda: write in server.peers.logs[0], server.soon):
         expected = f"it sends the entry after index {len(server.peers.logs[0])}, the last of a peer"
         raise server.missed(expected, f"it sends {server.words(server.sent()[-1])}")
     server.judge_applied(write)
     server.judge_true(write)
-    if not server.wait(lambda: server.has_announced(write), APPLY_TIME):
+    if not server.wait(lambda: server.has_announced(write), server.patience):
         expected = f"it sends the commit index {server.index_of(write)}"
         raise server.missed(expected, f"it sends {server.words(server.sent()[-1])}")
     server.judge_requests()
@@ -109,8 +167,17 @@ def _passes_a_write(server: LogSubject) -> None:
 def values_are_words(scene: Scene) -> None:
     """Keys and values are strings without blanks."""
     store = StoreCluster(scene)
-    for value in ("x", "Казань", "long" * 2000):
-        store.set_and_read(pair(scene)[0], value)
+    key = store.set_and_read(pair(scene)[0], "x")
+    followers = store.followers if store.spread(key, "x") else []  # That is for another check.
+
+    def steps(row: tuple[str, str]) -> None:
+        store.set(*row)
+        store.expect([store.leader, *followers], *row)
+        store.expect([store.leader], key, "x")
+
+    words = "Казань", "0", "007", "a=b:c,d;e|f'g\"h", "long" * 2000
+    pairs = [(key.upper(), "X"), *((word[:20], word) for word in words)]
+    each_row(scene, pairs, steps, most_failures=1)
 
 
 @check(
@@ -122,27 +189,38 @@ def values_are_words(scene: Scene) -> None:
 )
 def missing_key_has_no_value(scene: Scene) -> None:
     """GetVal returns False for a key without a value, and leaves the log alone."""
-    server = LogSubject(scene)
-    unknown = server.new_entry(0).key
 
-    def has_no_value() -> None:
-        answer = server.read(unknown)
+    def start(scene: Scene) -> LogSubject:
+        server = LogSubject(scene)
+        has_no_value(server)
+        server.lead()
+        with setting_up():
+            server.judge_applied(server.write())
+        return server
+
+    def has_no_value(server: LogSubject) -> None:
+        answer = server.read("x")  # Each key of the log begins so.
         is_false = not answer.error and answer.value is None
-        expected = f"GetVal({unknown}) returns False: no entry has that key"
+        expected = "GetVal(x) returns False: no entry has that key"
         server.require(is_false, expected, answer.error or "it returns True")
 
-    def entries() -> set[Entry]:
-        return {entry for request in server.sent() for entry in request.entries}
+    def steps(server: LogSubject, role: str) -> None:
+        if role != LEADER:
+            roles.enter(server, role)
+        before = {entry for request in server.sent() for entry in request.entries}
+        has_no_value(server)
+        (write,) = server.writes
+        answer, expected = (
+            server.read(write.key),
+            f"GetVal returns {write.value} from its own store",
+        )
+        if answer.value != write.value:
+            raise server.missed(expected, answer.error or f"it returns {answer.value or False}")
+        server.pause(2 * server.log_habits.round if role == LEADER else 0)
+        is_same = all(before.issuperset(request.entries) for request in server.sent())
+        server.require(is_same, "only a write adds an entry", "a read does")
 
-    server.follow()
-    has_no_value()
-    server.lead()
-    with setting_up():
-        server.judge_applied(server.write())
-    before = entries()
-    has_no_value()
-    server.pause(2 * server.log_habits.round)
-    server.require(entries() == before, "only a write adds an entry", "a read does")
+    table(scene, start, rows(steps, role=(LEADER, roles.VOTER, FOLLOWER, CANDIDATE)))
 
 
 @check(
@@ -154,21 +232,29 @@ def missing_key_has_no_value(scene: Scene) -> None:
 )
 def followers_apply_in_order(scene: Scene) -> None:
     """Each server applies committed entries to its own store, in the order of the log."""
-    server = LogSubject(scene)
-    leader = server.new_leader(entries=1)
-    server.judge_entries()
-    server.judge_store()
-    for at_once in 1, 3 if server.log_habits.sends_batches else 1:
-        server.append(2, key=leader.log[0].key)
-        server.append(1)
-        for after in range(server.agreed, len(leader.log), at_once):
+
+    def steps(server: LogSubject, are_old: bool, at_once: int, commit: str) -> None:
+        leader, begin = server.new_leader(4, are_old=are_old), server.agreed
+        *log, one, two, last = leader.log
+        key = log[0].key
+        leader.log = *log, one._replace(key=key), two._replace(key=key), last
+        at_once = at_once if server.log_habits.sends_batches else 1
+        for after in range(begin, len(leader.log), at_once):
             server.judge(leader.request(after, at_once))
+        if commit == "from the next leader":
+            leader = server.new_leader()
         server.judge_store()
+        if commit == "from their sender":
+            for earlier in begin, begin + 2:  # These heartbeats were overtaken.
+                server.ask(replace(leader.request(leader.commit), commit=earlier))
+            server.judge_value(key)
+
+    commits = "from their sender", "from the next leader"
+    cases = rows(steps, are_old=(False, True), at_once=(1, 4), commit=commits)
+    table(scene, LogSubject, cases, [_a_leader_applies_in_order_too])
 
 
-@scenario_of(followers_apply_in_order)
-def a_leader_applies_in_order_too(scene: Scene) -> None:
-    server = LogSubject(scene)
+def _a_leader_applies_in_order_too(server: LogSubject) -> None:
     server.lead()
     key = server.write().key
     writes = [server.begin_write(key) for _ in range(2)]  # They are committed together.
@@ -183,10 +269,25 @@ def a_leader_applies_in_order_too(scene: Scene) -> None:
 @check(points=6, requirement="R4", milestone=2, name="A majority is enough to commit")
 def majority_is_enough(scene: Scene) -> None:
     """An entry is committed when more than half of all servers have it."""
-    server = _leader(scene, size=5)
-    server.reach(server.others[len(server.others) // 2 :])
-    server.judge_commit(write := server.begin_write())
-    server.judge_true(write)
+
+    def steps(server: LogSubject, absent: tuple[int, ...]) -> None:
+        _recover(server)
+        server.reach(
+            {*server.others} - {server.others[i] for i in absent[: server.state.size // 2]}
+        )
+        server.judge_commit(write := server.begin_write())
+        server.judge_true(write)
+
+    table(scene, partial(_leader, size=5), rows(steps, absent=[(0, 1), (-1, -2)]))
+
+
+@scenario_of(majority_is_enough)
+def the_only_server_is_a_majority(scene: Scene) -> None:
+    if not scene.known(Habits).fixed_port:
+        with setting_up():
+            server = lone_leader(scene)
+        reply = server.call("SetVal", *pair(scene))
+        require(agrees(reply), "SetVal returns True: 1 of 1 servers has it", show(reply) or "False")
 
 
 @scenario_of(majority_is_enough)
@@ -205,14 +306,27 @@ def a_silent_peer_holds_no_write_up(scene: Scene) -> None:
 )
 def waiting_entries_are_committed_later(scene: Scene) -> None:
     """An entry without a majority stays in the leader's log until it has one."""
-    server = _leader(scene)
-    server.reach([])
-    writes = [server.begin_write() for _ in range(2)]
-    server.answer_to(writes[-1], OUTAGE)
-    server.pause(server.log_habits.round)
-    server.reconnect()
-    for write in writes:
-        server.judge_commit(write)
+
+    def in_its_term(server: LogSubject) -> None:
+        server.reach([])
+        writes = [server.begin_write() for _ in range(2)]
+        server.answer_to(writes[-1], OUTAGE)
+        server.pause(server.log_habits.round)
+        server.reconnect()
+        for write in writes:
+            server.judge_commit(write)
+
+    def in_its_next_term(server: LogSubject) -> None:
+        server.reach([], is_silent=True)
+        write = server.begin_write()
+        if server.wait(lambda: server.index_of(write), 2 * server.log_habits.round):
+            server.follow()
+            server.reach(server.others)
+            server.lead()
+            server.write()
+            server.judge_applied(write)
+
+    table(scene, _leader, [in_its_term, in_its_next_term])
 
 
 @check(
@@ -220,28 +334,31 @@ def waiting_entries_are_committed_later(scene: Scene) -> None:
     requirement="R3",
     milestone=2,
     name="A reply confirms only the entries of its request",
+    starts_early=True,
     outcome=LOSS,
 )
 def reply_counts_only_for_what_was_sent(scene: Scene) -> None:
     """Success moves the match index to the last entry that the request carried."""
-    server = _leader(scene)
-    server.peers.delays = lambda request: request.last > 0
-    server.note("its next heartbeats arrive, but the replies are slow")
-    _overtake_the_replies(server, count=2)
+
+    def moves_on(server: LogSubject) -> None:
+        if not server.wait(lambda: not server.sent()[-1].entries, server.patience):
+            seen = f"it still sends {server.words(server.sent()[-1])}"
+            raise server.missed("success moves a peer's next index past the entries", seen)
+
+    def steps(server: LogSubject, has_entry: bool) -> None:
+        _recover(server)
+        write = _overtake_the_replies(server, has_entry)
+        server.judge_uncommitted(write, "the replies are to requests without it")
+
+    table(scene, _leader, [moves_on], rows(steps, has_entry=(False, True)))
 
 
-@scenario_of(reply_counts_only_for_what_was_sent)
-def an_entry_that_is_sent_twice_counts_once(scene: Scene) -> None:
-    server = _leader(scene)
-    write = server.begin_write()
-    server.peers.delays = lambda request: any(it.value == write.value for it in request.entries)
-    server.note("its requests with that entry arrive, but the replies are slow")
-    _overtake_the_replies(server, count=4)
-
-
-def _overtake_the_replies(server: LogSubject, count: int) -> None:
-    """Let the leader append a write while up to so many replies are on their way."""
-    peers = server.peers
+def _overtake_the_replies(server: LogSubject, has_entry: bool) -> Entry:
+    """Return a write that it appends while replies to heartbeats, or to an entry, are under way."""
+    peers, count = server.peers, 4 if has_entry else 2  # An entry that is sent twice counts once.
+    value = has_entry and server.begin_write().value
+    peers.delays = lambda it: value in [e.value for e in it.entries] if value else it.last > 0
+    server.note("its next requests arrive, but the replies are slow")
     server.wait(lambda: peers.delayed, 3 * server.log_habits.round)
     # A reply that comes after the deadline of its call would show nothing.
     due = min((call.deadline for call, _ in peers.delayed), default=0) - 0.03
@@ -255,4 +372,4 @@ def _overtake_the_replies(server: LogSubject, count: int) -> None:
     server.wait(lambda: server.index_of(write) or server.writes[write].done(), time_left())
     server.note("the slow replies arrive; no later request reaches a peer")
     peers.release()
-    server.judge_uncommitted(write, "the replies are to requests without it")
+    return write

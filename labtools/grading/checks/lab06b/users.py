@@ -5,15 +5,27 @@ import re
 
 from google.protobuf.message import Message
 
-from labtools.author import Call, Failed, Scene, check, require, scenario_of, setting_up
+from labtools.author import (
+    Failed,
+    Scene,
+    check,
+    fill,
+    require,
+    scenario_of,
+    setting_up,
+    unfold,
+)
+from labtools.grading.checks.lab06 import roles
+from labtools.grading.checks.lab06.driver.sharing import rows, table
 from labtools.grading.checks.lab06.programs.client import Client, FakeServer
 from labtools.grading.checks.lab06.programs.messages import value_in
-from labtools.grading.checks.lab06.programs.runs import number_of
-from labtools.grading.checks.lab06.programs.server import Server, choose_ports
-from labtools.grading.checks.lab06b.driver.store import LOSS, StoreCluster, carries, pair
-from labtools.grading.checks.lab06b.driver.subject import LogSubject
-
-_MAJORITY = "majority_is_enough"
+from labtools.grading.checks.lab06.programs.server import Server, choose_ports, described
+from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER
+from labtools.grading.checks.lab06b.driver.store import LOSS, StoreCluster, pair
+from labtools.grading.checks.lab06b.driver.subject import (
+    MAJORITY,
+    LogSubject,
+)
 
 
 @check(
@@ -25,16 +37,14 @@ _MAJORITY = "majority_is_enough"
 def follower_forwards_setval(scene: Scene) -> None:
     """A follower forwards SetVal, and returns the leader's result."""
     store = StoreCluster(scene)
-    with scene.essential():
-        for follower in store.followers:
-            store.set_and_read(*pair(scene), at=follower)
+    for follower in store.followers:
+        store.set_and_read(*pair(scene), at=follower)
     # Now the leader needs this follower's copy, which it must take while it waits for the result.
     store.cluster.kill(store.followers.pop(0))
-    with setting_up(_MAJORITY):
+    with setting_up(MAJORITY):
         store.set_and_read(*pair(scene))
     try:
-        with scene.essential():
-            store.set_and_read(*pair(scene), at=store.followers[0])
+        store.set_and_read(*pair(scene), at=store.followers[0])
     except Failed as failed:
         failed.seen += "\nIt works with three servers, and not with two. Does a follower hold its"
         failed.seen += " lock while it waits for the leader?"
@@ -43,21 +53,27 @@ def follower_forwards_setval(scene: Scene) -> None:
 
 @scenario_of(follower_forwards_setval)
 def a_write_goes_to_the_leader_and_not_to_the_vote(scene: Scene) -> None:
-    server = LogSubject(scene)
-    server.ask(server.ballot(term := server.next_term(), 2))
-    server.ask(beat := server.heartbeat(term, 0))
-    write, deadline = server.begin_write(), server.link.now() + server.times.soon
+    def steps(server: LogSubject, role: str, leader: int) -> None:
+        roles.enter(server, role)
+        term = server.state.term if role in (roles.VOTER, CANDIDATE) else server.next_term()
+        server.check_timer(server.ask(beat := server.heartbeat(term, leader)))
+        server.dismiss()
+        write, deadline = server.begin_write(), server.link.now() + server.times.soon
 
-    def is_passed_on() -> bool:
-        calls = (call for call in scene.history.of(Call) if number_of(call.receiver) == 0)
-        return any(carries(call, write.key) for call in calls)
+        def is_passed_on() -> bool:
+            return any(
+                to == leader and write.key.encode() in it for to, it in server.link.passed_on
+            )
 
-    while not server.wait(is_passed_on, server.times.often):
-        server.check_timer(server.call(beat))
-        if server.link.now() > deadline:
-            answer = server.answer_to(write, 0)
-            seen = answer and answer.error or "no call with that key reaches it"
-            raise server.missed("it passes SetVal on to its leader, server 0", seen)
+        while not server.wait(is_passed_on, server.times.often):
+            server.check_timer(server.call(beat))
+            if server.link.now() > deadline:
+                answer = server.answer_to(write, 0)
+                seen = answer and answer.error or "no call with that key reaches it"
+                raise server.missed(f"it passes SetVal on to its leader, server {leader}", seen)
+
+    before = roles.VOTER, FOLLOWER, CANDIDATE, LEADER
+    table(scene, LogSubject, rows(steps, role=before, leader=roles.PEERS))
 
 
 @check(
@@ -71,35 +87,46 @@ def setval_fails_without_a_leader(scene: Scene) -> None:
     """A server that knows no leader returns False, or waits for one; a follower returns False if
     its leader does.
     """
-    server = LogSubject(scene)
 
-    def refuses(why: str) -> None:
-        if answer := server.answer_to(server.begin_write(), server.times.soon):
+    def steps(server: LogSubject, role: str, is_down: bool = False) -> None:
+        roles.enter(server, role)
+        why = "its leader returns False" if role == FOLLOWER else "it knows no leader"
+        if is_down:
+            server.link.failing.add("SetVal")
+            why = "the call to its leader fails"
+        server.dismiss()
+        if answer := server.answer_to(write := server.begin_write(), server.times.soon):
             expected = f"SetVal returns False, or waits: {why}"
             server.require(not answer.result, expected, "it returns True", LOSS)
-            server.require(not answer.error or answer.is_late, expected, answer.error)
+            server.require(not answer.error or answer.is_late or is_down, expected, answer.error)
+        if not server.read(write.key, timeout=0.5).error:  # Some answer no read while they wait.
+            server.judge_value(write.key, LOSS)
+            roles.enter(server, roles.VOTER)
+            server.judge(server.ballot(server.next_term(), 2))  # Its log is still empty.
 
-    server.follow()
-    refuses("its leader returns False")
-    server.ask(server.ballot(server.next_term(), 2))
-    refuses("it knows no leader")
-    server.stand()
-    server.refuse()
-    refuses("it is a candidate")
+    every = rows(steps, role=(roles.NEW, roles.VOTER, FOLLOWER))
+    down = rows(steps, role=[FOLLOWER], is_down=[True])
+    table(scene, LogSubject, every, down, rows(steps, role=[CANDIDATE]))
 
 
 @check(points=5, requirement="R12", milestone=4, name="The client has setval and getval")
 def client_sets_and_gets(scene: Scene) -> None:
     """setval and getval call the connected server; getval prints the value or None."""
-    (key, value), (_, other) = pair(scene), pair(scene)
-    server = FakeServer(scene, {"SetVal": [True], "GetVal": [other, True]})
-    client = Client(scene, server.port, server.calls, f"getval {key}")
-    client.run(f"setval {key} {value}", "SetVal", key, value)
-    text = client.run(f"getval {key}", "GetVal", key)
-    require(
-        str(other) in text, f"the value that the server returns, {other}", client.program.tail()
-    )
-    server.replies["GetVal"] = _not_found(scene, key)
+    (key, number), (_, other) = pair(scene), pair(scene)
+    first = FakeServer(scene, {"SetVal": [True], "GetVal": [other, True]})
+    second = FakeServer(scene, first.replies | {"SetVal": [False]})
+    takes_words = "x" in unfold(fill(described(scene, "SetVal").input_type, [key, "x"]))
+    word = f"Volga={other}" if takes_words else other
+    client = Client(scene, first.port, first.calls, f"getval {key}")
+    key = key.title()
+    for server, written, stored in (first, number, word), (second, word, number):
+        server.replies["GetVal"] = [stored, True]
+        client.connect(server.port, server.calls)
+        client.run(f"setval {key} {written}", "SetVal", key, written)
+        text = client.run(f"getval {key}", "GetVal", key)
+        expected = f"the value that the server returns, {stored}"
+        require(str(stored) in text, expected, client.program.tail())
+    second.replies["GetVal"] = _not_found(scene, key)
     text = client.run(f"getval {key}", "GetVal", key)
     require(re.search("None|False", text), "None for a key without a value", client.program.tail())
 

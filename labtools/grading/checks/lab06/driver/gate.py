@@ -83,6 +83,7 @@ def _observe_empty_log(server: Subject) -> None:
 def _observe_elections(server: Subject, habits: Habits) -> Subject:
     """Note what would fail many checks: a slow timer, and refusals that count as votes."""
     habits.timeout = timing.timeout(server)
+    server.scene.time_limit += _TIMER_WAITS * max(habits.timeout // server.times.longest - 1, 0)
     patience = 8 * habits.timeout / server.times.slowdown
     habits.patience = min(max(habits.patience, patience), 3 * server.times.any_election)
     server.refuse()

@@ -18,9 +18,10 @@ import grpc
 from google.protobuf.message import Message
 
 from labtools.author import HOST, Call, GrpcPeer, Scene, fill, status_of, wait
-from labtools.grading.checks.lab06.driver.wire import Dialect, Step, reply, rpc_of
+from labtools.grading.checks.lab06.driver.extras import Sample
+from labtools.grading.checks.lab06.driver.wire import Dialect, Step, rpc_of, sign
 from labtools.grading.checks.lab06.programs.habits import Habits
-from labtools.grading.checks.lab06.programs.messages import agrees, numbers, value_in
+from labtools.grading.checks.lab06.programs.messages import agrees, build, numbers, value_in
 from labtools.grading.checks.lab06.programs.server import (
     APPEND,
     VOTE,
@@ -29,7 +30,7 @@ from labtools.grading.checks.lab06.programs.server import (
     described,
     offered,
 )
-from labtools.grading.checks.lab06.spec import ME, Request
+from labtools.grading.checks.lab06.spec import ME, AppendEntries, Request
 
 
 class Answer(NamedTuple):
@@ -41,6 +42,7 @@ class Answer(NamedTuple):
     result: bool = False
     leader: int | None = None
     value: str | None = None
+    message: Message | None = None
     error: str = ""
     is_late: bool = False  # The error is only that no reply has come.
 
@@ -76,6 +78,8 @@ class Link:
             links.pop()._close()
         scene.stop_programs()
         self.calls: list[Call] = []  # of the server, as it has sent them
+        self.passed_on: list[tuple[int, bytes]] = []  # its calls of other RPCs: peer and request
+        self.failing = {"GetVal"}  # those of these RPCs that fail
         self._scene, self._dialect, self._names = scene, scene.known(Dialect), offered(scene)
         self.rpcs = set(self._names.values())  # that it has, by the task's names
         self._inbox: queue.Queue[PeerCall | None] = queue.Queue()
@@ -123,6 +127,8 @@ class Link:
         """Call the server, and return at once."""
         method, began = described(self._scene, rpc_of(step)), self.now()
         request = self._dialect.wire.write(method.input_type, step)
+        if isinstance(step, Request):
+            self._dialect.extras.fill(Sample(request, step, self.address(step.sender)))
         future: Future[Answer] = Future()
 
         def call() -> Answer:
@@ -132,7 +138,7 @@ class Link:
                 is_late = error.code().name in ("DEADLINE_EXCEEDED", "UNAVAILABLE")
                 return Answer(began, self.now(), error=status_of(error), is_late=is_late)
             term, named = next(iter(numbers(got)), None), self.server.named(got)
-            return Answer(began, self.now(), term, agrees(got), named, value_in(got))
+            return Answer(began, self.now(), term, agrees(got), named, value_in(got), got)
 
         def run() -> None:
             try:
@@ -148,7 +154,8 @@ class Link:
         kind, wire = call.method.output_type, self._dialect.wire
         if (name := self._names.get(call.method)) not in (VOTE, APPEND):
             # A forwarded write gets False, and an RPC of the student's own an empty reply.
-            return None if name == "GetVal" else fill(kind, [])
+            self.passed_on.append((peer, call.requests[0].SerializeToString()))
+            return None if name in self.failing else fill(kind, [])
         message = call.requests[0]
         request = wire.read_ballot(message) if name == VOTE else wire.read_entries(message)
         replies: queue.Queue[Reply | None] = queue.Queue()
@@ -157,6 +164,15 @@ class Link:
         self._inbox.put(PeerCall(call.began, call.deadline, peer, request, replies.put))
         with contextlib.suppress(queue.Empty):
             if it := replies.get(timeout=min(call.deadline - call.began, self._scene.time_limit)):
-                hints = wire.hints(call, request, it.result, it.length)
-                return reply(kind, peer, it.term, it.result, hints)
+                return self._reply(call, peer, request, it)
         return None
+
+    def _reply(self, call: Call, peer: int, request: Request, it: Reply) -> Message:
+        reply, length = build(call.method.output_type, it.term, it.result), it.length
+        if it.result and isinstance(request, AppendEntries) and not request.entries:
+            # A follower may still have a dead leader's entries after those that agree.
+            length += 2 if request.previous_term != request.term else 0
+        sample = Sample(reply, request, self.address(peer), it.result, length)
+        self._dialect.extras.fill(sample, asked=call.requests[0])
+        sign(reply, peer)
+        return reply

@@ -1,17 +1,62 @@
-"""Let scenarios of elections share a server, whose start takes more processor time than they do.
-
-A new term makes a server without a log as good as new. Only a pass counts on a used server: after
-a failure there, the scenario is taken again with a server of its own.
-"""
+"""Let scenarios share a server, whose start takes more processor time than they do."""
 
 import contextlib
-from collections.abc import Callable
+import functools
+import itertools
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
+from typing import TypeVar
 
-from labtools.author import Failed, Scene, each_row
+from labtools.author import Failed, Scene, Spoiled, Unobservable, Unsafe, each_row
 from labtools.grading.checks.lab06.driver.subject import Subject
 
 _Scenario = Callable[[Scene], None]
+_Server = TypeVar("_Server", bound=Subject)
+Row = Callable[[_Server], None]
+_MOST_FAILURES, _MOST_REPEATS = 2, 6  # in a table, since each takes a new server
+
+
+def rows(steps: Callable[..., None], **dimensions: Iterable[object]) -> list[Row[Subject]]:
+    """Return a row for each combination of arguments. The last dimension changes fastest."""
+    named = ([(name, value) for value in values] for name, values in dimensions.items())
+    return [functools.partial(steps, **dict(it)) for it in itertools.product(*named)]
+
+
+def table(scene: Scene, new: Callable[[Scene], _Server], *parts: Iterable[Row[_Server]]) -> None:
+    """Take rows on one server, and after a failure on a `new` one.
+
+    A row is repeated on a new server if its set-up fails on a used one, or if load may be at fault.
+    """
+    server, opening, passed, repeats = new(scene), list(scene.tried), 0, 0
+    ends: list[Exception] = []  # after which no other row could change the verdict
+
+    def take(row: Row[_Server]) -> None:
+        nonlocal server, opening, passed, repeats
+        if ends:
+            raise Unobservable(str(ends[0]))
+        if server.is_spent:
+            scene.tried.clear()
+            scene.trace.clear()
+            server, opening, passed = new(scene), list(scene.tried), 0
+        elif passed:
+            scene.tried[:] = opening
+            scene.trace.clear()
+            server.note(f"other scenarios pass, and leave it as {server.summary()}")
+        try:
+            row(server)
+            passed += 1
+        except (Unobservable, Unsafe) as end:
+            ends.append(end)
+            raise
+        except Failed as failed:
+            server.is_spent = True
+            repeats += not isinstance(failed, Spoiled)
+            is_proof = failed.certain and failed._set_up_by is None
+            if is_proof or not passed or repeats > _MOST_REPEATS:
+                raise
+            take(row)
+
+    each_row(scene, itertools.chain(*parts), take, _MOST_FAILURES)
 
 
 @dataclass
@@ -33,7 +78,7 @@ def start(scene: Scene, size: int = 3) -> Subject:
 
 
 def in_turn(scene: Scene, *scenarios: _Scenario) -> None:
-    """Take all these scenarios, each as a row of a table."""
+    """Take scenarios that are written for a new server, so only a pass counts on a used one."""
     each_row(scene, scenarios, lambda scenario: _take(scene, scenario))
 
 

@@ -51,6 +51,7 @@ class Subject:
     """A new server with the id ME, in a cluster of this size whose other servers are fake."""
 
     possible: tuple[Server, ...]  # the states that it may have; they agree on role and term
+    is_spent = False  # Its state is unknown, so the next row of a table needs a new server.
 
     def __init__(self, scene: Scene, size: int = 3) -> None:
         self.scene, self.habits, self.times = scene, scene.known(Habits), times_of(scene)
@@ -88,6 +89,9 @@ class Subject:
         who = "candidate" if isinstance(step, RequestVote) else "leader"
         return f"{rpc_of(step)}(term {step.term}, {who} {step.sender})"
 
+    def summary(self) -> str:
+        return f"a {self.state.role} of term {self.state.term}"
+
     def picture(self) -> RowsPicture | None:
         return None
 
@@ -120,6 +124,11 @@ class Subject:
                 raise
 
     # Time
+
+    @property
+    def soon(self) -> float:
+        """As `Times.soon`, for its own timer. That may draw twice what the gate has measured."""
+        return max(self.times.soon, 2.5 * self.habits.timeout)
 
     def wait(self, fact: Callable[[], object], seconds: float) -> bool:
         """Let the peers answer until a fact holds; tell whether it does in time."""
@@ -330,7 +339,9 @@ class Subject:
             return next((it for it in self.peers.beats if it.request.term >= term), None)
 
         latest = self.state.term
-        self.wait(lambda: beat() or self.peers.term > latest, self.times.soon)
+        is_unanimous = all(self.peers.votes.get((latest, peer)) for peer in self.others)
+        seconds = self.habits.patience if is_unanimous else self.soon
+        self.wait(lambda: beat() or self.peers.term > latest, seconds)
         if call := beat():
             self.saw(f"it sends {self.words(call.request)}")
         return bool(call)

@@ -7,7 +7,8 @@ from typing import NamedTuple
 from google.protobuf.descriptor import Descriptor
 from google.protobuf.message import Message
 
-from labtools.author import Call, fill
+from labtools.author import fill
+from labtools.grading.checks.lab06.driver.extras import Extras
 from labtools.grading.checks.lab06.programs.messages import build, numbers, places, renumber
 from labtools.grading.checks.lab06.spec import AppendEntries, Request, RequestVote
 
@@ -53,18 +54,11 @@ class Wire:
         term, sender = [*numbers(message), 0, 0][:2]
         return AppendEntries(term, sender)
 
-    def hints(self, call: Call, request: Request, result: bool, length: int) -> dict[int, int]:
-        """Return the further numbers in the reply of a peer with so many entries, by place."""
-        return {}
 
-
-def reply(kind: Descriptor, peer: int, term: int, result: bool, hints: dict[int, int]) -> Message:
-    """Return a peer's reply. Some replies also have a field for the id of their sender."""
-    message = build(kind, term, result)
-    names = [field.name for _, field in places(message)]
-    ids = {place: peer for place, name in enumerate(names) if place and _OWN_ID.match(name)}
-    renumber(message, hints | ids)
-    return message
+def sign(reply: Message, peer: int) -> None:
+    """Put a peer's id into its reply, if that has a field for it."""
+    names = [field.name for _, field in places(reply)]
+    renumber(reply, {at: peer for at, name in enumerate(names) if at and _OWN_ID.match(name)})
 
 
 def shifted(index: int, term: int, empty: tuple[int, int]) -> tuple[int, int]:
@@ -77,3 +71,4 @@ class Dialect:
     """Holds the wire that the gate has learned. That of lab 6b also knows the entries."""
 
     wire: Wire = field(default_factory=Wire)
+    extras: Extras = field(default_factory=Extras)

@@ -42,6 +42,12 @@ def places(message: Message) -> list[Slot]:
     return slots
 
 
+def further(message: Message, known: int, has_result: bool) -> dict[str, Message]:
+    """Return the fields beside the task's `known` numbers and its result, each with its holder."""
+    flags = [slot for slot in _slots(message) if slot[1].type == FieldDescriptor.TYPE_BOOL]
+    return {field.name: it for it, field in places(message)[known:] + flags[has_result:]}
+
+
 def numbers(message: Message) -> list[int]:
     """Return the numbers of a message, the term first."""
     texts = (str(getattr(holder, field.name)) for holder, field in places(message))

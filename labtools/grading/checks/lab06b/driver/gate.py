@@ -2,18 +2,19 @@
 
 import contextlib
 import itertools
-from collections.abc import Collection
 
 from google.protobuf.message import Message
 
 from labtools.author import Failed, Scene, Unobservable, fill, unfold
 from labtools.grading.checks.lab06.driver import gate as elections
+from labtools.grading.checks.lab06.driver.extras import Sample
 from labtools.grading.checks.lab06.driver.subject import Subject
 from labtools.grading.checks.lab06.driver.wire import Command, Dialect
-from labtools.grading.checks.lab06.programs.messages import agrees, build, numbers, places
-from labtools.grading.checks.lab06.programs.server import APPEND, described
-from labtools.grading.checks.lab06.spec import AppendEntries, Entry, RequestVote
+from labtools.grading.checks.lab06.programs.messages import build, further, numbers
+from labtools.grading.checks.lab06.programs.server import APPEND, VOTE, described
+from labtools.grading.checks.lab06.spec import ME, AppendEntries, Entry, Request, RequestVote
 from labtools.grading.checks.lab06b.driver.store import APPLY_TIME
+from labtools.grading.checks.lab06b.driver.subject import LogSubject
 from labtools.grading.checks.lab06b.driver.wire import (
     LogHabits,
     LogWire,
@@ -23,8 +24,8 @@ from labtools.grading.checks.lab06b.driver.wire import (
 )
 
 _TERM = 731  # from which the samples are written: no other number of an entry is so large
-_SAMPLES = ("x901", "5901"), ("x902", "5902"), ("x903", "5903")
-_TRIES = 3  # of the samples, if the machine stalls
+_SAMPLES = [(f"x{number}", f"5{number}") for number in range(901, 905)]
+_TRIES = 3  # of the samples; the last is only for a machine that stalls
 
 
 def gate(scene: Scene) -> None:
@@ -37,47 +38,64 @@ def _learn(server: Subject) -> None:
     server.habits.has_log = True
     try:
         with contextlib.suppress(Failed):  # The checks tell what is wrong.
-            requests = _own_requests(server, habits)
-            wire = _from_samples(scene, requests) or _guessed(scene, requests)
+            _learn_requests(server, VOTE)
+            server = _best_try(server)
+            wire = _from_samples(scene, _requests(server)) or _guessed(server)
             scene.known(Dialect).wire = wire
-            _learn_hints(scene, wire)
+            if names := _learn_requests(server, APPEND):
+                _try_entries(scene, names)
+            _learn_replies(scene)
     except Unobservable as why:
         habits.unreadable = str(why)
 
 
-def _own_requests(server: Subject, habits: LogHabits) -> list[Message]:
-    """Return the AppendEntries of a leader that writes the samples."""
-    append = described(server.scene, APPEND)
+def _requests(server: Subject, rpc: str = APPEND) -> list[Message]:
+    method = described(server.scene, rpc)
+    return [call.requests[0] for call in server.link.calls if call.method is method]
 
-    def requests() -> list[Message]:
-        return [call.requests[0] for call in server.link.calls if call.method is append]
 
-    def write(samples: Collection[tuple[str, str]]) -> None:
-        def are_sent() -> bool:
-            sent = b"".join(request.SerializeToString() for request in requests()[-20:])
-            return all(key.encode() in sent for key, _ in samples)
+def _samples_sent(server: Subject) -> int:
+    sent = b"".join(request.SerializeToString() for request in _requests(server))
+    return sum(key.encode() in sent for key, _ in _SAMPLES)
 
-        began = server.link.now()
-        pending = [server.link.begin(Command("SetVal", it), APPLY_TIME) for it in samples]
-        server.wait(
-            lambda: are_sent() or pending[0].done() and pending[0].result().error, APPLY_TIME
-        )
-        server.require(are_sent(), "an entry", "none")
-        habits.round = max(habits.round, 1.2 * (server.link.now() - began))
 
-    for tries_left in reversed(range(_TRIES if server.habits.asks_for_votes else 0)):
-        try:
+def _best_try(server: Subject) -> Subject:
+    """Let servers lead and write the samples; return the one that has sent most of them."""
+    tried = [server]
+    for number in range(1, _TRIES + 1) if server.habits.asks_for_votes else ():
+        with contextlib.suppress(Failed):
             server.dismiss()
             server.ask(RequestVote(_TERM, 0))
             server.lead()
-            write(_SAMPLES[:1])
-            write(_SAMPLES[1:])  # They come right after a round, so the next one can have both.
+            if number == 2:  # Without replies, no wrong count of them can make it skip an entry.
+                server.peers.down = server.others
+            _write(server, 0, 1, max(APPLY_TIME, server.soon))
+            _write(server, 1, len(_SAMPLES), 10 * server.scene.known(LogHabits).round)
             break
-        except Failed:
-            if not (tries_left and server.peers.has_stalled):
-                break
-            server = Subject(server.scene)
-    return requests()
+        has_raised = server.link.server.program.has_own_error
+        is_chance = server.peers.has_stalled and not any(map(_samples_sent, tried))
+        if number == _TRIES or not is_chance and (has_raised or number == 2):
+            break
+        tried.append(server := Subject(server.scene))
+    return max(tried, key=lambda it: (_samples_sent(it), not it.peers.has_stalled))
+
+
+def _write(server: Subject, begin: int, end: int, seconds: float) -> None:
+    """Write some samples between two rounds, and wait until it has sent them."""
+    habits, began = server.scene.known(LogHabits), server.link.now()
+    server.pause(0.015)
+    server.peers.silent = (
+        server.others
+    )  # So a server that sends each write at once has a batch too.
+    first, *_ = [server.link.begin(Command("SetVal", it), APPLY_TIME) for it in _SAMPLES[begin:end]]
+    server.pause(0.025)
+    server.peers.silent = ()
+    server.wait(
+        lambda: _samples_sent(server) > begin or first.done() and first.result().error, seconds
+    )
+    server.require(_samples_sent(server) > begin, "an entry", "none")
+    habits.round = max(habits.round, 1.2 * (server.link.now() - began))
+    server.require(server.wait(lambda: _samples_sent(server) == end, seconds), "entries", "one")
 
 
 def _from_samples(scene: Scene, requests: list[Message]) -> LogWire | None:
@@ -101,41 +119,78 @@ def _from_samples(scene: Scene, requests: list[Message]) -> LogWire | None:
     return LogWire(wire, template, min(commit, 0))
 
 
-def _guessed(scene: Scene, requests: list[Message]) -> LogWire:
+def _guessed(server: Subject) -> LogWire:
     """Return the wire of a server that sends no entry, if its .proto has the starter's."""
-    kind, sample = described(scene, APPEND).input_type, _SAMPLES[0]
+    kind, sample = described(server.scene, APPEND).input_type, _SAMPLES[0]
     request = build(kind, 0)
     for field in kind.fields:
         if field.message_type and hasattr(listed := getattr(request, field.name), "append"):
             listed.append(fill(field.message_type, [_TERM, *sample]))
             if unfold(listed[0]) == [_TERM, *sample]:
                 template = Template(items(request)[0], _TERM, *sample)
-                return LogWire(scene.known(Dialect).wire, template)
-    sizes = [request.ByteSize() for request in requests]
+                return LogWire(server.scene.known(Dialect).wire, template)
+    sizes = [request.ByteSize() for request in _requests(server)]
     if sizes and max(sizes) - min(sizes) >= len("".join(sample)):  # The write was in one of them.
         raise Unobservable("AppendEntries has no `repeated` field with entries as text or numbers")
+    # It plainly replicates nothing only if a write changes none of its calls.
+    has_changed = len({tuple(numbers(it)[2:]) for it in _requests(server)}) > 1
+    is_elsewhere = any(sample[0].encode() in data for _, data in server.link.passed_on)
+    if has_changed or is_elsewhere or server.peers.has_stalled and server.habits.asks_for_votes:
+        raise Unobservable("the grader has seen no entry in AppendEntries, so it cannot write one")
     raise Failed("an entry", "none")
 
 
-def _learn_hints(scene: Scene, wire: LogWire) -> None:
-    """Learn how the server fills the further numbers of a reply, if it has any."""
-    method = described(scene, APPEND)
-    further = places(build(method.output_type, 0))[1:]
-    if not any(isinstance(getattr(holder, field.name), int) for holder, field in further):
+def _learn_requests(server: Subject, rpc: str) -> set[str]:
+    """Learn how it fills the further fields of its requests; return those that it uses."""
+    if rpc == APPEND and any(further(it, 5, has_result=False) for it in _requests(server)):
+        server.peers.down = ()
+        with contextlib.suppress(Failed):  # A request without entries may fill them otherwise.
+            server.wait(lambda: not items(_requests(server)[-1]), server.soon)
+    dialect, used = server.scene.known(Dialect), set[str]()
+    read = dialect.wire.read_ballot if rpc == VOTE else dialect.wire.read_entries
+    for message in _requests(server, rpc):
+        dialect.extras.learn(sample := Sample(message, read(message), server.link.address(ME)))
+        values = {name: getattr(holder, name) for (_, name), holder in sample.fields().items()}
+        used |= {name for name, it in values.items() if it and str(it)[0] != "["}  # not its entries
+    return used
+
+
+def _try_entries(scene: Scene, names: set[str]) -> None:
+    """See that it takes ordinary entries. If not, the grader may have misread these fields."""
+    for _ in range(_TRIES):
+        server = LogSubject(scene)
+        with contextlib.suppress(Failed):
+            server.fill(2)
+            return server.commit()
+        if not server.peers.has_stalled:
+            break
+    why = f"the grader cannot tell what {', '.join(sorted(names))} in AppendEntries stands for"
+    scene.known(Dialect).extras.obstacle = why
+    raise Unobservable(why)
+
+
+def _learn_replies(scene: Scene) -> None:
+    """Learn how it fills the further fields of its replies, if they have any."""
+    replies = (build(described(scene, rpc).output_type, 0) for rpc in (VOTE, APPEND))
+    if not any(further(reply, 1, has_result=True) for reply in replies):
         return
-    server, most = Subject(scene).link.server, 3 if scene.known(LogHabits).sends_batches else 1
+    server, most = Subject(scene), 3 if scene.known(LogHabits).sends_batches else 1
     log = tuple(Entry(_TERM + i // 3, f"x9{i:02}", f"59{i:02}") for i in range(30))
-    samples: dict[bool, list[tuple[AppendEntries, int, Message]]] = {True: [], False: []}
     length, terms = 0, itertools.count(_TERM + 20, 20)  # Its own elections do not catch up.
+
+    def learn(request: Request, result: bool) -> list[str]:
+        if (answer := server.call(request)).message is None or answer.result != result:
+            return []
+        sample = Sample(answer.message, request, server.link.address(ME), result, length)
+        return scene.known(Dialect).extras.learn(sample)
+
+    for candidate in server.others:
+        learn(RequestVote(next(terms), candidate), True)
     for ahead, count in (0, 3), (2, 0), (0, 1), (0, 2), (-1, 0), (5, 1), (0, 1), (1, 2):
         at, fits = max(length + ahead, 0), ahead <= 0
         entries, before = log[at : at + min(count, most)], log[at - 1].term if at else 0
-        request = AppendEntries(next(terms), 0, at, before, entries)
+        request = AppendEntries(next(terms), server.others[count % 2], at, before, entries)
         length = max(length, request.last) if fits else length
-        with contextlib.suppress(Failed):
-            reply = server.send(APPEND, wire.write(method.input_type, request))
-            if agrees(reply) == fits:
-                samples[fits].append((request, length, reply))
-    for result, found in samples.items():
-        if unknown := found and wire.learn_hints(result, found):
-            raise Unobservable(f"the grader cannot tell what {unknown[0]} in a reply stands for")
+        for name in learn(request, fits):
+            if "term" not in name.lower():  # No term is a fair hint for a short log.
+                raise Unobservable(f"the grader cannot tell what {name} in a reply stands for")

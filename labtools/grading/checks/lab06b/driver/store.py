@@ -1,14 +1,13 @@
 """Lab 6b: a cluster under test, used as a key-value store."""
 
-import contextlib
 import string
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 
-from labtools.author import Call, Failed, Scene, Unsafe, require, show, wait
+from labtools.author import Call, Failed, Scene, Unsafe, require, setting_up, show, wait
 from labtools.grading.checks.lab06.programs.cluster import Cluster
 from labtools.grading.checks.lab06.programs.messages import agrees, value_in
 from labtools.grading.checks.lab06.programs.runs import Sent
-from labtools.grading.checks.lab06.programs.server import APPEND, VOTE, Server, described
+from labtools.grading.checks.lab06.programs.server import APPEND, Server, described
 
 APPLY_TIME = 3.0  # s
 BY_INDEX = (
@@ -41,7 +40,7 @@ class StoreCluster:
     """A cluster that has elected its leader."""
 
     def __init__(self, scene: Scene) -> None:
-        with scene.essential():
+        with setting_up():
             described(scene, "SetVal")
             self.scene, self.cluster = scene, Cluster(scene)
             self.follow_the_leader()
@@ -64,23 +63,11 @@ class StoreCluster:
         require(term, expected, "it refuses")
         self.leader, self.term, self.followers = candidate, term or 0, [voter]
 
-    def bar(self, candidate: int) -> None:
-        """Keep a server from being elected, whatever the others think of its log.
-
-        Its requests still arrive: some leaders notice a peer again only after a new election.
-        """
-        vote, lane = described(self.scene, VOTE), f"server {candidate}"
-        self.scene.network.lose(
-            lambda call: call.sender == lane and call.method is vote,
-            f"the votes for {lane} are lost",
-            replies=True,
-        )
-
     # Writes
 
     def begin(self) -> Pair:
         """Make a first write, without which a check has seen nothing, and let it spread."""
-        with self.scene.essential():
+        with setting_up():
             key, value = self.set(*pair(self.scene))
             self.await_entry(key)
         self.spread(key, value)
@@ -134,9 +121,9 @@ class StoreCluster:
                 expected = f"GetVal({key}) at {server.lane} returns True and {value!s:.40}"
                 raise Failed(expected, show(server.call("GetVal", key)), server.lane)
 
-    def spread(self, key: str, value: int | str) -> None:
-        """Give a value time to reach all servers, as the set-up of other steps."""
-        all(self._has(i, key, value, APPLY_TIME) for i in self.cluster.others())
+    def spread(self, key: str, value: int | str) -> bool:
+        """Give a value time to reach all servers; tell whether it has."""
+        return all(self._has(i, key, value, APPLY_TIME) for i in self.cluster.others())
 
     def audit(self, kept: Iterable[Pair] = (), others: Iterable[str] = ()) -> None:
         """Check that all servers have the kept pairs, and agree on the other keys.
@@ -164,15 +151,3 @@ class StoreCluster:
         """Return the first SetVal of a key, and the last GetVal at a server."""
         calls = [it for it in self.scene.history.of(Call) if carries(it, key)]
         return [calls[0], [it for it in calls if it.receiver == f"server {reader}"][-1]]
-
-    @contextlib.contextmanager
-    def accepting_votes_by_index(self) -> Iterator[None]:
-        """Turn a failure into the task's remark if the votes compare the index first."""
-        try:
-            yield
-        except Failed:
-            voter, candidate = self.cluster.others()[:2]
-            term = max(term for term, _ in self.cluster.elections()) + 100
-            if not agrees(self.cluster.servers[voter].attempt(VOTE, term, candidate, 1000, 0)):
-                raise
-            self.scene.remark(BY_INDEX)

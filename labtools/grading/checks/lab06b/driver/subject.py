@@ -3,59 +3,38 @@
 import math
 from collections.abc import Callable, Collection, Iterator
 from concurrent.futures import Future
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
-from labtools.author import Box, Failed, RowsPicture, Scene, Unobservable, setting_up
+from labtools.author import Failed, RowsPicture, Scene, Unobservable, setting_up
 from labtools.grading.checks.lab06.driver.link import Answer, PeerCall, Reply
 from labtools.grading.checks.lab06.driver.subject import BLOCKS, Subject, servers
 from labtools.grading.checks.lab06.driver.wire import Command, Dialect, Step
 from labtools.grading.checks.lab06.spec import (
     LEADER,
-    ME,
     AppendEntries,
     Entry,
     Request,
     RequestVote,
 )
 from labtools.grading.checks.lab06b import spec
+from labtools.grading.checks.lab06b.driver.logs import (
+    FakeLeader,
+    log_in,
+    picture_of,
+    shared,
+    text_of,
+)
 from labtools.grading.checks.lab06b.driver.store import APPLY_TIME, DIVERGENCE, LOSS
 from labtools.grading.checks.lab06b.driver.wire import LogHabits, LogWire
 
 # The checks that are about the steps of a set-up.
-ELECTIONS = "elections_keep_their_rules"
-APPLIES = "followers_apply_in_order"
+APPLIES, CONFLICTS = "followers_apply_in_order", "conflicting_entries_are_replaced"
+FAILOVER, MAJORITY = "leader_is_elected_and_replaced", "majority_is_enough"
 
 OUTAGE = 2.6  # s; most servers let a write wait for less
 _WRITE_TIME = 60.0  # s; the task lets a write wait without a limit
+_MOST_STATES = 200  # Each write that it has not sent multiplies them.
 _CRASH = "a crash that takes confirmed entries with it"
-_CAPTION = (
-    "The logs at the wrong step, as the steps require them. t2 x=5 is an entry of term 2 that"
-    " sets x to 5. A box is solid if that server may treat it as committed, and open otherwise."
-)
-
-
-def text_of(entry: Entry) -> str:
-    return f"{entry.key}={entry.value}" if entry.key else "empty"
-
-
-def _shared(one: tuple[Entry, ...], other: tuple[Entry, ...]) -> int:
-    """Return how many entries two logs have in common."""
-    differing = (i for i, pair in enumerate(zip(one, other, strict=False)) if pair[0] != pair[1])
-    return next(differing, min(len(one), len(other)))
-
-
-@dataclass
-class FakeLeader:
-    """A peer that leads a term. Each of its requests is a piece of its log."""
-
-    term: int
-    id: int
-    log: tuple[Entry, ...]
-    commit: int
-
-    def request(self, after: int, count: int = 0) -> AppendEntries:
-        before, entries = self.log[after - 1].term if after else 0, self.log[after : after + count]
-        return AppendEntries(self.term, self.id, after, before, entries, self.commit)
 
 
 class LogSubject(Subject):
@@ -94,28 +73,15 @@ class LogSubject(Subject):
     # The report
 
     def words(self, step: Step) -> str:
-        if isinstance(step, Command):
-            return super().words(step)
-        if isinstance(step, RequestVote):
-            log = f"last entry {step.last_index} of term {step.last_term}"
-        else:
-            entries = ", ".join(f"t{entry.term} {text_of(entry)}" for entry in step.entries)
-            is_start = step.previous == step.previous_term == 0
-            previous = 0 if is_start else f"{step.previous} of term {step.previous_term}"
-            log = f"after {previous}, [{entries}], commit {step.commit}"
-        return f"{super().words(step)[:-1]}, {log})"
+        words = super().words(step)
+        return words if isinstance(step, Command) else f"{words[:-1]}, {log_in(step)})"
+
+    def summary(self) -> str:
+        log = "last entry {} of term {}".format(*self.state.end)
+        return f"{super().summary()} ({log}, commit {self.state.commit})"
 
     def picture(self) -> RowsPicture | None:
-        def row(of: spec.Server | FakeLeader) -> list[Box]:
-            numbered = enumerate(of.log, 1)
-            return [
-                Box(f"t{e.term} {text_of(e)}", e.term, solid=i <= of.commit) for i, e in numbered
-            ]
-
-        rows = {f"server {ME}": row(self.state)}
-        if self.leader.term == self.state.term and self.leader.log != self.state.log:
-            rows[f"server {self.leader.id}, the leader"] = row(self.leader)
-        return RowsPicture(_CAPTION, rows) if any(rows.values()) else None
+        return picture_of(self.state, self.leader)
 
     def _crash(self) -> Failed:
         has_confirmed = self.state.commit or self.agreed
@@ -168,10 +134,13 @@ class LogSubject(Subject):
         for state in self.possible:
             for why, result, after in state.answer(request):
                 yield why, result, after
-                if not isinstance(request, AppendEntries) or request.term < state.term:
+                if (
+                    not isinstance(request, AppendEntries)
+                    or not state.term <= request.term == self.leader.term
+                ):
                     continue
                 # It may commit past this request, as far as its entries are indeed the leader's.
-                same = _shared(after.log, self.leader.log)
+                same = shared(after.log, self.leader.log)
                 if (commit := min(request.commit, same)) > after.commit:
                     yield why, result, replace(after, commit=commit)
                 if same < request.previous <= len(state.log):  # That entry is a dead leader's.
@@ -183,13 +152,24 @@ class LogSubject(Subject):
         """Return the request of a candidate that has all entries of the server."""
         return RequestVote(term, candidate, *max(state.end for state in self.possible))
 
-    def new_leader(self, entries: int = 0, keeps: int | None = None) -> FakeLeader:
-        """Let a peer lead the next term, with the server's log or its first `keeps` entries."""
+    def heartbeat(self, term: int, leader: int) -> AppendEntries:
+        return AppendEntries(term, leader, *self.state.end, commit=self.state.commit)
+
+    def new_leader(
+        self, entries: int = 0, keeps: int | None = None, are_old: bool = False
+    ) -> FakeLeader:
+        """Let a peer lead the next term, with the server's log or its first `keeps` entries.
+
+        So many `entries` follow: of its own term, or else of the earliest that they can have.
+        """
         self._need_entries()
         self.dismiss()
         peer, log = 2 if self.leader.id == 0 else 0, self.state.log[:keeps]
         self.leader = FakeLeader(self.next_term(), peer, log, self.state.commit)
-        self.append(entries)
+        terms = set(range(log[-1].term if log else 1, self.leader.term + 1))
+        terms -= {entry.term for entry in self.state.log[len(log) :]}
+        term = min(terms) if are_old else self.leader.term
+        self.leader.log += tuple(self.new_entry(term) for _ in range(entries))
         if keeps is None:
             self.ask(self.ballot(self.leader.term, peer))
         return self.leader
@@ -201,33 +181,40 @@ class LogSubject(Subject):
     @property
     def agreed(self) -> int:
         """The index up to which it has the fake leader's log."""
-        return min(_shared(state.log, self.leader.log) for state in self.possible)
+        return min(shared(state.log, self.leader.log) for state in self.possible)
 
     def judge_entries(self) -> None:
         """Judge that it takes what it lacks of the fake leader's log, one entry at a time."""
         for after in range(self.agreed, len(self.leader.log)):
             self.judge(self.leader.request(after, 1))
 
-    def take(self, count: int = 0, key: str = "", cause: str = "") -> None:
+    def take(self, count: int, *excuses: str, key: str = "") -> None:
         """Give it the fake leader's log, with so many new writes."""
         self.append(count, key)
-        with setting_up(cause):
+        with setting_up(*excuses):
             self.judge_entries()
+
+    def fill(self, length: int, *excuses: str) -> None:
+        """Let new leaders give it two entries each, until its log is so long."""
+        while (lacking := length - len(self.state.log)) > 0 or not self.leader.term:
+            self.new_leader()
+            self.take(min(lacking, 2), *excuses)
 
     def judge_store(self) -> None:
         """Let the fake leader commit its log; judge that the store comes to have all of it."""
-        leader, keys = self.leader, dict.fromkeys(it.key for it in self.leader.log[-5:] if it.key)
+        leader = self.leader
+        keys = [it.key for it in leader.log[max(self.state.applied - 1, 0) :] if it.key]
         leader.commit = len(leader.log)
         self.judge(beat := leader.request(leader.commit))
         try:
             self.judge_applied(leader.log[-1], meanwhile=lambda: self.call(beat))
         finally:  # A wrong value tells more than a missing one.
-            for key in (leader.log[-1].key, *keys):
+            for key in dict.fromkeys(reversed(keys)):
                 self.judge_value(key)
 
-    def commit(self, cause: str = "") -> None:
+    def commit(self, *excuses: str) -> None:
         """Let the fake leader commit its log, and wait until the server has applied it."""
-        with setting_up(cause):
+        with setting_up(*excuses):
             self.judge_store()
 
     def judge_unapplied(self, beat: AppendEntries, harm: str) -> None:
@@ -239,6 +226,11 @@ class LogSubject(Subject):
             self.judge_value(entry.key, harm)
 
     # As the leader
+
+    @property
+    def patience(self) -> float:
+        """The seconds for a write to be sent or committed, at the pace that the gate has seen."""
+        return self.scene.allow(max(APPLY_TIME, 4 * self.log_habits.round))
 
     def _hear(self, call: PeerCall, reply: Reply | None) -> None:
         super()._hear(call, reply)
@@ -252,10 +244,15 @@ class LogSubject(Subject):
             self._become(fitting)
         elif self.state.role == LEADER:
             self._foreign.append(request)
-            likeliest = self.state.log  # Its requests will not tell the order of its writes.
-            self._become(state for state in self.possible if state.log == likeliest)
+            self._guess_the_order()
+
+    def _guess_the_order(self) -> None:
+        likeliest = self.state.log  # Its requests will not tell the order of its writes.
+        self._become(state for state in self.possible if state.log == likeliest)
 
     def _add_unseen_entries(self) -> None:
+        if len(self.possible) > _MOST_STATES:
+            self._guess_the_order()
         count = 0
         while count < len(self.possible):
             count = len(self.possible)
@@ -288,14 +285,15 @@ class LogSubject(Subject):
         def calls_all() -> bool:
             return {call.peer for call in self.peers.beats[since:]} == set(self.others)
 
-        if not self.wait(calls_all, self.times.soon):
+        if not self.wait(calls_all, max(self.soon, 2 * self.log_habits.round)):
             self.ask(RequestVote(self.next_term(), 0))
             super().lead()
             self.begin_write()  # Only an entry of its new term can commit the older ones.
 
-    def begin_write(self, key: str = "") -> Entry:
+    def begin_write(self, key: str = "", value: str = "") -> Entry:
         """Call SetVal, and go on. `writes` has its answer."""
-        entry = self.new_entry(self.state.term, key)
+        term = self.state.term
+        entry = Entry(term, key, value) if value else self.new_entry(term, key)
         step = Command("SetVal", (entry.key, entry.value))
         self.note(f"{self.words(step)} begins")
         self._become(replace(state, writes=state.writes | {entry}) for state in self.possible)
@@ -314,7 +312,7 @@ class LogSubject(Subject):
 
     def judge_true(self, write: Entry) -> None:
         """Judge that SetVal returns True for a write that a majority takes."""
-        answer = self.answer_to(write, self.scene.allow(APPLY_TIME))
+        answer = self.answer_to(write, self.patience)
         if not answer or not answer.result:
             seen = answer.error or "it returns False" if answer else "it still waits"
             raise self.missed("SetVal returns True when a majority has its entry", seen)
@@ -341,8 +339,7 @@ class LogSubject(Subject):
         def error() -> str:
             return pending.result().error if pending.done() else ""
 
-        seconds = self.scene.allow(APPLY_TIME)
-        self.wait(lambda: not lacking() or error() and not self.index_of(write), seconds)
+        self.wait(lambda: not lacking() or error() and not self.index_of(write), self.patience)
         if lacking():
             seen = f"it does not: {BLOCKS}" if self.peers.silent else error() or "it does not"
             raise self.missed(f"it sends {text_of(write)} to {servers(lacking())}", seen)
@@ -355,7 +352,7 @@ class LogSubject(Subject):
     def judge_commit(self, write: Entry) -> None:
         """Judge that a write is sent, and then committed: as its store or its requests show."""
         self.judge_sent(write)
-        deadline = self.link.now() + APPLY_TIME
+        deadline = self.link.now() + self.patience
         while not self.wait(lambda: self.has_announced(write), self.times.often / 2):
             if self.read(write.key).value == write.value:
                 return

@@ -15,10 +15,9 @@ from google.protobuf import text_format
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from google.protobuf.message import Message
 
-from labtools.author import Call
 from labtools.grading.checks.lab06.driver.wire import Command, Step, Wire, shifted
 from labtools.grading.checks.lab06.programs.messages import build, numbers, places, renumber
-from labtools.grading.checks.lab06.spec import AppendEntries, Entry, Request, RequestVote
+from labtools.grading.checks.lab06.spec import AppendEntries, Entry, RequestVote
 
 _NUMBER = re.compile(r"(?<![\w\\])\d+\b")  # not in a name, and not the code of a byte
 _KEY = re.compile(r"x\d{3}")
@@ -118,8 +117,6 @@ class LogWire(Wire):
         self._template, self._no_commit = template, no_commit
         self._values: dict[str, set[str]] = {}  # that the grader has used, by key
         self._own: dict[tuple[int, Entry], str] = {}  # the server's entries, as it has sent them
-        # For each result, the further numbers of a reply by place: a quantity plus a constant.
-        self._hints: dict[bool, dict[int, tuple[str, int]]] = {True: {}, False: {}}
 
     def write(self, kind: Descriptor, step: Step) -> Message:
         if isinstance(step, Command) and step.values:
@@ -162,50 +159,8 @@ class LogWire(Wire):
         self._own[index, entry] = text
         return entry
 
-    def learn_hints(
-        self, result: bool, samples: list[tuple[AppendEntries, int, Message]]
-    ) -> list[str]:
-        """Take (request, length of the log, reply); return the fields that nothing explains."""
-        unknown = []
-        for place, (_, field) in list(enumerate(places(samples[0][2])))[1:]:
-            rows = [
-                (_quantities(request, length), getattr(places(reply)[place][0], field.name))
-                for request, length, reply in samples
-            ]
-            if not isinstance(rows[0][1], int):
-                continue
-            rests = {name: {value - known[name] for known, value in rows} for name in rows[0][0]}
-            if fitting := [(name, min(rest)) for name, rest in rests.items() if len(rest) == 1]:
-                self._hints[result][place] = fitting[0]
-            elif "term" not in field.name.lower():  # No term is a fair hint for a short log.
-                unknown.append(field.name)
-        return unknown
-
-    def hints(self, call: Call, request: Request, result: bool, length: int) -> dict[int, int]:
-        if not self._hints[result] or not isinstance(request, AppendEntries):
-            return {}
-        if result and not request.entries and request.previous_term != request.term:
-            length += 2  # A follower may still have a dead leader's entries after those that agree.
-        known = _quantities(request, length)
-        found = {place: known[name] + more for place, (name, more) in self._hints[result].items()}
-        # A field that has the name of one in the request, such as a request's number, is an echo.
-        sent = {field.name: getattr(it, field.name) for it, field in places(call.requests[0])[5:]}
-        names = [field.name for _, field in places(build(call.method.output_type, 0))]
-        return found | {place: sent[names[place]] for place in found if names[place] in sent}
-
 
 def _numbers(request: Message, empty: tuple[int, int]) -> tuple[int, int, int, int, int]:
     """Return the numbers of a request, with the place in the log as the task counts it."""
     term, sender, index, last_term, commit = [*numbers(request), 0, 0, 0, 0, 0][:5]
     return term, sender, index - empty[0], 0 if (index, last_term) == empty else last_term, commit
-
-
-def _quantities(request: AppendEntries, length: int) -> dict[str, int]:
-    """Return what a further number in a reply may stand for."""
-    return {
-        "nothing": 0,
-        "length": length,
-        "last": request.last,
-        "previous": request.previous,
-        "count": len(request.entries),
-    }

@@ -1,0 +1,76 @@
+"""Fill the fields that the task does not have, as the server fills them in its own messages."""
+
+import contextlib
+from typing import NamedTuple
+
+from google.protobuf.message import Message
+
+from labtools.author import Unobservable
+from labtools.grading.checks.lab06.programs.messages import further
+from labtools.grading.checks.lab06.spec import AppendEntries, Request
+
+_Rule = tuple[str, object]  # a quantity and what is added to it, or else "" and a constant
+
+
+class Sample(NamedTuple):
+    """A request, or with a `result` the reply to it. The address and the log are its sender's."""
+
+    message: Message
+    request: Request
+    address: str
+    result: bool | None = None
+    length: int = 0
+
+    def fields(self) -> dict[tuple[object, str], Message]:
+        """Return the holder of each further field, by the kind of message and the field's name."""
+        kind = type(self.request)
+        if self.result is None:
+            found = further(self.message, 5 if kind is AppendEntries else 4, has_result=False)
+            case = "entries" if self.quantities().get("count") else "no entries"
+        else:
+            found, case = further(self.message, 1, has_result=True), str(self.result)
+        return {((kind, case), name): holder for name, holder in found.items()}
+
+    def quantities(self) -> dict[str, int]:
+        """Return what a further number may stand for."""
+        if not isinstance(it := self.request, AppendEntries):
+            return {"term": it.term, "sender": it.sender}
+        places = {"length": self.length, "last": it.last, "previous": it.previous}
+        return places | {"count": len(it.entries), "term": it.term, "sender": it.sender}
+
+
+class Extras:
+    """Keeps for each field the rules that explain all its samples."""
+
+    def __init__(self) -> None:
+        self.obstacle = ""  # why the grader cannot write an AppendEntries that the server takes
+        self._rules: dict[tuple[object, str], list[_Rule]] = {}
+
+    def learn(self, sample: Sample) -> list[str]:
+        """Take a message of the server; return the numbers in it that no rule explains."""
+        unknown = []
+        for key, holder in sample.fields().items():
+            value = getattr(holder, key[1])
+            rules: list[_Rule] = [("address", 0) if value == sample.address else ("", value)]
+            if type(value) is int:
+                rules += [(name, value - known) for name, known in sample.quantities().items()]
+            self._rules[key] = [it for it in self._rules.get(key, rules) if it in rules]
+            if isinstance(value, int) and not self._rules[key]:
+                unknown.append(key[1])
+        return unknown
+
+    def fill(self, sample: Sample, asked: Message | None = None) -> None:
+        """Complete a message of the grader. A reply echoes the fields that it was `asked` with."""
+        if self.obstacle and isinstance(sample.request, AppendEntries) and asked is None:
+            raise Unobservable(self.obstacle)
+        echoes = {} if asked is None else further(asked, 5, has_result=False)
+        for (kind, name), holder in sample.fields().items():
+            for quantity, value in self._rules.get((kind, name), [])[:1]:
+                if name in echoes:
+                    value = getattr(echoes[name], name)
+                elif quantity == "address":
+                    value = sample.address
+                elif quantity and isinstance(value, int):
+                    value += sample.quantities()[quantity]
+                with contextlib.suppress(ValueError, TypeError):  # The field cannot hold it.
+                    setattr(holder, name, getattr(holder, name) or value)

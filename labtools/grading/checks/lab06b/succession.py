@@ -1,0 +1,216 @@
+"""Lab 6b, milestone 3: votes look at the log, and a new leader passes all of it on."""
+
+import itertools
+
+from labtools.author import Scene, check, scenario_of, setting_up
+from labtools.grading.checks.lab06 import roles
+from labtools.grading.checks.lab06.driver.sharing import rows, table
+from labtools.grading.checks.lab06.spec import LEADER, RequestVote
+from labtools.grading.checks.lab06b.driver.store import (
+    BY_INDEX,
+    LOSS,
+    StoreCluster,
+    pair,
+)
+from labtools.grading.checks.lab06b.driver.subject import (
+    APPLIES,
+    CONFLICTS,
+    FAILOVER,
+    MAJORITY,
+    LogSubject,
+)
+from labtools.grading.checks.lab06b.repair import replace_entries
+
+_MOST_WAITS = 3  # for a leader that repairs a log slowly, but gets on
+
+
+@check(
+    points=6,
+    requirement="R10",
+    milestone=3,
+    name="A candidate with an outdated log gets no vote",
+    outcome=LOSS,
+)
+def no_vote_for_a_shorter_log(scene: Scene) -> None:
+    """A server votes only for a log that is at least as up to date as its own."""
+
+    def steps(server: LogSubject, log: str) -> None:
+        if log == "written":
+            roles.enter(server, LEADER)
+            for _ in range(2):
+                server.write()
+            server.judge(RequestVote(server.next_term(), 0), LOSS)
+            server.judge(server.ballot(server.next_term(), 0))
+        elif log == "cut":
+            server.fill(server.state.commit + 3, APPLIES)
+            with setting_up(CONFLICTS):
+                replace_entries(server, keeps=1, known=0, count=1, entries="of its term")
+            server.follow()
+        else:
+            server.fill(len(server.state.log) + 2, APPLIES)
+            server.commit(APPLIES)
+            server.fill(len(server.state.log) + 2, APPLIES)
+        _compare_logs(server)
+        if all(state.index_first for state in server.possible):
+            scene.remark(BY_INDEX)
+
+    def empty(server: LogSubject) -> None:
+        server.judge(RequestVote(server.next_term(), 0, 1, 1))
+
+    table(scene, LogSubject, [empty], rows(steps, log=("written", "partly committed", "cut")))
+
+
+def _compare_logs(server: LogSubject) -> None:
+    """Judge its own RequestVote. Then ask for votes with logs that end around its own."""
+    own = server.stand()
+    sent = next(call.request for call in server.peers.ballots if call.request.term == own)
+    assert isinstance(sent, RequestVote)
+    index, term = sent.last_index, sent.last_term
+    states = [it for it in server.possible if it.end == (index, term) and not it.writes]
+    expected = "its RequestVote names its last entry, {} of term {}".format(*server.state.end)
+    server.require(states, expected, f"it names entry {index} of term {term}")
+    server.possible = tuple(states)
+    server.dismiss()
+    for more, later in itertools.product([-1, 0, 1], [0, -1, 1]):
+        is_older = max(more, later) <= 0 and min(more, later) < 0  # in both ways of comparing
+        request = RequestVote(server.next_term(), 0, index + more, term + later)
+        if not server.judge(request, LOSS if is_older else "").result:
+            server.judge(request, LOSS if is_older else "")  # Now the term is not new to it.
+            server.judge(server.ballot(request.term, 2))  # A refusal does not use its vote up.
+
+
+@check(
+    points=3,
+    requirement="R4",
+    milestone=3,
+    name="Copies of an earlier term's entry commit nothing",
+    outcome=LOSS,
+)
+def earlier_terms_are_not_counted(scene: Scene) -> None:
+    """A leader commits only by copies of an entry of its own term, and by replies of that term."""
+    server = LogSubject(scene, size=5)
+    server.lead()
+    server.write()
+    for lacking in 1, 0:  # This is Figure 8 of the paper.
+        leader = server.new_leader(keeps=len(server.state.log))
+        server.take(2)
+        server.reach(server.others[1:])
+        server.note("from now on, requests with an entry of its own term fail")
+        server.peers.loses = lambda request: any(it.term == request.term for it in request.entries)
+        term = server.lead(lacking=lacking)
+        server.pause(2 * server.log_habits.round)
+        why = f"no majority has an entry of term {term}, so a later leader can replace it"
+        for entry in leader.log[-2:]:
+            server.judge_uncommitted(entry, why)
+
+
+@scenario_of(earlier_terms_are_not_counted)
+def replies_of_an_earlier_term_do_not_count(scene: Scene) -> None:
+    server = LogSubject(scene, size=5)
+    if server.state.size < 5:
+        return  # Among three servers, any peer's copy is a majority.
+    server.lead()
+    server.reach([2])
+    with setting_up():
+        for write in [server.begin_write() for _ in range(3)]:
+            server.judge_sent(write)
+    server.note("the next reply of server 2 is slow")
+    server.peers.delays = lambda request: not server.peers.delayed and request.term == write.term
+    server.wait(lambda: server.peers.delayed, 2 * server.log_habits.round)
+    server.new_leader(keeps=server.state.commit)
+    server.take(1, CONFLICTS)
+    server.reach([3])
+    server.lead()
+    later = server.begin_write()
+    server.wait(lambda: server.index_of(later), 2 * server.log_habits.round)
+    server.note("the slow reply arrives")
+    server.peers.release()
+    server.judge_uncommitted(later, "server 2 has confirmed other entries, in an earlier term")
+
+
+@check(
+    points=7,
+    requirement="R8",
+    milestone=3,
+    name="A restarted follower gets the whole log",
+)
+def lagging_log_is_repaired(scene: Scene) -> None:
+    """After a refusal the leader sends from an earlier index."""
+
+    def steps(server: LogSubject, peer: int, has_write: bool) -> None:
+        if server.state.role != LEADER:
+            server.lead()
+            for _ in range(2):
+                server.write()
+        server.pause(server.log_habits.round)
+        server.note(f"server {peer} is restarted, with an empty log")
+        server.peers.logs[peer] = ()
+        _refills(server, peer, has_write)
+
+    table(scene, LogSubject, rows(steps, has_write=(False, True), peer=roles.PEERS))
+
+
+@scenario_of(lagging_log_is_repaired)
+def a_new_leader_repairs_logs(scene: Scene) -> None:
+    def steps(server: LogSubject, has_write: bool, is_empty: bool) -> None:
+        server.fill(max(3, len(server.state.log) + 1), APPLIES)
+        server.commit(APPLIES)
+        server.lead(lacking=len(server.state.log) if is_empty else 2)
+        _refills(server, 0, has_write)
+
+    # To its leader, a peer with conflicting entries looks like one that lacks them.
+    table(scene, LogSubject, rows(steps, is_empty=(True, False), has_write=(False, True)))
+
+
+def _refills(server: LogSubject, peer: int, has_write: bool) -> None:
+    """Judge that a peer comes to have the leader's log, perhaps with a new write."""
+    if has_write:
+        server.begin_write()
+    wanted = {entry.value for entry in server.state.log if entry.key}
+
+    def is_level() -> bool:
+        return wanted <= {entry.value for entry in server.peers.logs[peer]}
+
+    def gets_on() -> bool:
+        """Tell whether it has lately sent a request that it had not sent before."""
+        first = {it.request: it.time for it in reversed(server.peers.beats) if it.peer == peer}
+        return max(first.values(), default=0) > server.link.now() - server.patience / 2
+
+    for _ in range(_MOST_WAITS):
+        if server.wait(is_level, server.patience):
+            return server.judge_requests()
+        if not gets_on():
+            break
+    last = [call.request for call in server.peers.beats if call.peer == peer][-1]
+    has = len(server.peers.logs[peer])
+    seen = f"server {peer} stays at index {has}; the last request to it is {server.words(last)}"
+    raise server.missed("after a refusal it goes back, until the peer has the whole log", seen)
+
+
+@check(
+    points=5,
+    requirement="R10",
+    milestone=3,
+    name="A committed value survives its leader",
+    outcome=LOSS,
+)
+def values_survive_the_leader(scene: Scene) -> None:
+    """A new leader has every committed value."""
+    store = StoreCluster(scene)
+    pairs, cluster = [store.begin()], store.cluster
+    lagging, other = store.followers
+    if cluster.relayed:
+        cluster.allow(lambda it: lagging not in it[:2], f"server {lagging} is cut off")
+        store.followers = [other]
+        with setting_up(MAJORITY):
+            pairs.append(store.set(*pair(scene)))
+            store.expect([store.leader, *store.followers], *pairs[-1])
+    cluster.kill(store.leader)
+    with setting_up(FAILOVER):
+        if cluster.relayed:  # The server that lacks a committed entry gets the first chance.
+            (other,) = cluster.others(lagging)
+            if not cluster.favour(lagging, [other]):
+                store.elect(other, lagging)
+            cluster.heal()
+        store.follow_the_leader()
+    store.audit(pairs)
