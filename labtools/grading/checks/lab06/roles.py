@@ -36,12 +36,14 @@ def enter(server: Subject, role: str, is_excused: bool = True) -> None:
 def keeping_its_vote(server: Subject) -> Iterator[None]:
     """Judge that a second candidate, if it is refused before these steps, is so after them."""
     state = server.state
-    rival = 0 if state.voted_for == 2 else 2
-    is_refused = (
-        state.voted_for is not None and not server.ask(server.ballot(state.term, rival)).result
-    )
+
+    def is_given() -> bool:
+        return server.ask(server.ballot(state.term, 0 if state.voted_for == 2 else 2)).result
+
+    # It is asked twice, since a refusal that frees the vote is for the check of R4.
+    is_refused = state.voted_for is not None and not (is_given() or is_given())
     yield
-    if is_refused and server.ask(server.ballot(state.term, rival)).result:
+    if is_refused and is_given():
         harm = TWO_LEADERS if state.role == LEADER or state.voted_for != ME else ""
         expected = "RequestVote returns False: it has voted in this term"
         raise server.wrong(expected, "it returns True", harm)
@@ -79,12 +81,10 @@ def stale_terms(*roles: str) -> list[Row[Subject]]:
     def steps(server: Subject, role: str) -> None:
         enter(server, role)
         term = server.state.term
-        for stale in (kind(term - 1, peer) for kind in server.requests for peer in PEERS):
-            with keeping_its_vote(server):
+        with keeping_its_vote(server):
+            for stale in (kind(term - 1, peer) for kind in server.requests for peer in PEERS):
                 told = server.judge(stale, OLD_TERM).term
-                server.require(
-                    told != term - 1, f"it stays in term {term}", f"it tells term {told}"
-                )
+                server.require(told != term - 1, f"it stays in term {term}", f"it tells {told}")
         if role == LEADER:
             traffic = server.ballot(term - 1, 2)
             timing.judge_heartbeats(server, 1.5 * server.times.longest, traffic=traffic)

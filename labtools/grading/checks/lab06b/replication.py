@@ -20,6 +20,7 @@ from labtools.grading.checks.lab06b.driver.subject import (
     OUTAGE,
     LogSubject,
 )
+from labtools.grading.checks.lab06b.driver.wire import LogHabits
 
 _NO_TRUE = "SetVal does not return True: no peer has its entry"
 
@@ -283,6 +284,7 @@ def majority_is_enough(scene: Scene) -> None:
 
 @scenario_of(majority_is_enough)
 def the_only_server_is_a_majority(scene: Scene) -> None:
+    scene.known(LogHabits).need_writes()
     if not scene.known(Habits).fixed_port:
         with setting_up():
             server = lone_leader(scene)

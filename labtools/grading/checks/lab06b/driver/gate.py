@@ -40,6 +40,10 @@ def _learn(server: Subject) -> None:
         with contextlib.suppress(Failed):  # The checks tell what is wrong.
             _learn_requests(server, VOTE)
             server = _best_try(server)
+            if _samples_sent(server) < 2 and _requests(server) and "SetVal" in server.link.rpcs:
+                for field in list(described(scene, "SetVal").input_type.fields)[2:]:
+                    habits.unwritable = f"the grader cannot tell what {field.name} in SetVal is for"
+                    raise Unobservable(habits.unwritable)
             wire = _from_samples(scene, _requests(server)) or _guessed(server)
             scene.known(Dialect).wire = wire
             if names := _learn_requests(server, APPEND):

@@ -3,11 +3,21 @@
 import string
 from collections.abc import Iterable
 
-from labtools.author import Call, Failed, Scene, Unsafe, require, setting_up, show, wait
+from labtools.author import (
+    Call,
+    Failed,
+    Scene,
+    Unsafe,
+    require,
+    setting_up,
+    show,
+    wait,
+)
 from labtools.grading.checks.lab06.programs.cluster import Cluster
 from labtools.grading.checks.lab06.programs.messages import agrees, value_in
 from labtools.grading.checks.lab06.programs.runs import Sent
 from labtools.grading.checks.lab06.programs.server import APPEND, Server, described
+from labtools.grading.checks.lab06b.driver.wire import LogHabits
 
 APPLY_TIME = 3.0  # s
 BY_INDEX = (
@@ -40,6 +50,7 @@ class StoreCluster:
     """A cluster that has elected its leader."""
 
     def __init__(self, scene: Scene) -> None:
+        scene.known(LogHabits).need_writes()
         with setting_up():
             described(scene, "SetVal")
             self.scene, self.cluster = scene, Cluster(scene)

@@ -292,6 +292,7 @@ class LogSubject(Subject):
 
     def begin_write(self, key: str = "", value: str = "") -> Entry:
         """Call SetVal, and go on. `writes` has its answer."""
+        self.log_habits.need_writes()
         term = self.state.term
         entry = Entry(term, key, value) if value else self.new_entry(term, key)
         step = Command("SetVal", (entry.key, entry.value))

@@ -15,6 +15,7 @@ from google.protobuf import text_format
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from google.protobuf.message import Message
 
+from labtools.author import Unobservable
 from labtools.grading.checks.lab06.driver.wire import Command, Step, Wire, shifted
 from labtools.grading.checks.lab06.programs.messages import build, numbers, places, renumber
 from labtools.grading.checks.lab06.spec import AppendEntries, Entry, RequestVote
@@ -28,8 +29,13 @@ class LogHabits:
     """How a submission's own leader talks. The fake leaders say nothing that it does not."""
 
     unreadable: str = ""  # why the grader cannot decode its entries
+    unwritable: str = ""  # why it cannot call SetVal
     sends_batches: bool = True  # of several entries
     round: float = 0.08  # s in which it sends each peer a request about its log
+
+    def need_writes(self) -> None:
+        if self.unwritable:
+            raise Unobservable(self.unwritable)
 
 
 def items(request: Message) -> list[str]:
