@@ -14,13 +14,13 @@ from labtools.grading.checks.lab06c.driver.store import SENDING_TIME, Store, is_
 STALE = "a confirmed read that is stale"
 _CALL_TIMEOUT = 1.0  # s after which the starter no longer waits for a reply
 _LEAST_WAIT = 0.8  # s for a majority; the task says 1 to 2
-_check = partial(check, milestone=3, outcome=STALE)
+_check = partial(check, milestone=3, outcome=STALE, starts_early=True)
 
 
-@_check(points=8, requirement="R10", name="A leader confirms reads", starts_early=True)
+@_check(points=8, requirement="R10", name="A leader confirms reads", batch="reads")
 def confirmed_reads_are_fresh(scene: Scene) -> None:
     """A leader with a majority confirms its reads; a follower that is behind confirms none."""
-    store = Store(scene)
+    store = Store.shared(scene)
     store.other.read(key := new_key(scene))  # No client has written yet.
     store.other.set(key, "new").send()
     store.await_value(behind := store.follower(), store.settle())
@@ -29,6 +29,7 @@ def confirmed_reads_are_fresh(scene: Scene) -> None:
     store.each(product([key], [behind], ["follower", "candidate"]), _cannot_confirm, goes_on=True)
     store.each([(new_key(scene), ""), (key, "b")], _confirms)
     store.each([(store.settle(), store.leader(), "leader")], _cannot_confirm)
+    store.heal()
 
 
 def _confirms(store: Store, key: str, value: str) -> None:
@@ -54,17 +55,18 @@ def _cannot_confirm(store: Store, key: str, number: int, role: str) -> None:
         require(not leads, "a leader waits 1 to 2 s for its majority", "it gives up sooner")
 
 
-@_check(points=8, requirement="R11", name="A deposed leader confirms no read", starts_early=True)
+@_check(points=8, requirement="R11", name="A deposed leader confirms no read", batch="reads")
 def deposed_leader_does_not_confirm(scene: Scene) -> None:
     """A leader that was cut off and replaced confirms no read, even if old replies reach it."""
-    news = "old replies", "refusals", "new requests"
-    Store(scene).each(product(news), _is_deposed, goes_on=True)
+    news = "refusals", "old replies", "new requests"
+    Store.shared(scene).each(product(news), _is_deposed, goes_on=True)
 
 
 def _is_deposed(store: Store, news: str) -> None:
     """Read at a leader as it is cut off, and when it is replaced. Then let some news reach it."""
     scene, client = store.scene, store.client()
     client.read(key := store.settle())
+    store.doubt_after(store.term)
     old, began, reads, faults = store.leader(), time.perf_counter(), [], {}
     if news == "old replies":
         faults[news] = store.hold_calls(old, replies=True)
@@ -74,9 +76,10 @@ def _is_deposed(store: Store, news: str) -> None:
     reads.append(client.begin_read(old, key))
     store.other.set(key, "a").send()
     reads.append(client.begin_read(old, key))
+    scene.is_in_doubt |= bool(wait(reads[-1].done, timeout=HEARTBEAT))  # It may not lead any more.
     faults[news].lift()
-    if news == "old replies":  # They tell it nothing, so its time for the read runs out.
-        scene.is_in_doubt |= time.perf_counter() > began + _CALL_TIMEOUT
+    scene.is_in_doubt |= news == "old replies" and time.perf_counter() > began + _CALL_TIMEOUT
+    if news != "new requests":  # Those would bring the new value, and so hide a wrong confirmation.
         reads[-1].result()
     wait(reads[-1].done, timeout=2 * HEARTBEAT)
     store.heal()
@@ -97,8 +100,7 @@ def new_leader_commits_before_it_confirms(scene: Scene) -> None:
     store.change_leader()  # So the new leader will have led, and confirmed, once before.
 
     def reaches_the_write(index: int) -> bool:
-        places = store.entries(key)
-        return bool(places) and index >= max(places)[0]
+        return bool(places := store.entries(key)) and index >= max(places)[0]
 
     def acknowledges_the_write(call: Any) -> bool:
         last = is_append(call) and call.request.prev_log_index + len(call.request.entries)

@@ -9,7 +9,7 @@ from itertools import product
 from labtools.author import Scene, check
 from labtools.grading.checks.lab06b.driver.store import LOSS
 from labtools.grading.checks.lab06c.driver.row import ANY, Kind, Row
-from labtools.grading.checks.lab06c.driver.store import Store, shared_store
+from labtools.grading.checks.lab06c.driver.store import Store
 
 WRONG_SWAP = "a compare-and-set that does not do what it answers"
 TWICE = "a write that is applied twice"
@@ -58,7 +58,7 @@ def _sent_to_a_deposed_leader(store: Store) -> list[Row]:
 @_swap_check(points=5, requirement="R7", name="One of two rivals wins", batch="races")
 def one_of_two_rivals_swaps(scene: Scene) -> None:
     """Of two clients that try to change the same value at once, exactly one swaps."""
-    shared_store(scene).each([(None, "b"), ("", None), ("a", "b")], _compete)
+    Store.shared(scene).each([(None, "b"), ("", None), ("a", "b")], _compete)
 
 
 def _compete(store: Store, old: str | None, new: str | None) -> None:
@@ -70,7 +70,7 @@ def _compete(store: Store, old: str | None, new: str | None) -> None:
 @_check(points=6, requirement="R8", name="A retry is applied once", batch="retries")
 def retry_gets_the_first_result(scene: Scene) -> None:
     """A retry of a write changes nothing and gets the first result; an older write is ignored."""
-    store = shared_store(scene)
+    store = Store.shared(scene)
     store.each(product(KINDS), _retry_twice)
     store.each([(SET, True), (CHANGE, False)], _is_overtaken)
     store.each([(SET, 0), (CHANGE, 1)], _has_no_session)
@@ -101,7 +101,7 @@ def _has_no_session(store: Store, kind: Kind, sequence: int) -> None:
 @_check(points=5, requirement="R9", name="A retry may meet its first try in the log", batch="races")
 def retry_before_the_commit(scene: Scene) -> None:
     """A retry that arrives before its first try is committed is not applied again."""
-    shared_store(scene).each(product(RESULTS), _retry_at_once)
+    Store.shared(scene).each(product(RESULTS), _retry_at_once)
 
 
 def _retry_at_once(store: Store, kind: Kind) -> None:
@@ -113,7 +113,7 @@ def _retry_at_once(store: Store, kind: Kind) -> None:
 @_check(points=5, requirement="R9", name="A new leader knows a retry", batch="retries")
 def retry_at_a_new_leader(scene: Scene) -> None:
     """A retry gets the first result also from a server that was a follower at the first try."""
-    store = shared_store(scene)
+    store = Store.shared(scene)
     answered = [_written_and_undone(store, kind) for kind in RESULTS]
     store.change_leader()
     store.each(product(answered), _retry)
@@ -130,7 +130,7 @@ def retry_at_a_new_leader(scene: Scene) -> None:
 @_check(points=4, requirement="R9", name="A retry outlives a restart", batch="races")
 def retry_after_a_restart(scene: Scene) -> None:
     """A retry gets the first result also after a kill of all servers."""
-    store = shared_store(scene)
+    store = Store.shared(scene)
     rows = [_written_and_undone(store, kind) for kind in KINDS]
     store.restart_all()
     store.settle()

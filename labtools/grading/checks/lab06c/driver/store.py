@@ -122,6 +122,13 @@ class Store(Servers):
             self.term_of(0)  # A starter holds no election, and only a call shows its gap.
             self.leader()
 
+    @staticmethod
+    def shared(scene: Scene) -> "Store":
+        """Return the cluster of the check before in this batch, unless that has failed."""
+        if not (stores := scene.known(list[Store])) or not stores[-1].cluster.alive:
+            stores.append(Store(scene))
+        return stores[-1]
+
     # Servers
 
     def leader(self) -> int:
@@ -238,14 +245,6 @@ class Store(Servers):
             if (found := spec.value_in(self.grader.call("GetVal", [leader], key=key))) != value:
                 seen = f"server {leader} has {found!r} for {key}, but must have {value!r}"
                 raise Unsafe(expected, seen, steps=self.steps(key))
-
-
-def shared_store(scene: Scene) -> Store:
-    """Return the cluster of the check before in this batch, unless that has failed."""
-    stores = scene.known(list[Store])
-    if not stores or not stores[-1].cluster.alive:
-        stores.append(Store(scene))
-    return stores[-1]
 
 
 class Client:
