@@ -28,7 +28,7 @@ def test_the_file_is_valid_from_the_start_and_grows_with_each_test(machine, argu
         if job.test == "gate":
             assert (stored()["score"], sum(t["max_score"] for t in stored()["tests"])) == (0, 25)
         if job.test == "file_is_saved":
-            wait_until(lambda: stored()["score"] == 5, "the test of the client is stored")
+            wait_until(lambda: stored()["score"] == 8 + 5, "the other two tests are stored")
         return Outcome("passed")
 
     machine.run = run
