@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import TypeVar
 
 from labtools.grading.common.results import LOST
-from labtools.grading.common.trace import GRADER
+from labtools.grading.common.trace import GRADER, Event
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.verdicts import Failed, Spoiled, Unobservable, Unsafe
 
@@ -83,15 +83,20 @@ def each_row(
 
 def _with_its_report(scene: Scene, failed: Failed) -> Failed:
     """Give a failure the steps, the output and the diagram that the next row would change."""
-    for program in scene.programs:
-        program.out_stream.catch_up()
+    failed.trace = trace_of(scene, failed)
     failed.seen = scene.with_exceptions(failed.seen)
     failed.steps = failed.steps or list(scene.tried)
     failed.spans = failed.spans or scene.steps.spans(failed.steps)
+    return failed
+
+
+def trace_of(scene: Scene, failed: Failed) -> list[Event]:
+    """Read what the programs have printed so far, and return the events of a failure."""
+    for program in scene.programs:
+        program.out_stream.catch_up()
     evidence = [event for record in failed.evidence for event in record.events]
     last = failed.lane or GRADER, failed.expected
-    failed.trace = failed.trace or scene.trace.events(evidence, failure=last)
-    return failed
+    return failed.trace or scene.trace.events(evidence, failure=last)
 
 
 def _gravity(failed: Failed) -> tuple[bool, bool, bool]:

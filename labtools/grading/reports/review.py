@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from labtools.catalog import LabId, label, order
-from labtools.grading.common.results import LOST, PASSED, WAS_BUSY, LabResult, Result, Test
+from labtools.grading.common.results import LOST, PASSED, WAS_BUSY, LabResult, Test
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Entry, Mark, Sheet
 from labtools.grading.reports.packages import installable, missing_files
@@ -105,7 +105,8 @@ def _reasons(mark: Mark) -> list[str]:
     has_nothing = mark.state == "graded" and lab.score == 0 and lab.most > 0
     first_loss = next((words.seen(r) for r in lab.results if r.status in LOST), "")
     shared = _shared_cause(lab)
-    cheap = "; ".join(r.test.name for r in lab.results if _excused_points(lab, r) > r.test.points)
+    lenient = (r for r in lab.results if words.excused_points(lab, r) > r.test.points)
+    cheap = "; ".join(result.test.name for result in lenient)
     passed = [result for result in lab.results if result.status in ("passed", "unsteady")]
     blind = "; ".join(rule for r in passed for rule, count in r.counts.items() if not count)
     reasons = {
@@ -123,10 +124,6 @@ def _reasons(mark: Mark) -> list[str]:
         f"failed on a busy machine; delete its folder in OUT to grade again: {busy}": bool(busy),
     }
     return [reason for reason, holds in reasons.items() if holds] + excess + lab.notes
-
-
-def _excused_points(lab: LabResult, cause: Result) -> float:
-    return sum(result.score for result in lab.results if result.excused_by == cause.test.test)
 
 
 def _shared_cause(lab: LabResult) -> str:

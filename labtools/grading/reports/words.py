@@ -269,7 +269,7 @@ def by_urgency(lab: LabResult) -> list[Result]:
 
     def rank(result: Result) -> tuple[float, ...]:
         test, milestone = result.test, result.test.milestone or float("inf")
-        cost = test.points - result.score + sum(r.test.points for r in _excused(lab, result))
+        cost = test.points - result.score + excused_points(lab, result)
         is_open = result.status == "unjudged"
         place, is_an_effect = milestone if in_order else 0, BLOCKED in result.seen
         return result is not cap, is_open, place, is_an_effect, -cost, milestone
@@ -279,6 +279,10 @@ def by_urgency(lab: LabResult) -> list[Result]:
 
 def _excused(lab: LabResult, cause: Result) -> list[Result]:
     return [result for result in lab.results if result.excused_by == cause.test.test]
+
+
+def excused_points(lab: LabResult, cause: Result) -> float:
+    return sum(result.test.points for result in _excused(lab, cause))
 
 
 def to_explain(lab: LabResult) -> list[list[Result]]:

@@ -16,14 +16,13 @@ from labtools.grading import sandbox
 from labtools.grading.common.files import sources
 from labtools.grading.common.jobs import BUILD, GATE, PROBE, WALK, Findings, Job, Outcome
 from labtools.grading.common.results import GAP, LOST, UNOBSERVED
-from labtools.grading.common.trace import GRADER
 from labtools.grading.harness import pictures, protos
 from labtools.grading.harness.calls import Call
 from labtools.grading.harness.delays import Delays
 from labtools.grading.harness.history import History, Record
 from labtools.grading.harness.lab import sentence_of
 from labtools.grading.harness.program import Program
-from labtools.grading.harness.scenarios import RowCount
+from labtools.grading.harness.scenarios import RowCount, trace_of
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import Span
 from labtools.grading.harness.verdicts import Failed, NothingToJudge, Spoiled, Unobservable, Unsafe
@@ -245,11 +244,7 @@ def verdict(
 
 
 def _outcome_of(scene: Scene, failure: Failed, tracing: Tracing | None = None) -> Outcome:
-    for program in scene.programs:
-        program.out_stream.catch_up()
-    evidence = [event for record in failure.evidence for event in record.events]
-    last = failure.lane or GRADER, failure.expected
-    trace = failure.trace or scene.trace.events(evidence, failure=last)
+    trace = trace_of(scene, failure)
     for event in trace:
         event.text = without_folders(scene, event.text)
     is_unsafe, steps = isinstance(failure, Unsafe), failure.steps or list(scene.tried)
