@@ -1,6 +1,8 @@
 """All that the checks of a lab need: see docs/authoring.md and docs/authoring-reference.md."""
 
 from labtools.common.waiting import pass_time
+from labtools.compat.walks.models import Case, Rule, Wording, Wrong
+from labtools.compat.walks.walk import Walk
 from labtools.grading.common.files import sources
 from labtools.grading.common.trace import GRADER, show_bytes
 from labtools.grading.harness.calls import Call, Caller
@@ -14,7 +16,6 @@ from labtools.grading.harness.grpc_server import GrpcServer
 from labtools.grading.harness.history import History, Record
 from labtools.grading.harness.lab import Lab, Signs, Variation, check, scenario_of
 from labtools.grading.harness.linearizability import FOREVER, IMPOSSIBLE, can_be_ordered
-from labtools.grading.harness.models import Case, Rule, Wording, Wrong
 from labtools.grading.harness.network import Fault
 from labtools.grading.harness.patience import failure, wait, wait_for
 from labtools.grading.harness.pictures import Box, RingPicture, RowsPicture
@@ -35,7 +36,6 @@ from labtools.grading.harness.verdicts import (
     expect,
     require,
 )
-from labtools.grading.harness.walks import Walk
 from labtools.grading.harness.wire import Recorder as TcpRelay
 from labtools.grading.harness.wire import Segment
 from labtools.grading.harness.zmq_peer import ZmqMessage, ZmqPeer

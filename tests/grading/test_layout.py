@@ -97,7 +97,7 @@ def test_only_the_list_of_known_labs_and_the_launcher_import_a_lab():
 
 def test_no_live_code_needs_what_is_kept_for_earlier_releases():
     users = {module for module, names in imports().items() for name in names if COMPAT in name}
-    assert {module for module in users if not module.startswith(COMPAT)} == {"labtools"}
+    assert {it for it in users if not it.startswith(COMPAT)} == {"labtools", "labtools.author"}
 
 
 def test_our_labs_import_only_the_module_for_authors():

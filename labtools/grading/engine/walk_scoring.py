@@ -1,4 +1,4 @@
-"""Points from random walks. Only a teacher's lab can have them: see harness/walks.py."""
+"""Points from random walks. Only a teacher's lab can have them: see compat/walks/."""
 
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.common.results import GAP, LOST, Result, Test

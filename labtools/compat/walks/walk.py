@@ -13,12 +13,12 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from typing import Any, NamedTuple
 
+from labtools.compat.walks.models import Case, Driver, Model, Rule, Wording, World, Wrong
+from labtools.compat.walks.shrinking import shrink
 from labtools.grading.common.results import BLOCKED, GAP
 from labtools.grading.common.trace import GRADER
 from labtools.grading.harness.delays import Delays
-from labtools.grading.harness.models import Case, Driver, Model, Rule, Wording, World, Wrong
 from labtools.grading.harness.scene import Scene
-from labtools.grading.harness.shrinking import shrink
 from labtools.grading.harness.steps import Span
 from labtools.grading.harness.verdicts import Failed, Unobservable, Unsafe
 
