@@ -154,7 +154,7 @@ def test_the_line_of_a_failure_does_not_mix_two_programs(machine, arguments, cap
 
 @pytest.mark.slow
 def test_x_stops_at_the_first_failure(subs, rubric):
-    write_rubric(rubric, client_sends_start=1, files_survive_a_bad_network=1)
+    write_rubric(rubric, client_sends_start=1, client_sends_file=1)  # Either may begin; both fail.
     result = python("labtools", "check", 1, subs / "bob", "--rubric", rubric, "-x", "--jobs", 1)
     assert (result.returncode, result.stdout.count("FAIL")) == (1, 1)
     assert "1 of 2 checks have not run" in result.stdout
