@@ -42,8 +42,7 @@ HARMLESS = {
     ],
     "data_without_a_session_is_survived": [(" and client in sessions:", ":")],
     "server_works_with_the_reference": [
-        (OPENS, "client not in sessions"),
-        ("Path(session.filename).name", "session.filename.lower()"),
+        ("Path(session.filename).name", "session.filename.lower()")
     ],
     "silent_session_is_abandoned": [(REMOVES, "session.is_finished, session.next_seqno = True, 0")],
     "busy_server_abandons_sessions": [("AFTER = 3.0", "AFTER = 5.0")],

@@ -96,13 +96,8 @@ def client_sends_any_file(scene: Scene) -> None:
         server.expect_size()
         server.expect_the_file()
 
-    sizes = (
-        0,
-        1,
-        2 * habits.client_piece,
-        2 * habits.client_piece + 1,
-        min(habits.many_pieces, 128) * 1024,
-    )
+    whole = 2 * habits.client_piece
+    sizes = 0, 1, whole, whole + 1, min(habits.many_pieces, 128) * 1024
     each_row(scene, [*raw_files(scene), *(content(scene, size) for size in sizes)], scenario, 4)
 
 

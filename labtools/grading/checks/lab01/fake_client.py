@@ -16,7 +16,7 @@ from labtools.grading.checks.lab01.protocol import ABANDON_AFTER, ACK, KEEP_FINI
 
 START, FIRST, MIDDLE, LAST = 0, 1, 3, 5  # the messages of an ordinary file
 _TIMEOUT = 0.15  # s for an ack before a retry; one that is merely slow costs only a duplicate
-_BUSY_GAP = 0.2  # s between the messages of a client that keeps the server busy
+_BUSY_GAP = 0.05  # s between the messages of a busy client, so that a timeout of 0.1 s never ends
 
 
 class Server:
@@ -65,10 +65,10 @@ class Server:
         self.scene.tried.append(step)
         self.scene.trace.fault(self.program.lane, step)
         if is_busy:
-            other = FakeClient(self, size=30_000)
-            for message in other.messages[: math.ceil(seconds / _BUSY_GAP)]:
+            other, gap = FakeClient(self, size=30_000), _BUSY_GAP + self.habits.ack_time
+            for message in other.messages[: math.ceil(seconds / gap)]:
                 other.udp.post(message)
-                self.program.ends(_BUSY_GAP)
+                self.program.ends(gap)
         if self.program.ends(0 if is_busy else seconds):
             raise self.wrong("the server runs until it is stopped", "it has ended")
 

@@ -13,12 +13,7 @@ from labtools.grading.checks.habits import CommandLines, attempt, note_broken
 from labtools.grading.checks.lab01.bad_network import Pair
 from labtools.grading.checks.lab01.fake_client import FIRST, START, FakeClient, Server
 from labtools.grading.checks.lab01.fake_server import FakeServer
-from labtools.grading.checks.lab01.peers import (
-    CLIENT,
-    SERVER,
-    own_file,
-    start_server,
-)
+from labtools.grading.checks.lab01.peers import CLIENT, SERVER, own_file, start_server
 from labtools.grading.checks.lab01.protocol import (
     ACK,
     ALL,

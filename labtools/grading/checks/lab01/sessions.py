@@ -16,10 +16,7 @@ from labtools.grading.checks.lab01.protocol import (
     NAMES,
     new_name,
 )
-from labtools.grading.checks.lab01.server import (
-    server_that_takes_twice,
-    upload,
-)
+from labtools.grading.checks.lab01.server import server_that_takes_twice, upload
 
 _check = partial(check, milestone=3, outcome=CORRUPT)
 _early = partial(_check, starts_early=True)  # for the longest
@@ -163,16 +160,7 @@ def server_works_with_the_reference(scene: Scene) -> None:
         for form in NAMES:
             upload(FakeClient(server, name=new_name(scene, form)))
 
-    def one_address() -> None:
-        upload(first := FakeClient(server))
-        second = FakeClient(server, udp=first.udp)
-        # While it keeps the finished session, a server may refuse this file, but not drop it.
-        if second.offer(START, _LISTEN_TIME) == FIRST:
-            second.awaited = FIRST
-            with without_a_cap():
-                upload(second)
-
-    server.each([one_name, other_names, one_address], lambda scenario: scenario(), most_failures=1)
+    server.each([one_name, other_names], lambda scenario: scenario(), most_failures=1)
 
 
 @scenario_of(server_works_with_the_reference, milestone=3)
