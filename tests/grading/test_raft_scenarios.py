@@ -12,6 +12,8 @@ from labtools.author import Failed, Unobservable, Unsafe, setting_up
 from labtools.catalog import REPLICATION
 from labtools.grading.checks.lab06.driver.sharing import table
 from labtools.grading.checks.lab06.driver.subject import Subject
+from labtools.grading.checks.lab06.spec import AppendEntries
+from labtools.grading.checks.lab06b.driver.subject import LogSubject
 from labtools.grading.loader import known
 from tests.grading.memory_raft import MemoryLink, core, failure_of
 from tests.support.marks import seeds
@@ -202,9 +204,10 @@ def test_a_server_that_never_leads_earns_nothing_for_the_rules_of_a_leader():
 def test_a_crash_does_harm_once_it_takes_confirmed_entries_with_it():
     gap = "and not self.log.holds(prev, prev_term):"
     kind = core((gap, f"{gap}\n            self.has_crashed = True"))
+    # The first rows have an empty log. Their harmless crashes must not hide the later rows.
     checks = known.get(REPLICATION).checks
-    with_entries = failure_of(checks["follower_compares_the_previous_term"].function, kind)
-    without = failure_of(checks["follower_refuses_a_gap"].function, kind)
+    with_entries = failure_of(checks["follower_refuses_a_gap"].function, kind)
+    without = failure_of(lambda scene: LogSubject(scene).judge(AppendEntries(2, 0, 1, 1)), kind)
     assert "crash" in with_entries.harm and not without.harm
 
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from labtools.author import Failed, Unsafe, check, each_row, scenario_of, setting_up
+from labtools.author import Failed, Unsafe, check, each_row, expect, scenario_of, setting_up
 from labtools.grading import submissions
 from labtools.grading.common.jobs import WALK, Outcome
 from labtools.grading.engine import grade
@@ -128,20 +128,21 @@ def test_a_set_up_does_no_harm_and_the_innermost_names_its_excuses():
     assert failed.expected == "to set this check up, a vote" and failed.certain
 
 
-@pytest.mark.parametrize("most, shown, passed, failed", [(0, 3, 3, 2), (1, 1, 1, 1)])
-def test_a_table_counts_its_rows_and_shows_the_steps_of_the_gravest(most, shown, passed, failed):
+@pytest.mark.parametrize("most, shown, failed", [(0, 3, 3), (2, 3, 3), (1, 1, 2)])
+def test_a_table_counts_its_rows_and_shows_the_steps_of_the_gravest(most, shown, failed):
     scene, count = empty_scene(), RowCount()
     scene.known, scene.tried = lambda kind: count, ["start"]
 
     def take(row):
         scene.tried.append(f"row {row}")
-        if kind := {1: Failed, 3: Unsafe}.get(row):
+        expect(row == 1, False)  # A wrong answer never ends a table.
+        if kind := {2: Failed, 3: Unsafe}.get(row):
             raise kind("an ack", "none")
 
     with pytest.raises(Failed) as raised:
         each_row(scene, range(5), take, most)
     assert raised.value.steps == ["start", f"row {shown}"]
-    assert count.with_verdict("failed") == {"all": 5, "passed": passed, "failed": failed}
+    assert count.with_verdict("failed") == {"all": 5, "passed": 1, "failed": failed}
 
 
 @pytest.mark.parametrize("owner", ["a name", check(points=1, batch="a")(lambda scene: None)])

@@ -54,31 +54,35 @@ def each_row(
 ) -> None:
     """Take each row of a table as a scenario, also after a failure; then raise the gravest.
 
-    A failure shows the steps before the table and those of its own row.
+    A failure shows the steps before the table and those of its own row. An Unsafe ends the table,
+    since no later row could change the verdict, and so does an Unobservable.
 
     Args:
-        most_failures: leave the other rows out after so many, if a failure takes long.
+        most_failures: leave the other rows out after so many that may each have waited in vain.
+            A wrong answer does not count, so that it hides no row with a graver failure.
     """
     table, count, before = list(rows), scene.known(RowCount), list(scene.tried)
     count["all"] += len(table)
     failures: list[Failed] = []
-    unseen: list[Unobservable] = []
     for row in table:
         try:
             take(row)
             count["passed"] += 1
-        except Unobservable as why:
-            unseen.append(why)
+        except Unobservable:
+            if not failures:
+                raise
+            break
         except Failed as failed:
             if isinstance(failed, Spoiled) and not failures:
                 raise
             count["failed"] += 1
             failures.append(_with_its_report(scene, failed))
-            if len(failures) == most_failures or scene.is_attached:
+            is_slow = 0 < most_failures <= sum(it.may_be_late for it in failures)
+            if is_slow or isinstance(failed, Unsafe) or scene.is_attached:
                 break
         scene.tried[:] = before
-    if failures or unseen:
-        raise max(failures, key=_gravity) if failures else unseen[0]
+    if failures:
+        raise max(failures, key=_gravity)
 
 
 def _with_its_report(scene: Scene, failed: Failed) -> Failed:

@@ -7,13 +7,13 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import TypeVar
 
-from labtools.author import Failed, Scene, Spoiled, Unobservable, Unsafe, each_row
+from labtools.author import Failed, Scene, Spoiled, Unsafe, each_row
 from labtools.grading.checks.lab06.driver.subject import Subject
 
 _Scenario = Callable[[Scene], None]
 _Server = TypeVar("_Server", bound=Subject)
 Row = Callable[[_Server], None]
-_MOST_FAILURES, _MOST_REPEATS = 2, 6  # in a table, since each takes a new server
+_MOST_FAILURES, _MOST_REPEATS = 2, 6  # in a table, since each takes seconds
 
 
 def rows(steps: Callable[..., None], **dimensions: Iterable[object]) -> list[Row[Subject]]:
@@ -28,12 +28,9 @@ def table(scene: Scene, new: Callable[[Scene], _Server], *parts: Iterable[Row[_S
     A row is repeated on a new server if its set-up fails on a used one, or if load may be at fault.
     """
     server, opening, passed, repeats = new(scene), list(scene.tried), 0, 0
-    ends: list[Exception] = []  # after which no other row could change the verdict
 
     def take(row: Row[_Server]) -> None:
         nonlocal server, opening, passed, repeats
-        if ends:
-            raise Unobservable(str(ends[0]))
         if server.is_spent:
             scene.tried.clear()
             scene.trace.clear()
@@ -45,13 +42,10 @@ def table(scene: Scene, new: Callable[[Scene], _Server], *parts: Iterable[Row[_S
         try:
             row(server)
             passed += 1
-        except (Unobservable, Unsafe) as end:
-            ends.append(end)
-            raise
         except Failed as failed:
             server.is_spent = True
             repeats += not isinstance(failed, Spoiled)
-            is_proof = failed.certain and failed._set_up_by is None
+            is_proof = isinstance(failed, Unsafe) or failed.certain and failed._set_up_by is None
             if is_proof or not passed or repeats > _MOST_REPEATS:
                 raise
             take(row)

@@ -98,11 +98,15 @@ class Subject:
     def wrong(self, expected: str, seen: str, harm: str = "", certain: bool = True) -> Failed:
         """Return the failure of a deciding step. One with a `harm` caps the lab."""
         steps, kind = self.scene.tried, Unsafe if harm else Failed
-        return kind(expected, seen, "", certain, picture=self.picture(), steps=steps, harm=harm)
+        failed = kind(expected, seen, "", certain, picture=self.picture(), steps=steps, harm=harm)
+        failed.may_be_late = not certain
+        return failed
 
     def missed(self, expected: str, seen: str) -> Failed:
         """Return the failure of a long wait. It is tried again only if the machine has stalled."""
-        return self.wrong(expected, seen, certain=not self.peers.has_stalled)
+        failed = self.wrong(expected, seen, certain=False)
+        failed.certain = not self.peers.has_stalled
+        return failed
 
     def require(self, fact: object, expected: str, seen: str, harm: str = "") -> None:
         if not fact:
