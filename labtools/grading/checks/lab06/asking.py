@@ -3,30 +3,22 @@
 import contextlib
 import re
 from collections.abc import Iterable
+from functools import partial
 
 from labtools.author import Scene, Spoiled, check, scenario_of, setting_up
 from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.sharing import start
-from labtools.grading.checks.lab06.driver.subject import (
-    GET_LEADER,
-    LEADS,
-    STANDS,
-    Subject,
-)
+from labtools.grading.checks.lab06.driver.subject import GET_LEADER, LEADS, STANDS, Subject
 from labtools.grading.checks.lab06.driver.wire import Command, Step
 from labtools.grading.checks.lab06.spec import ME, AppendEntries, RequestVote
 
 _WAKING = 1.5  # s to answer again after a sleep, since some open their port anew
 _SLEEPS = "suspended_server_is_silent"
+_check = partial(check, milestone=4)
 
 
-@check(
-    points=2,
-    requirement="R12",
-    milestone=4,
-    name="A suspended follower or candidate starts no election",
-)
+@_check(points=2, requirement="R12", name="A suspended follower or candidate starts no election")
 def suspended_timer_stands_still(scene: Scene) -> None:
     """The timer does not run during the sleep, and is reset after it."""
     server = start(scene)
@@ -53,12 +45,7 @@ def _timer_sleeps(server: Subject, step: int) -> None:
         raise server.missed(f"it keeps its term, {term}, in its sleep", "it has raised it")
 
 
-@check(
-    points=3,
-    requirement="R12",
-    milestone=4,
-    name="A suspended server is silent until its sleep is over",
-)
+@_check(points=3, requirement="R12", name="A suspended server is silent until its sleep is over")
 def suspended_server_is_silent(scene: Scene) -> None:
     """For the given seconds a server neither sends nor answers."""
     server = start(scene)
@@ -99,12 +86,7 @@ def judge_sleep(server: Subject, longer: int = 0, more: Iterable[Step] = ()) -> 
         server.pause(0.03)
 
 
-@check(
-    points=3,
-    requirement="R11",
-    milestone=4,
-    name="GetLeader is the same at every server",
-)
+@_check(points=3, requirement="R11", name="GetLeader is the same at every server")
 def all_know_the_leader(scene: Scene) -> None:
     """GetLeader returns the id and the address of the leader."""
     server = start(scene)
@@ -122,12 +104,7 @@ def all_know_the_leader(scene: Scene) -> None:
     server.judge_leader()
 
 
-@check(
-    points=1,
-    requirement="R11",
-    milestone=4,
-    name="GetLeader names the vote while no leader is known",
-)
+@_check(points=1, requirement="R11", name="GetLeader names the vote while no leader is known")
 def getleader_during_an_election(scene: Scene) -> None:
     """Without a leader in its term, a server names the one that it voted for, or none."""
     server = start(scene)
@@ -149,7 +126,7 @@ def a_new_server_names_none(scene: Scene) -> None:
         server.judge_leader()
 
 
-@check(points=3, requirement="R13", milestone=4, name="A server prints the required lines")
+@_check(points=3, requirement="R13", name="A server prints the required lines")
 def server_prints_the_required_lines(scene: Scene) -> None:
     """States, votes and commands are printed in the task's words."""
     server, read = start(scene), 0

@@ -1,5 +1,7 @@
 """Lab 6, milestone 2: the timer, and a candidate that asks for votes."""
 
+from functools import partial
+
 from labtools.author import Failed, Scene, check, require, scenario_of
 from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.sharing import start
@@ -9,6 +11,7 @@ from labtools.grading.checks.lab06.spec import ME, RequestVote
 
 _CLOCK = 0.02  # s by which a timeout may seem too short: some clocks tick only every 16 ms
 _DRAWS = 9  # a right server draws as many that are not different in 1 run of 15,000
+_check = partial(check, milestone=2)
 
 
 def _running(scene: Scene) -> Subject:
@@ -18,12 +21,7 @@ def _running(scene: Scene) -> Subject:
     return server
 
 
-@check(
-    points=5,
-    requirement="R7",
-    milestone=2,
-    name="An election begins one timeout after the last heartbeat",
-)
+@_check(points=5, requirement="R7", name="An election begins one timeout after the last heartbeat")
 def heartbeats_reset_the_timer(scene: Scene) -> None:
     """Each heartbeat restarts the timer, whose timeout lies in the range that the task gives."""
     server = _running(scene)
@@ -49,7 +47,7 @@ def timeouts_lie_in_the_range(scene: Scene) -> None:
         timing.expire(server, spans[-1])
 
 
-@check(points=3, requirement="R7", milestone=2, name="The timeout is random")
+@_check(points=3, requirement="R7", name="The timeout is random")
 def timeout_is_random(scene: Scene) -> None:
     """The timeout is drawn at the start, and again after each failed election."""
     _draws_anew(scene, at_each_start=False)
@@ -77,12 +75,7 @@ def _draws_anew(scene: Scene, at_each_start: bool) -> None:
     raise Failed(expected, f"timeouts of {in_ms(spans)}", certain=is_certain)
 
 
-@check(
-    points=4,
-    requirement="R6",
-    milestone=2,
-    name="A candidate asks every peer, one term after another",
-)
+@_check(points=4, requirement="R6", name="A candidate asks every peer, one term after another")
 def candidate_asks_every_peer(scene: Scene) -> None:
     """An election raises the term by one and sends each peer the term and the candidate's id."""
     server = start(scene, size=5)
@@ -109,12 +102,7 @@ def _asks_every_peer(server: Subject, when: str) -> None:
         raise server.missed("RequestVote to every peer", f"none to {servers(sorted(unasked()))}")
 
 
-@check(
-    points=1,
-    requirement="R7",
-    milestone=2,
-    name="Giving a vote resets the timer",
-)
+@_check(points=1, requirement="R7", name="Giving a vote resets the timer")
 def votes_reset_the_timer(scene: Scene) -> None:
     """Each vote that a server gives restarts its timer, and so does stepping down. A vote that
     it refuses does not.
@@ -138,7 +126,7 @@ def stepping_down_resets_the_timer(scene: Scene) -> None:
         timing.judge_delay(server, election.time - told, "stepping down")
 
 
-@check(points=1, requirement="R7", milestone=2, name="A reset draws no new timeout")
+@_check(points=1, requirement="R7", name="A reset draws no new timeout")
 def reset_keeps_the_timeout(scene: Scene) -> None:
     """A reset restarts the timer with the timeout that it has."""
     server = _running(scene)

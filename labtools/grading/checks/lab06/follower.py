@@ -1,6 +1,7 @@
 """Lab 6, milestone 1: a follower that answers requests."""
 
 import itertools
+from functools import partial
 
 from labtools.author import HOST, Scene, check, require, scenario_of, setting_up, wait
 from labtools.grading.checks.habits import CommandLines
@@ -14,14 +15,10 @@ from labtools.grading.checks.lab06.programs.invariants import OLD_TERM, TWO_LEAD
 from labtools.grading.checks.lab06.programs.server import VOTE, Server, choose_ports
 from labtools.grading.checks.lab06.spec import CANDIDATE, LEADER, ME
 
+_check = partial(check, milestone=1)
 
-@check(
-    points=7,
-    requirement="R4",
-    milestone=1,
-    name="A server votes once in a term",
-    outcome=TWO_LEADERS,
-)
+
+@_check(points=7, requirement="R4", name="A server votes once in a term", outcome=TWO_LEADERS)
 def one_vote_in_a_term(scene: Scene) -> None:
     """The first candidate of a term gets the vote, and no other does."""
     table(scene, Subject, roles.second_votes(roles.NEW, *roles.FOLLOWERS))
@@ -71,12 +68,7 @@ def a_loser_keeps_its_own_vote(scene: Scene) -> None:
     scene.is_in_doubt |= server.peers.has_stalled
 
 
-@check(
-    points=2,
-    requirement="R1",
-    milestone=1,
-    name="A server takes its address from its configuration",
-)
+@_check(points=2, requirement="R1", name="A server takes its address from its configuration")
 def address_comes_from_the_config(scene: Scene) -> None:
     """A server is started as the task says, and listens on the address that is given for its id."""
     scene.known(Habits).fixed_port = 0
@@ -87,12 +79,7 @@ def address_comes_from_the_config(scene: Scene) -> None:
     require(server.port in ports, expected, f"it listens on {sorted(ports)}", certain=True)
 
 
-@check(
-    points=3,
-    requirement="R2",
-    milestone=1,
-    name="A server prints its address and starts as a follower",
-)
+@_check(points=3, requirement="R2", name="A server prints its address and starts as a follower")
 def server_tells_where_it_starts(scene: Scene) -> None:
     """A server first prints its address, and is a follower of term 0."""
     server = Server(scene, ME, choose_ports(scene, 3))
@@ -107,13 +94,7 @@ def server_tells_where_it_starts(scene: Scene) -> None:
     require(first == ("follower", 0), expected, server.program.tail())
 
 
-@check(
-    points=4,
-    requirement="R3",
-    milestone=1,
-    name="A request with a stale term is refused",
-    outcome=OLD_TERM,
-)
+@_check(points=4, requirement="R3", name="A request with a stale term is refused", outcome=OLD_TERM)
 def old_terms_are_refused(scene: Scene) -> None:
     """A request with a stale term changes nothing, and gets False and the server's own term."""
     table(scene, Subject, roles.stale_terms(*roles.FOLLOWERS), [_accepts_a_new_term])
@@ -139,12 +120,7 @@ def stale_requests_change_no_role(scene: Scene) -> None:
     table(scene, Subject, roles.stale_terms(CANDIDATE, LEADER))
 
 
-@check(
-    points=4,
-    requirement="R3",
-    milestone=1,
-    name="A higher term in a request is adopted",
-)
+@_check(points=4, requirement="R3", name="A higher term in a request is adopted")
 def higher_term_of_a_leader_is_adopted(scene: Scene) -> None:
     """A higher term in a request becomes the server's term."""
     server = start(scene)
@@ -158,12 +134,7 @@ def a_candidate_adopts_a_higher_term(scene: Scene) -> None:
     table(scene, Subject, roles.higher_terms(CANDIDATE))
 
 
-@check(
-    points=2,
-    requirement="R5",
-    milestone=1,
-    name="Replies carry the new term and the result",
-)
+@_check(points=2, requirement="R5", name="Replies carry the new term and the result")
 def replies_have_term_and_result(scene: Scene) -> None:
     """A heartbeat of the same or a higher term gets True, and makes a candidate a follower; a
     reply has the term that holds after the request.

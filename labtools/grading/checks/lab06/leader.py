@@ -2,6 +2,7 @@
 
 import itertools
 import statistics
+from functools import partial
 
 from labtools.author import Scene, check, scenario_of
 from labtools.grading.checks.lab06 import roles
@@ -10,20 +11,15 @@ from labtools.grading.checks.lab06.driver.sharing import start, table
 from labtools.grading.checks.lab06.driver.subject import Subject, servers
 from labtools.grading.checks.lab06.driver.timing import in_ms
 from labtools.grading.checks.lab06.programs.invariants import TWO_LEADERS
-from labtools.grading.checks.lab06.spec import (
-    LEADER,
-    ME,
-    AppendEntries,
-    RequestVote,
-)
+from labtools.grading.checks.lab06.spec import LEADER, ME, AppendEntries, RequestVote
 
 _SILENCE = 2.5  # s in which two silent peers take 100 threads of a leader
+_check = partial(check, milestone=3)
 
 
-@check(
+@_check(
     points=4,
     requirement="R8",
-    milestone=3,
     name="Two votes of four or five are no majority",
     outcome=TWO_LEADERS,
 )
@@ -44,10 +40,9 @@ def half_of_the_votes_are_too_few(scene: Scene) -> None:
     server.judge_defeat(term)
 
 
-@check(
+@_check(
     points=2,
     requirement="R8",
-    milestone=3,
     name="Votes that arrive after their election do not count",
     outcome=TWO_LEADERS,
 )
@@ -79,7 +74,7 @@ def votes_after_the_timer_do_not_count(scene: Scene) -> None:
         raise server.wrong(expected, "it sends heartbeats", certain=False)
 
 
-@check(points=3, requirement="R3", milestone=3, name="A higher term in a reply is adopted")
+@_check(points=3, requirement="R3", name="A higher term in a reply is adopted")
 def higher_term_in_a_reply_is_adopted(scene: Scene) -> None:
     """A higher term in a reply makes a candidate or a leader a follower of that term."""
     server = start(scene)
@@ -98,10 +93,9 @@ def higher_term_in_a_reply_is_adopted(scene: Scene) -> None:
     server.judge(server.ballot(term, 0))  # Its vote of the old term is gone.
 
 
-@check(
+@_check(
     points=3,
     requirement="R8",
-    milestone=3,
     name="A server without its peers elects no leader",
     outcome=TWO_LEADERS,
 )
@@ -117,12 +111,7 @@ def minority_elects_no_leader(scene: Scene) -> None:
     server.judge_election("after an election that it has lost")
 
 
-@check(
-    points=5,
-    requirement="R9",
-    milestone=3,
-    name="A leader sends heartbeats at the pace of the task",
-)
+@_check(points=5, requirement="R9", name="A leader sends heartbeats at the pace of the task")
 def heartbeats_are_sent_every_50_ms(scene: Scene) -> None:
     """A leader sends each peer its term and its id, again and again: also while other peers do
     not answer, and after a call has failed.
@@ -163,10 +152,9 @@ def heartbeats_go_on_beside_absent_peers(scene: Scene) -> None:
         timing.judge_heartbeats(server, max(_SILENCE, seconds), silent=absent)
 
 
-@check(
+@_check(
     points=3,
     requirement="R3",
-    milestone=3,
     name="A leader that hears of a higher term stops leading",
     outcome=TWO_LEADERS,
 )

@@ -2,6 +2,7 @@
 
 import contextlib
 from dataclasses import replace
+from functools import partial
 
 from labtools.author import Failed, Scene, Spoiled, Unobservable, check, scenario_of
 from labtools.grading.checks.lab06 import asking, candidate, elections, follower, leader, roles
@@ -23,14 +24,11 @@ from labtools.grading.checks.lab06b.driver.subject import LogSubject
 
 _ROLES = *roles.FOLLOWERS, CANDIDATE, LEADER
 _SENDERS = _OLDER, _NEWER, _WRITER = "an older log", "a longer log", "a leader with an entry"
+_check = partial(check, milestone=1)
 
 
-@check(
-    points=4,
-    requirement="R1",
-    milestone=1,
-    name="Votes and terms keep the rules of lab 6",
-    outcome=TWO_LEADERS,
+@_check(
+    points=4, requirement="R1", name="Votes and terms keep the rules of lab 6", outcome=TWO_LEADERS
 )
 def elections_keep_their_rules(scene: Scene) -> None:
     """Votes, terms, the timer's resets, heartbeats, GetLeader and Suspend are as in lab 6. So a
@@ -172,10 +170,9 @@ def _sleeps(server: LogSubject) -> None:
     server.judge_value(key, harm="")
 
 
-@check(
+@_check(
     points=4,
     requirement="R1",
-    milestone=1,
     name="A leader is elected, and replaced when it ends",
     outcome=TWO_LEADERS,
 )

@@ -7,11 +7,10 @@ from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.sharing import rows, table
 from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER, ME, RequestVote
-from labtools.grading.checks.lab06b.driver.store import (
-    DIVERGENCE,
-    LOSS,
-)
+from labtools.grading.checks.lab06b.driver.store import DIVERGENCE, LOSS
 from labtools.grading.checks.lab06b.driver.subject import APPLIES, LogSubject
+
+_check = partial(check, milestone=3)
 
 
 def _follower(scene: Scene, entries: int = 0) -> LogSubject:
@@ -21,10 +20,9 @@ def _follower(scene: Scene, entries: int = 0) -> LogSubject:
     return server
 
 
-@check(
+@_check(
     points=3,
     requirement="R7",
-    milestone=3,
     name="A follower refuses entries after a gap, but follows their sender",
     outcome=DIVERGENCE,
 )
@@ -58,10 +56,9 @@ def _is_still_a_heartbeat(server: LogSubject, role: str, gap: int) -> None:
         timing.judge_reset(server, refused, "a request that it refuses")
 
 
-@check(
+@_check(
     points=2,
     requirement="R7",
-    milestone=3,
     name="A follower compares the term of the previous entry",
     outcome=DIVERGENCE,
 )
@@ -78,10 +75,9 @@ def follower_compares_the_previous_term(scene: Scene) -> None:
     table(scene, partial(_follower, entries=4), cases)
 
 
-@check(
+@_check(
     points=1,
     requirement="R5",
-    milestone=3,
     name="A follower commits no entry that the leader has not confirmed",
     outcome=DIVERGENCE,
 )
@@ -115,13 +111,7 @@ def follower_commits_only_confirmed_entries(scene: Scene) -> None:
     table(scene, start, fitting, rows(steps, commit=[7], piece=[(6, 0), (5, 1)]))
 
 
-@check(
-    points=1,
-    requirement="R9",
-    milestone=3,
-    name="A repeated request deletes no later entry",
-    outcome=LOSS,
-)
+@_check(points=1, requirement="R9", name="A repeated request deletes no later entry", outcome=LOSS)
 def repeated_request_deletes_nothing(scene: Scene) -> None:
     """A follower keeps entries that do not conflict, and appends none twice."""
 
@@ -146,13 +136,7 @@ def repeated_request_deletes_nothing(scene: Scene) -> None:
     table(scene, LogSubject, recent, rows(steps, since=events, is_recent=[False], count=(1, 0)))
 
 
-@check(
-    points=5,
-    requirement="R9",
-    milestone=3,
-    name="Conflicting entries are replaced",
-    outcome=LOSS,
-)
+@_check(points=5, requirement="R9", name="Conflicting entries are replaced", outcome=LOSS)
 def conflicting_entries_are_replaced(scene: Scene) -> None:
     """An entry that conflicts with the leader's is deleted, with all after it."""
 

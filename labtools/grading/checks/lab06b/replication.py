@@ -10,19 +10,12 @@ from labtools.grading.checks.lab06.elections import lone_leader
 from labtools.grading.checks.lab06.programs.habits import Habits
 from labtools.grading.checks.lab06.programs.messages import agrees
 from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER, Entry
-from labtools.grading.checks.lab06b.driver.store import (
-    DIVERGENCE,
-    LOSS,
-    StoreCluster,
-    pair,
-)
-from labtools.grading.checks.lab06b.driver.subject import (
-    OUTAGE,
-    LogSubject,
-)
+from labtools.grading.checks.lab06b.driver.store import DIVERGENCE, LOSS, StoreCluster, pair
+from labtools.grading.checks.lab06b.driver.subject import OUTAGE, LogSubject
 from labtools.grading.checks.lab06b.driver.wire import LogHabits
 
 _NO_TRUE = "SetVal does not return True: no peer has its entry"
+_check = partial(check, milestone=2)
 
 
 def _leader(scene: Scene, size: int = 3) -> LogSubject:
@@ -45,13 +38,7 @@ def _recover(server: LogSubject) -> None:
             server.pause(server.log_habits.round)
 
 
-@check(
-    points=8,
-    requirement="R4",
-    milestone=2,
-    name="Nothing is committed without a majority",
-    outcome=LOSS,
-)
+@_check(points=8, requirement="R4", name="Nothing is committed without a majority", outcome=LOSS)
 def no_commit_without_a_majority(scene: Scene) -> None:
     """No server applies an entry that no majority has."""
 
@@ -84,10 +71,9 @@ def a_follower_waits_for_the_commit_index(scene: Scene) -> None:
     table(scene, LogSubject, rows(steps, then=("nothing", CANDIDATE), commit=(0, 1)))
 
 
-@check(
+@_check(
     points=3,
     requirement="R2",
-    milestone=2,
     name="SetVal does not return True early",
     starts_early=True,
     outcome=LOSS,
@@ -122,10 +108,9 @@ def _while_another_write_is_committed(server: LogSubject) -> None:
         server.require(is_miscounted, _NO_TRUE, "it returns True", LOSS)
 
 
-@check(
+@_check(
     points=7,
     requirement="R3",
-    milestone=2,
     name="A value that is set at the leader is sent on and can be read",
     starts_early=True,
     outcome=LOSS,
@@ -164,7 +149,7 @@ def _passes_a_write(server: LogSubject) -> None:
     server.judge_requests()
 
 
-@check(points=2, requirement="R2", milestone=2, name="A value may be any word")
+@_check(points=2, requirement="R2", name="A value may be any word")
 def values_are_words(scene: Scene) -> None:
     """Keys and values are strings without blanks."""
     store = StoreCluster(scene)
@@ -181,10 +166,9 @@ def values_are_words(scene: Scene) -> None:
     each_row(scene, pairs, steps, most_failures=1)
 
 
-@check(
+@_check(
     points=4,
     requirement="R6",
-    milestone=2,
     name="GetVal of an unknown key fails, and adds no entry",
     outcome=LOSS,
 )
@@ -211,11 +195,8 @@ def missing_key_has_no_value(scene: Scene) -> None:
         before = {entry for request in server.sent() for entry in request.entries}
         has_no_value(server)
         (write,) = server.writes
-        answer, expected = (
-            server.read(write.key),
-            f"GetVal returns {write.value} from its own store",
-        )
-        if answer.value != write.value:
+        if (answer := server.read(write.key)).value != write.value:
+            expected = f"GetVal returns {write.value} from its own store"
             raise server.missed(expected, answer.error or f"it returns {answer.value or False}")
         server.pause(2 * server.log_habits.round if role == LEADER else 0)
         is_same = all(before.issuperset(request.entries) for request in server.sent())
@@ -224,12 +205,8 @@ def missing_key_has_no_value(scene: Scene) -> None:
     table(scene, start, rows(steps, role=(LEADER, roles.VOTER, FOLLOWER, CANDIDATE)))
 
 
-@check(
-    points=7,
-    requirement="R5",
-    milestone=2,
-    name="Every server applies the entries in order",
-    outcome=DIVERGENCE,
+@_check(
+    points=7, requirement="R5", name="Every server applies the entries in order", outcome=DIVERGENCE
 )
 def followers_apply_in_order(scene: Scene) -> None:
     """Each server applies committed entries to its own store, in the order of the log."""
@@ -267,15 +244,14 @@ def _a_leader_applies_in_order_too(server: LogSubject) -> None:
     server.require(value == last.value, expected, f"it returns {value or False}", DIVERGENCE)
 
 
-@check(points=6, requirement="R4", milestone=2, name="A majority is enough to commit")
+@_check(points=6, requirement="R4", name="A majority is enough to commit")
 def majority_is_enough(scene: Scene) -> None:
     """An entry is committed when more than half of all servers have it."""
 
     def steps(server: LogSubject, absent: tuple[int, ...]) -> None:
         _recover(server)
-        server.reach(
-            {*server.others} - {server.others[i] for i in absent[: server.state.size // 2]}
-        )
+        down = {server.others[i] for i in absent[: server.state.size // 2]}
+        server.reach({*server.others} - down)
         server.judge_commit(write := server.begin_write())
         server.judge_true(write)
 
@@ -299,10 +275,9 @@ def a_silent_peer_holds_no_write_up(scene: Scene) -> None:
     server.judge_commit(server.begin_write())
 
 
-@check(
+@_check(
     points=4,
     requirement="R4",
-    milestone=2,
     name="Entries are committed when a majority answers again",
     outcome=LOSS,
 )
@@ -331,10 +306,9 @@ def waiting_entries_are_committed_later(scene: Scene) -> None:
     table(scene, _leader, [in_its_term, in_its_next_term])
 
 
-@check(
+@_check(
     points=1,
     requirement="R3",
-    milestone=2,
     name="A reply confirms only the entries of its request",
     starts_early=True,
     outcome=LOSS,

@@ -1,17 +1,13 @@
 """Lab 6b, milestone 3: votes look at the log, and a new leader passes all of it on."""
 
 import itertools
+from functools import partial
 
 from labtools.author import Scene, check, scenario_of, setting_up
 from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver.sharing import rows, table
 from labtools.grading.checks.lab06.spec import LEADER, RequestVote
-from labtools.grading.checks.lab06b.driver.store import (
-    BY_INDEX,
-    LOSS,
-    StoreCluster,
-    pair,
-)
+from labtools.grading.checks.lab06b.driver.store import BY_INDEX, LOSS, StoreCluster, pair
 from labtools.grading.checks.lab06b.driver.subject import (
     APPLIES,
     CONFLICTS,
@@ -22,14 +18,11 @@ from labtools.grading.checks.lab06b.driver.subject import (
 from labtools.grading.checks.lab06b.repair import replace_entries
 
 _MOST_WAITS = 3  # for a leader that repairs a log slowly, but gets on
+_check = partial(check, milestone=3)
 
 
-@check(
-    points=6,
-    requirement="R10",
-    milestone=3,
-    name="A candidate with an outdated log gets no vote",
-    outcome=LOSS,
+@_check(
+    points=6, requirement="R10", name="A candidate with an outdated log gets no vote", outcome=LOSS
 )
 def no_vote_for_a_shorter_log(scene: Scene) -> None:
     """A server votes only for a log that is at least as up to date as its own."""
@@ -79,10 +72,9 @@ def _compare_logs(server: LogSubject) -> None:
             server.judge(server.ballot(request.term, 2))  # A refusal does not use its vote up.
 
 
-@check(
+@_check(
     points=3,
     requirement="R4",
-    milestone=3,
     name="Copies of an earlier term's entry commit nothing",
     outcome=LOSS,
 )
@@ -128,12 +120,7 @@ def replies_of_an_earlier_term_do_not_count(scene: Scene) -> None:
     server.judge_uncommitted(later, "server 2 has confirmed other entries, in an earlier term")
 
 
-@check(
-    points=7,
-    requirement="R8",
-    milestone=3,
-    name="A restarted follower gets the whole log",
-)
+@_check(points=7, requirement="R8", name="A restarted follower gets the whole log")
 def lagging_log_is_repaired(scene: Scene) -> None:
     """After a refusal the leader sends from an earlier index."""
 
@@ -187,13 +174,7 @@ def _refills(server: LogSubject, peer: int, has_write: bool) -> None:
     raise server.missed("after a refusal it goes back, until the peer has the whole log", seen)
 
 
-@check(
-    points=5,
-    requirement="R10",
-    milestone=3,
-    name="A committed value survives its leader",
-    outcome=LOSS,
-)
+@_check(points=5, requirement="R10", name="A committed value survives its leader", outcome=LOSS)
 def values_survive_the_leader(scene: Scene) -> None:
     """A new leader has every committed value."""
     store = StoreCluster(scene)

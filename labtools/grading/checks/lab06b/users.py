@@ -2,19 +2,11 @@
 
 import contextlib
 import re
+from functools import partial
 
 from google.protobuf.message import Message
 
-from labtools.author import (
-    Failed,
-    Scene,
-    check,
-    fill,
-    require,
-    scenario_of,
-    setting_up,
-    unfold,
-)
+from labtools.author import Failed, Scene, check, fill, require, scenario_of, setting_up, unfold
 from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver.sharing import rows, table
 from labtools.grading.checks.lab06.programs.client import Client, FakeServer
@@ -22,18 +14,12 @@ from labtools.grading.checks.lab06.programs.messages import value_in
 from labtools.grading.checks.lab06.programs.server import Server, choose_ports, described
 from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER
 from labtools.grading.checks.lab06b.driver.store import LOSS, StoreCluster, pair
-from labtools.grading.checks.lab06b.driver.subject import (
-    MAJORITY,
-    LogSubject,
-)
+from labtools.grading.checks.lab06b.driver.subject import MAJORITY, LogSubject
+
+_check = partial(check, milestone=4)
 
 
-@check(
-    points=6,
-    requirement="R11",
-    milestone=4,
-    name="A follower passes SetVal on to the leader",
-)
+@_check(points=6, requirement="R11", name="A follower passes SetVal on to the leader")
 def follower_forwards_setval(scene: Scene) -> None:
     """A follower forwards SetVal, and returns the leader's result."""
     store = StoreCluster(scene)
@@ -76,13 +62,7 @@ def a_write_goes_to_the_leader_and_not_to_the_vote(scene: Scene) -> None:
     table(scene, LogSubject, rows(steps, role=before, leader=roles.PEERS))
 
 
-@check(
-    points=2,
-    requirement="R11",
-    milestone=4,
-    name="SetVal does not succeed without a leader",
-    outcome=LOSS,
-)
+@_check(points=2, requirement="R11", name="SetVal does not succeed without a leader", outcome=LOSS)
 def setval_fails_without_a_leader(scene: Scene) -> None:
     """A server that knows no leader returns False, or waits for one; a follower returns False if
     its leader does.
@@ -109,7 +89,7 @@ def setval_fails_without_a_leader(scene: Scene) -> None:
     table(scene, LogSubject, every, down, rows(steps, role=[CANDIDATE]))
 
 
-@check(points=5, requirement="R12", milestone=4, name="The client has setval and getval")
+@_check(points=5, requirement="R12", name="The client has setval and getval")
 def client_sets_and_gets(scene: Scene) -> None:
     """setval and getval call the connected server; getval prints the value or None."""
     (key, number), (_, other) = pair(scene), pair(scene)

@@ -88,9 +88,7 @@ def _write(server: Subject, begin: int, end: int, seconds: float) -> None:
     """Write some samples between two rounds, and wait until it has sent them."""
     habits, began = server.scene.known(LogHabits), server.link.now()
     server.pause(0.015)
-    server.peers.silent = (
-        server.others
-    )  # So a server that sends each write at once has a batch too.
+    server.peers.silent = server.others  # Even a server that sends each write at once must batch.
     first, *_ = [server.link.begin(Command("SetVal", it), APPLY_TIME) for it in _SAMPLES[begin:end]]
     server.pause(0.025)
     server.peers.silent = ()

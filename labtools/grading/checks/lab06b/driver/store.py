@@ -3,16 +3,7 @@
 import string
 from collections.abc import Iterable
 
-from labtools.author import (
-    Call,
-    Failed,
-    Scene,
-    Unsafe,
-    require,
-    setting_up,
-    show,
-    wait,
-)
+from labtools.author import Call, Failed, Scene, Unsafe, require, setting_up, show, wait
 from labtools.grading.checks.lab06.programs.cluster import Cluster
 from labtools.grading.checks.lab06.programs.messages import agrees, value_in
 from labtools.grading.checks.lab06.programs.runs import Sent

@@ -9,13 +9,7 @@ from labtools.author import Failed, RowsPicture, Scene, Unobservable, setting_up
 from labtools.grading.checks.lab06.driver.link import Answer, PeerCall, Reply
 from labtools.grading.checks.lab06.driver.subject import BLOCKS, Subject, servers
 from labtools.grading.checks.lab06.driver.wire import Command, Dialect, Step
-from labtools.grading.checks.lab06.spec import (
-    LEADER,
-    AppendEntries,
-    Entry,
-    Request,
-    RequestVote,
-)
+from labtools.grading.checks.lab06.spec import LEADER, AppendEntries, Entry, Request, RequestVote
 from labtools.grading.checks.lab06b import spec
 from labtools.grading.checks.lab06b.driver.logs import (
     FakeLeader,
