@@ -23,7 +23,7 @@ _check = partial(check, milestone=1)
 
 @_check(points=5, requirement="R2", name="The term is saved", outcome=LOSS)
 def term_is_saved(scene: Scene) -> None:
-    """A restarted server has the term of the last heartbeat that it has answered."""
+    """A restarted server has the last term that it has heard of, in a request or a reply."""
     # Each row costs a restart, so each kind of news meets only one role.
     roles = "follower", "candidate", "follower", "leader"
     LoneServer(scene).each(zip(roles, NEWS, strict=True), _keeps_its_term)
@@ -148,7 +148,7 @@ def leader_saves_its_own_entry(scene: Scene) -> None:
 
 @_check(points=4, requirement="R5", name="A restart commits nothing", outcome=DIVERGENCE)
 def restart_applies_only_what_is_committed(scene: Scene) -> None:
-    """A restarted server applies a saved entry when a leader calls it committed, and not before."""
+    """A server restarts as a follower, prints its term, and applies only what is committed."""
     server = LoneServer(scene)
     server.write(*"abc")
     server.take(commit=1)

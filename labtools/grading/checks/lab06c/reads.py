@@ -19,7 +19,7 @@ _check = partial(check, milestone=3, outcome=STALE, starts_early=True)
 
 @_check(points=8, requirement="R10", name="A leader confirms reads", batch="reads")
 def confirmed_reads_are_fresh(scene: Scene) -> None:
-    """A leader with a majority confirms its reads; a follower that is behind confirms none."""
+    """A leader with a majority confirms its reads; a server that is cut off confirms none."""
     store = Store.shared(scene)
     store.other.read(key := new_key(scene))  # No client has written yet.
     store.other.set(key, "new").send()

@@ -29,12 +29,15 @@ _check = partial(check, milestone=2, outcome=TWICE, starts_early=True)
 
 @_swap_check(points=7, requirement="R6", name="CompareAndSet works", starts_early=True)
 def swaps_only_the_expected_value(scene: Scene) -> None:
-    """CompareAndSet creates, changes or deletes a key only if that has the expected value."""
+    """CompareAndSet creates, changes or deletes a key only if that has the expected value. A write
+    gets `success` only for its own entry.
+    """
     store = Store(scene)
     store.each(product([SET, *COMPARISONS, *REMOVALS]), _swaps)
     store.each(product(_sent_to_a_deposed_leader(store)), lambda _, row: row.judge(_OWN, LOSS))
     (row := Row(store, ("", "", None))).write.send()
     store.require_kept({row.key: None}, "GetVal finds no value for a deleted key")
+    store.each(product([(None, None, None)]), _swaps)
 
 
 def _swaps(store: Store, kind: Kind) -> None:
@@ -129,7 +132,7 @@ def retry_at_a_new_leader(scene: Scene) -> None:
 
 @_check(points=4, requirement="R9", name="A retry outlives a restart", batch="races")
 def retry_after_a_restart(scene: Scene) -> None:
-    """A retry gets the first result also after a kill of all servers."""
+    """A kill of all servers changes no key, and a retry still gets the first result."""
     store = Store.shared(scene)
     rows = [_written_and_undone(store, kind) for kind in KINDS]
     store.restart_all()

@@ -34,5 +34,7 @@ class Row:
 
     def judge(self, expected: str, harm: str) -> None:
         """Ask for the value, without the confirmed reads of milestone 3; then judge all answers."""
-        self._store.other.swap(self.key, self.value, self.value).send()
+        # An absent key is created, since deleting it is a rare step that has a row of its own.
+        now, self.value = self.value, "seen" if self.value is None else self.value
+        self._store.other.swap(self.key, now, self.value).send()
         self._store.judge(self.key, expected, harm)
