@@ -44,7 +44,8 @@ class Target:
         else:
             is_named = " " not in self.name or self._stem in " ".join(names)
         if not is_named:
-            raise wrong(self._server, f"the file is called {self.name}", ", ".join(names))
+            renames = self._habits.saved_as != OWN_NAME  # The gate has seen the same.
+            raise wrong(self._server, f"the file is called {self.name}", ", ".join(names), renames)
 
     def expect_no_damage(self, is_due: bool) -> None:
         """Raise Unsafe if the file has bytes that no further writing will put right."""
