@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from typing import TypeVar
 
 from labtools.author import GRADER, Failed, Scene, Spoiled
+from labtools.grading.checks.lab06.driver.sharing import forget
 from labtools.grading.checks.lab06.driver.subject import Subject
 from labtools.grading.checks.lab06.programs.invariants import OLD_TERM, TWO_LEADERS
 from labtools.grading.checks.lab06.spec import LEADER, ME
@@ -23,8 +24,7 @@ def walk(scene: Scene, start: Callable[[], _Server], moves: Sequence[_Move[_Serv
     random.Random(seed).shuffle(plan)
 
     def take(begin: int, end: int) -> tuple[int, Failed] | None:
-        scene.tried.clear()
-        scene.trace.clear()
+        forget(scene)
         server = start()
         for place, (number, move) in enumerate(plan[begin:end], begin):
             try:

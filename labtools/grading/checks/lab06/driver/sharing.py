@@ -22,6 +22,13 @@ def rows(steps: Callable[..., None], **dimensions: Iterable[object]) -> list[Row
     return [functools.partial(steps, **dict(it)) for it in itertools.product(*named)]
 
 
+def forget(scene: Scene) -> None:
+    """End the server, so that the report of the next one shows nothing of it."""
+    scene.stop_programs()
+    scene.tried.clear()
+    scene.trace.clear()
+
+
 def table(scene: Scene, new: Callable[[Scene], _Server], *parts: Iterable[Row[_Server]]) -> None:
     """Take rows on one server, and after a failure on a `new` one.
 
@@ -32,8 +39,7 @@ def table(scene: Scene, new: Callable[[Scene], _Server], *parts: Iterable[Row[_S
     def take(row: Row[_Server]) -> None:
         nonlocal server, opening, passed, repeats
         if server.is_spent:
-            scene.tried.clear()
-            scene.trace.clear()
+            forget(scene)
             server, opening, passed = new(scene), list(scene.tried), 0
         elif passed:
             scene.tried[:] = opening
@@ -83,8 +89,7 @@ def _take(scene: Scene, scenario: _Scenario) -> None:
         with contextlib.suppress(Failed):
             return scenario(scene)
     shared.is_on = False
-    scene.tried.clear()
-    scene.trace.clear()
+    forget(scene)
     try:
         scenario(scene)
     except Failed:
