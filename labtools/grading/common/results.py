@@ -16,6 +16,7 @@ LOST = "failed", "unsafe"
 WAS_BUSY = "The machine was busy during each try"
 BUSY = f"{WAS_BUSY}: repeat this check on an idle machine."
 BLOCKED = "This fault stopped the check before it reached its own steps."
+AN_EFFECT = "Fix any other failure first"  # in a failure that says little of its cause
 UNOBSERVED = "cannot be observed"  # begins the reason of an unjudged check that had no error
 NO_BUILD = "The build fails:"
 NOT_FOUND = "not found"  # begins `LabResult.found` of a lab that is absent

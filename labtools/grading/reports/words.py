@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from labtools.catalog import label
 from labtools.grading.common.jobs import WALK
 from labtools.grading.common.results import (
+    AN_EFFECT,
     BLOCKED,
     GAP,
     LOST,
@@ -270,9 +271,9 @@ def by_urgency(lab: LabResult) -> list[Result]:
     def rank(result: Result) -> tuple[float, ...]:
         test, milestone = result.test, result.test.milestone or float("inf")
         cost = test.points - result.score + excused_points(lab, result)
-        is_open = result.status == "unjudged"
         place, is_an_effect = milestone if in_order else 0, BLOCKED in result.seen
-        return result is not cap, is_open, place, is_an_effect, -cost, milestone
+        is_last = result.status == "unjudged" or AN_EFFECT in result.seen
+        return is_last, result is not cap, place, is_an_effect, -cost, milestone
 
     return sorted((r for r in lab.results if r.status in (*LOST, "blocked", "unjudged")), key=rank)
 

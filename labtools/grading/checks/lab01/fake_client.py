@@ -150,7 +150,9 @@ class FakeClient:
     def finish(self) -> None:
         """Send the rest, and compare the file. A server that never saves is judged by its acks."""
         self.send_the_rest()
-        if not self._habits.only_saving_fails:
+        if self._habits.only_saving_fails:
+            self._scene.remark("The server saves no file, so some checks judge only its acks.")
+        else:
             self.file.expect_saved()
 
     def offer(self, number: int, seconds: float = 0.1) -> int:
