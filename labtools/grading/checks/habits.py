@@ -184,6 +184,13 @@ def attempt(scene: Scene, trial: Callable[[Scene], object]) -> Failed | None:
     return None
 
 
+def forget(scene: Scene) -> None:
+    """End all programs, so that the report of the next ones shows nothing of them."""
+    scene.stop_programs()
+    scene.tried.clear()
+    scene.trace.clear()
+
+
 def note_broken(scene: Scene, roles: Iterable[Role]) -> None:
     """End the gate: a check need not be repeated if a program ends that has never worked."""
     scene.broken[:] = [role.name for role in roles if not role.works(scene)]

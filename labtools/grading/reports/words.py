@@ -264,16 +264,16 @@ def by_urgency(lab: LabResult) -> list[Result]:
     """Return the checks that lost points or were not judged, the largest cause first.
 
     That is the cause of a cap, or else the failure that costs most with all that it excuses.
-    An unfinished submission goes by milestones.
+    An unfinished submission goes by milestones. A failure that points to the others comes last.
     """
     cap, in_order = lab.capped_by, is_unfinished(lab)
 
     def rank(result: Result) -> tuple[float, ...]:
         test, milestone = result.test, result.test.milestone or float("inf")
         cost = test.points - result.score + excused_points(lab, result)
-        place, is_an_effect = milestone if in_order else 0, BLOCKED in result.seen
+        place, is_blocked = milestone if in_order else 0, BLOCKED in result.seen
         is_last = result.status == "unjudged" or AN_EFFECT in result.seen
-        return is_last, result is not cap, place, is_an_effect, -cost, milestone
+        return is_last, result is not cap, place, is_blocked, -cost, milestone
 
     return sorted((r for r in lab.results if r.status in (*LOST, "blocked", "unjudged")), key=rank)
 

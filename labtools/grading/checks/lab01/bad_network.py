@@ -13,6 +13,7 @@ from labtools.author import (
     setting_up,
     wait,
 )
+from labtools.grading.checks.habits import forget
 from labtools.grading.checks.lab01 import peers, protocol
 from labtools.grading.checks.lab01.disk import Target
 from labtools.grading.checks.lab01.protocol import ALL, DATA, RETRY_TIME, Habits, show
@@ -61,9 +62,7 @@ class Pair:
         self._scene, habits = scene, scene.known(Habits)
         with setting_up("client_sends_any_file"):
             peers.require_any_file(scene)
-        scene.stop_programs()
-        scene.tried.clear()
-        scene.trace.clear()
+        forget(scene)
         self._server = peers.start_server(scene)
         data = protocol.content(scene, int(pieces * min(habits.buf_size or 1024, _LONGEST)))
         self._file = Target(scene, self._server, protocol.new_name(scene), data)

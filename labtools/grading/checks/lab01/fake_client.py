@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable
 from typing import Any, NoReturn
 
 from labtools.author import GRADER, Failed, Scene, Spoiled, UdpPeer, Unsafe, each_row, require, wait
+from labtools.grading.checks.habits import forget
 from labtools.grading.checks.lab01 import peers, protocol
 from labtools.grading.checks.lab01.disk import Target
 from labtools.grading.checks.lab01.protocol import ABANDON_AFTER, ACK, KEEP_FINISHED, Habits, show
@@ -31,9 +32,7 @@ class Server:
     def restart(self) -> None:
         """Go on with a new server, unless the student runs it in a debugger."""
         if not self.scene.is_attached:
-            self.program.stop()
-            self.scene.tried.clear()
-            self.scene.trace.clear()
+            forget(self.scene)
             self.program, self.clients = peers.start_server(self.scene), 0
 
     def each(

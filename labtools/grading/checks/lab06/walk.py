@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from typing import TypeVar
 
 from labtools.author import GRADER, Failed, Scene, Spoiled
-from labtools.grading.checks.lab06.driver.sharing import forget
+from labtools.grading.checks.habits import forget
 from labtools.grading.checks.lab06.driver.subject import Subject
 from labtools.grading.checks.lab06.programs.invariants import OLD_TERM, TWO_LEADERS
 from labtools.grading.checks.lab06.spec import LEADER, ME

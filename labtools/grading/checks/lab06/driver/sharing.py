@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import TypeVar
 
 from labtools.author import Failed, Scene, Spoiled, Unsafe, each_row
+from labtools.grading.checks.habits import forget
 from labtools.grading.checks.lab06.driver.subject import Subject
 
 _Scenario = Callable[[Scene], None]
@@ -20,13 +21,6 @@ def rows(steps: Callable[..., None], **dimensions: Iterable[object]) -> list[Row
     """Return a row for each combination of arguments. The last dimension changes fastest."""
     named = ([(name, value) for value in values] for name, values in dimensions.items())
     return [functools.partial(steps, **dict(it)) for it in itertools.product(*named)]
-
-
-def forget(scene: Scene) -> None:
-    """End the server, so that the report of the next one shows nothing of it."""
-    scene.stop_programs()
-    scene.tried.clear()
-    scene.trace.clear()
 
 
 def table(scene: Scene, new: Callable[[Scene], _Server], *parts: Iterable[Row[_Server]]) -> None:
