@@ -18,6 +18,7 @@ from labtools.launcher.live.programs import Programs
 from labtools.launcher.live.raft_entries import Append, Entries
 from labtools.launcher.live.raft_logs import Findings, Logs
 from labtools.launcher.live.raft_order import Order
+from labtools.launcher.live.raft_sessions import Sessions
 from labtools.launcher.live.raft_state import Servers
 from labtools.launcher.live.raft_store import Store
 from labtools.launcher.live.recording import Batch
@@ -56,13 +57,13 @@ class Raft:
         self._restarted = 0.0  # when a server without a disk last was
         self._started: dict[str, float] = defaultdict(float)  # when each was restarted
         self._edits = Edits(trial.found.folder)
-        self._entries, self._logs = Entries(), Logs(len(ports))
-        self._store = Store(self._entries, self._logs)
+        self._entries, self._logs, self._sessions = Entries(), Logs(len(ports)), Sessions()
+        self._store = Store(self._entries, self._logs, self._sessions)
         self._appends: dict[Call, Append] = {}  # in flight
         self.has_log = "SetVal" in self._names.values()
         takes_a_folder = b"--data-dir" in code_of(trial.found.folder)
         self._is_lab_6c = takes_a_folder and not lack_of_proto(trial.scene)
-        self._order = Order()
+        self._order = Order(self._sessions)
         judged = _JUDGED + _JUDGED_LOG * self.has_log + _JUDGED_DISK * self._is_lab_6c
         self.judged = judged * self._is_relayed
         self.requests = [it for it, name in self._names.items() if name not in (VOTE, APPEND)]
@@ -167,8 +168,9 @@ class Raft:
     def _judge_replication(self, batch: Batch) -> Findings:
         for call in batch.begun:
             if call.sender == CLIENT and call.request:
+                self._sessions.add(call)
                 self._store.asked(self._names.get(call.method, ""), call)
-            elif call.sender != CLIENT and call.method not in self._names:
+            elif call.sender != CLIENT and call.method not in (*self._names, *self.requests):
                 self._logs.fed.add(call.receiver)
         for name, it in self._between_servers(batch.begun):
             yield from self._read_request(name, it)

@@ -21,6 +21,7 @@ Write = tuple[str, str]  # a key and a value
 _TERM = re.compile(r'(?i)\b\w*term\w*(?:\\")?: (?:\\?")?(\d+)')
 _INDEX = re.compile(r'(?i)\b\w*index\w*(?:\\")?: \d+')
 _STRING = re.compile(r'"((?:[^"\\]|\\.)*)"')
+_KEY = re.compile(rf"\bkey: {_STRING.pattern}")
 _LABEL = re.compile(r'\w+"?(: | \{)')
 _WORD = re.compile(r"""[^\s"'=:;,|(){}\[\]]+""")
 
@@ -114,8 +115,10 @@ class Entries:
     def _write_in(self, text: str) -> Write | None:
         """Find a key with its value: in two fields, or else in a command such as "set x 1"."""
         strings = list(map(_unescaped, _STRING.findall(text)))
+        keys = list(map(_unescaped, _KEY.findall(text)))  # Other fields may look like a write, too.
         for parts in strings, _WORD.findall(_LABEL.sub("", _unescaped(text))):
-            if len(found := {it for it in itertools.pairwise(parts) if it in self.by_write}) == 1:
+            pairs = (it for it in itertools.pairwise(parts) if not keys or it[0] in keys)
+            if len(found := {it for it in pairs if it in self.by_write}) == 1:
                 return found.pop()
         return None
 

@@ -9,6 +9,7 @@ from labtools.grading.checks.lab06c import spec
 from labtools.grading.harness.cluster_client import Operation, unexplained
 from labtools.grading.harness.linearizability import conflicting
 from labtools.launcher.live.raft_logs import Findings
+from labtools.launcher.live.raft_sessions import Sessions, lacks_sequence
 from labtools.launcher.live.recording import Batch
 from labtools.launcher.live.timeline import CLIENT
 
@@ -21,7 +22,8 @@ _MOST, _MOST_OPEN = 200, 4  # operations on one key
 class Order:
     """The operations on each key. All tries of a write are one operation."""
 
-    def __init__(self) -> None:
+    def __init__(self, sessions: Sessions) -> None:
+        self._sessions = sessions
         self._operations: dict[str, list[Operation]] = defaultdict(list)
         self._in_flight: dict[Call, Operation] = {}
         self._dropped: dict[str, str] = {}  # why a key is no longer judged
@@ -38,13 +40,19 @@ class Order:
             if call.method.name not in _OF_THE_TASK:
                 self._foreign = call.method.name
             elif call.method.name in _WRITES and self._is_judged(call):
-                self._in_flight[call] = self._operation_of(call)
+                self._begin(call)
         for key in {key for call in batch.ended if (key := self._end(call))}:
             yield from self._judge(key)
 
     def _is_judged(self, call: Call) -> bool:
         key = getattr(call.request, "key", "")
         return bool(key) and key not in self._dropped and not self._foreign
+
+    def _begin(self, write: Any) -> None:
+        if lacks_sequence(write):
+            self._drop(write.request.key, "a write with a client id needs a sequence of 1 or more")
+        elif not self._sessions.is_void(write):
+            self._in_flight[write] = self._operation_of(write)
 
     def _operation_of(self, call: Any) -> Operation:
         operations = self._operations[call.request.key]
@@ -59,7 +67,7 @@ class Order:
         operation = self._in_flight.pop(call, None)
         if call.sender != CLIENT or not call.answered or not self._is_judged(call):
             return ""
-        if not spec.has_result(call.reply):
+        if not spec.has_result(call.reply) or self._sessions.may_be_void(call):
             return ""
         if not operation or operation.reply is not None:
             operation = self._operation_of(call)
@@ -82,4 +90,4 @@ class Order:
 
     def _drop(self, key: str, why: str) -> None:
         self._dropped[key] = why
-        del self._operations[key]
+        self._operations.pop(key, None)

@@ -14,6 +14,7 @@ from labtools.grading.checks.lab06.programs.messages import stated_result
 from labtools.grading.checks.lab06b import spec
 from labtools.launcher.live.raft_entries import Append, Entries, Entry, Write
 from labtools.launcher.live.raft_logs import Findings, Logs
+from labtools.launcher.live.raft_sessions import Sessions
 
 # The 3 s of R5 are counted in requests, so that a pause or a busy machine does not use them up.
 _STEP, _STEPS = 0.25, 13  # s between two requests that count, and how many make 3 s
@@ -24,8 +25,9 @@ _SENDING_TIME = 2.0  # s after a True, by which its entry should have been seen
 class Store:
     """The writes and reads of all clients."""
 
-    def __init__(self, entries: Entries, logs: Logs) -> None:
-        self._writes, self._logs = entries.by_write, logs
+    def __init__(self, entries: Entries, logs: Logs, sessions: Sessions) -> None:
+        self._writes, self._logs, self._sessions = entries.by_write, logs, sessions
+        self._tries: dict[Write | None, list[Call]] = defaultdict(list)
         self._pending: deque[Call] = deque(maxlen=_PENDING)
         self._told: dict[Entry, Call] = {}  # the SetVal that has returned True for an entry
         # By term: the time of the last such True, and its index.
@@ -71,14 +73,18 @@ class Store:
         if name == "SetVal":
             key, value = _write_of(call)
             self._writes.setdefault((key, value), [])
+            self._tries[key, value].append(call)
             self._has_sessions |= any(flat(unfold(call.request))[2:])
             if f"{key} {value}".split() != [key, value]:
                 self._odd |= {key, *key.split()}
+        elif call.method.name == "CompareAndSet":
+            self._odd.add(_write_of(call)[0])
         elif not name:
             self._odd |= set(map(str, flat(unfold(call.request))))
 
     def written(self, call: Call) -> None:
-        if stated_result(call.reply) and _write_of(call)[0] not in self._odd:
+        is_promise = stated_result(call.reply) and not self._sessions.may_be_void(call)
+        if is_promise and _write_of(call)[0] not in self._odd:
             self._pending.append(call)
 
     def _entries_of(self, write: Call) -> list[Entry]:
@@ -164,7 +170,9 @@ class Store:
             is_retry = self._has_sessions and any(
                 it.write == entry.write for it in log[: count - 1]
             )
-            if entry.index <= due and is_committed and not is_retry:
+            is_due = entry.index <= due and is_committed and not is_retry
+            tries = (it for it in self._tries[entry.write] if it.began < entry.first.began)
+            if is_due and not any(map(self._sessions.may_be_void, tries)):
                 return count
         return 0
 

@@ -1,0 +1,56 @@
+"""Tell which writes of lab 6c need not change the store, even if they get `success` (R8).
+
+The judges look at one key at a time, but a client's sequence counts across all keys.
+"""
+
+import bisect
+import math
+from collections import defaultdict
+from collections.abc import Iterator
+
+from labtools.author import Call
+
+
+class Sessions:
+    """The writes of each client that has an id, in the order of their sequences."""
+
+    def __init__(self) -> None:
+        self._writes: dict[int, list[Call]] = defaultdict(list)
+
+    def add(self, call: Call) -> None:
+        """Take a client's call that has begun."""
+        if client := _client(call):
+            bisect.insort(self._writes[client], call, key=_sequence)
+
+    def is_void(self, write: Call) -> bool:
+        """Tell whether a write must change nothing. The task does not cover an empty key."""
+        rivals = (it for it in self._rivals(write) if getattr(it.request, "key", ""))
+        return any(_succeeded(it) < write.began for it in rivals)
+
+    def may_be_void(self, write: Call) -> bool:
+        rivals = self._rivals(write)
+        return lacks_sequence(write) or any(it.began < _succeeded(write) for it in rivals)
+
+    def _rivals(self, write: Call) -> Iterator[Call]:
+        """Return the other writes that make this one look old, or like a retry, once applied."""
+        writes = self._writes[_client(write)]
+        first = bisect.bisect_left(writes, _sequence(write), key=_sequence)
+        return (it for it in writes[first:] if it.request != write.request)
+
+
+def lacks_sequence(write: Call) -> bool:
+    """Sequences begin at 1, so a server may apply a write with a lower one, or not."""
+    return bool(_client(write)) and _sequence(write) < 1
+
+
+def _client(call: Call) -> int:
+    return getattr(call.request, "client_id", 0) if hasattr(call.request, "sequence") else 0
+
+
+def _sequence(call: Call) -> int:
+    return getattr(call.request, "sequence", 0)
+
+
+def _succeeded(write: Call) -> float:
+    """Return the time of its `success`. Without one, it may yet be applied at any time."""
+    return write.answered if write.answered and getattr(write.reply, "success", False) else math.inf
