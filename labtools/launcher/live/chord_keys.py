@@ -31,19 +31,20 @@ class Keys:
 
     def notes(self) -> Iterator[str]:
         if not self._is_readable:
-            yield "Answers are not judged: save must get the bare key and the text in two fields."
+            yield "Answers are not judged: save must get the key and the text in two fields."
         elif self._unknown:
             keys = ", ".join(key[:20] for key in list(self._unknown)[-_NAMED:])
             yield (
                 f"Keys that are no longer judged: {'…, ' * (len(self._unknown) > _NAMED)}{keys}. "
-                "They were written or moved before the ring had settled, or a write got no clear "
-                "True or False. Use new keys."
+                "They were written or moved before the ring had settled, or a write had quotes or "
+                "blanks around its key, or got no clear True or False. Use new keys."
             )
         if self._skipped:
-            yield f"{self._skipped} was not judged: the ring had not settled, or no answer came."
+            why = "the ring had not settled, no answer came, or quotes or blanks are around the key"
+            yield f"{self._skipped} was not judged: {why}."
 
     def forget(self, *keys: str) -> None:
-        for key in keys:
+        for key in filter(None, keys):
             self._unknown[key] = None
             self._answers.pop(key, None)
 
@@ -54,8 +55,10 @@ class Keys:
         text = ""
         if step.command == "save":
             texts = [it for it in answers.asked(call) if isinstance(it, str)]
-            self._is_readable &= len(texts) > 1 and key == _bare(key)
+            self._is_readable &= len(texts) > 1
             text = _bare(next((it for it in texts[:2] if it != key), key))
+        if step.command in _WRITES and key != _bare(key):  # It may write the bare key, or not.
+            self.forget(_bare(key))
         is_proof = is_steady and key == _bare(key)
         self._in_flight[call] = Answer(step, key, None, text, is_proof=is_proof, called=call.began)
 

@@ -173,12 +173,13 @@ class Ring:
         """Take a client's call to a node."""
         key, command = _key_of(call), _name(call)
         if not key or command not in _COMMANDS or call.receiver not in self.ids:
-            self.keys.forget(*filter(None, [key]))  # It may write that key.
+            self.keys.forget(key)  # It may write that key.
             return
         last = self._request
         yield from self._follow(is_over=last is not None and 0 < last.call.answered < call.began)
         is_steady = self.is_steady(call.began)
-        self._request = _Request(call, key, self._ring, is_steady and not re.search("[\"'“”]", key))
+        is_bare = key == key.strip() and not re.search("[\"'“”]", key)  # Else its id is not sure.
+        self._request = _Request(call, key, self._ring, is_steady and is_bare)
         step = Ask(command, Key(self._request.id, 0), self.ids[call.receiver])
         self.keys.begin(call, step, key, is_steady)
 
