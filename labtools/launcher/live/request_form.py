@@ -11,10 +11,11 @@ from labtools.author import HOST, Caller, fill, show, status_of
 
 _TIMEOUT = 10.0  # s
 _FIELDS = 2  # Most requests have only a key and a value. Further fields stay empty.
+_SESSION = "client_id", "sequence"  # With these, a write that is sent again is a retry.
 
 
 class RequestForm:
-    """`fields` has the names of the inputs for each RPC."""
+    """`fields` has the inputs of each RPC, and for each whether it may stay empty."""
 
     def __init__(self, methods: Iterable[MethodDescriptor]) -> None:
         self._methods = {method.name: method for method in methods}
@@ -40,13 +41,14 @@ class RequestForm:
                 return f"failed: {status_of(error)}"
 
 
-def _inputs(method: MethodDescriptor) -> list[str]:
-    """Return the first fields that take a text or a number, and the optional texts."""
+def _inputs(method: MethodDescriptor) -> dict[str, bool]:
+    """Return the first fields that take a text or a number, and the optional ones."""
     first = [field.name for field, _ in fill(method.input_type, [1] * _FIELDS).ListFields()]
-    return list(dict.fromkeys([*first, *_optional(method)]))
+    return dict.fromkeys(first, False) | dict.fromkeys(_optional(method), True)
 
 
 def _optional(method: MethodDescriptor) -> list[str]:
-    """Return the texts that an empty input leaves unset, such as those of CompareAndSet."""
+    """Return the fields that an empty input leaves unset, such as `expected` of CompareAndSet."""
     fields = method.input_type.fields
-    return [it.name for it in fields if it.has_presence and it.type == it.TYPE_STRING]
+    texts = [it.name for it in fields if it.has_presence and it.type == it.TYPE_STRING]
+    return texts + [it.name for it in fields if it.name in _SESSION]

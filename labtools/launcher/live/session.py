@@ -4,11 +4,13 @@ One thread does all of that, so nothing here needs a lock. The page asks for wha
 slow or hidden page costs nothing. It gets HTML from the templates of the reports.
 """
 
+import contextlib
 import functools
 import os
 import sys
 import threading
 import time
+import traceback
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -78,6 +80,7 @@ class _Session:
         self.form = RequestForm(self.subject.requests)
         self.timeline = Timeline(self.programs.lanes, self.programs.public)
         self.findings: dict[str, _Finding] = {}  # the first violation of each requirement
+        self.error = ""  # the exception that has ended the judging
         self._renewed = 0.0
         reports = pages.environment()
         assert reports.loader
@@ -87,20 +90,46 @@ class _Session:
 
     def read(self) -> None:
         batch = self._recording.take()
-        self.timeline.add(batch.events)
-        for requirement, failure in self.subject.read(batch, bool(self.faults.active)):
-            if requirement not in self.findings:
-                rows = self.timeline.mark(failure, f"{failure.expected} ({requirement})")
-                self.findings[requirement] = _Finding(failure, rows, [])
-            first, _, later = self.findings[requirement]
-            if failure.seen not in (first.seen, *later) and len(later) < _MAX_LATER:
-                later.append(failure.seen)
+        with self._guard():
+            self.timeline.add(batch.events)
+        with self._guard():  # The subject reads on after an error, since it also starts nodes.
+            for requirement, failure in self.subject.read(batch, bool(self.faults.active)):
+                if not self.error:  # A judge that has missed calls could accuse a right program.
+                    self._report(requirement, failure)
         self.programs.forget(batch.ended)
         self.faults.forget()
         if time.monotonic() > self._renewed + 1:
             self.programs.end_orphans()
             self.programs.renew_output()
             self._renewed = time.monotonic()
+
+    def _report(self, requirement: str, failure: Unsafe) -> None:
+        if requirement not in self.findings:
+            rows = self.timeline.mark(failure, f"{failure.expected} ({requirement})")
+            self.findings[requirement] = _Finding(failure, rows, [])
+        first, _, later = self.findings[requirement]
+        if failure.seen not in (first.seen, *later) and len(later) < _MAX_LATER:
+            later.append(failure.seen)
+
+    @contextlib.contextmanager
+    def _guard(self) -> Iterator[None]:
+        """Let an exception end the judging, but neither the user's programs nor the page."""
+        try:
+            yield
+        except Exception as error:
+            if not self.error:
+                self.error = f"{type(error).__name__}: {error}"
+                show("all", f"judging has stopped:\n{traceback.format_exc()}")
+
+    def notes(self) -> Iterator[str]:
+        with self._guard():
+            yield from () if self.error else self.subject.notes()
+
+    def part(self, name: str, *arguments: object) -> str:
+        """Return the HTML of a macro of panels.html, which may ask the judges what they know."""
+        with self._guard():
+            return vars(self._templates.get_template("panels.html").module)[name](self, *arguments)
+        return ""
 
     @property
     def lanes(self) -> list[str]:
@@ -118,14 +147,13 @@ class _Session:
 
     def view(self, request: dict[str, Any]) -> dict[str, Any]:
         """Return the page's parts; with a `version`, also the rows that have changed since then."""
-        macros = vars(self._templates.get_template("panels.html").module)
         parts = "heads", "findings", "verdict", "state", "programs", "ends", "faults", "targets"
-        view: dict[str, Any] = {"parts": {it: words.plain(macros[it](self)) for it in parts}}
+        view: dict[str, Any] = {"parts": {it: words.plain(self.part(it)) for it in parts}}
         view |= {"findings": len(self.findings), "run": os.getpid()}
         if isinstance(version := request.get("version"), int):
             oldest = self.timeline.first_on_page
             first, rows = self.timeline.since(version, oldest)
-            view |= {"first": first, "rows": words.plain(macros["rows"](self, rows))}
+            view |= {"first": first, "rows": words.plain(self.part("rows", rows))}
             view |= {"version": self.timeline.version, "dropped": oldest}
         return view
 
