@@ -123,6 +123,60 @@ def test_lab_6c_keeps_a_swap_over_restarts_and_breaks_no_rule(watch, tmp_path):
     assert not run.text("findings")
 
 
+def test_a_write_with_an_old_sequence_may_get_success_and_change_nothing(watch, tmp_path):
+    agrees = "server.py", "== sequence else None", "== sequence else True"
+    append = "            index, entry.term ="
+    no_entry = "server.py", append, f"            if entry.key == 'd': return True\n{append}"
+    run = watch("cluster", plain(tmp_path, "lab6c", agrees, no_entry))
+    for key, sequence in ("b", 2), ("a", 1), ("c", 2), ("d", 1), ("e", 0):
+        run.write(key, "x", client_id=7, sequence=sequence)
+    pass_time(5)  # From then on the followers must show what is committed.
+    for key, number in itertools.product("acde", range(3)):
+        assert "success=False" in run.send(f"server {number}", "GetVal", key=key)
+    pass_time(1)
+    assert not run.text("findings")
+    assert "no AppendEntries shows" not in run.text("verdict")
+
+
+@pytest.mark.parametrize(
+    "place",
+    [
+        "raft_store.Store.judge_writes",
+        "raft_order.Order.notes",
+        "raft_state.Servers.logs",
+        "timeline.Timeline.add",
+        "chord_state.Ring._follow",
+    ],
+)
+def test_an_exception_in_a_judge_stops_only_the_judging_and_the_page_says_so(
+    watch, tmp_path, place
+):
+    code = f"from labtools.launcher.live import {place.split('.')[0]}; {place} = lambda *_: 1 / 0"
+    code += "; import runpy; runpy.run_module('labtools', run_name='__main__')"
+    what, lab = ("ring", "lab5") if "chord" in place else ("cluster", "lab6c")
+    run = watch(what, plain(tmp_path, lab), count=2, entry=("-c", code))
+    run.shows("verdict", "Judging has stopped.*ZeroDivisionError")
+    assert "Nothing found" not in run.text("verdict")
+    assert "Judging has stopped" in run.do("save")["html"]
+    wait_until(lambda: "ZeroDivisionError" in run.script.transcript())
+    if what == "ring":
+        run.shows("heads", "node 26")
+    else:
+        wait_until(lambda: "True" in run.send("server 0", "SetVal", key="a", value="x"))
+
+
+def test_a_quoted_key_does_not_end_the_judging_of_other_keys(watch, tmp_path):
+    forgets = "Node.py", "self.texts[key] = request.text", "pass"
+    strips = "Node.py", "key.encode()", "key.strip().encode()"
+    run = watch("ring", plain(tmp_path, "lab5", forgets, strips), count=2)
+    run.shows("verdict", "Nothing found")
+    node = f"node on {run.port + 1}"
+    for key in '"a"', "o\t", "b":  # With its tab, o would belong to the other node.
+        run.send(node, "save", key=key, text="river")
+    run.send(node, "find", key="b")
+    run.shows("findings", "^R11 is broken: find b")
+
+
 def test_a_confirmed_read_of_a_deposed_leader_breaks_lab_6c(watch, tmp_path):
     unasked = "server.py", "and self.confirm()", "or True"
     run = watch("cluster", plain(tmp_path, "lab6c", unasked))

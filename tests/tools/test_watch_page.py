@@ -229,6 +229,27 @@ def test_a_request_shows_the_line_of_an_exception_and_a_restart_runs_the_fix(ope
     page.shows("#status", "the .proto has changed")
 
 
+def test_the_form_sends_absent_values_and_retries(open_page):
+    page = open_page("lab6c", count=1)
+    page.shows("#rows", "I am a leader")
+    page.choose(method="CompareAndSet")
+    inputs = page.browser.find_elements("css selector", "#request input:enabled")
+
+    def swaps(**fields):
+        for it in inputs:
+            it.clear()
+            it.send_keys({"key": "lock", **fields}.get(it.get_attribute("name"), ""))
+        page.value("document.getElementById('reply').replaceChildren()")
+        page.click("Send")
+        return page.shows("#reply", r"success=True swapped=(\w+)")[1] == "True"
+
+    for _ in range(2):
+        assert swaps(value="Ada", client_id="7", sequence="1")
+    assert not swaps(value="Bob")
+    assert swaps(expected="Ada")
+    assert swaps(value="Bob")
+
+
 def test_on_a_laptop_heal_is_in_view_and_kill_is_a_few_tabs_away_and_keeps_the_focus(open_page):
     from selenium.webdriver import ActionChains, Keys
 

@@ -63,11 +63,10 @@ class Watched:
         """Make a call as the page's form does; return the reply."""
         return self.do("send", lane=lane, method=method, fields=fields)["reply"]
 
-    def write(self, key, value, above=0):
+    def write(self, key, value, above=0, **fields):
         """Set a value at a leader of a term above this."""
-        wait_until(
-            lambda: "True" in self.send(self.leader(above)[0], "SetVal", key=key, value=value)
-        )
+        fields |= {"key": key, "value": value}
+        wait_until(lambda: "True" in self.send(self.leader(above)[0], "SetVal", **fields))
 
     def client(self, number):
         """Return the lab's client, connected to the usual port of a program."""
@@ -83,10 +82,10 @@ def watching(spawn):
     """Yield a function that starts a run; all runs end with Ctrl-C."""
     scripts = []
 
-    def watch(what, folder, count=3, cwd=ROOT):
+    def watch(what, folder, count=3, cwd=ROOT, entry=("-m", "labtools")):
         port = free_port(count=count + 3)
         words = what, *[folder] * bool(folder), "--watch", "-n", count, "--port", port
-        scripts.append(spawn(sys.executable, "-m", "labtools", *words, interpreter=(), cwd=cwd))
+        scripts.append(spawn(sys.executable, *entry, *words, interpreter=(), cwd=cwd))
         full = ROOT / ("lab05_chord" if what == "ring" else "lab06_raft")
         return Watched(spawn, scripts[-1], folder or full, port)
 

@@ -1,0 +1,191 @@
+"""The judges of `--watch`, on calls whose order a real run could not be made to keep."""
+
+import itertools
+
+import pytest
+from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
+from grpc_tools import protoc
+
+from labtools.author import Call
+from labtools.catalog import PLAIN
+from labtools.grading.checks.lab05.steps import Ask, Key
+from labtools.grading.checks.lab06.programs.runs import sent
+from labtools.launcher.live.chord_keys import Keys
+from labtools.launcher.live.raft_entries import Entries
+from labtools.launcher.live.raft_logs import Logs
+from labtools.launcher.live.raft_order import Order
+from labtools.launcher.live.raft_sessions import Sessions
+from labtools.launcher.live.raft_store import Store
+from labtools.launcher.live.recording import Batch
+
+
+@pytest.fixture(scope="module")
+def call(tmp_path_factory):
+    """Return a function that makes a call, which begins after the last one has ended."""
+    out, pool = tmp_path_factory.mktemp("protos") / "set", descriptor_pool.DescriptorPool()
+    protoc.main(["", f"-I{PLAIN}", f"-o{out}", "lab5/chord.proto", "lab6c/raft.proto"])
+    for file in descriptor_pb2.FileDescriptorSet.FromString(out.read_bytes()).file:
+        pool.Add(file)
+    clock = itertools.count(1)
+
+    def call(name, request, sender="client", receiver="server 0", **reply):
+        service = "chord.NodeService" if name.islower() else "raft.Raft"
+        it = Call(pool.FindMethodByName(f"{service}.{name}"), done=True)
+        it.requests = [message_factory.GetMessageClass(it.method.input_type)(**request)]
+        it.replies = [message_factory.GetMessageClass(it.method.output_type)(**reply)]
+        it.sender, it.receiver = sender, receiver
+        it.began, it.delivered, it.answered, it.returned = itertools.islice(clock, 4)
+        return it
+
+    return call
+
+
+def told(findings):
+    return [f"{requirement}: {failure.seen}" for requirement, failure in findings]
+
+
+class Cluster:
+    """Three servers, of which each answers True to all entries."""
+
+    def __init__(self, call):
+        self.call, self.entries, self.logs = call, Entries(), Logs(3)
+        self.store = Store(self.entries, self.logs, Sessions())
+
+    def _sent(self, name, one, other, request, **reply):
+        lanes = f"server {one}", f"server {other}"
+        return sent(one, other, self.call(name, request, *lanes, **reply))
+
+    def append(self, leader, follower, term, *entries, after=(0, 0), commit=0):
+        request = {"term": term, "entries": entries, "leader_commit": commit}
+        request["prev_log_index"], request["prev_log_term"] = after
+        it = self.entries.read(self._sent("AppendEntries", leader, follower, request, success=True))
+        found = told([*self.logs.sent(it), *self.logs.answered(it)])
+        self.logs.claim(it.call.receiver, it)
+        return found
+
+    def stand(self, candidate, term, end):
+        request = {"term": term, "last_log_index": end[0], "last_log_term": end[1]}
+        return told(self.logs.asked(self._sent("RequestVote", candidate, 2, request)))
+
+    def read(self, key, value):
+        call = self.call("GetVal", {"key": key}, success=True, value=value)
+        return told(self.store.judge_read(call))
+
+
+@pytest.fixture
+def cluster(call):
+    """Server 0 leads term 1, and has committed a=x with server 1."""
+    cluster, write = Cluster(call), {"key": "a", "value": "x"}
+    cluster.store.asked("SetVal", call("SetVal", write))
+    assert not cluster.stand(0, 1, end=(0, 0))
+    assert not cluster.append(0, 1, 1, {"term": 1, **write})
+    assert not cluster.append(0, 1, 1, after=(1, 1), commit=1)
+    return cluster
+
+
+def test_a_leader_without_a_committed_entry_breaks_r10(cluster):
+    assert not cluster.append(1, 0, 2, {"term": 2}, after=(1, 1))
+    assert cluster.append(2, 1, 3, {"term": 3}) == [
+        "R10: entry 1 of term 1 is committed, but server 2 leads with entry 1 of term 3"
+    ]
+
+
+def test_true_from_a_follower_without_the_previous_entry_breaks_r7(cluster):
+    assert cluster.append(0, 2, 1, after=(1, 1)) == [
+        "R7: server 2 has returned True, though it never got entry 1 of term 1"
+    ]
+
+
+@pytest.mark.parametrize("end", [(0, 1), (1, 0)])
+def test_a_candidate_that_names_less_than_it_has_had_breaks_r10(cluster, end):
+    assert not cluster.stand(1, 2, end=(1, 1))
+    [found] = cluster.stand(1, 3, end)
+    assert found.startswith("R10: server 1 has had entry 1 of term 1, but asks for votes")
+
+
+def test_a_value_that_nobody_has_written_breaks_r6(cluster):
+    assert not cluster.read("a", "x")
+    assert cluster.read("a", "y") == [
+        "R6: server 0 has answered y for a, which no client has written"
+    ]
+
+
+@pytest.mark.parametrize("texts", [{"value": "a", "expected": "x"}, {"value": "a x"}])
+def test_the_texts_of_a_swap_are_not_taken_for_keys(cluster, call, texts):
+    swap = {"key": "lock", **texts}
+    cluster.store.asked("", call("CompareAndSet", swap))
+    cluster.append(0, 1, 1, {"term": 1, **swap}, after=(1, 1))
+    assert [it.index for it in cluster.entries.by_write["a", "x"]] == [1]
+    assert cluster.read("a", "y")
+
+
+def write(call, key, sequence, success=True, client=7):
+    request = {"key": key, "value": "x", "client_id": client, "sequence": sequence}
+    return call("SetVal", request, success=success)
+
+
+def allowed(call, *writes):
+    """Return the values that a confirmed read of the key a may have after these writes."""
+
+    def fits(value):
+        read = call("GetVal", {"key": "a"}, success=bool(value), value=value, confirmed=True)
+        sessions, calls = Sessions(), [*writes, read]
+        for it in calls:
+            sessions.add(it)
+        return not told(Order(sessions).read(Batch([], calls, calls)))
+
+    return set(filter(fits, [None, "x", "y"]))
+
+
+@pytest.mark.parametrize(
+    ("writes", "values"),
+    [
+        ([("a", 1), ("b", 2)], {"x"}),
+        ([("a", 1, False), ("a", 1)], {"x"}),
+        ([("b", 2), ("a", 1, True, 8)], {"x"}),
+        ([("b", 2, True, 0), ("a", 1, True, 0)], {"x"}),
+        ([("b", 2), ("a", 1)], {None}),
+        ([("b", 1), ("a", 1)], {None}),
+        ([("b", 9), *(("a", n) for n in range(1, 9))], {None}),
+        ([("b", 2, False), ("a", 1)], {None, "x"}),
+        ([("", 2), ("a", 1)], {None, "x"}),
+        ([("a", 1, False), ("b", 2), ("a", 1)], {None, "x"}),
+        ([("a", 0)], {None, "x", "y"}),
+    ],
+)
+def test_a_client_s_sequence_counts_across_its_keys(call, writes, values):
+    assert allowed(call, *(write(call, *it) for it in writes)) == values
+
+
+def test_a_write_in_flight_may_be_overtaken_by_its_client_s_next(call):
+    first, second = write(call, "a", 1), write(call, "b", 2)
+    first.answered = second.returned
+    assert allowed(call, first, second) == {None, "x"}
+
+
+def begin(keys, call):
+    keys.begin(call, Ask(call.method.name, Key(2, 0), 24), call.request.key, is_steady=True)
+
+
+def answer(keys, call):
+    begin(keys, call)
+    return [it.seen for it in keys.end(call, True, call.returned)]
+
+
+def test_a_node_may_call_a_key_stored_only_if_it_is(call):
+    keys = Keys()
+    assert not answer(keys, call("save", {"key": "a"}, success=True))
+    assert not answer(keys, call("save", {"key": "a"}, message="a already exists"))
+    assert not answer(keys, call("save", {"key": "b"}, message="the disk is full"))
+    assert answer(keys, call("save", {"key": "b"}, message="b already exists")) == [
+        "node 24 has refused to save b, which is not stored"
+    ]
+
+
+@pytest.mark.parametrize("key", ['"a"', "'a", "“a”", " a", "a\t"])
+def test_a_node_may_take_quotes_off_a_key_and_other_keys_are_still_judged(call, key):
+    keys = Keys()
+    begin(keys, call("save", {"key": key}, success=True))
+    assert not answer(keys, call("find", {"key": "a"}, success=True))
+    assert answer(keys, call("find", {"key": "b"}, success=True))
+    assert "no longer judged: a." in next(keys.notes())
