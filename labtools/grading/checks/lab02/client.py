@@ -3,6 +3,7 @@
 import contextlib
 import re
 import select
+import socket
 
 from labtools.author import (
     GRADER,
@@ -17,6 +18,7 @@ from labtools.author import (
 )
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import OTHER_HOST, check_command_lines
+from labtools.grading.checks.lab02.invariants import Answer
 from labtools.grading.checks.lab02.peers import (
     CLIENT,
     SERVER,
@@ -27,6 +29,11 @@ from labtools.grading.checks.lab02.peers import (
     client_connects,
     results,
     wrong_among,
+)
+
+_READS_TO_THE_END = (
+    "Your client takes an answer only when the connection ends, as read() does. The starter's"
+    " server keeps it open for the next number, so both would wait for ever. Read one line."
 )
 
 
@@ -93,7 +100,8 @@ def ask_others(scene: Scene, numbers: list[int]) -> None:
     if wrong := wrong_among(numbers, server.ask(numbers)):
         expected = "; ".join(map(primes.sentence, wrong))
         seen = f"another answer for {wrong}"
-        raise Failed(expected, seen, server.program.lane, certain=bool(server.dialect))
+        answers = [it for it in scene.history.of(Answer) if it.number == wrong[0]]
+        raise Failed(expected, seen, server.program.lane, bool(server.dialect), evidence=answers)
 
 
 @check(
@@ -126,6 +134,25 @@ def _hang_up(scene: Scene) -> Program:
     return client
 
 
+def _warn_of_reading_to_the_end(scene: Scene) -> None:
+    """Answer as the starter's server does. The messages are the student's, so this is no demand."""
+    client, sock = client_connects(scene)
+
+    def sends() -> bool:
+        return bool(select.select([sock], [], [], 0)[0])
+
+    def has_printed() -> bool:
+        return results(client.out)[0] is not None
+
+    if wait(sends, client) and sock.recv(4096).strip() == b"%d" % primes.TWELVE[0]:
+        sock.sendall(f"{primes.sentence(primes.TWELVE[0])}\n".encode())
+        if not wait(lambda: sends() or has_printed(), client, idle=1):
+            sock.shutdown(socket.SHUT_WR)
+            if wait(lambda: has_printed() or sends() and sock.recv(1), client, idle=1):
+                scene.remark(_READS_TO_THE_END)
+    client.stop()
+
+
 @check(points=5, requirement="R3", milestone=1, name="The client ends if there is no server")
 def client_ends_without_a_server(scene: Scene) -> None:
     """The client ends if no server is there, or if the server goes away at any time. It prints
@@ -133,6 +160,8 @@ def client_ends_without_a_server(scene: Scene) -> None:
     """
     if not scene.known(Habits).pair_works:
         _hang_up(scene).stop()  # a client that does nothing ends too
+        with contextlib.suppress(Failed, OSError):
+            _warn_of_reading_to_the_end(scene)
     client = CLIENT.start(scene, scene.new_port())
     wait(lambda: client.ends(0), client, idle=6, expected="the client ends: there is no server")
 

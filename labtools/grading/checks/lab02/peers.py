@@ -179,7 +179,9 @@ class Run:
         sent, got = (sum(len(turn[side]) for turn in exchanges) for side in (0, 1))
         is_served = len(exchanges) > 6 or self.results().count(None) < 6
         if min(sent, got) < 6 or not is_served or all(up == down for up, down in exchanges):
-            seen = f"the client has sent {sent} bytes, and the server {got}"
+            turns = [f"{up[:60]!r} -> {down[:60]!r}" for up, down in exchanges[-3:]]
+            seen = "; ".join(["..."] * (len(exchanges) > 3) + turns)
+            seen = f"the client sends {seen}, and no more" if turns else "the client sends nothing"
             raise self.failure("the client sends its numbers, and the server its verdicts", seen)
         return self
 
