@@ -11,7 +11,12 @@ import grpc
 from labtools.grading.harness.calls import Call, Caller
 from labtools.grading.harness.cluster import Cluster
 from labtools.grading.harness.grpc_server import method_named, request_of
-from labtools.grading.harness.linearizability import FOREVER, conflicting
+from labtools.grading.harness.linearizability import (
+    FOREVER,
+    IMPOSSIBLE,
+    can_be_ordered,
+    conflicting,
+)
 from labtools.grading.harness.patience import failure
 from labtools.grading.harness.program import HOST
 from labtools.grading.harness.protos import show, status_of
@@ -46,6 +51,25 @@ class Operation:
 def unexplained(operations: list[Operation]) -> str:
     """Return the result of `conflicting` in words."""
     return f"no order of the operations explains: {'; and '.join(map(str, operations))}"
+
+
+def _rightly(
+    operations: list[Operation], wrong: Operation, apply: Callable[[Any, Any], object]
+) -> str:
+    """Return the states that an operation could find, each with the operation that has left it."""
+    found: dict[object, Operation | None] = {}
+
+    def step(operation: Operation, before: Any) -> object:
+        state, writer = before or (None, None)
+        if operation.called == wrong.called:
+            found.setdefault(state, writer)
+        after = apply(operation, state)
+        return after if after is IMPOSSIBLE else (after, writer if after == state else operation)
+
+    can_be_ordered(operations, step)
+    states = [f"{it!r:.200}, left by: {by}" if by else "of the start" for it, by in found.items()]
+    told = "\nor from the state ".join(states[:3])
+    return told and f"\nThe right answer comes from the state {told}"
 
 
 class ClusterClient:
@@ -95,7 +119,7 @@ class ClusterClient:
             apply: as in `can_be_ordered`. If an operation's `reply` is None, any result fits.
         """
         if wrong := conflicting(self._cluster.operations, apply):
-            seen = unexplained(wrong)
+            seen = unexplained(wrong) + _rightly(self._cluster.operations, wrong[-1], apply)
             steps, calls = self._scene.tried, [it.last_try for it in wrong if it.last_try]
             raise Unsafe(expected, seen, wrong[-1].receiver, evidence=calls, steps=steps, harm=harm)
 

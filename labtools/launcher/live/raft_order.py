@@ -6,7 +6,7 @@ from typing import Any
 
 from labtools.author import Call, Unsafe, show
 from labtools.grading.checks.lab06c import spec
-from labtools.grading.harness.cluster_client import Operation, unexplained
+from labtools.grading.harness.cluster_client import Operation
 from labtools.grading.harness.linearizability import conflicting
 from labtools.launcher.live.raft_logs import Findings
 from labtools.launcher.live.raft_sessions import Sessions, lacks_sequence
@@ -82,10 +82,11 @@ class Order:
             self._drop(key, f"there are more than {_MOST}")
         elif sum(it.reply is None for it in operations) > _MOST_OPEN:
             self._drop(key, "too many have no result")
-        elif wrong := conflicting(operations, spec.apply):
+        elif conflict := conflicting(operations, spec.apply):
             self._drop(key, "it is broken")
             expected = "writes and confirmed reads answer as one dictionary would"
-            seen, evidence = unexplained(wrong), [it.last_try for it in wrong]
+            wrong, right = spec.first_wrong(operations) or (conflict[-1], "another")
+            seen, evidence = f"{wrong}, but must be {right}", [it.last_try for it in conflict]
             yield "One of R6 to R12 of lab 6c", Unsafe(expected, seen, evidence=evidence)
 
     def _drop(self, key: str, why: str) -> None:

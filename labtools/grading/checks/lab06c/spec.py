@@ -3,7 +3,7 @@
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from labtools.author import IMPOSSIBLE, can_be_ordered
+from labtools.author import IMPOSSIBLE, can_be_ordered, show
 
 
 class State(NamedTuple):
@@ -38,19 +38,44 @@ def first_wrong(operations: list[Any]) -> tuple[Any, str] | None:
     """Return the first operation on a key that no order explains, and the answers that fit."""
     ended = sorted(operations, key=lambda it: it.returned)
 
+    def unjudged(place: int) -> list[Any]:
+        return [replace(it, reply=None) for it in ended[place + 1 :]]
+
     def fits(place: int, reply: Any) -> bool:
-        later = [replace(it, reply=None) for it in ended[place + 1 :]]
-        return can_be_ordered([*ended[:place], replace(ended[place], reply=reply), *later], apply)
+        own = replace(ended[place], reply=reply)
+        return can_be_ordered([*ended[:place], own, *unjudged(place)], apply)
 
     for place, wrong in ((k, it) for k, it in enumerate(ended) if not fits(k, it.reply)):
+        cause = _last_writes([*ended[: place + 1], *unjudged(place)], wrong)
         if wrong.name == "CompareAndSet":
             expected, swaps = _optional(wrong.request, "expected"), not wrong.reply.swapped
             found = "not " * (not swaps) + ("absent" if expected is None else repr(expected))
-            return wrong, f"swapped={swaps}: its first try must find the key {found}"
+            return wrong, f"swapped={swaps}: its first try must find the key {found}{cause}"
         reply, values = type(wrong.reply), [it.request.value for it in ended if it.name != "GetVal"]
         right = [f"value={it!r}" for it in values if fits(place, reply(success=True, value=it))]
-        return wrong, " or ".join(right) or "success=False"
+        return wrong, (" or ".join(right) or "success=False") + cause
     return None
+
+
+def _last_writes(operations: list[Any], wrong: Any) -> str:
+    """Name the write whose value an operation must find; several, if the order is open."""
+    writers: dict[Any, None] = {}
+    if getattr(wrong.request, "client_id", 0):  # A retry gets the result of its first try.
+        wrong = min(
+            (it for it in operations if it.request == wrong.request), key=lambda it: it.called
+        )
+
+    def step(operation: Any, before: Any) -> object:
+        state, writer = before or (State(), None)
+        if operation is wrong:
+            writers[writer] = None
+        if not isinstance(after := apply(operation, state), State):
+            return IMPOSSIBLE
+        return after, writer if after.values == state.values else operation
+
+    can_be_ordered(operations, step)
+    names = (f"{it.name}({show(it.request)})" if it else "no write" for it in writers)
+    return f", after {' or '.join(dict.fromkeys(names))}"
 
 
 def has_result(reply: Any) -> bool:
