@@ -5,11 +5,12 @@ that one, so a wrong command line costs only the check that is about it. A port 
 source is replaced in a copy.
 """
 
+import contextlib
 import re
 import socket
 import sys
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -177,6 +178,7 @@ def attempt(scene: Scene, trial: Callable[[Scene], object]) -> Failed | None:
     try:
         trial(scene)
     except Failed as failed:
+        scene._goes_on_after(failed)
         return failed
     finally:
         for program in scene.programs[before:]:
@@ -189,6 +191,20 @@ def forget(scene: Scene) -> None:
     scene.stop_programs()
     scene.tried.clear()
     scene.trace.clear()
+
+
+@contextlib.contextmanager
+def unless_dead(scene: Scene, *kind: object) -> Iterator[None]:
+    """Take a set-up, unless one of its kind has failed in this batch; then fail as that has."""
+    if kind in (dead := scene.known(dict[object, tuple[Failed, list[str]]])):
+        failed, scene.tried[:] = dead[kind]
+        raise failed
+    try:
+        yield
+    except Failed as failed:
+        failed.seen = scene.with_exceptions(failed.seen)  # Its programs will be gone by then.
+        dead[kind] = failed, list(scene.tried)
+        raise
 
 
 def note_broken(scene: Scene, roles: Iterable[Role]) -> None:

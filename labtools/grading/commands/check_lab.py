@@ -8,6 +8,7 @@ import random
 import sys
 import threading
 import time
+from dataclasses import replace
 from pathlib import Path
 from textwrap import indent
 
@@ -21,7 +22,7 @@ from labtools.grading.common.results import LOST, LabResult, Result, Test
 from labtools.grading.engine import second_run
 from labtools.grading.engine.grade import Grader, Listener
 from labtools.grading.loader import known
-from labtools.grading.reports import console, words
+from labtools.grading.reports import console, own_lines, words
 from labtools.grading.runner.machine import Machine
 from labtools.grading.submissions import Found, Unusable
 from labtools.grading.submissions.rubrics import lost_caps
@@ -29,7 +30,7 @@ from labtools.grading.submissions.rubrics import lost_caps
 EXPLAINED = 3  # failures that are shown in full, so that the first one stays on the screen
 STOPPED = "stopped at the first failure"
 _RUN_TIME = 55.0  # s of a run, beyond which second runs do not prolong it
-_ONLY_TIME = 30.0  # s for the second run with --only, -x or --repeat
+_ONLY_TIME = second_run.LONG_TIME  # for the second run with --only, -x or --repeat
 
 
 def _say(text: str) -> None:
@@ -50,7 +51,7 @@ class Lines(Listener):
         self._brief, self._command = brief, command
         self.explained: Result | None = None  # the first failure
         self._lock = threading.Lock()
-        self._has_failed = False
+        self._has_failed = self._has_stalled = False
 
     def repeating(self, name: str, failure: Outcome) -> None:
         if self._has_failed:  # only the first failure is worth showing before it is certain
@@ -58,6 +59,18 @@ class Lines(Listener):
         self._has_failed = True
         expected = reports.plain(words.shorten(failure.expected))
         self._print(f"{'retry':13}{name}\n{'':15}Expected: {expected}")
+
+    def stalled(self, name: str, failure: Outcome) -> None:
+        if not self._has_stalled:
+            self._has_failed = self._has_stalled = True
+            head = f"{'timeout':13}{name}\n{'':15}Expected: {words.shorten(failure.expected)}"
+            stacks = "\n".join(own_lines.as_text(failure.stacks, {}, self._brief))
+            self._print(reports.plain(f"{head}\n{indent(stacks, '    ')}\n"))
+
+    def traced(self, result: Result) -> None:
+        lines = words.lines_of(replace(result, stacks=[]), self._brief)
+        is_explained = bool(self.explained and self.explained.seen == result.seen)
+        self._print(f"\n{console.lead_in(result, is_explained)}\n{indent(lines, '    ')}\n")
 
     def judged(self, result: Result) -> None:
         if result.status != "unjudged" or not self._machine.stopped:
@@ -153,6 +166,7 @@ def check(args: argparse.Namespace) -> int:
     with cli.installed(args.packages) as options.site, cli.this_machine(args) as machine:
         if args.attach:
             return attach(Grader(machine, options), found, top, chosen, _say)
+        options.tells_early = not (args.repeat or args.deadline)
         lines = Lines(machine, args.exitfirst, not args.verbose, _command(args))
         grader = Grader(machine, options, None if args.repeat else lines)
         end = time.monotonic() + _RUN_TIME

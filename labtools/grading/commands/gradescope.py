@@ -54,7 +54,8 @@ def grade(args: argparse.Namespace) -> int:
             cli.installed(args.packages) as options.site,
             cli.this_machine(args) as machine,
         ):
-            for lab in Grader(machine, options, results).grade(args.root / "submission"):
+            grader = Grader(machine, options, results)
+            for lab in grader.grade(args.root / "submission", is_only_one=True):
                 results.changed(lab)
     except Unusable as error:
         results.explain(f"The autograder is not set up right. Please tell your teacher: {error}")

@@ -1,6 +1,7 @@
 """What the grader asks of a judge, and what it gets back. Both travel as one line of JSON."""
 
 import json
+import re
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
@@ -12,7 +13,7 @@ GATE = "gate"
 BUILD = "the build"  # in place of a check, before the gate; no function can have this name
 WALK = "the walk"  # in place of a check: see Lab.walk
 TEST_TIME = 240.0  # s for a try
-EARLY = b"+"  # begins a line with the outcome of one check, while the rest of its batch goes on
+EARLY = b"+"  # begins a line with a failure, or the outcome of one check, while the job goes on
 PROBE = ""  # in place of a check: only see whether Python starts in the sandbox
 
 
@@ -57,6 +58,8 @@ class Job:
     ports: list[int] = field(default_factory=list, kw_only=True)  # that the lab has fixed
     task: Task = field(default_factory=Task, kw_only=True)
     is_traced: bool = field(default=False, kw_only=True)  # see engine/second_run.py
+    sought: str = field(default="", kw_only=True)  # the outline of what a traced failure expects
+    tells_early: bool = field(default=False, kw_only=True)  # of a failure, while the job goes on
 
 
 @dataclass
@@ -95,10 +98,17 @@ class Outcome:
     printed: list[list[str]] = field(default_factory=list)  # as in a Result
     lines: dict[str, Any] = field(default_factory=dict)
     scenario: int = 0  # of its job
-    has_calls: bool = False  # of gRPC, so a second run may find `lines`
+    is_traceable: bool = False  # It has run Python, so a second run may find `lines`
     servers: int = 0  # the lanes of its programs, without those of clients
     set_up_by: list[str] | None = None  # of a failure in the set-up: the checks about that step
     scenarios: dict[str, int] = field(default_factory=dict)  # as in a Result
+    stacks: list[str] = field(default_factory=list)
+    hung: str = ""  # of a failure: the first RPC that has gone unanswered for long
+
+
+def outline(text: str) -> str:
+    """Return a text without its numbers, such as ports, which differ from try to try."""
+    return re.sub(r"\d+", "", text)
 
 
 def encode(message: Job | Outcome) -> bytes:

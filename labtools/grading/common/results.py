@@ -8,7 +8,7 @@ from labtools import __version__
 from labtools.catalog import LabId
 from labtools.grading.common.trace import Event
 
-VERSION = 5  # the format of OUT; the results of version 1 name none
+VERSION = 6  # the format of OUT; the results of version 1 name none
 UNNAMED_RELEASES = {1: "1.0.1", 2: "1.1.0", 3: "1.5.0 or earlier"}  # by version
 PASSED = "passed", "unsteady", "excused", "remarked"  # statuses that bring all points
 LOST = "failed", "unsafe"
@@ -18,6 +18,7 @@ BUSY = f"{WAS_BUSY}: repeat this check on an idle machine."
 BLOCKED = "This fault stopped the check before it reached its own steps."
 AN_EFFECT = "Fix any other failure first"  # in a failure that says little of its cause
 UNOBSERVED = "cannot be observed"  # begins the reason of an unjudged check that had no error
+STACKS = "Where your programs stand:"
 NO_BUILD = "The build fails:"
 NOT_FOUND = "not found"  # begins `LabResult.found` of a lab that is absent
 IN_CHECK = " (in the check: {})"  # ends `Result.seen` of a violation that another check has seen
@@ -84,6 +85,7 @@ class Result:
     printed: list[list[str]] = field(default_factory=list)  # in each of `steps`, or else of `tried`
     lines: dict[str, Any] = field(default_factory=dict)  # the student's own; see runner/lines.py
     scenarios: dict[str, int] = field(default_factory=dict)  # how many: all, passed and failed
+    stacks: list[str] = field(default_factory=list)  # where its programs stood; see runner/hangs.py
 
 
 @dataclass

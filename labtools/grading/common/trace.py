@@ -28,7 +28,7 @@ class Trace:
     """Records events; any thread may add one."""
 
     def __init__(self) -> None:
-        self._begun = time.monotonic()
+        self._begun = time.perf_counter()
         self._lock = threading.Lock()
         self._first: list[Event] = []
         self._last: deque[Event] = deque(maxlen=LAST)
@@ -39,7 +39,7 @@ class Trace:
     def clear(self) -> None:
         """Forget the events so far, and count the time from now."""
         with self._lock:
-            self._begun, self._first, self._count = time.monotonic(), [], 0
+            self._begun, self._first, self._count = time.perf_counter(), [], 0
             self._last.clear()
 
     def message(self, sender: str, receiver: str, text: str, lost: bool = False) -> Event:
@@ -60,7 +60,7 @@ class Trace:
             return events[-1]
 
     def _now(self) -> float:
-        return round(time.monotonic() - self._begun, 3)
+        return time.perf_counter() - self._begun
 
     def rename(self, lane: str, name: str) -> None:
         """Show a lane under another name, such as the id that a node gets only after its start."""
@@ -92,6 +92,7 @@ class Trace:
         return [
             replace(
                 event,
+                time=round(event.time, 3),
                 lane=self.name(event.lane),
                 receiver=self.name(event.receiver),
                 marked=id(event) in marked,

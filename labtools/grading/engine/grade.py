@@ -17,7 +17,7 @@ from typing import TypeVar
 from labtools.catalog import PLAIN, LabId, label
 from labtools.grading import submissions
 from labtools.grading.common.editions import Task
-from labtools.grading.common.jobs import BUILD, GATE, WALK, Job, Outcome
+from labtools.grading.common.jobs import BUILD, GATE, WALK, Job, Outcome, outline
 from labtools.grading.common.results import (
     BUSY,
     GAP,
@@ -25,6 +25,7 @@ from labtools.grading.common.results import (
     NO_BUILD,
     NOT_FOUND,
     PASSED,
+    STACKS,
     LabResult,
     Result,
     Test,
@@ -40,6 +41,7 @@ from labtools.grading.submissions import Found, Unusable, own_modules, tasks
 
 TRIES = 3  # a check fails only if it fails each time
 _WALK_SEED = 0  # The same work gets the same report, unless its author hunts with --repeat.
+_GATE_TITLE = "The programs start and answer"
 T = TypeVar("T")
 R = TypeVar("R")
 _Conclude = Callable[[Test, Outcome], None]
@@ -61,6 +63,7 @@ class Options:
     milestone: int = 0  # the last that the submission is to have built; 0 for all
     tasks: dict[LabId, Task] = field(default_factory=dict)  # that the class had
     hunts: bool = False  # a lab's walk takes its steps from the seed
+    tells_early: bool = False  # Somebody watches the run; see `Listener.stalled` and `traced`.
 
     def tests(self, lab: LabId) -> list[Test]:
         return [test for test in self.rubric if test.lab == lab]
@@ -74,6 +77,12 @@ class Listener:
 
     def repeating(self, name: str, failure: Outcome) -> None:
         """A check, or the gate, has failed for the first time."""
+
+    def stalled(self, name: str, failure: Outcome) -> None:
+        """A wait has run out. The failure has `stacks`, and its try may still go on."""
+
+    def traced(self, result: Result) -> None:
+        """A second run has found the lines of a failed try."""
 
     def judged(self, result: Result) -> None:
         """A check has its result. If that is a pass, a teacher's walk may yet replace it."""
@@ -109,9 +118,18 @@ class Grader:
         self._begun = time.monotonic()
         # By lab and check: the job of the scenario that has decided it, and the outcome.
         self.decided: dict[tuple[LabId, str], tuple[Job, Outcome]] = {}
+        # A check has failed all its tries in each of these ways, so no other one repeats them.
+        self._dead_ends: set[tuple[object, ...]] = set()
+        self._second_runs = second_run.SecondRuns(
+            machine, str(id(self)), lambda result: self.listener.traced(result)
+        )
 
-    def grade(self, path: Path) -> list[LabResult]:
-        """Return a result for each lab; a submission that cannot be read is unjudged."""
+    def grade(self, path: Path, is_only_one: bool = False) -> list[LabResult]:
+        """Return a result for each lab; a submission that cannot be read is unjudged.
+
+        Args:
+            is_only_one: no other submission needs the time that is left after the marks.
+        """
         if self.machine.stopped:
             return unjudged(self.options, self.machine.stopped)
         with tempfile.TemporaryDirectory(prefix="unpacked-") as scratch:
@@ -122,21 +140,17 @@ class Grader:
             except (Unusable, OSError) as error:
                 return unjudged(self.options, f"the submission cannot be read: {error}")
             labs = self._each(lambda n: self.grade_lab(n, found.get(n), top), self.options.labs)
-            for lab in labs if not self.options.hurried else ():
+            for lab in labs if is_only_one or not self.options.hurried else ():
                 shown = [result for result in lab.results if result.test.visibility == "visible"]
-                self.add_lines(sorted(shown, key=lambda r: (r.status != "unsafe", -r.test.points)))
+                shown.sort(key=lambda result: (result.status != "unsafe", -result.test.points))
+                self.add_lines(shown, second_run.LONG_TIME if is_only_one else second_run.TIME)
         for lab in labs:
             lab.notes += unpacked.notes
         return labs
 
     def add_lines(self, results: list[Result], seconds: float = second_run.TIME) -> None:
         """Add the student's own lines to the first few failures among these final results."""
-        runs = []
-        for result in results:
-            job, first = self.decided.get((result.test.lab, result.test.test), (None, None))
-            if job and first and second_run.is_worthwhile(job, result, first, seconds):
-                runs.append((self.machine, job, result, seconds, str(id(self))))
-        self._each(lambda run: second_run.add_lines(*run), runs[: second_run.MOST])
+        self._each(lambda task: task(), self._second_runs.tasks(results, seconds))
 
     def _find(self, top: Path) -> dict[LabId, Found]:
         mapped = self.options.mapped
@@ -186,7 +200,7 @@ class Grader:
         job = Job(
             found.lab, GATE, folder, scripts, arguments, seed, site=options.site, rubric=rubric
         )
-        job.milestone = options.milestone
+        job.milestone, job.tells_early = options.milestone, options.tells_early
         job.task = tasks.of_student(options.task(found.lab), found.folder)
         # Programs see no teacher's lab, since each has a solution.
         job.hidden = [*options.hidden, *(str(lab.folder) for lab in known.every() if lab.folder)]
@@ -204,7 +218,7 @@ class Grader:
             if built.status not in PASSED:
                 return built, f"{NO_BUILD} {recipe.build}\n{built.seen}"
             job, remarks = replace(job, findings=built.findings), built.remarks
-        gate = self.attempt(job, "The programs start and answer", -1)
+        gate = self.attempt(job, _GATE_TITLE, -1)
         gate.remarks = list(dict.fromkeys([*remarks, *gate.remarks]))
         return gate, "" if gate.status in PASSED else reason(gate)
 
@@ -335,33 +349,56 @@ class Grader:
         """
         # The later labs have the longest checks, which should not be the last to start.
         later = self.options.labs.index(job.lab) if job.lab in self.options.labs else 0
+
+        def is_due() -> bool:
+            for name, tries in list(tests.items()):
+                if tries.earlier and _dead_end(job, tries.earlier[-1]) in self._dead_ends:
+                    tests.pop(name).conclude(concluded(tries.earlier.pop(), tries.earlier))
+            job.batch[:] = [name for name in job.batch if name in tests]
+            return bool(tests) and is_needed()
+
         for done in range(TRIES):
             alone = done == TRIES - 1 and any(each.is_in_doubt() for each in tests.values())
             postponed = done if self.options.hurried else 0
             rank = self._begun, job.test not in (BUILD, GATE), postponed, -later, place
             job = replace(job, batch=[name for name in job.batch if name in tests])
             job.expects_failure = not done and tests.keys() <= set(self.options.first)
-            tell = functools.partial(self._note_try, tests, done)
+            tell = functools.partial(self._note_try, job, tests, done)
             whole = self.machine.run(
-                job, (*rank, job.scenario), alone, str(id(self)), is_needed=is_needed, tell=tell
+                job, (*rank, job.scenario), alone, str(id(self)), is_needed=is_due, tell=tell
             )
             tell(replace(whole, batch={it: whole.batch.get(it) or replace(whole) for it in tests}))
             if not tests:
                 return
 
-    def _note_try(self, tests: dict[str, _Tries], done: int, some: Outcome) -> None:
+    def _note_try(self, job: Job, tests: dict[str, _Tries], done: int, some: Outcome) -> None:
         """Take new outcomes of the try after `done` others; remove the checks that they decide."""
+        if (
+            tests and not some.batch
+        ):  # A row has failed, in the first check that has not ended this try.
+            running = next(name for name in tests if len(tests[name].earlier) <= done)
+            self._explain(job, running, some)
         for name, outcome in some.batch.items():
             if len((tries := tests[name]).earlier) > done:  # The batch has told of it already.
                 continue
+            self._explain(job, name, outcome)
             has_passed = outcome.status == "passed" and not outcome.delayed
             is_decided = has_passed or name in outcome.violations
+            ends = [_dead_end(job, it) for it in (*tries.earlier, outcome) if it.status == "failed"]
+            if len(ends) == TRIES and len(set(ends)) == 1 and not outcome.delayed:
+                self._dead_ends.add(ends[0])
             if is_decided or done == TRIES - 1 or tries.is_pointless_after(outcome):
                 tests.pop(name).conclude(concluded(outcome, tries.earlier))
                 continue
             if not done and outcome.status == "failed":
                 self.listener.repeating(tries.title, outcome)
             tries.earlier.append(outcome)
+
+    def _explain(self, job: Job, name: str, outcome: Outcome) -> None:
+        tests = [Test(job.lab, GATE, 1, _GATE_TITLE, ""), *self.options.tests(job.lab)]
+        self._second_runs.note(job, name, outcome, tests)
+        for test in (it for it in tests if it.test == name and it.points and outcome.stacks):
+            self.listener.stalled(test.name, outcome)
 
     def _each(self, function: Callable[[T], R], items: list[T]) -> list[R]:
         """Call a function for all items at once; the machine's budget makes them take turns."""
@@ -371,6 +408,12 @@ class Grader:
             except KeyboardInterrupt:
                 self.machine.stop("the run was interrupted")
                 raise
+
+
+def _dead_end(job: Job, outcome: Outcome) -> tuple[object, ...]:
+    """Return what two tries share if one RPC hangs in both, or if they fail by the same steps."""
+    texts = outcome.expected, outcome.seen.partition("\n")[0], *(outcome.steps or outcome.tried)
+    return job.lab, job.seed, outcome.status, outcome.hung or tuple(map(outline, texts))
 
 
 def _is_the_teachers(test: Test) -> bool:
@@ -457,5 +500,6 @@ def reason(gate: Outcome) -> str:
             *steps,
             f"Expected: {gate.expected}",
             f"Seen: {gate.seen}",
+            *(["\n  ".join([STACKS, *gate.stacks])] if gate.stacks else []),
         ]
     )

@@ -1,11 +1,10 @@
 """From the outcomes of a lab's checks to their results. Only here is a failure ever excused."""
 
-import re
 from collections import Counter, defaultdict
 from collections.abc import Mapping
 from dataclasses import replace
 
-from labtools.grading.common.jobs import WALK, Outcome
+from labtools.grading.common.jobs import WALK, Outcome, outline
 from labtools.grading.common.results import GAP, IN_CHECK, LOST, PASSED, UNOBSERVED, Result, Test
 from labtools.grading.harness.lab import Check
 
@@ -58,7 +57,7 @@ class Tally:
     def add_walk(self, outcome: Outcome) -> list[Result]:
         """Take the walk's outcome, after all others; return the results that it changes."""
         # Beside failed checks, a walk is tried only once, and mostly meets one of their bugs.
-        own, *others = (re.sub(r"\d+", "", it.expected) for it in (outcome, *self.failures))
+        own, *others = (outline(it.expected) for it in (outcome, *self.failures))
         is_new = outcome.certain and outcome.set_up_by is None and own not in others
         if outcome.status in LOST and self.needs_a_walk() and (is_new or not others):
             lab = next(iter(self._tests.values())).lab
@@ -159,6 +158,7 @@ def _result(test: Test, outcome: Outcome) -> Result:
         harm=outcome.harm,
         printed=outcome.printed,
         scenarios=outcome.scenarios,
+        stacks=outcome.stacks,
     )
 
 

@@ -1,45 +1,111 @@
 """Run a failed scenario once more, with tracing, to show the student's own lines.
 
-Tracing slows a program down. So this comes after the marks, and changes only `Result.lines`.
+Tracing slows a program down. So such a run gives no mark, and changes only `Result.lines`.
 """
 
+import copy
+import functools
 import math
 import re
-from dataclasses import replace
+from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
+from dataclasses import dataclass, replace
+from typing import Any
 
-from labtools.grading.common.jobs import Job, Outcome
-from labtools.grading.common.results import GAP, LOST, Result
+from labtools.grading.common.jobs import Job, Outcome, outline
+from labtools.grading.common.results import GAP, IN_CHECK, LOST, Result, Test
+from labtools.grading.engine.scoring import scored
 from labtools.grading.runner.machine import Machine
 
 MOST = 3  # failures of a lab that get one
-TIME = 8.0  # s for each; they run side by side
+TIME, LONG_TIME = 8.0, 30.0  # s for each, as they run side by side; the latter if nobody waits
+_EARLY_TIME = 15.0  # s for one that runs beside the checks
+_IN_CHECK = IN_CHECK.partition("{")[0]
 _WORD = re.compile(r"\w+")
 
 
-def is_worthwhile(job: Job, result: Result, first: Outcome, seconds: float) -> bool:
-    """Tell whether a second run can show something in this time."""
-    is_own = result.status in LOST and first.status in LOST and result.expected == first.expected
-    is_traceable = first.has_calls and not result.test.reference
-    needed = 0 if job.batch else first.seconds  # A batch's time is also that of its other checks.
-    return is_own and is_traceable and needed < seconds and not GAP.search(first.seen)
+@dataclass
+class _Failure:
+    """A try that has failed a check: the job's own, or one whose invariant it has broken."""
+
+    test: Test
+    job: Job
+    first: Outcome
+    second: Outcome | None = None
+
+    def fits_in(self, seconds: float) -> bool:
+        return self.first.seconds < seconds
 
 
-def add_lines(machine: Machine, job: Job, result: Result, seconds: float, owner: str) -> None:
-    """Give a result its lines, if its job fails in the same way again."""
-    job = replace(job, is_traced=True, findings=replace(job.findings, time_limit=seconds))
-    job.expects_failure = True  # A walk then ends at its first wrong step.
-    whole = machine.run(job, (-math.inf,), False, owner)
-    second = whole.batch.get(result.test.test, whole)
+class SecondRuns:
+    """Hears of all tries, and traces some.
+
+    Args:
+        tell: gets the first failure that has lines, while the checks still run.
+    """
+
+    def __init__(self, machine: Machine, owner: str, tell: Callable[[Result], None]) -> None:
+        self._machine, self._owner, self._tell = machine, owner, tell
+        self._failures: list[_Failure] = []
+        self._background, self._early_runs = ThreadPoolExecutor(1), MOST
+        self._pending: list[Future[None]] = []
+
+    def note(self, job: Job, name: str, outcome: Outcome, tests: list[Test]) -> None:
+        """Take a try of the check with this name."""
+        found = {name: outcome} | outcome.violations if outcome.is_traceable else {}
+        for test in (it for it in tests if it.test in found and not it.reference):
+            if (first := found[test.test]).status in LOST and not GAP.search(first.seen):
+                failure = _Failure(test, replace(job, batch=job.batch and [name]), first)
+                self._failures.append(failure)
+                if job.tells_early and test.points and failure.fits_in(_EARLY_TIME):
+                    self._pending.append(self._background.submit(self._trace_early, failure))
+
+    def _trace_early(self, failure: _Failure) -> None:
+        if self._early_runs > 0:
+            self._early_runs -= 1
+            self._trace(failure, result := scored(failure.test, failure.first), _EARLY_TIME)
+            if result.lines:
+                self._early_runs = 0
+                self._tell(result)
+
+    def tasks(self, results: list[Result], seconds: float) -> list[Callable[[], None]]:
+        """Return the work that gives the first few of these final results their lines."""
+        self._early_runs, runs = 0, list[Callable[[], None]]()
+        for result in (it for it in results if it.status in LOST):
+            own = [it for it in self._failures if it.test == result.test]
+            for second in (it.second for it in own if it.second):
+                result.lines = result.lines or _lines(result, second)
+            own = [it for it in own if it.first.trace is result.trace and it.fits_in(seconds)]
+            runs += [functools.partial(self._trace, it, result, seconds) for it in own[-1:]]
+        # If all has passed in the end, nobody needs the run that may still be under way.
+        return [*runs[:MOST], *(it.result for it in self._pending[-1:] if runs)]
+
+    def _trace(self, failure: _Failure, result: Result, seconds: float) -> None:
+        if result.lines:
+            return
+        findings = replace(failure.job.findings, time_limit=seconds)
+        # With `expects_failure`, a walk ends at its first wrong step.
+        job = replace(failure.job, is_traced=True, findings=findings, expects_failure=True)
+        job.sought, job.tells_early = outline(failure.first.expected), False
+        whole = self._machine.run(job, (-math.inf,), False, self._owner)
+        own = next(iter(whole.batch.values()), whole)
+        failure.second = own.violations.get(result.test.test, own)
+        result.lines = _lines(result, failure.second)
+
+
+def _lines(result: Result, second: Outcome) -> dict[str, Any]:
+    """Return the lines of a second run, if that has failed in the same way."""
     drawn = _inputs(result) ^ _inputs(second)  # A walk's replay has new keys.
     (*ours, verdict), (*theirs, again) = _course(result, drawn), _course(second, drawn)
     if not second.lines or (ours[-1:], verdict) != (theirs[-1:], again):
-        return
-    result.lines = second.lines
+        return {}
+    lines = copy.deepcopy(second.lines)
     # A run may have polled more often, so a step keeps a number only if all after it are alike.
-    for place in result.lines, *result.lines["origins"]:
+    for place in lines, *lines["origins"]:
         if place["step"]:
             rest = theirs[place["step"] - 1 :]
             place["step"] = len(ours) - len(rest) + 1 if ours[-len(rest) :] == rest else 0
+    return lines
 
 
 def _inputs(run: Outcome | Result) -> set[str]:
@@ -50,7 +116,7 @@ def _inputs(run: Outcome | Result) -> set[str]:
 
 def _course(run: Outcome | Result, drawn: set[str]) -> list[str]:
     """Return the steps and the verdict, without these words and without numbers, such as ports."""
-    verdict = " ".join([run.expected, run.seen.partition("\n")[0]])
+    verdict = " ".join([run.expected, run.seen.partition("\n")[0].partition(_IN_CHECK)[0]])
     return [
         _WORD.sub(lambda word: "" if word[0] in drawn or word[0].isdigit() else word[0], text)
         for text in (*(run.steps or run.tried), verdict)

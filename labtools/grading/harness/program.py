@@ -74,7 +74,7 @@ class Program:
         self.port = 0  # on which it serves, if the scene has started it as a server
         self.stopped = False  # by the check
         self.interrupted = False
-        self._stdin = process.stdin
+        self._stdin, self._started = process.stdin, time.perf_counter()
         self._takes_input = True
         self._typist = ThreadPoolExecutor(1)  # a write blocks if the program does not read
         self._typing: Future[None] | None = None

@@ -8,6 +8,7 @@ from typing import TypeVar
 from labtools.grading.common.results import LOST
 from labtools.grading.common.trace import GRADER, Event
 from labtools.grading.harness.scene import Scene
+from labtools.grading.harness.steps import Span
 from labtools.grading.harness.verdicts import Failed, Spoiled, Unobservable, Unsafe
 
 _Row = TypeVar("_Row")
@@ -80,7 +81,7 @@ def each_row(
             is_slow = 0 < most_failures <= sum(it.may_be_late for it in failures)
             if is_slow or isinstance(failed, Unsafe) or scene.is_attached:
                 break
-        scene.tried[:] = before
+        scene.steps.rewind(before)
     if failures:
         raise max(failures, key=_gravity)
 
@@ -89,9 +90,17 @@ def _with_its_report(scene: Scene, failed: Failed) -> Failed:
     """Give a failure the steps, the output and the diagram that the next row would change."""
     failed.trace = trace_of(scene, failed)
     failed.seen = scene.with_exceptions(failed.seen)
-    failed.steps = failed.steps or list(scene.tried)
-    failed.spans = failed.spans or scene.steps.spans(failed.steps)
+    failed.steps, failed.spans = steps_of(scene, failed)
+    scene._goes_on_after(failed)
     return failed
+
+
+def steps_of(scene: Scene, failed: Failed) -> tuple[list[str], dict[int, Span]]:
+    """Return the steps of a failure, and their spans by their numbers."""
+    steps = failed.steps or list(scene.tried)
+    # A teacher's subclass may be older than `spans`, and mean something else by it.
+    given = failed.spans.items() if isinstance(failed.spans, dict) else ()
+    return steps, {k: it for k, it in given if isinstance(it, Span)} or scene.steps.spans(steps)
 
 
 def trace_of(scene: Scene, failed: Failed) -> list[Event]:

@@ -15,6 +15,7 @@ import pickle
 import random
 import re
 import socket
+import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
@@ -83,10 +84,12 @@ class Scene(contextlib.ExitStack):
         self.counts: Counter[str] = Counter()  # how often the check has tried each of its rules
         self.is_in_doubt = False  # The check has seen so little that a pass is worth another try.
         self.exceptions_are_final = False  # as the lab says
+        # A table calls this before the programs of a failed row go on; see runner/leads.py.
+        self._goes_on_after: Callable[[Failed], None] = lambda failure: None
         self.trace = Trace()
         self.history = History()
         self.network = Network(f"{job.seed} {job.test}", self._tell_fault)
-        self._job = job
+        self._job, self._starting = job, threading.Lock()
         self.command_lines = command_lines or {}
         self._launchers = launchers or {}
         self._ports: dict[int, int] = {}
@@ -267,12 +270,14 @@ class Scene(contextlib.ExitStack):
         cwd, launcher, words = self._command(role, args, folder or self.folder)
         command, lane = " ".join([*launcher, *words]), lane or self._lane(role)
         self.trace.add("start", lane, command)
-        if launcher[0].endswith(".py") or role not in self._launchers:
-            self.tried.append(f"start: python3 {command}")
-            process = self.sandbox.start([str(cwd / launcher[0]), *words], cwd)
-        else:
-            self.tried.append(f"start: {command}")
-            process = self.sandbox.start_command([*launcher, *words], cwd, unbuffered=True)
+        is_script = launcher[0].endswith(".py") or role not in self._launchers
+        self.tried.append(f"start: python3 {command}" if is_script else f"start: {command}")
+        with self._starting:
+            self.sandbox.environment["LABS_LANE"] = lane  # See sandbox/startup.py.
+            if is_script:
+                process = self.sandbox.start([str(cwd / launcher[0]), *words], cwd)
+            else:
+                process = self.sandbox.start_command([*launcher, *words], cwd, unbuffered=True)
         self.programs.append(Program(self, role, f"the {role}, {launcher[-1]}", lane, process))
         return self.programs[-1]
 

@@ -35,6 +35,7 @@ class Steps(list[str]):
     def __init__(self, announce: Callable[[str], None], catch_up: Callable[[], None]) -> None:
         self._announce, self._catch_up = announce, catch_up
         self._unlisted: Span | None = None
+        self._ended: Span | None = None
         self._spans: dict[int, Span] = {}
         self._lock = threading.Lock()
 
@@ -47,7 +48,7 @@ class Steps(list[str]):
         self._catch_up()
         with self._lock:
             place = len(self)
-            if before := self._spans.get(place - 1):
+            if (before := self._spans.get(place - 1)) and before is not self._ended:
                 before.ended = time.perf_counter()
             span = self._spans[place] = Span()
             super().append(step)
@@ -73,6 +74,14 @@ class Steps(list[str]):
         for span in filter(None, [self._spans.get(len(self) - 1), self._unlisted]):
             span.printed.append((lane, line[:MAX_TEXT]))
             span.count += 1
+
+    def rewind(self, steps: list[str]) -> None:
+        """Go back to these first steps. The time of the removed ones belongs to none of them."""
+        self[:], self._ended = steps, self._spans.get(len(steps) - 1)
+
+    def duration(self) -> float:
+        """Return the seconds since the latest step began."""
+        return time.perf_counter() - self._spans.get(len(self) - 1, Span()).began
 
     def forget_spans(self) -> None:
         """Keep only the words of the steps so far."""

@@ -1,6 +1,7 @@
 """The ways in which a check ends without passing."""
 
 from collections.abc import Iterable
+from typing import Any
 
 from labtools.grading.common.trace import Event
 from labtools.grading.harness.history import Record
@@ -20,6 +21,7 @@ class Failed(Exception):
     """
 
     _set_up_by: list[str] | None = None  # see setting_up; None in the deciding steps
+    _leads: tuple[list[str], dict[str, Any]] | None = None  # its `stacks` and `lines` in a Result
     excusable = True  # see Scene.essential
     causes: tuple[str, ...] = ()  # if any: only these checks of `excused_by` explain what was seen
     fault = ""  # names its cause; of the checks that fail by the same one, only one pays

@@ -15,6 +15,7 @@ _ENOUGH = 20  # lines of details; one more failure would push the first one off 
 _COMMAND = "labs check ", "python -m labtools check "
 # What the rest of a wrapped line stays clear of: indentation, short columns, a step's number.
 _MARGIN = re.compile(r"(.{0,13}  (?=\S))?(\d+\. )?")
+_FRAME, _CODE = re.compile(r"(.* (?=\S+\.py:\d+ in \S+  ))(.*?)  (.*)"), re.compile(r" {7,}\d+  \S")
 
 
 def columns() -> int:
@@ -28,8 +29,10 @@ def wrap(text: str, width: int | None = None) -> str:
 
 
 def _wrapped(line: str, width: int) -> str:
-    if len(line) <= width:
+    if len(line) <= width or _CODE.match(line):  # A line of code is never broken.
         return line
+    if frame := _FRAME.match(line):
+        return f"{frame[1]}{frame[2]}\n{' ' * (len(frame[1]) + 2)}{frame[3]}"
     is_command = line.lstrip().startswith(_COMMAND)
     margin = match[0] if (match := _MARGIN.match(line)) else ""
     hang = len(margin) + (0 if margin.strip() else 2)
@@ -97,6 +100,17 @@ def explanation(lab: LabResult, alike: list[Result], brief: bool, command: str) 
     if again := words.to_repeat(lab, alike[0], command):
         text += f"\nRepeat it:\n  {again}"
     return plain(f"{test.name} ({test.test})\n{indent(text, '    ')}")
+
+
+def lead_in(result: Result, is_explained: bool) -> str:
+    """Return enough of a failure to read its lines by: they come some seconds after its steps."""
+    steps = result.steps or result.tried
+    lines = [f"{'traced':13}{result.test.name}"]
+    lines.append(f"Expected: {words.shorten(result.expected)}")
+    if not is_explained:
+        lines.append(f"Seen: {words.gist(result)}")
+        lines += [f"Step {len(steps)} was: {words.shorten(step)}" for step in steps[-1:]]
+    return plain(f"\n{'':15}".join(lines))
 
 
 def _details(lab: LabResult, most: int | None, command: str, above: Result | None) -> list[str]:

@@ -75,7 +75,8 @@ def _entries(mark: Mark) -> Iterator[dict[str, Any]]:
     by_name = {result.test.test: result for result in shown.results}
     results = [by_name.get(result.test.test, result) for result in lab.results]
     for result in results:
-        test, passed, output = result.test, result.status in PASSED, words.explain(result)
+        test, passed = result.test, result.status in PASSED
+        output = f"{words.explain(result)}\n{words.lines_of(result)}".rstrip("\n")
         name = f"{title}: {test.name}"
         yield _entry(name, result.score, test.points, passed, output, test.visibility)
     effect = rounded(lab.score - sum(result.score for result in results))

@@ -1,32 +1,36 @@
-"""The student's own lines behind a failure, as runner/lines.py has found them."""
+"""The student's own lines behind a failure, as runner/leads.py has found them."""
 
 from collections.abc import Iterator
 from typing import Any
 
-_DOZEN = 12
+from labtools.grading.common.results import STACKS
+
+_LINES, _FRAMES = 20, 12  # of a brief text; with stacks, it has fewer lines
 _WIDTH = 200  # characters of a statement
-ORIGINS = "What they depend on was last changed here"
+ORIGINS = "Earlier lines that they depend on"
 
 
 def title(lines: dict[str, Any]) -> str:
     step = f" in step {lines['step']}" if lines["step"] else ""
-    ran = f"ran for {lines['rpc']}" if lines["rpc"] else "first ran"
+    ran = f"ran for {lines['rpc']}" if lines["rpc"] else "ran"
     return f"Your lines that {ran}{step}"
 
 
-def as_text(lines: dict[str, Any], brief: bool) -> Iterator[str]:
-    """Yield the lines function by function; if `brief`, only the weightiest."""
-    shown = ran = lines["ran"]
-    if brief:  # The last line stays, since a handler may hang or raise there.
-        kept = [*sorted(ran[:-1], key=lambda line: line["weight"]), ran[-1]][-_DOZEN:]
-        shown = [line for line in ran if line in kept]
-    yield f"{title(lines)}:"
-    yield from _by_function(shown)
-    if left := [line["function"] for line in ran if line not in shown]:
-        yield f"  ({len(left)} more in {', '.join(dict.fromkeys(left))}; --verbose lists them)"
-    if lines["origins"]:
-        yield f"{ORIGINS}:"
-        yield from _by_function(lines["origins"])
+def as_text(stacks: list[str], lines: dict[str, Any], brief: bool) -> Iterator[str]:
+    """Yield the stacks, then the lines function by function; if `brief`, only the weightiest."""
+    frames = stacks[:_FRAMES] if brief else stacks
+    if frames:
+        yield STACKS
+        yield from (f"  {line}" for line in frames)
+    every = [*lines["origins"], *lines["ran"]] if lines else []
+    most = _LINES - len(frames) if brief else len(every)
+    kept = sorted(every, key=lambda line: line["weight"])[-most:]
+    for kind in ("ran", "origins") if lines else ():
+        if shown := [line for line in lines[kind] if line in kept]:
+            yield f"{title(lines) if kind == 'ran' else ORIGINS}:"
+            yield from _by_function(shown)
+    if left := len(stacks) - len(frames) + len(every) - len(kept):
+        yield f"({left} more; --verbose lists them)"
 
 
 def _by_function(lines: list[dict[str, Any]]) -> Iterator[str]:
@@ -35,7 +39,8 @@ def _by_function(lines: list[dict[str, Any]]) -> Iterator[str]:
         groups.setdefault((line["file"], line["function"]), []).append(line)
     for (file, function), own in groups.items():
         own.sort(key=lambda line: line["number"])
-        step = f", step {own[0]['step']}" if own[0].get("step") else ""
+        steps = sorted({line["step"] for line in own if line.get("step")})
+        step = "".join(f", step {number}" for number in steps)
         yield f"  {file}:{own[0]['number']} in {function}{step}"
         yield from (f"  {line['number']:5}  {line['text'][:_WIDTH]}" for line in own)
 

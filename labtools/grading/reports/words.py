@@ -197,8 +197,10 @@ def _numbered(result: Result, steps: list[str], brief: bool) -> list[str]:
 
 
 def lines_of(result: Result, brief: bool = False) -> str:
-    """Return the student's own lines behind a failure, if they are known."""
-    return plain("\n".join(own_lines.as_text(result.lines, brief))) if result.lines else ""
+    """Return the student's own code behind a failure: where it stands, and what it has run."""
+    if result.status not in LOST:
+        return ""
+    return plain("\n".join(own_lines.as_text(result.stacks, result.lines, brief)))
 
 
 def _ends(lines: list[str], between: str) -> list[str]:
@@ -215,7 +217,8 @@ def _evidence(result: Result, brief: bool) -> Iterator[str]:
     if picture := layout(result.picture):
         yield picture.caption
         yield from (f"  {line}" for line in picture.lines())
-    if lines := [_event(event) for event in result.trace if event.marked]:
+    lines = [_event(event) for event in result.trace if event.marked]
+    if lines and not (brief and result.steps):  # The steps have the same calls.
         yield "The events that show it:"
         yield from _ends(lines, " " * 10 + "({} more)")
 

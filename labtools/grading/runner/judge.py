@@ -17,18 +17,17 @@ from labtools.grading.common.files import sources
 from labtools.grading.common.jobs import BUILD, GATE, PROBE, WALK, Findings, Job, Outcome
 from labtools.grading.common.results import GAP, LOST, UNOBSERVED
 from labtools.grading.harness import pictures, protos
-from labtools.grading.harness.calls import Call
 from labtools.grading.harness.delays import Delays
 from labtools.grading.harness.history import History, Record
 from labtools.grading.harness.lab import sentence_of
 from labtools.grading.harness.program import Program
-from labtools.grading.harness.scenarios import RowCount, trace_of
+from labtools.grading.harness.scenarios import RowCount, steps_of, trace_of
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import Span
 from labtools.grading.harness.verdicts import Failed, NothingToJudge, Spoiled, Unobservable, Unsafe
 from labtools.grading.loader import known
-from labtools.grading.runner import building, crashes, stray_imports
-from labtools.grading.runner.lines import Tracing
+from labtools.grading.runner import building, crashes, hangs, stray_imports
+from labtools.grading.runner.leads import Found, Leads
 from labtools.grading.runner.source import breakpoints
 from labtools.grading.sandbox.plain import Sandbox
 
@@ -56,7 +55,7 @@ def judge(job: Job, tell: _Tell | None = None) -> Outcome:
     """Run a job; a fault of the grader or of its machine leaves it unjudged.
 
     Args:
-        tell: gets each check of a batch as it ends, as a batch of one.
+        tell: gets each check of a batch as it ends, as a batch of one; see also Leads.
     """
     try:
         if job.test == PROBE:
@@ -88,14 +87,16 @@ def observe(scene: Scene, job: Job, tell: _Tell | None = None) -> Outcome:
     lab = lab_of(job)
     scene.exceptions_are_final = lab.lab.exceptions_are_final
     _lay_out(scene, job, lab)
-    tracing = Tracing(scene, lab.given_with_libraries) if job.is_traced else None
+    leads = Leads(scene, job, lab.given_with_libraries, lambda it: tell and tell(_early(scene, it)))
     scene.sandbox.seal()
     delays = Delays()
     if job.test == BUILD and (recipe := lab.recipe):
         outcome = _observed(scene, job, lambda _: building.build(scene, recipe, job), delays)
         return replace(outcome, findings=job.findings, trace=[])
     if job.test == GATE:
-        outcome = _observed(scene, job, lab.lab.gate, delays)
+        with leads.watching():
+            outcome = _observed(scene, job, lab.lab.gate, delays, leads)
+        leads.add()
         return replace(outcome, findings=replace(job.findings, known=scene.pack_known()))
     if job.test == WALK:
         return _observed(scene, job, lab.lab.walk, delays)
@@ -106,17 +107,18 @@ def observe(scene: Scene, job: Job, tell: _Tell | None = None) -> Outcome:
         scene.steps.forget_spans()  # The check before may be a hidden one.
         scene.is_in_doubt = False
         steps = lab.checks[name].steps(job.scenario)
-        outcome = outcomes[name] = _observed(scene, job, steps, delays, tracing)
+        outcome = outcomes[name] = _observed(scene, job, steps, delays, leads)
         outcome.delayed |= outcome.status == "passed" and scene.is_in_doubt
         outcome.counts = {name: dict(scene.counts)}
         outcome.scenario = job.scenario
         outcome.scenarios = scene.known(RowCount).with_verdict(outcome.status)
-        outcome.has_calls = ".py" in lab.suffixes and bool(scene.history.of(Call))
+        outcome.is_traceable = ".py" in lab.suffixes and bool(scene.programs)
         outcome.servers = len({it.lane for it in scene.programs if it.role != "client"})
         unknown = set(outcome.set_up_by or ()) - lab.checks.keys()
         if unknown and lab.folder and not lab.lab.varies:  # A variation may leave checks out.
             raise ValueError(f"the set-up of {name} names {min(unknown)}, which is no check")
-        _judge_history(scene, lab, name, outcome)
+        _judge_history(scene, lab, name, outcome, leads)
+        leads.add()
         if job.batch and tell:
             tell(Outcome("passed", batch={name: outcome}))
         if job.batch and outcome.status != "passed":
@@ -130,10 +132,10 @@ def _observed(
     job: Job,
     function: Callable[[Scene], object] | None,
     delays: Delays,
-    tracing: Tracing | None = None,
+    leads: Leads | None = None,
 ) -> Outcome:
     begun = time.monotonic()
-    outcome = verdict(scene, function, tracing)
+    outcome = verdict(scene, function, leads)
     outcome.seconds = round(time.monotonic() - begun, 1)
     outcome.tried = [] if outcome.steps else [without_folders(scene, it) for it in scene.tried]
     outcome.remarks, outcome.notes = list(scene.remarks), list(scene.notes)
@@ -147,6 +149,7 @@ def _observed(
         has_raised = any(program.has_own_error for program in scene.programs)
         outcome.certain |= has_raised and scene.exceptions_are_final and not is_late
         outcome.delayed &= is_late and not has_raised
+        outcome.hung = "".join(call.method.name for call in hangs.unanswered(scene)[:1])
         if lab_of(job).recipe:
             crashes.explain(outcome, scene.programs)
         seen = scene.with_exceptions(outcome.seen)
@@ -195,7 +198,9 @@ class _Watched(History):
         return found
 
 
-def _judge_history(scene: Scene, lab: known.KnownLab, test: str, own: Outcome) -> None:
+def _judge_history(
+    scene: Scene, lab: known.KnownLab, test: str, own: Outcome, leads: Leads | None = None
+) -> None:
     """Judge the history by all invariants of the lab, and add what they say to an outcome."""
     for name, check in lab.checks.items():
         for invariant in check.invariants:
@@ -207,7 +212,9 @@ def _judge_history(scene: Scene, lab: known.KnownLab, test: str, own: Outcome) -
             if is_verdict:
                 own.decided.append(rule)
             if isinstance(found, Failed) and name not in own.violations:
-                outcome = replace(_outcome_of(scene, found), status="unsafe", certain=True)
+                found.may_be_late = False
+                outcome = _outcome_of(scene, found, leads)
+                outcome.status, outcome.certain = "unsafe", True
                 outcome.tried, outcome.seconds, outcome.witness = own.tried, own.seconds, test
                 own.violations[name] = outcome
 
@@ -223,7 +230,7 @@ def _unspoiled(scene: Scene, test: Callable[[Scene], object]) -> object:
 
 
 def verdict(
-    scene: Scene, test: Callable[[Scene], object] | None, tracing: Tracing | None = None
+    scene: Scene, test: Callable[[Scene], object] | None, leads: Leads | None = None
 ) -> Outcome:
     try:
         if test and _unspoiled(scene, test) is not None:
@@ -232,26 +239,25 @@ def verdict(
             raise ValueError(f"a fault of the network names the unknown lane {min(unknown)!r}")
     except Unobservable as why:
         return Outcome("unjudged", seen=f"{UNOBSERVED}: {why}", certain=why.certain)
+    except Found as found:
+        return _outcome_of(scene, found.args[0], leads)
     except Failed as failure:
         if sys.platform == "win32" and any(p.interrupted and p.running for p in scene.programs):
             why = "on Windows, Ctrl-C does not interrupt a call that waits without a timeout"
             return Outcome("unjudged", seen=f"{UNOBSERVED}: {why}", certain=True)
-        return _outcome_of(scene, failure, tracing)
+        return _outcome_of(scene, failure, leads)
     except OSError:
         if not scene.sandbox.overrun:  # after that, no program can be started
             raise
     return Outcome("passed")
 
 
-def _outcome_of(scene: Scene, failure: Failed, tracing: Tracing | None = None) -> Outcome:
+def _outcome_of(scene: Scene, failure: Failed, leads: Leads | None = None) -> Outcome:
     trace = trace_of(scene, failure)
     for event in trace:
         event.text = without_folders(scene, event.text)
-    is_unsafe, steps = isinstance(failure, Unsafe), failure.steps or list(scene.tried)
-    # A teacher's subclass may be older than `spans`, and mean something else by it.
-    given = failure.spans.items() if isinstance(failure.spans, dict) else ()
-    spans = {k: span for k, span in given if isinstance(span, Span)} or scene.steps.spans(steps)
-    return Outcome(
+    is_unsafe, (steps, spans) = isinstance(failure, Unsafe), steps_of(scene, failure)
+    outcome = Outcome(
         "unsafe" if is_unsafe else "failed",
         failure.expected,
         failure.seen,
@@ -264,13 +270,26 @@ def _outcome_of(scene: Scene, failure: Failed, tracing: Tracing | None = None) -
         picture=pictures.as_json(failure.picture),
         steps=[without_folders(scene, step) for step in failure.steps],
         printed=[_printed(scene, spans.get(k + 1, Span())) for k in range(len(steps))],
-        lines=tracing.explain(failure, steps, spans) if tracing else {},
         harm=failure.harm,
         # With a name for its fault, a failure has no result until all other checks have ended.
         fault="" if scene.expects_failure else failure.fault,
         faults=list(failure.faults),
         has_held=failure.has_held,
     )
+    if leads:
+        leads.failures.append((failure, outcome))
+    return outcome
+
+
+def _early(scene: Scene, failure: Failed) -> Outcome:
+    """Return a failure after which the job goes on."""
+    outcome = _outcome_of(scene, failure)
+    outcome.steps = outcome.steps or [without_folders(scene, it) for it in scene.tried]
+    outcome.seen = without_folders(scene, outcome.seen)
+    outcome.stacks = failure._leads[0] if failure._leads else []
+    # A call that the gate still waits for has shown nothing that a second run could repeat.
+    outcome.is_traceable = bool(failure.seen) and ".py" in lab_of(scene._job).suffixes
+    return outcome
 
 
 def _printed(scene: Scene, span: Span) -> list[str]:

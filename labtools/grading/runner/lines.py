@@ -1,169 +1,158 @@
-"""The second run of a failed check: find the student's lines behind the wrong reply.
+"""The second run of a failed check: find the student's lines behind the wrong step.
 
-Those are the lines that ran for the deciding call. But a read often only shows what an earlier
-call has stored, so the lines that last changed what it reads are named too.
+The search starts at the lines that made the wrong reply or message. Those often only show what an
+earlier step has stored, so slices.py follows them back. That finds more lines than a screen has,
+so they are ranked: a line is suspect if it computes something, ran lately, and runs seldom.
 """
 
-import contextlib
+import functools
 import math
 import re
-from collections.abc import Collection, Iterator
-from dataclasses import asdict
-from typing import Any, NamedTuple
+import time
+from collections.abc import Callable
+from dataclasses import asdict, dataclass, field
+from typing import Any
 
-from labtools.grading.common.files import sources
 from labtools.grading.harness.calls import Call
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import Span
 from labtools.grading.harness.verdicts import Failed
-from labtools.grading.runner.source import Function, Statement, statements
-from labtools.grading.sandbox import python
+from labtools.grading.runner import slices
+from labtools.grading.runner.line_log import Frame, LineLog, Row
 
-_MAX_LOG = 16 << 20  # bytes
-_MOMENT = 0.05  # s; longer than the pause in which the tracer does not log a line again
-_ORIGINS = 5  # earlier lines that are named, each of another function
+_MOST = 40  # lines
+_SENDS = re.compile(r"send.*|write.*|print")
+_WAIT = 0.5  # s; a longer step has waited for something that did not come
+_OLD = 6  # steps, from which on all lines are equally old
+# What counts against a line. docs/performance.md tells how often these ranks find a bug.
+_HOP, _STEP = 0.25, 0.5  # for each dependence on the way to it, and for each step since it ran
+_BEFORE = 0.5  # for each line between it and a message
+_THIN = 2.0  # at most, if the wrong value comes from it
+_IDLE = 2.0  # if it only ran while the check waited
+_DULL = 2.0  # if it computes nothing, again if it only passes something on, and if it only sets up
+_SPREAD = 8.0  # by which it may fall behind the first line
 
 
-class _Row(NamedTuple):
-    """A line that has run; see sandbox/tracer.py."""
+@dataclass
+class _Focus:
+    """The time of the wrong step, and the lines at which the search starts."""
 
-    time: float
-    rpc: str
     began: float
-    statement: Statement
+    ended: float
+    rpc: str = ""
+    results: list[Row] = field(default_factory=list)  # that gave the wrong value
+    near: dict[Row, float] = field(default_factory=dict)  # that led to them, with their distance
 
 
-class Tracing:
-    """Makes the programs of a scene log their lines. The files in `given` are not the student's."""
+def behind(
+    failure: Failed, steps: list[str], spans: dict[int, Span], scene: Scene, log: LineLog
+) -> dict[str, Any]:
+    """Return `Result.lines` for a failure."""
+    if not log.read() or not (last := spans.get(len(steps))):
+        return {}
+    focus = _Focus(last.began, min(last.ended, time.perf_counter()))
+    if scene.history.of(Call):
+        _find_calls(focus, failure, steps[-1], scene, log)
+    else:
+        _find_messages(focus, failure, scene, log)
+    if not focus.results or focus.ended > focus.began + _WAIT:
+        latest = (row for runs in log.lanes.values() for row in runs.before(focus.ended))
+        focus.near = {row: _IDLE for row in latest if row.time > focus.began} | focus.near
 
-    def __init__(self, scene: Scene, given: Collection[str]) -> None:
-        # All files are opened now, before a program can put a link in the place of one.
-        names = {path: path.relative_to(scene.folder).as_posix() for path in sources(scene.folder)}
-        own = (path for path in names if not any(map(path.match, given)))
-        self._files = {names[path]: statements(path, names[path]) for path in own}
-        log, rpcs = scene.sandbox.home / "lines", [it.name for it in scene.services.methods]
-        self._scene, self._log = scene, scene.enter_context(log.open("w+b"))
-        scene.sandbox.environment |= python.tracing(log, rpcs)
+    def step(at: float) -> int:
+        """Return 0 for a time in a step which the report leaves out."""
+        return next((k for k, it in spans.items() if it.began <= at < it.ended), 0)
 
-    def explain(self, failure: Failed, steps: list[str], spans: dict[int, Span]) -> dict[str, Any]:
-        """Return `Result.lines` for a failure."""
-        if not (last := spans.get(len(steps))):
-            return {}
-        began = spans[1].began if 1 in spans else 0  # A reused ring's start has no span.
-        rows = [row for row in self._rows() if began < row.time < last.ended]
-        if call := self._deciding(failure.expected, steps[-1], last):
-            # This includes the handlers of the programs to which the call was passed on.
-            rpc, end = call.method.name, call.returned or math.inf
-            ran = [it for it in rows if it.rpc == rpc and call.began < it.began and it.time < end]
-        else:  # The program has acted by itself. What has run before, too, is its routine.
-            rpc, routine = "", {row.statement for row in rows if row.time < last.began}
-            ran = [row for row in rows if routine and row.statement not in routine]
-            # A wrong request can also come from the routine, as a heartbeat does.
-            name = self._named_rpc(failure)
-            if not _sender(name, ran) and (sender := _sender(name, rows)):
-                rpc, ran = name, sender
-        if not ran:
-            return {}
+    @functools.cache
+    def age(row: Row) -> float:
+        back = len(steps) - step(row.time) if step(row.time) else _OLD
+        return _STEP * min(back, _OLD) if row.time < focus.began else 0
 
-        def step(row: _Row) -> int:
-            """Return 0 for a line that ran in a step which the report leaves out."""
-            return next((k for k, it in spans.items() if it.began < row.time < it.ended), 0)
-
-        lead_up = [] if rpc else _lead_up(ran[0], rows)
-        own = list(dict.fromkeys(row.statement for row in (*lead_up, *ran)))
-        chosen = {*lead_up, *ran}
-        origins = _origins(own, [it for it in rows if it.time < ran[-1].time and it not in chosen])
-        functions = dict.fromkeys(row.statement.function for row in (*ran, *origins))
-        return {
-            "rpc": rpc,
-            "step": step(ran[0]),
-            "ran": [_line(it) for it in own],
-            "origins": [_line(row.statement) | {"step": step(row)} for row in origins],
-            "functions": [asdict(function) for function in functions],
-        }
-
-    def _rows(self) -> list[_Row]:
-        rows = []
-        for line in self._log.read(_MAX_LOG).splitlines():
-            with contextlib.suppress(ValueError, KeyError):
-                time, rpc, began, file, number = line.decode().split("\t")
-                rows.append(_Row(float(time), rpc, float(began), self._files[file][int(number)]))
-        return sorted(rows, key=lambda row: row.time)
-
-    def _named_rpc(self, failure: Failed) -> str:
-        """Return the first RPC of this run that a failure speaks of, if any."""
-        called = {call.method.name for call in self._scene.history.of(Call)}
-        words = re.findall(r"\w+", f"{failure.seen} {failure.expected}")
-        return next((word for word in words if word in called), "")
-
-    def _deciding(self, expected: str, step: str, span: Span) -> Call | None:
-        """Return the call that a failure is about, given the text and the time of its last step."""
-        history = self._scene.history.of(Call)
-        servers = {call.receiver for call in history}
-        servers |= {it.lane for it in self._scene.programs if it.ports()}  # Some get no call.
-        calls = [call for call in history if call.sender not in servers and call.began < span.ended]
-        # A step can also be the end of an earlier call, as in "SetVal(x, 1) returns True".
-        calls = [it for it in calls if it.began > span.began or step.startswith(it.method.name)]
-        named = [it for it in calls if it.method.name in re.findall(r"\w+", expected)]
-        return (named or calls)[-1] if calls else None
-
-
-def _sender(rpc: str, rows: list[_Row]) -> list[_Row]:
-    """Return the lines of the function that has last called this RPC of a peer."""
-    sends = [it for it in rows if it.rpc != rpc and rpc in it.statement.names]
-    own = [it for it in rows if sends and it.statement.function is sends[-1].statement.function]
-    return sorted({it.statement: it for it in own}.values(), key=lambda row: row.time)
-
-
-def _lead_up(first: _Row, rows: list[_Row]) -> list[_Row]:
-    """Return the lines above this one that its function has just run, such as its `if`."""
-    function, number = first.statement.function, first.statement.number
-    near = (it for it in rows if 0 < first.time - it.time < _MOMENT)
-    return [it for it in near if it.statement.function is function and it.statement.number < number]
-
-
-def _origins(ran: list[Statement], earlier: list[_Row]) -> list[_Row]:
-    """Return the lines that last changed what these read, then what their functions read."""
-    latest = sorted({row.statement: row for row in earlier}.values(), key=lambda row: -row.time)
-    latest = [row for row in latest if row.statement.function.name != "__init__"]
-    found: dict[Function, _Row] = {}
-    weighty = sorted(reversed(ran), key=lambda statement: -statement.weight)
-    weighty = [it for it in weighty if it.weight > 1] or weighty
-    names = dict.fromkeys(name for statement in weighty for name in statement.reads)
-
-    def changes(name: str) -> list[_Row]:
-        writers = [row for row in latest if name in row.statement.writes]
-        return [*writers, *_suppliers(writers[0], earlier)] if writers else []
-
-    rows = [row for name in names for row in changes(name)]
-    while rows:
-        for row in rows:
-            found.setdefault(row.statement.function, row)
-        beside = (it.statement for it in latest if it.statement.function in found)
-        further = dict.fromkeys(name for it in beside for name in it.reads if name not in names)
-        names |= further
-        # These functions read much. The steps before went right, so suspect the latest changes.
-        rows = sorted((row for name in further for row in changes(name)), key=lambda row: -row.time)
-    return sorted([*found.values()][:_ORIGINS], key=lambda row: row.time)
-
-
-def _suppliers(row: _Row, earlier: list[_Row]) -> Iterator[_Row]:
-    """Yield where a line's function got its input: from an RPC's handler, and from its caller."""
-    function = row.statement.function
-    before = [it for it in reversed(earlier) if it.time <= row.time]
-    own = {it.statement for it in before if it.statement.function is function}
-    used = {name for statement in own for name in statement.names}
-    others = [it for it in before if it.statement.function is not function]
-    yield from [it for it in others if it.rpc == it.statement.function.name and it.rpc in used][:1]
-    if function.has_parameters and function.name != row.rpc:
-        yield from [it for it in others if function.name in it.statement.names][:1]
-
-
-def _line(statement: Statement) -> dict[str, Any]:
+    if not (weights := _ranked(focus, log, age)):
+        return {}
+    lines = {row: _line(row, weights[row]) for row in sorted(weights, key=lambda row: row.time)}
+    earlier = [row for row in lines if row.time < focus.began]
     return {
-        "file": statement.function.file,
-        "function": statement.function.name,
-        "number": statement.number,
-        "text": statement.text,
-        "weight": statement.weight,
+        "rpc": focus.rpc,
+        "step": step(focus.began),
+        "ran": [lines[row] for row in lines if row not in earlier],
+        "origins": [lines[row] | {"step": step(row.time)} for row in earlier],
+        "functions": list(map(asdict, dict.fromkeys(row.statement.function for row in weights))),
+    }
+
+
+def _ranked(focus: _Focus, log: LineLog, age: Callable[[Row], float]) -> dict[Row, float]:
+    """Return the most suspect rows with their weights, one for each statement."""
+    seeds, times = focus.near | dict.fromkeys(focus.results, 0.0), functools.cache(log.times_run)
+    wide = slices.wide(log, seeds, lambda row: _HOP + age(row) / 2)
+    far = {row: wide[row] + age(row) + math.log(times(row.statement)) for row in wide}
+    for row in slices.thin(log, focus.results):
+        far[row] = min(far.get(row, math.inf), _THIN + age(row) / 4)
+    for row in far:
+        own = row.statement
+        passes_on = own.weight < 2 and bool(row.callees or not own.names)
+        far[row] += _DULL * (2 - own.weight + passes_on + own.is_start)
+    nearest = {row.statement: row for row in sorted(far, key=lambda row: (-far[row], row.time))}
+    rows = sorted(nearest.values(), key=far.__getitem__)[:_MOST]
+    return {row: -round(far[row], 2) for row in rows if far[row] < far[rows[0]] + _SPREAD}
+
+
+def _find_calls(focus: _Focus, failure: Failed, step: str, scene: Scene, log: LineLog) -> None:
+    """Start at both ends of the calls that show the failure, or else at a request that it names."""
+    calls = [it for it in failure.evidence if isinstance(it, Call)][-2:]
+    for call in calls or _deciding(scene, failure.expected, step, focus):
+        focus.results += log.requests(call.sender, call.method.name, call.began)
+        for frame in _handlers(log, call):
+            focus.results += frame.result() or frame.rows[-1:]
+            focus.near |= dict.fromkeys({it.statement: it for it in frame.tree()}.values(), 0)
+        if focus.results:
+            focus.rpc, focus.began = call.method.name, call.began
+    if not focus.results:
+        named = re.findall(r"\w+", f"{failure.seen} {failure.expected} {step}")
+        calls = [it for it in scene.history.of(Call) if it.sender in log.lanes]
+        for call in [it for it in calls if it.method.name in named and it.began < focus.ended][-1:]:
+            focus.results += log.requests(call.sender, call.method.name, call.began)
+
+
+def _deciding(scene: Scene, expected: str, step: str, focus: _Focus) -> list[Call]:
+    """Return the call that a failure is about, if any, given the text of its last step."""
+    history = scene.history.of(Call)
+    servers = {call.receiver for call in history}
+    servers |= {it.lane for it in scene.programs if it.ports()}  # Some get no call.
+    calls = [call for call in history if call.sender not in servers and call.began < focus.ended]
+    # A step can also be about an earlier call, as in "SetVal(x, 1) returns True".
+    calls = [it for it in calls if it.began > focus.began or it.method.name in step]
+    named = [it for it in calls if it.method.name in re.findall(r"\w+", expected)]
+    return (named or calls)[-1:]
+
+
+def _handlers(log: LineLog, call: Call) -> list[Frame]:
+    """Return the frame that has handled a call, and those to which it was passed on."""
+    during = [it for it in log.roots if call.began < it.rows[0].time < (call.answered or math.inf)]
+    named = [it for it in during if log.rpc_of(it) == call.method.name]
+    # A decorator may answer without calling the handler.
+    return named or [it for it in during if it.lane == call.receiver and not log.rpc_of(it)][:1]
+
+
+def _find_messages(focus: _Focus, failure: Failed, scene: Scene, log: LineLog) -> None:
+    """Start at the lines with which the programs last sent, wrote or printed, and those before."""
+    events = (event for record in failure.evidence for event in record.events)
+    focus.ended = max((scene.trace._begun + it.time for it in events), default=focus.ended)
+    for runs in log.lanes.values():
+        latest = runs.before(focus.ended)
+        sends = [it for it in latest if any(map(_SENDS.fullmatch, it.statement.names))]
+        focus.results += sends[:1]
+        for send in sends:  # In `send(answer())`, the lines of `answer` run after that line began.
+            sent = math.nextafter(max(it.time for it in send.tree()), math.inf)
+            for k, row in enumerate(it for it in runs.before(sent) if it.root is send.root):
+                focus.near[row] = min(focus.near.get(row, math.inf), k * _BEFORE)
+
+
+def _line(row: Row, weight: float) -> dict[str, Any]:
+    return {
+        "file": row.statement.function.file,
+        "function": row.statement.function.name,
+        "number": row.statement.number,
+        "text": row.statement.text,
+        "weight": weight,
     }

@@ -1,28 +1,37 @@
-"""What a student's source tells of each line: its function, and the state that it reads and writes.
+"""What a student's source tells of each line: its function, and what it reads, writes and governs.
 
 State is known only by its name: `self.log`, a global `log` and `state["log"]` are all "log".
 """
 
 import ast
 import contextlib
-from collections.abc import Iterator
+import functools
+import re
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from importlib.util import decode_source
 from pathlib import Path
 
+from labtools.grading.common.files import sources
+
 _Function = ast.FunctionDef | ast.AsyncFunctionDef
-# The methods that change a list, a set or a dict.
-_CHANGES = {"append", "extend", "insert", "add", "update", "setdefault", "sort"}
-_CHANGES |= {"pop", "popitem", "remove", "discard", "clear"}
+_Branch = ast.If | ast.While | ast.For | ast.AsyncFor | ast.ExceptHandler | ast.Match
+_Jump = ast.Return | ast.Raise | ast.Break | ast.Continue
+_Node = ast.stmt | ast.ExceptHandler
+_COMMENT = re.compile(r"""\s#[^"']*$""")  # One with a quote could be the end of a string.
+# The methods that change a collection, a message, an event or a lock.
+_CHANGES = {"append", "extend", "insert", "add", "update", "setdefault", "sort", "CopyFrom"}
+_CHANGES |= {"pop", "popitem", "remove", "discard", "clear", "put", "set", "acquire", "release"}
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, eq=False)
 class Function:
+    """A function, or a statement outside of all functions."""
+
     file: str
     name: str
     first: int  # the number of its first line
     text: tuple[str, ...]
-    has_parameters: bool  # beside `self`
 
 
 @dataclass(eq=False)
@@ -32,64 +41,115 @@ class Statement:
     function: Function
     number: int
     text: str  # in one line
-    names: set[str]  # of all its variables, attributes and functions, also local ones
-    reads: list[str]
-    writes: list[str]
-    weight: int  # 0 to 3: how likely it is to decide a reply
+    names: set[str]  # of all its variables, attributes and functions
+    reads: set[str]  # state
+    writes: set[str]
+    uses: set[str]  # local variables
+    sets: set[str]
+    governs: range  # of a branch: the lines that it may keep from running
+    loop: "Statement | None"  # the innermost `while` around it
+    weight: int  # 0 to 2: how much in it can be wrong
+
+    @property
+    def is_start(self) -> bool:
+        """Whether it only sets a program or an object up."""
+        return self.function.name in ("<module>", "main", "__init__") and not self.loop
 
 
-def _parse(path: Path) -> tuple[ast.Module, list[str]]:
+class Sources:
+    """The student's Python files in a folder. Those in `given` are the teacher's."""
+
+    def __init__(self, folder: Path, given: Collection[str] = ()) -> None:
+        # All files are read now, before a program can put a link in the place of one.
+        own = (path for path in sources(folder) if not any(map(path.match, given)))
+        self.files = {path.relative_to(folder).as_posix(): path.read_bytes() for path in own}
+        self._of_file = functools.cache(lambda name: statements(self.files.get(name, b""), name))
+
+    def at(self, file: str, number: int) -> Statement | None:
+        return self._of_file(file).get(number)
+
+    @functools.cached_property
+    def state(self) -> set[str]:
+        """The names of all state that can change once a program has started."""
+        every = (it for file in self.files for it in self._of_file(file).values())
+        return {name for it in every if not it.is_start for name in it.writes}
+
+
+def _parse(code: bytes) -> tuple[ast.Module, list[str]]:
     with contextlib.suppress(SyntaxError, ValueError, LookupError, RecursionError, MemoryError):
-        text = decode_source(path.read_bytes())
+        text = decode_source(code)
         return ast.parse(text), text.split("\n")
     return ast.Module([], []), []
 
 
 def breakpoints(path: Path) -> list[int]:
     """Return the numbers of the lines that call `breakpoint`."""
-    if b"breakpoint" not in path.read_bytes():
+    if b"breakpoint" not in (code := path.read_bytes()):
         return []
-    called = (node.func for node in ast.walk(_parse(path)[0]) if isinstance(node, ast.Call))
+    called = (node.func for node in ast.walk(_parse(code)[0]) if isinstance(node, ast.Call))
     return sorted(it.lineno for it in called if isinstance(it, ast.Name) and it.id == "breakpoint")
 
 
-def statements(path: Path, name: str) -> dict[int, Statement]:
-    """Return the statement of each line that is in a function. Reports call the file `name`."""
-    tree, lines = _parse(path)
+def statements(code: bytes, file: str) -> dict[int, Statement]:
+    """Return the statement of each line, apart from imports and the heads of definitions."""
+    tree, lines = _parse(code)
     found: dict[int, Statement] = {}
-    for outer in (node for node in ast.walk(tree) if isinstance(node, _Function)):
-        text = tuple(lines[outer.lineno - 1 : outer.end_lineno])
-        has_parameters = any(it.arg != "self" for it in outer.args.args)
-        function = Function(name, outer.name, outer.lineno, text, has_parameters)
-        nodes = list(ast.walk(outer))
-        has_result, local = (
-            any(isinstance(n, ast.Return) and n.value for n in nodes),
-            _locals(nodes),
-        )
-        for node in (it for it in nodes[1:] if isinstance(it, ast.stmt | ast.ExceptHandler)):
-            parts = list(_expressions(node))
-            ends = [it.end_lineno or 0 for it in (parts if hasattr(node, "body") else [node])]
+    # An inner function comes after the outer one, and takes its own lines over.
+    functions = [it for it in ast.walk(tree) if isinstance(it, _Function)]
+    for outer in *(it for it in tree.body if it not in functions), *functions:
+        nodes, last = list(ast.walk(outer)), outer.end_lineno or 0
+        name, local = "<module>", set[str]()
+        if isinstance(outer, _Function):
+            name, local = outer.name, _locals(nodes)
+        function = Function(file, name, outer.lineno, tuple(lines[outer.lineno - 1 : last]))
+        loops: dict[int, Statement] = {}
+        for node in (it for it in nodes if isinstance(it, _Node)):
+            if isinstance(node, _Function | ast.ClassDef | ast.Import | ast.ImportFrom):
+                continue
+            parts, block = list(_expressions(node)), range(node.lineno, (node.end_lineno or 0) + 1)
+            is_compound = hasattr(node, "body") or isinstance(node, ast.Match)
+            ends = [it.end_lineno or 0 for it in (parts if is_compound else [node])]
             numbers = range(node.lineno, max(ends, default=node.lineno) + 1)
-            is_plain = isinstance(node, ast.Expr | ast.With | ast.AsyncWith | ast.Try)
+            jumps = any(isinstance(it, _Jump) for it in ast.walk(node))
+            stop = (last + 1 if jumps else block.stop) if isinstance(node, _Branch) else 0
+            changed = [it for it in map(_changed, parts) if it]
+            read = [it for it in parts if isinstance(node, ast.AugAssign) or _changed(it) is not it]
             statement = Statement(
                 function,
                 node.lineno,
-                " ".join(lines[number - 1].strip() for number in numbers),
-                names={it.id for it in parts if isinstance(it, ast.Name)}
-                | {it.attr for it in parts if isinstance(it, ast.Attribute)},
-                reads=[state for it in parts if (state := _state(it, local))],
-                writes=[state for it in parts if (state := _state(_changed(it), local))],
-                weight=2 * has_result + (not is_plain),
+                " ".join(_COMMENT.sub("", lines[number - 1]).strip() for number in numbers),
+                names={_state(it, ()) for it in parts} - {""},
+                reads={_state(it, local) for it in read} - {""},
+                writes={_state(it, local) for it in changed} - {""},
+                uses={it.id for it in read if isinstance(it, ast.Name)} & local - {"self"},
+                sets=set(map(_owner, changed)) & local,
+                governs=range(numbers.stop, stop),
+                loop=loops.get(node.lineno),
+                weight=_weight(node, parts),
             )
-            found |= dict.fromkeys(numbers, statement)
+            # In `if a: b`, the head stands for the whole line.
+            if (head := found.get(node.lineno)) and head.function is function:
+                head.writes |= statement.writes
+                head.names |= statement.names
+            else:
+                found |= dict.fromkeys(numbers, statement)
+            if isinstance(node, ast.While):
+                loops |= dict.fromkeys(block, statement)
     return found
+
+
+def _weight(node: _Node, parts: list[ast.expr]) -> int:
+    computes = ast.Compare | ast.BinOp | ast.BoolOp | ast.Slice | ast.IfExp | ast.JoinedStr
+    if isinstance(node, ast.With | ast.AsyncWith | ast.Try | ast.Pass):
+        return 0
+    return 1 + any(isinstance(it, computes) for it in parts)
 
 
 def _locals(nodes: list[ast.AST]) -> set[str]:
     names = {it.id for it in nodes if isinstance(it, ast.Name) and isinstance(it.ctx, ast.Store)}
     names |= {it.arg for it in nodes if isinstance(it, ast.arg)}
     shared = (it.names for it in nodes if isinstance(it, ast.Global | ast.Nonlocal))
-    return names.difference(["self"], *shared)
+    return names.difference(*shared) | {"self"}
 
 
 def _expressions(node: ast.AST) -> Iterator[ast.expr]:
@@ -101,17 +161,24 @@ def _expressions(node: ast.AST) -> Iterator[ast.expr]:
 def _changed(node: ast.expr) -> ast.expr | None:
     match node:
         case ast.Call(func=ast.Attribute(value=owner, attr=method)) if method in _CHANGES:
-            return None if ast.unparse(owner) == "self" else owner
+            return owner
     return node if isinstance(getattr(node, "ctx", None), ast.Store | ast.Del) else None
 
 
-def _state(node: ast.expr | None, local: set[str]) -> str:
+def _owner(node: ast.expr) -> str:
+    """Return the variable with which an expression such as `a.b[c]` begins."""
+    while isinstance(node, ast.Attribute | ast.Subscript):
+        node = node.value
+    return node.id if isinstance(node, ast.Name) else ""
+
+
+def _state(node: ast.expr, local: Collection[str]) -> str:
     """Return the name of the state that an expression stands for; nothing for a local value."""
     match node:
         case ast.Name(id=name) if name not in local:
             return name
-        case ast.Attribute(owner, name) | ast.Subscript(owner, ast.Constant(str(name))):
-            return _state(owner, local) and name
+        case ast.Attribute(_, name) | ast.Subscript(_, ast.Constant(str(name))):
+            return name
         case ast.Subscript(owner):
             return _state(owner, local)
     return ""

@@ -6,6 +6,7 @@ import os
 import shutil
 import sys
 from pathlib import Path
+from typing import IO
 
 # The modules of pyzmq, grpcio, grpcio-tools and protobuf, and what their versions import.
 OFFERED = "zmq", "grpc", "grpc_tools", "google.protobuf", "typing_extensions", "pkg_resources"
@@ -58,7 +59,9 @@ def environment(home: Path, site: str) -> dict[str, str]:
     }
 
 
-def tracing(log: Path, rpcs: list[str]) -> dict[str, str]:
-    """Add the tracer to the home that has this log; return the variables that turn it on."""
-    shutil.copyfile(Path(__file__).with_name("tracer.py"), log.parent / "startup/_labs_tracer.py")
-    return {"LABS_LINES": str(log), "LABS_RPCS": " ".join(rpcs)}
+def add_probe(name: str, variables: dict[str, str]) -> IO[bytes]:
+    """Let the programs with these variables use stacks.py or tracer.py; return its open log."""
+    module = Path(variables["HOME"], "startup", f"_labs_{name}.py")
+    shutil.copyfile(Path(__file__).with_name(f"{name}.py"), module)
+    variables[f"LABS_{name.upper()}"] = str(log := module.with_suffix(".log"))
+    return log.open("w+b", buffering=0)

@@ -4,6 +4,7 @@ So a mark does not depend on what else is installed beside the grader.
 """
 
 import os
+import signal
 import socket
 import sys
 from importlib import import_module
@@ -86,7 +87,6 @@ def skip_syncs() -> None:
 def listen_for_ctrl_c() -> None:
     """Take a file as Ctrl-C, since Windows cannot send that to a single program."""
     import _thread
-    import signal
     import time
 
     def listen(path: str) -> None:
@@ -98,17 +98,41 @@ def listen_for_ctrl_c() -> None:
     _thread.start_new_thread(listen, (f"{os.environ['HOME']}/ctrl-c-{os.getpid()}",))
 
 
+def tell_stacks_on_request(log: str, lane: str) -> None:
+    """Answer SIGURG, which programs ignore by default. A thread for this could be counted."""
+    pause, requests = signal.pause, []
+
+    def tell(number: int, frame: object) -> None:
+        requests.append(number)
+        try:  # noqa: SIM105  # To import contextlib would slow every start down.
+            import_module("_labs_stacks").write(log, lane)
+        except Exception:  # It would be raised in the student's code.
+            pass
+
+    def keep_pausing() -> None:
+        requests.clear()
+        pause()
+        if requests:
+            keep_pausing()
+
+    signal.signal(signal.SIGURG, tell)
+    signal.pause = keep_pausing  # Python resumes other waits after a signal by itself.
+
+
 if __name__ == "sitecustomize":
     # A program may bind its machine's name, and the checks reach it on the loopback only.
     socket.gethostname = lambda: "localhost"
     if "LABS_PACKAGES" in os.environ:  # `labs ring` leaves programs the user's own packages.
         forget_installed_packages()
         sys.meta_path.insert(0, LabPackages(os.environ["LABS_PACKAGES"]))
+        lane = os.environ.get("LABS_LANE", "")
         if sys.platform == "win32":
             listen_for_ctrl_c()
+        elif log := os.environ.get("LABS_STACKS"):
+            tell_stacks_on_request(log, lane)
         if "LABS_NO_SYNC" in os.environ:
             skip_syncs()
-        if log := os.environ.get("LABS_LINES"):
-            import_module("_labs_tracer").install(log, os.environ["LABS_RPCS"].split())
+        if log := os.environ.get("LABS_TRACER"):
+            import_module("_labs_tracer").install(log, os.environ["HOME"], lane)
     else:
         show_errors_of_handlers()

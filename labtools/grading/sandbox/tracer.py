@@ -1,52 +1,63 @@
 """Runs inside a program, in the second run of a failed check: it logs the student's lines.
 
-Each row of the log has the time, the RPC that the line serves (if any), the time at which its
-handler began, the file and the line's number. runner/lines.py reads them.
+Each row of the log has the time, the line's number, the file, the program's lane, and the names of
+the line's frame and of the own frame that has called it. runner/line_log.py reads them.
 """
 
-import contextvars
 import functools
+import itertools
 import os
 import sys
 import threading
 import time
-from types import FrameType
+from types import CodeType, FrameType
 from typing import Any
 
-_PAUSE = 0.02  # s before a line of a loop is logged again
-# Each thread and each task of asyncio has a value of its own.
-_handler = contextvars.ContextVar("handler", default=("", 0.0, None))
+_MOST, _PERIOD = 30, 0.02  # A busy loop logs each of its lines only so often in so many seconds.
 
 
-def install(log: str, rpcs: list[str]) -> None:
-    """Trace all threads. The copies of the submission are the folders beside the log."""
-    descriptor, home = os.open(log, os.O_WRONLY | os.O_APPEND), os.path.dirname(log) + os.sep
-    logged: dict[tuple[float, str, int], float] = {}
+def install(log: str, home: str, lane: str) -> None:
+    """Trace all threads. The copies of the submission are the folders in `home`."""
+    descriptor, serials = os.open(log, os.O_WRONLY | os.O_APPEND), itertools.count()
+    logged: dict[tuple[str, int], tuple[float, int]] = {}
 
     @functools.cache
     def own_name(path: str) -> str:
-        is_own = path.startswith(home) and not path.endswith(("_pb2.py", "_pb2_grpc.py"))
+        is_own = path.startswith(home + os.sep) and not path.endswith(("_pb2.py", "_pb2_grpc.py"))
         return "/".join(os.path.relpath(path, home).split(os.sep)[1:]) if is_own else ""
 
     def on_call(frame: FrameType, event: str, argument: object) -> Any:
-        code = frame.f_code
-        if not own_name(code.co_filename):
+        if not (file := own_name(frame.f_code.co_filename)) or _is_expression(frame.f_code):
             return None
-        if code.co_name in rpcs:
-            # The context tells a new call from `super()`, or from a coroutine that goes on.
-            for value in frame.f_locals.values():
-                if hasattr(type(value), "invocation_metadata") and value is not _handler.get()[2]:
-                    _handler.set((code.co_name, time.perf_counter(), value))
-        return on_line
+        if frame.f_trace:  # A generator or a coroutine goes on.
+            return frame.f_trace
+        return functools.partial(on_line, file, f"{os.getpid()}.{next(serials)}", _caller(frame))
 
-    def on_line(frame: FrameType, event: str, argument: object) -> Any:
-        (rpc, began, _), now = _handler.get(), time.perf_counter()
-        key = began, own_name(frame.f_code.co_filename), frame.f_lineno
-        if event == "line" and now > logged.get(key, 0) + _PAUSE:
-            logged[key] = now
-            # It is written at once, since a handler may never return.
-            os.write(descriptor, "\t".join(map(str, (now, rpc, *key))).encode() + b"\n")
-        return on_line
+    def on_line(file: str, name: str, caller: str, frame: FrameType, event: str, _: object) -> Any:
+        if event == "line":
+            now, number = time.perf_counter(), frame.f_lineno
+            since, count = logged.get((file, number), (0, 0))
+            since, count = (since, count) if now < since + _PERIOD else (now, 0)
+            if count < _MOST:
+                logged[file, number] = since, count + 1
+                # It is written at once, since the line may never end.
+                row = f"{now}\t{number}\t{file}\t{lane}\t{name}\t{caller}\n"
+                os.write(descriptor, row.encode())
+        return frame.f_trace
 
     threading.settrace(on_call)
     sys.settrace(on_call)
+
+
+def _is_expression(code: CodeType) -> bool:
+    """Tell whether it is a lambda or a comprehension, which counts as part of its line."""
+    return code.co_name.startswith("<") and code.co_name != "<module>"
+
+
+def _caller(frame: FrameType) -> str:
+    """Return the name of the nearest own frame that has called this one, in its thread or task."""
+    while (outer := frame.f_back) and outer.f_globals.get("__name__") != "asyncio.events":
+        if isinstance(outer.f_trace, functools.partial):
+            return str(outer.f_trace.args[1])
+        frame = outer
+    return ""

@@ -6,9 +6,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from labtools import author
-from labtools.author import HOST, Call, Failed, GrpcRelay, Program, Scene, require, wait
+from labtools.author import HOST, Call, Failed, GrpcRelay, Program, Scene, failure, require, wait
 from labtools.grading.checks.lab05.answers import Result, ids_in, numbers_named, ports_in, replied
-from labtools.grading.checks.lab05.client import Client, call_past
+from labtools.grading.checks.lab05.client import ANSWER_TIME, Client, call_past
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY, Habits
 from labtools.grading.checks.lab05.topology import Topology
 
@@ -145,7 +145,10 @@ class Cluster:
         expected, call = "the node registers its address", wait(node.registration, node.program)
         if not call or call.replies:  # A node whose call has failed may have ended for that.
             self._all.await_port(node.program)
-            call = wait(node.registration, node.program, timeout=_JOIN_TIME, expected=expected)
+            call = wait(node.registration, node.program, timeout=_JOIN_TIME)
+        if not call:
+            self._require_answers([node])
+            raise failure(expected, "", node.program)
         has_raised = call.error == "UNKNOWN"  # No other try or command line would avoid that.
         require(call.replies, expected, f"{call.error}\n{self.registry.tail()}", has_raised)
         self.nodes.append(node)
@@ -266,7 +269,22 @@ class Cluster:
         for node in nodes if "get_info" in self.scene.known(Habits).direct else ():
             if not is_done(node):
                 self.client.attempt(node.front, "get_info")
-        return bool(wait(lambda: all(map(is_done, nodes)), timeout=self._patience - _LATE_POLL))
+
+        def have_all() -> bool:
+            if not (are_done := all(map(is_done, nodes))):
+                self._require_answers(nodes)
+            return are_done
+
+        return bool(wait(have_all, timeout=self._patience - _LATE_POLL))
+
+    def _require_answers(self, nodes: list[Node]) -> None:
+        """Raise Failed if the registry hangs: no node is to blame, and no wait would help."""
+        for call in (call for node in nodes for call in node.back.calls[-1:]):
+            is_stream = call.method.client_streaming or call.method.server_streaming
+            if not (call.done or is_stream) and call.began < time.perf_counter() - ANSWER_TIME:
+                raise failure(
+                    f"the registry answers {call.method.name}", "no answer", self.registry
+                )
 
     def told_predecessors(self, node: Node) -> set[int] | None:
         """Return the nodes that the latest reply to its polls names as its predecessor."""

@@ -1,5 +1,6 @@
 """The gate. It learns the command lines, the client's syntax, and which RPC serves each command."""
 
+import contextlib
 import itertools
 import re
 
@@ -91,7 +92,8 @@ def _learn_keys(ring: Cluster) -> None:
         return bool(result.success)
 
     if not learn("save", _KEY, _TEXT):  # a node may serve only after its first poll
-        ring.settle()
+        with contextlib.suppress(Failed):  # The checks tell what is wrong.
+            ring.settle()
         if not learn("save", _KEY, _TEXT):
             return
     is_found = learn("find", _KEY)

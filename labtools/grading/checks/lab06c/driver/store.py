@@ -22,6 +22,7 @@ from labtools.author import (
     setting_up,
     wait,
 )
+from labtools.grading.checks.habits import unless_dead
 from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
 from labtools.grading.checks.lab06.programs.settings import HEARTBEAT
 from labtools.grading.checks.lab06b.driver.store import pair
@@ -126,7 +127,8 @@ class Store(Servers):
     def shared(scene: Scene) -> "Store":
         """Return the cluster of the check before in this batch, unless that has failed."""
         if not (stores := scene.known(list[Store])) or not stores[-1].cluster.alive:
-            stores.append(Store(scene))
+            with unless_dead(scene):
+                stores.append(Store(scene))
         return stores[-1]
 
     # Servers
@@ -234,7 +236,9 @@ class Store(Servers):
         # A busy machine causes retries. A bug about them must cost only in its own checks.
         if any(it.tries > 1 and it.name != "GetVal" for it in operations):
             raise Spoiled(expected, seen, steps=steps)
-        calls = [wrong.last_try]
+        # A wrong answer may only show what the write before it has done.
+        writes = [it for it in operations if it.name != "GetVal" and it.called < wrong.called]
+        calls = [it.last_try for it in (*writes[-1:], wrong) if it.last_try]
         raise Unsafe(expected, seen, wrong.receiver, evidence=calls, steps=steps, harm=harm)
 
     def require_kept(self, values: Mapping[str, str | None], expected: str) -> None:

@@ -1,0 +1,42 @@
+"""Runs inside a program that may hang: it logs where its threads and its tasks stand.
+
+A row of the log has the program's lane, "thread" or "task", and each frame as FILE:LINE from the
+innermost on. An empty row ends the answer of a process. runner/hangs.py reads them.
+
+`faulthandler` would see no tasks, and only the newest 100 threads. A Raft server that hangs soon
+has more, and the one that holds the lock is the oldest.
+"""
+
+import os
+import sys
+from collections.abc import Iterator
+from types import FrameType
+
+
+def write(log: str, lane: str) -> None:
+    threads = [list(_callers(frame)) for frame in sys._current_frames().values()]
+    stacks = [("thread", frames) for frames in threads]
+    for frame in (frame for frames in threads for frame in frames):
+        if frame.f_code.co_name == "_run_once" and "asyncio" in frame.f_code.co_filename:
+            tasks = sys.modules["asyncio"].all_tasks(frame.f_locals["self"])
+            stacks += [("task", list(_awaiting(task.get_coro()))) for task in tasks]
+    rows = (
+        "\t".join([lane, kind, *(f"{it.f_code.co_filename}:{it.f_lineno}" for it in frames)])
+        for kind, frames in stacks
+    )
+    descriptor = os.open(log, os.O_WRONLY | os.O_APPEND)
+    os.write(descriptor, "\n".join([*rows, "\n"]).encode())
+    os.close(descriptor)
+
+
+def _callers(frame: FrameType | None) -> Iterator[FrameType]:
+    while frame:
+        yield frame
+        frame = frame.f_back
+
+
+def _awaiting(coroutine: object) -> Iterator[FrameType]:
+    """Yield the frames of a coroutine that waits. Those of one that runs are in its thread."""
+    if awaited := getattr(coroutine, "cr_await", None):
+        yield from _awaiting(awaited)
+        yield from filter(None, [getattr(coroutine, "cr_frame", None)])
