@@ -11,14 +11,18 @@ from labtools.grading.reports.words import plain
 from labtools.grading.runner import attached
 from labtools.grading.submissions import Found, Unusable
 
-_TIMERS = (
+_ADVICE = (
     "The check waits for each reply without a deadline, and gives no mark. Your server's own"
-    " timers run on while it is stopped, so stop only in the step that matters."
+    " timers run on while it is stopped, so stop only in the step that matters.\n`python -m pdb`"
+    " does not stop in other threads, such as workers and gRPC's handlers. A `breakpoint()` in"
+    " your code does."
 )
-_HIDDEN = (
-    "\nThe usual run has failed. Unless you have fixed the bug since, timing hides it here: a timer"
-    " may have saved your server's state before you stopped it. Try again with longer timeouts."
+_GONE = "The usual run has failed, but its failure has not come again."
+_TIMER = (
+    "A step came late for your server's timers, which can hide the bug. Stop only in the last step,"
+    " or make its timeouts longer."
 )
+_UNKNOWN = "If you have changed your code since, check it without --attach."
 
 
 def attach(
@@ -35,9 +39,10 @@ def attach(
     job, usual = grader.decided[found.lab, name]
     if usual.servers != 1:
         raise Unusable(f"--attach needs a check of one server, but {name} starts {usual.servers}")
+    usual = usual.violations.get(name, usual)
     if usual.status in LOST and (steps := usual.steps or usual.tried):
-        say(plain(f"It fails at step {len(steps)}: {steps[-1]}"))
-    say(_TIMERS)
+        say(plain(f"It fails at step {len(steps)}: {steps[-1]}\nExpected: {usual.expected}"))
+    say(_ADVICE)
     # The folder keeps its name from run to run, for the settings of a debugger.
     home = last_failures.cache_path(top, found.lab, "attach")
     shutil.rmtree(home, ignore_errors=True)
@@ -46,9 +51,10 @@ def attach(
     outcome = outcome.violations.get(name, outcome)
     if outcome.status == "unjudged":
         raise Unusable(plain(f"with --attach, {name} {outcome.seen}"))
-    is_wrong = outcome.status in LOST
-    if usual.status in LOST and not is_wrong:
-        say(_HIDDEN)
-    verdict = f"Expected: {outcome.expected}\nSeen: {outcome.seen}"
-    say(plain(f"\n{verdict if is_wrong else 'All steps were right.'}\nYou can stop your server."))
-    return int(is_wrong)
+    verdict, status = "All steps were right.", 0
+    if outcome.status in LOST:
+        verdict, status = f"Expected: {outcome.expected}\nSeen: {outcome.seen}", 1
+    elif usual.status in LOST:
+        verdict, status = f"{_GONE} {_TIMER if outcome.delayed else _UNKNOWN}", 1
+    say(plain(f"\n{verdict}\nYou can stop your server."))
+    return status

@@ -98,8 +98,8 @@ class Outcome:
     printed: list[list[str]] = field(default_factory=list)  # as in a Result
     lines: dict[str, Any] = field(default_factory=dict)
     scenario: int = 0  # of its job
-    is_traceable: bool = False  # It has run Python, so a second run may find `lines`
-    servers: int = 0  # the lanes of its programs, without those of clients
+    is_traceable: bool = False  # It has run Python, so a second run may find `lines`.
+    servers: int = 0  # its programs without clients; one that replaces another does not count
     set_up_by: list[str] | None = None  # of a failure in the set-up: the checks about that step
     scenarios: dict[str, int] = field(default_factory=dict)  # as in a Result
     stacks: list[str] = field(default_factory=list)

@@ -60,12 +60,14 @@ def wait(  # type: ignore[misc]  # The overloads pass the limits on by name.
     if timeout is not None:
         idle, busy = math.inf, max(timeout, 1e-9)
     busy = busy or min(BUSY_TIME, 5 * idle)
-    if programs and (expected or idle == IDLE_TIME):  # Other waits may be meant to run out.
-        idle, busy = map(programs[0].scene.allow, (idle, busy))
-    deadline, used = begun + busy, None
+    # Other waits may be meant to run out, so a debugger does not prolong them.
+    is_due = programs and (expected or IDLE_TIME <= idle < math.inf)
+    scene = programs[0].scene if is_due and programs[0].scene.is_attached else None
+    deadline, used = math.inf, None
     while not (value := fact()):
         now = time.monotonic()
-        if now > deadline or idle <= 0:
+        is_late = now > begun + busy or idle <= 0
+        if now > deadline or (is_late and not (scene and scene._waits_on())):
             if expected:
                 raise failure(expected, "", *programs)
             return None

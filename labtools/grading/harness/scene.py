@@ -89,7 +89,7 @@ class Scene(contextlib.ExitStack):
         self.trace = Trace()
         self.history = History()
         self.network = Network(f"{job.seed} {job.test}", self._tell_fault)
-        self._job, self._starting = job, threading.Lock()
+        self._job, self._starting, self._most_servers = job, threading.Lock(), 0
         self.command_lines = command_lines or {}
         self._launchers = launchers or {}
         self._ports: dict[int, int] = {}
@@ -279,6 +279,9 @@ class Scene(contextlib.ExitStack):
             else:
                 process = self.sandbox.start_command([*launcher, *words], cwd, unbuffered=True)
         self.programs.append(Program(self, role, f"the {role}, {launcher[-1]}", lane, process))
+        servers = [it for it in self.programs if it.role != "client"]
+        lanes, roles = {it.lane for it in servers if not it.stopped}, {it.role for it in servers}
+        self._most_servers = max(self._most_servers, len(lanes), len(roles))
         return self.programs[-1]
 
     def _command(
@@ -363,6 +366,10 @@ class Scene(contextlib.ExitStack):
     def allow(self, seconds: float) -> float:
         """Return the timeout for something that must come: this one, or with --attach a week."""
         return 7 * 24 * 3600 if self.is_attached else seconds
+
+    def _waits_on(self) -> bool:
+        """Tell whether a `wait` goes on although its time is over, as it may with --attach."""
+        return False
 
     def until(
         self,

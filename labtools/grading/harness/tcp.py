@@ -38,8 +38,8 @@ class TcpPeer:
                 return end if len(self._unread) >= end else 0
             return self._unread.find(end) + len(end) if end in self._unread else 0
 
-        timeout = self._scene.allow(timeout)
-        wait(lambda: length() or self._read() or length(), self.program, timeout=timeout)
+        limit = {"idle": ANSWER_TIME} if self._scene.is_attached else {"timeout": timeout}
+        wait(lambda: length() or self._read() or length(), self.program, **limit)
         if not (size := length()):
             wanted = f"{end} bytes" if isinstance(end, int) else f"a reply that ends in {end!r}"
             then = "the end of the connection" if self._has_ended else f"nothing for {timeout:g} s"

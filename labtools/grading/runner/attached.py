@@ -1,30 +1,43 @@
 """Take the steps of a check with a server that the student has started, as in a debugger."""
 
 import contextlib
+import os
 import shlex
 import shutil
 import socket
 import subprocess
 import sys
+import threading
 import time
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import NoReturn
 
+import psutil
+
 from labtools.grading.common.jobs import Job, Outcome
 from labtools.grading.harness import ports
-from labtools.grading.harness.program import Program
+from labtools.grading.harness.patience import wait
+from labtools.grading.harness.program import ANSWER_TIME, Program
 from labtools.grading.harness.scene import Scene
-from labtools.grading.harness.verdicts import Spoiled, Unobservable
+from labtools.grading.harness.verdicts import Spoiled, Unobservable, require
 from labtools.grading.runner import judge
-from labtools.grading.sandbox.plain import Sandbox
+from labtools.grading.sandbox.plain import Sandbox, family, kill_all
 
 _DAY = 24 * 3600.0  # s
 _LOOK = 0.02  # s between two looks at the ports
 _SPOILED = (
     "So the check begins again. Stop only in the step that matters, by a breakpoint with a"
     " condition. Or make your server's timeouts long, such as a minute, while you debug."
+)
+_LATE = (
+    "What this step waits for has not come. If your server is at a breakpoint, take your time."
+    " If not, press Enter here for the verdict."
+)
+_CTRL_C = (
+    "Press Ctrl-C once in your server's window. pdb can make this step fail: `python -m pdb`"
+    " outlives your server, and after a stop in the main thread pdb may take the key for itself."
 )
 _join = subprocess.list2cmdline if sys.platform == "win32" else shlex.join
 
@@ -43,14 +56,47 @@ def _listening() -> set[int]:
     return ports.listening_ports() | ports.listening_ports(socket.SOCK_DGRAM)
 
 
-class _Server(Program):
-    """The student's server. Its `process` only holds the place, so theirs never gets a signal."""
+def _owner(port: int, home: Path) -> psutil.Process | None:
+    """Return the process that listens on a port. It may get killed, so it must run in `home`."""
+    kind = socket.SOCK_STREAM if port in ports.listening_ports() else socket.SOCK_DGRAM
+    near = (it for it in psutil.process_iter(["cwd"]) if home in Path(it.info["cwd"] or "").parents)
+    return next((it for it in near if port in ports.of_processes([it], kind)), None)
 
+
+class _Server(Program):
+    """The student's server. Its `process` only holds the place, so `stop` spares theirs."""
+
+    scene: "_Scene"
     served = 0  # the port on which it was found
+    owner: psutil.Process | None = None  # of that port
 
     @property
     def running(self) -> bool:
+        if self.interrupted and not self.stopped:  # It may close its port, and then hang.
+            with contextlib.suppress(psutil.NoSuchProcess):
+                return self._own().status() != psutil.STATUS_ZOMBIE
+            return False
         return super().running and (not self.served or self.served in _listening())
+
+    def _own(self) -> psutil.Process:
+        if not self.owner:
+            raise Unobservable("it needs the server's process, in the check's directory")
+        return self.owner
+
+    def processes(self) -> list[psutil.Process]:
+        return family(self.owner.pid) if self.owner and self.owner.is_running() else []
+
+    def press_ctrl_c(self) -> None:
+        self.scene.note_step(f"press Ctrl-C in the {self.role}")
+        self.interrupted = bool(self._own())
+        self.scene._say(_CTRL_C)
+        wait(lambda: not self.running, self, idle=ANSWER_TIME)
+
+    def kill(self) -> None:
+        """Kill it at once: until the student had stopped it, it could save what a crash loses."""
+        kill_all([self._own(), *self.processes()])
+        super().kill()
+        self.scene._await_end({self.served}, f"The check has killed your {self.role}, as a crash.")
 
     def tail(self) -> str:
         return f"{self.title} {'is running' if self.running else 'has ended'}; see its own window"
@@ -63,9 +109,12 @@ class _Server(Program):
         super().stop()
 
     def _refuse(self, *args: object, **options: object) -> NoReturn:
-        raise Unobservable("the next step needs the server's output or its process")
+        raise Unobservable("it reads what the server prints, and that goes to your window")
 
-    expect = type = press_ctrl_c = pause = _refuse
+    def pause(self, *args: object) -> NoReturn:
+        raise Unobservable("it freezes the server or types into it, which only your debugger can")
+
+    expect, type = _refuse, pause  # type: ignore[assignment]
     out = property(_refuse)
 
 
@@ -79,6 +128,20 @@ class _Scene(Scene):
         launchers = lab.recipe.launchers if lab.recipe else None
         super().__init__(Sandbox(job), job, lab.lab.programs, launchers)
         self._say, self._told = say, ""
+        self._has_asked = self._has_enter = False  # in this step
+        threading.Thread(target=self._read_keys, daemon=True).start()
+
+    def _read_keys(self) -> None:
+        with contextlib.suppress(OSError):
+            while os.read(0, 1024):  # A thread that waits in sys.stdin would break Python's exit.
+                self._has_enter = self._has_asked
+
+    def _waits_on(self) -> bool:
+        """Ask the student, since a server that hangs looks like one at a breakpoint."""
+        if not self._has_asked:
+            self._has_asked = True
+            self._say(_LATE)
+        return not self._has_enter
 
     def port(self, number: int, kind: socket.SocketKind = socket.SOCK_STREAM) -> int:
         """Keep the seed's port if it is free, so that a debugger's settings stay valid."""
@@ -95,7 +158,10 @@ class _Scene(Scene):
         if role == "client":
             return super().start(role, *args, lane=lane, folder=folder)
         self.tell_answer()
-        if old := {it.served for it in self.programs if isinstance(it, _Server)} & _listening():
+        servers = [it for it in self.programs if isinstance(it, _Server)]
+        if any(it.lane != lane and it.running for it in servers):  # The usual run ended before.
+            raise Unobservable("it now needs a second server beside yours")
+        if old := {it.served for it in servers} & _listening():
             self._await_end(old, f"Stop your {role}: the check needs a new one.")
         if taken := set(self._job.ports) & _listening():
             raise Unobservable(f"the lab needs port {min(taken)}: end the program that uses it")
@@ -106,9 +172,13 @@ class _Scene(Scene):
         process = self.sandbox.start(["-c", "import sys; sys.stdin.read()"], self.folder)
         server = _Server(self, role, f"the {role}", lane or self._lane(role), process)
         self.programs.append(server)
+        self._has_asked, self._has_enter = True, False
         while not (served := free & _listening()):
+            require(not self._has_enter, f"the {role} listens on the check's port", "it does not")
             time.sleep(_LOOK)
-        server.served = min(served)
+        server.served, server.owner = min(served), _owner(min(served), self.sandbox.home.resolve())
+        if not server.owner:
+            self._say(f"Your {role} does not seem to run in that directory. Steps may fail for it.")
         self.trace.add("start", server.lane, role)
         self.tried.append(f"your {role} listens on port {server.served}")
         return server
@@ -122,6 +192,9 @@ class _Scene(Scene):
         cwd, launcher, words = self._command(role, args, folder)
         own = Path(self._job.folder) / cwd.relative_to(folder)
         if launcher[0].endswith(".py"):  # The breakpoints are in the student's own file.
+            original = self.folder / cwd.relative_to(folder)
+            if any(it.read_bytes() != (cwd / it.name).read_bytes() for it in original.glob("*.py")):
+                own = cwd  # Only this copy has the check's port in place of a fixed one.
             launcher = ["python", str(own / launcher[0])]
             self._add_stubs(cwd, own)
         self._say(f"\nStart your {role} in your debugger, in this directory and by this command:")
@@ -137,7 +210,7 @@ class _Scene(Scene):
                 f"That directory has the check's {', '.join(made)}. If your {role} looks for a"
                 " file beside its script instead, copy it there first."
             )
-        self._say("Waiting until it listens. Ctrl-C ends the check.\n")
+        self._say("Waiting until it listens; if it cannot, press Enter. Ctrl-C ends the check.\n")
 
     def _add_stubs(self, copy: Path, own: Path) -> None:
         """Write the stubs that a student's folder lacks, since `import` looks beside the script."""
@@ -154,7 +227,7 @@ class _Scene(Scene):
     def _begin_step(self, step: str) -> None:
         if (line := f"  {len(self.tried) + 1}. {step}") != self._told:  # A check may poll.
             self.tell_answer()
-            self._told = line
+            self._told, self._has_asked, self._has_enter = line, False, False
             self._say(line)
 
     def tell_answer(self) -> None:

@@ -113,7 +113,7 @@ def observe(scene: Scene, job: Job, tell: _Tell | None = None) -> Outcome:
         outcome.scenario = job.scenario
         outcome.scenarios = scene.known(RowCount).with_verdict(outcome.status)
         outcome.is_traceable = ".py" in lab.suffixes and bool(scene.programs)
-        outcome.servers = len({it.lane for it in scene.programs if it.role != "client"})
+        outcome.servers = scene._most_servers
         unknown = set(outcome.set_up_by or ()) - lab.checks.keys()
         if unknown and lab.folder and not lab.lab.varies:  # A variation may leave checks out.
             raise ValueError(f"the set-up of {name} names {min(unknown)}, which is no check")

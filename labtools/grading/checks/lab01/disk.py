@@ -8,7 +8,7 @@ import psutil
 
 from labtools.author import Program, Scene, wait
 from labtools.grading.checks.lab01.peers import SOURCE_DATE, has_caught_up, wrong
-from labtools.grading.checks.lab01.protocol import CORRUPT, OWN_NAME, Habits
+from labtools.grading.checks.lab01.protocol import CORRUPT, OWN_NAME, SAVE_TIME, Habits
 
 _MOST_READ = 2_000_000  # bytes of a wrong file; more than any check sends
 
@@ -28,7 +28,9 @@ class Target:
 
     def arrives(self) -> bool:
         """Wait until some file has the data."""
-        return bool(wait(self.saved, self._server, idle=self._habits.save_time))
+        # A short wait would run out at a breakpoint.
+        idle = SAVE_TIME if self._scene.is_attached else self._habits.save_time
+        return bool(wait(self.saved, self._server, idle=idle))
 
     def expect_saved(self, by_name: bool = False) -> None:
         """Without `by_name`, a server that renames every file may rename this one too."""

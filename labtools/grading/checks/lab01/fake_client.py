@@ -178,16 +178,18 @@ class FakeClient:
         self._has_repeated |= number < self.awaited
         is_finished, sent_at = self.awaited == len(self.messages), time.monotonic()
         expires = self._heard_at + (KEEP_FINISHED if is_finished else ABANDON_AFTER)
-        timeout = self._scene.allow(min(_TIMEOUT + 4 * self._habits.ack_time, 0.5))
+        timeout = min(_TIMEOUT + 4 * self._habits.ack_time, 0.5)
+        first = None if self._scene.is_attached else timeout  # A breakpoint must cause no retry.
         # The loopback loses nothing, so retries only serve to prove a stall after a duplicate.
         sends, is_stalled = 1 + protocol.RETRIES if self._has_repeated else 1, False
-        if not any(self._post(number, timeout) for _ in range(sends)):
+        if not any(self._post(number, timeout if k else first) for k in range(sends)):
             is_stalled = self._has_repeated and self._is_passed_over(expires)
             wait(lambda: self.is_acked(number), self._program)
         tell(number)
         if self._asked <= number:
             if self.awaited and sent_at > expires:
-                raise Spoiled("the grader sends within the session's time", "it was held up")
+                seen = "the session has timed out" if self._scene.is_attached else "it was held up"
+                raise Spoiled("the grader sends within the session's time", seen)
             # A client can do without the ack to a late duplicate, but not without any other.
             is_needed = number >= self.awaited - 1 or not self._program.running
             if is_stalled and is_needed and not is_finished:
@@ -222,7 +224,7 @@ class FakeClient:
                 failed = later if isinstance(later, Unsafe) else failed
             raise failed
 
-    def _post(self, number: int, timeout: float) -> bool:
+    def _post(self, number: int, timeout: float | None) -> bool:
         wait(lambda: not self.udp.poll(0), timeout=0.1)  # A server may send each ack twice.
         self.reply, self._asked = b"", -1
         self.udp.post(self.messages[number])

@@ -158,8 +158,8 @@ def restart_applies_only_what_is_committed(scene: Scene) -> None:
     first = server.until(server.watch(1, VOTE, APPEND), "it stands for election")[0]
     server.each([(0, "", "bc"), (1, "a", "bc"), (2, "b", "c")], _applies)
     require(hasattr(first, "candidate_id"), "a leader restarts as a follower", f"it sends {APPEND}")
-    if not scene.is_attached:  # Its election tells which term it has loaded.
-        server.cluster[1].expect(rf"\b{first.term - 1}\b", "it prints its term at the restart", 1)
+    # Its election tells which term it has loaded.
+    server.cluster[1].expect(rf"\b{first.term - 1}\b", "it prints its term at the restart", 1)
 
 
 def _applies(server: LoneServer, commit: int, last_applied: str, uncommitted: str) -> None:
