@@ -84,7 +84,10 @@ def test_an_attempt_without_an_answer_may_count_once_but_not_twice(scene):
     other.call("Add", n=1)
     with pytest.raises(Unsafe) as unsafe:
         one.require_order(add, "totals add up")
-    assert unsafe.value.seen.endswith("explains: other calls Add(n=1) at node 0 -> n=22")
+    assert unsafe.value.seen.endswith(
+        "explains: other calls Add(n=1) at node 0 -> n=22\n"
+        "The right answer comes from the state 11, left by: other calls Add(n=1) at node 0 -> n=11"
+    )
     assert [call.reply.n for call in unsafe.value.evidence] == [22]
 
 

@@ -1,11 +1,9 @@
-"""A failure leads to the student's own line: by prints, by a traced run, and in a debugger."""
+"""A failure leads to the student's own line: by prints, and by a traced run."""
 
-import contextlib
 import json
 import re
 import shutil
 from dataclasses import replace
-from types import SimpleNamespace as Fake
 
 import pytest
 
@@ -15,12 +13,10 @@ from labtools.grading.commands import check_lab
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.common.results import as_json, from_json
 from labtools.grading.engine import grade
-from labtools.grading.harness.steps import Span, Steps
-from labtools.grading.harness.verdicts import Failed
+from labtools.grading.harness.steps import Steps
 from labtools.grading.loader import known
 from labtools.grading.reports import own_lines
 from labtools.grading.runner import source
-from labtools.grading.runner.lines import Tracing
 from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine, python
 
@@ -79,13 +75,15 @@ LINES = """
          10  {}.sleep(0.1)
          11  if not values:
          13  return store_pb2.Text(text=values["<k>"])
-    What they depend on was last changed here:
+    Earlier lines that they depend on:
+      server.py:2 in <module>, step 1
+          2  values = {{}}
       server.py:6 in Put, step 3
           6  values.setdefault("<k>", request.text)
 """
 RAN = {"file": "a.py", "function": "f", "number": 1, "text": "secret", "weight": 0}
 FAILED = Outcome(
-    "failed", "new", "old", ["Get"], certain=True, has_calls=True, printed=[["secret"]]
+    "failed", "new", "old", ["Get"], certain=True, is_traceable=True, printed=[["secret"]]
 )
 TRACED = replace(FAILED, lines=dict(rpc="Get", step=1, ran=[RAN], origins=[], functions=[]))
 
@@ -104,10 +102,10 @@ def graded(folders, tmp_path):
     put(tmp_path, {"lab/checks.py": CHECKS.partition("@scenario_of")[0]})
     lab = known.load(tmp_path / "lab")
 
-    def run(*outcomes, **options):
+    def run(*outcomes, is_only_one=False, **options):
         machine = ScriptedMachine(overwrites=list(outcomes))
         options = grade.Options([lab.id], lab.rubric(), {lab.id: "."}, **options)
-        (result,) = grade.Grader(machine, options).grade(tmp_path / "work")
+        (result,) = grade.Grader(machine, options).grade(tmp_path / "work", is_only_one)
         return result, [job.is_traced for job in machine.jobs["overwrites"]]
 
     return run
@@ -160,10 +158,10 @@ def test_a_line_of_an_unlisted_step_gets_no_number(graded):
     assert graded(FAILED, second)[0].results[0].lines["origins"][0]["step"] == 0
 
 
-def test_there_is_no_second_run_if_time_is_short_or_without_grpc(graded):
+def test_there_is_no_second_run_if_time_is_short_or_without_python(graded):
     assert graded(FAILED, hurried=True)[1] == [False]
     assert graded(replace(FAILED, seconds=20))[1] == [False]
-    assert graded(replace(FAILED, has_calls=False))[1] == [False]
+    assert graded(replace(FAILED, is_traceable=False))[1] == [False]
 
 
 def test_what_a_hidden_check_has_seen_is_in_no_report(graded):
@@ -197,11 +195,18 @@ def test_prints_stay_with_a_step_that_is_reworded_and_a_flood_is_cut():
     assert (spans[2].count, len(spans[2].printed)) == (1000, 20)
 
 
-def test_the_terminal_has_a_dozen_lines_with_the_weightiest_and_the_last():
-    ran = [RAN | {"number": number, "weight": number == 1} for number in range(1, 31)]
-    text = "\n".join(own_lines.as_text(TRACED.lines | {"ran": ran}, brief=True))
-    assert list(map(int, re.findall(r"(\d+)  secret", text))) == [1, *range(20, 31)]
-    assert "18 more in f" in text
+def test_the_terminal_has_the_weightiest_lines_and_fewer_beside_stacks():
+    ran = [RAN | {"number": number, "weight": -number} for number in range(1, 31)]
+    for stacks, last in ([], 20), (["  frame"] * 30, 8):
+        text = "\n".join(own_lines.as_text(stacks, TRACED.lines | {"ran": ran}, brief=True))
+        assert list(map(int, re.findall(r"(\d+)  secret", text))) == [*range(1, last + 1)]
+        assert f"({len(stacks) + 10} more" in text
+
+
+def test_gradescope_gets_the_lines_in_spite_of_its_deadline(graded):
+    lab, _ = graded(replace(FAILED, stacks=["it stands"]), TRACED, hurried=True, is_only_one=True)
+    (entry,) = reports.gradescope([lab], "")["tests"]
+    assert "it stands" in entry["output"] and "a.py:1 in f" in entry["output"]
 
 
 @pytest.mark.parametrize(
@@ -211,69 +216,48 @@ def test_the_terminal_has_a_dozen_lines_with_the_weightiest_and_the_last():
         ("state['term'] += 1", ["term"]),
         ("term, local = 1, 2", ["term"]),
         ("node.log.append(\n1)", ["log"]),
-        ("reply.term = self.log[0]", []),
+        ("session.data += self.log[0]", ["data"]),
+        ("local = self.log[0]", []),
     ],
 )
-def test_state_is_known_in_the_usual_styles(tmp_path, line, writes):
-    put(tmp_path, {"a.py": f"def f(self, reply):\n global term\n {line}"})
-    assert source.statements(tmp_path / "a.py", "a.py")[3].writes == writes
+def test_state_is_known_in_the_usual_styles(line, writes):
+    code = f"def f(self, session):\n global term\n {line}".encode()
+    assert source.statements(code, "a.py")[3].writes == set(writes)
 
 
-def explained(tmp_path, code, rows, caller, seen=""):
-    """Explain a trace of (time, RPC, line) whose last step begins at the time 10."""
-    put(tmp_path, {"work/node.py": code, "startup/empty": ""})
-    calls = [
-        Fake(sender=sender, receiver="peer", method=Fake(name=rpc), began=11, returned=0)
-        for sender, rpc in [(caller, "Get"), ("node", "Table")]
-    ]
-    with contextlib.ExitStack() as scene:
-        scene.folder, scene.sandbox = tmp_path / "work", Fake(home=tmp_path, environment={})
-        scene.services, scene.history = Fake(methods=[]), Fake(of=lambda kind: calls)
-        scene.programs = [Fake(lane="node", ports=lambda: {5001})]
-        tracing = Tracing(scene, [])
-        log = "".join(f"{time}\t{rpc}\t{time}\tnode.py\t{line}\n" for time, rpc, line in rows)
-        (tmp_path / "lines").write_text(log)
-        return tracing.explain(Failed("2", seen), [*"abc"], {2: Span(2, 3), 3: Span(10)})
-
-
-NODE = """def Table(self, request): return 1
-def poll(self, stub): self.table = stub.Table()
-def run(self): self.poll(stub)
-def Get(self, request): return self.table
-def lead(self): self.leads = True
+INDIRECT = """import queue, threading
+values, writes = {}, queue.Queue()
+def logged(handler):
+    def wrapper(*arguments):
+        reply = handler(*arguments)
+        reply.text = reply.text[:9]
+        return reply
+    return wrapper
+def apply():
+    for text in iter(writes.get, None):
+        if "k" not in values:
+            values["k"] = text
+        print("got", text)
+def tick(beats=0):
+    while not time.sleep(0.001):
+        beats += 1
+for work in apply, tick:
+    threading.Thread(target=work).start()
+class Store:
+    def Put(self, request, context):
+        writes.put(request.text)
+        return request
+    @logged
+    def Get(self, request, context):
+        return store_pb2.Text(text=values["k"])
 """
 
 
-@pytest.mark.parametrize(
-    "caller, seen, ran, origins",
-    [
-        ("grader", "1", ["Get"], ["run", "Table", "poll"]),
-        ("node", "it leads", ["Get", "lead"], ["run", "Table", "poll"]),
-        ("node", "it sends Table()", ["poll"], []),
-    ],
-    ids=["a wrong reply", "an act of its own", "a wrong request"],
-)
-def test_lines_lead_back_through_calls_and_unlisted_steps(tmp_path, caller, seen, ran, origins):
-    rows = (1, "", 3), (5, "Table", 1), (6, "", 2), (12, "Get", 4), (13, "", 5)
-    lines = explained(tmp_path, NODE, rows, caller, seen)
-    assert [it["function"] for it in lines["ran"]] == ran
-    assert [(it["function"], it["step"]) for it in lines["origins"]] == [(f, 0) for f in origins]
-
-
-def test_of_the_state_behind_a_change_the_latest_changes_are_shown(tmp_path):
-    code = "".join(f"def add{k}(self): self.items.append(1)\n" for k in range(5))
-    code += "def limit(self): self.most = 1\n"
-    code += "def cut(self): self.kept = self.items[: self.most]\ndef Get(self): return self.kept"
-    rows = [*((line, "", line) for line in range(1, 8)), (12, "Get", 8)]
-    origins = explained(tmp_path, code, rows, "grader")["origins"]
-    assert [it["function"] for it in origins] == ["add2", "add3", "add4", "limit", "cut"]
-
-
-def test_an_act_of_its_own_leads_to_its_condition_and_to_what_that_reads(tmp_path):
-    code = "def arm(self): self.due = 1\ndef tick(self):\n if self.due:\n  act()"
-    lines = explained(tmp_path, code, [(9, "", 1), (9.99, "", 3), (10.01, "", 4)], "node")
-    assert lines["step"] == 3
-    assert [it["number"] for it in lines["origins"] + lines["ran"]] == [1, 3, 4]
+def test_lines_come_from_decorators_and_other_threads(folders, tmp_path, unhurried):
+    put(tmp_path, {"work/server.py": re.sub("(?s)values = .*(?=def main)", INDIRECT, THREADS)})
+    ran, _, earlier = unhurried(*folders, "-x").rpartition("Your lines")[2].partition("Earlier")
+    assert "reply.text[:9]" in ran and 'if "k" not in values' in earlier
+    assert "beats" not in earlier
 
 
 def planted(folder, lab, name, right, wrong):
@@ -295,12 +279,31 @@ def unhurried(monkeypatch, capsys):
     return check
 
 
+def test_a_wrong_datagram_shows_the_lines_before_it_was_sent(unhurried, tmp_path):
+    work = planted(tmp_path, 1, "server.py", "int(seqno0) + 1}", "int(seqno0) + 2}")
+    assert "int(seqno0) + 2}" in unhurried(1, work, "--only", "start_is_acked")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "lab, name, check, right, wrong",
+    [
+        (2, "server.py", "other_numbers_are_right", "isqrt(n) + 1", "isqrt(n) - 1"),
+        (5, "Registry.py", "finger_tables_are_right", "id + 2**i", "id + 3**i"),
+        ("6b", "server.py", "value_is_set_and_read", "[-self.majority]", "[0] * 0"),
+        ("6c", "server.py", "retry_gets_the_first", "sequence <= sequence", "sequence < sequence"),
+    ],
+)
+def test_a_fault_far_from_the_reply_is_shown(unhurried, tmp_path, lab, name, check, right, wrong):
+    assert wrong in unhurried(lab, planted(tmp_path, lab, name, right, wrong), "--only", check)
+
+
 @pytest.mark.slow
 def test_a_ring_has_prints_and_leads_from_a_read_to_the_faulty_write(unhurried, tmp_path):
     wrong = "self.texts[key] = print('emptied') or ''"
     work = planted(tmp_path, 5, "Node.py", "del self.texts[key]", wrong)
     out = unhurried(5, work, "--only", "removed_key_is_gone")
-    assert re.search(r"\| node \d+: emptied", out) and wrong in out.partition("last changed")[2]
+    assert re.search(r"\| node \d+: emptied", out) and wrong in out.partition("Earlier lines")[2]
 
 
 @pytest.mark.slow

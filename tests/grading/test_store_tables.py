@@ -1,5 +1,6 @@
 """Lab 6c's tables: which answer is blamed, which steps are shown, and when a row is repeated."""
 
+import re
 from functools import cache
 from types import SimpleNamespace as Fake
 
@@ -21,6 +22,11 @@ class Step(Operation):
         return f"{self.name}(key={self.request.key!r}) at {self.called}"
 
 
+@pytest.fixture(autouse=True)
+def requests_in_short(monkeypatch):
+    monkeypatch.setattr(spec, "show", lambda request: repr(request.value))
+
+
 def swap(time, expected, value, swapped, client=0, key="k", tries=1):
     request = Message(key=key, expected=expected, value=value, client_id=client, sequence=1)
     if swapped is None:
@@ -37,6 +43,7 @@ def store_with(*steps):
     store = Store.__new__(Store)
     store.cluster = Fake(operations=[it for it in steps if isinstance(it, Step)])
     store.scene = Fake(tried=list(map(str, steps)), is_in_doubt=False, is_attached=False)
+    store.scene.steps = Fake(end_last=lambda: None)
     store.scene.known = cache(lambda kind: kind())
     return store
 
@@ -58,7 +65,20 @@ def store_with(*steps):
 def test_the_first_wrong_answer_is_named_with_the_right_one(operations, right):
     assert spec.first_wrong(operations[:-1]) is None
     wrong, answer = spec.first_wrong([*operations, read(9, "also wrong")])
-    assert wrong is operations[-1] and answer.partition(":")[0] == right
+    assert wrong is operations[-1] and re.split("[:,]", answer)[0] == right
+
+
+@pytest.mark.parametrize(
+    "later, writes",
+    [
+        ([swap(2, "x", "b", False), read(3, "b")], "CompareAndSet('a')"),
+        ([swap(2, "a", "b", None), read(3, "")], "CompareAndSet('a') or CompareAndSet('b')"),
+        ([swap(2, "a", "b", True), swap(3, None, "a", False, 7)], "the start"),
+    ],
+    ids=["a refused write", "an open write", "a retry"],
+)
+def test_the_write_behind_the_right_answer_is_named(later, writes):
+    assert spec.first_wrong([swap(1, None, "a", True, 7), *later])[1].endswith(f"left by {writes}")
 
 
 def test_a_failure_shows_the_faults_and_its_own_key_up_to_the_wrong_answer():

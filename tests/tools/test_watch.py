@@ -186,7 +186,7 @@ def test_a_confirmed_read_of_a_deposed_leader_breaks_lab_6c(watch, tmp_path):
     write = {"key": "river", "value": "Volga", "client_id": "7", "sequence": "1"}
     wait_until(lambda: "True" in run.send(other, "SetVal", **write))
     run.send(old, "GetVal", key="river")
-    run.shows("findings", f"of lab 6c is broken: no order .* GetVal.* at {old}")
+    run.shows("findings", f"of lab 6c is broken: .* GetVal.* at {old}.* must be .* left by")
 
 
 def test_a_candidate_that_forgets_its_own_vote_breaks_r4(watch, tmp_path):

@@ -1,6 +1,7 @@
 """From a submission to its points. It starts no process, and knows no lab by its number.
 
 grade       runs a lab's build, its gate and the tries of its checks
+tries       tells when a check is tried again, and joins its tries
 scenarios   joins the outcomes of a check's scenarios
 second_run  traces a failed scenario, for the student's own lines
 scoring     turns their outcomes into results: violations, excuses and caps

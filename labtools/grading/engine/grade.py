@@ -3,7 +3,6 @@
 import contextlib
 import functools
 import platform
-import sys
 import tempfile
 import threading
 import time
@@ -17,11 +16,8 @@ from typing import TypeVar
 from labtools.catalog import PLAIN, LabId, label
 from labtools.grading import submissions
 from labtools.grading.common.editions import Task
-from labtools.grading.common.jobs import BUILD, GATE, WALK, Job, Outcome, outline
+from labtools.grading.common.jobs import BUILD, GATE, WALK, Job, Outcome
 from labtools.grading.common.results import (
-    BUSY,
-    GAP,
-    LOST,
     NO_BUILD,
     NOT_FOUND,
     PASSED,
@@ -29,17 +25,16 @@ from labtools.grading.common.results import (
     LabResult,
     Result,
     Test,
-    gaps_due,
 )
 from labtools.grading.engine import second_run
 from labtools.grading.engine.scenarios import Scenarios
 from labtools.grading.engine.scoring import Tally, without_unsafe_parts
+from labtools.grading.engine.tries import TRIES, DeadEnds, Tries, concluded
 from labtools.grading.engine.walk_scoring import WalkTally
 from labtools.grading.loader import known
 from labtools.grading.runner.machine import Machine
 from labtools.grading.submissions import Found, Unusable, own_modules, tasks
 
-TRIES = 3  # a check fails only if it fails each time
 _WALK_SEED = 0  # The same work gets the same report, unless its author hunts with --repeat.
 _GATE_TITLE = "The programs start and answer"
 T = TypeVar("T")
@@ -91,24 +86,6 @@ class Listener:
         """A lab has a new result; its checks that have not ended are unjudged."""
 
 
-@dataclass
-class _Tries:
-    """The tries of a check that has no outcome yet."""
-
-    title: str
-    milestone: int
-    is_moot: Callable[[Outcome], bool]
-    conclude: Callable[[Outcome], object]  # takes the outcome
-    earlier: list[Outcome] = field(default_factory=list)
-
-    def is_in_doubt(self) -> bool:
-        doubts = [each.delayed or each.status == "unjudged" for each in self.earlier]
-        return bool(doubts) and all(doubts)
-
-    def is_pointless_after(self, outcome: Outcome) -> bool:
-        return is_final(outcome, self.milestone) or self.is_moot(outcome)
-
-
 class Grader:
     """Grades one submission on a machine. Submissions that began earlier have their turn first."""
 
@@ -118,8 +95,7 @@ class Grader:
         self._begun = time.monotonic()
         # By lab and check: the job of the scenario that has decided it, and the outcome.
         self.decided: dict[tuple[LabId, str], tuple[Job, Outcome]] = {}
-        # A check has failed all its tries in each of these ways, so no other one repeats them.
-        self._dead_ends: set[tuple[object, ...]] = set()
+        self._dead_ends = DeadEnds()
         self._second_runs = second_run.SecondRuns(
             machine, str(id(self)), lambda result: self.listener.traced(result)
         )
@@ -256,14 +232,17 @@ class Grader:
                 lab.notes += [note for note in outcome.notes if note not in lab.notes]
                 publish(tally.add(test, outcome))
 
+        def place(batch: list[Test]) -> int:
+            return 0 if any(map(_starts_early, batch)) else tests.index(batch[0])
+
         def judge(batch: list[Test]) -> None:
             run = self._run_batch if _batch_of(batch[0]) else self._run_scenarios
-            place = 0 if any(map(_starts_early, batch)) else tests.index(batch[0])
-            run(job, batch, place, tally, conclude)
+            run(job, batch, place(batch), tally, conclude)
 
         # What has failed before runs by itself, so that nothing else takes its processor.
         self._each(judge, _batches([test for test in tests if test.test in self.options.first]))
         others = _batches([test for test in tests if test.test not in self.options.first])
+        others.sort(key=place)  # The first few start at once, whatever their rank.
         tasks: list[Callable[[], Outcome | None]] = [functools.partial(judge, it) for it in others]
         *_, walked = self._each(
             lambda task: task(), [*tasks, lambda: self._walk(job, tests, tally)]
@@ -278,7 +257,7 @@ class Grader:
         if not own.lab.walk or len(tests) < len(own.checks):
             return None
         job = replace(job, test=WALK, seed=job.seed if self.options.hunts else _WALK_SEED)
-        tries = _Tries("A random walk", 0, lambda failure: bool(tally.failures), ended.append)
+        tries = Tries("A random walk", 0, lambda failure: bool(tally.failures), ended.append)
         self._try(job, {WALK: tries}, len(tests) // 2, tally.needs_a_walk)
         return replace(ended[0], witness=f"{WALK} {job.seed}")
 
@@ -287,7 +266,7 @@ class Grader:
     ) -> None:
         """Run checks that share a scene; conclude each when it needs no further try."""
         tries = {
-            test.test: _Tries(
+            test.test: Tries(
                 test.name,
                 test.milestone,
                 functools.partial(self._is_moot, tally, test),
@@ -312,7 +291,7 @@ class Grader:
 
         def run(number: int) -> None:
             add = functools.partial(scenarios.add, number)
-            tries = {test.test: _Tries(test.name, test.milestone, is_moot, add)}
+            tries = {test.test: Tries(test.name, test.milestone, is_moot, add)}
             self._try(replace(job, test=test.test, scenario=number), tries, place)
 
         self._each(run, scenarios.numbers)
@@ -333,13 +312,13 @@ class Grader:
     ) -> Outcome:
         """Run a check until it passes, at most TRIES times; return the last outcome."""
         ended: list[Outcome] = []
-        self._try(job, {job.test: _Tries(name, milestone, is_moot, ended.append)}, place)
+        self._try(job, {job.test: Tries(name, milestone, is_moot, ended.append)}, place)
         return ended[0]
 
     def _try(
         self,
         job: Job,
-        tests: dict[str, _Tries],
+        tests: dict[str, Tries],
         place: int,
         is_needed: Callable[[], bool] = lambda: True,
     ) -> None:
@@ -351,8 +330,9 @@ class Grader:
         later = self.options.labs.index(job.lab) if job.lab in self.options.labs else 0
 
         def is_due() -> bool:
+            """Decide at the job's turn, since a last try may wait long for an empty machine."""
             for name, tries in list(tests.items()):
-                if tries.earlier and _dead_end(job, tries.earlier[-1]) in self._dead_ends:
+                if tries.earlier and self._dead_ends.has(job, tries.earlier[-1]):
                     tests.pop(name).conclude(concluded(tries.earlier.pop(), tries.earlier))
             job.batch[:] = [name for name in job.batch if name in tests]
             return bool(tests) and is_needed()
@@ -371,7 +351,7 @@ class Grader:
             if not tests:
                 return
 
-    def _note_try(self, job: Job, tests: dict[str, _Tries], done: int, some: Outcome) -> None:
+    def _note_try(self, job: Job, tests: dict[str, Tries], done: int, some: Outcome) -> None:
         """Take new outcomes of the try after `done` others; remove the checks that they decide."""
         if (
             tests and not some.batch
@@ -384,9 +364,7 @@ class Grader:
             self._explain(job, name, outcome)
             has_passed = outcome.status == "passed" and not outcome.delayed
             is_decided = has_passed or name in outcome.violations
-            ends = [_dead_end(job, it) for it in (*tries.earlier, outcome) if it.status == "failed"]
-            if len(ends) == TRIES and len(set(ends)) == 1 and not outcome.delayed:
-                self._dead_ends.add(ends[0])
+            self._dead_ends.note(job, [*tries.earlier, outcome])
             if is_decided or done == TRIES - 1 or tries.is_pointless_after(outcome):
                 tests.pop(name).conclude(concluded(outcome, tries.earlier))
                 continue
@@ -408,12 +386,6 @@ class Grader:
             except KeyboardInterrupt:
                 self.machine.stop("the run was interrupted")
                 raise
-
-
-def _dead_end(job: Job, outcome: Outcome) -> tuple[object, ...]:
-    """Return what two tries share if one RPC hangs in both, or if they fail by the same steps."""
-    texts = outcome.expected, outcome.seen.partition("\n")[0], *(outcome.steps or outcome.tried)
-    return job.lab, job.seed, outcome.status, outcome.hung or tuple(map(outline, texts))
 
 
 def _is_the_teachers(test: Test) -> bool:
@@ -450,35 +422,6 @@ def seed_of(found: Found) -> int:
         with contextlib.suppress(OSError):  # the gate reports it
             seed = zlib.crc32((found.folder / script).read_bytes().replace(b"\r", b""), seed)
     return seed % 1_000_000
-
-
-def is_final(outcome: Outcome, milestone: int) -> bool:
-    """Tell whether another try of a check of this milestone would end the same way."""
-    if outcome.status == "failed" and GAP.search(outcome.seen):
-        # Chance can lead into the gap of a later milestone, as when Raft elects a new leader.
-        return bool(gaps_due(outcome.seen, milestone))
-    return outcome.certain
-
-
-def concluded(last: Outcome, earlier: list[Outcome]) -> Outcome:
-    """Return the outcome of a check from that of each try."""
-    failures = [outcome for outcome in earlier if outcome.status == "failed"]
-    passed = [outcome for outcome in earlier if outcome.status == "passed"]
-    is_disproved = last.status in LOST and last.certain  # Nothing else takes a pass back.
-    if passed and last.status != "passed" and not is_disproved:
-        last = replace(passed[0], violations=last.violations)
-    last.tries = len(earlier) + 1
-    for outcome in reversed(earlier):  # a violation is proof, whatever a later try shows
-        last.violations = last.violations | outcome.violations
-    if last.status == "passed" and not all(failure.delayed for failure in failures):
-        last.status, last.expected = "unsteady", failures[0].expected
-    if last.status == "failed" and failures and all(each.delayed for each in [*failures, last]):
-        last.seen += f"\n{BUSY}"
-    if last.status == "unjudged" and failures:
-        last.seen += f"\nA try had failed. Expected: {failures[0].expected}\n{failures[0].seen}"
-    if last.error:
-        print(last.error, file=sys.stderr)  # for the teacher, not for the student
-    return last
 
 
 def unjudged(options: Options, why: str) -> list[LabResult]:

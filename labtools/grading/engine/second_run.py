@@ -18,7 +18,7 @@ from labtools.grading.engine.scoring import scored
 from labtools.grading.runner.machine import Machine
 
 MOST = 3  # failures of a lab that get one
-TIME, LONG_TIME = 8.0, 30.0  # s for each, as they run side by side; the latter if nobody waits
+TIME, LONG_TIME = 8.0, 30.0  # s for each, as they run side by side; the latter if there is time
 _EARLY_TIME = 15.0  # s for one that runs beside the checks
 _IN_CHECK = IN_CHECK.partition("{")[0]
 _WORD = re.compile(r"\w+")
@@ -34,7 +34,8 @@ class _Failure:
     second: Outcome | None = None
 
     def fits_in(self, seconds: float) -> bool:
-        return self.first.seconds < seconds
+        """Tell whether a run of this length is of use. For an RPC that hangs, stacks tell more."""
+        return self.first.seconds < seconds and not (self.first.hung and self.first.stacks)
 
 
 class SecondRuns:
@@ -86,7 +87,7 @@ class SecondRuns:
         findings = replace(failure.job.findings, time_limit=seconds)
         # With `expects_failure`, a walk ends at its first wrong step.
         job = replace(failure.job, is_traced=True, findings=findings, expects_failure=True)
-        job.sought, job.tells_early = outline(failure.first.expected), False
+        job.sought = outline(failure.first.expected)
         whole = self._machine.run(job, (-math.inf,), False, self._owner)
         own = next(iter(whole.batch.values()), whole)
         failure.second = own.violations.get(result.test.test, own)

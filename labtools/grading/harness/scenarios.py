@@ -81,7 +81,8 @@ def each_row(
             is_slow = 0 < most_failures <= sum(it.may_be_late for it in failures)
             if is_slow or isinstance(failed, Unsafe) or scene.is_attached:
                 break
-        scene.steps.rewind(before)
+        scene.tried[:] = before
+        scene.steps.end_last()
     if failures:
         raise max(failures, key=_gravity)
 

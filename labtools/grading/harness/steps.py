@@ -75,9 +75,10 @@ class Steps(list[str]):
             span.printed.append((lane, line[:MAX_TEXT]))
             span.count += 1
 
-    def rewind(self, steps: list[str]) -> None:
-        """Go back to these first steps. The time of the removed ones belongs to none of them."""
-        self[:], self._ended = steps, self._spans.get(len(steps) - 1)
+    def end_last(self) -> None:
+        """Let the time of the steps that were just removed not count for the one before them."""
+        if span := self._spans.get(len(self) - 1):
+            self._ended, span.ended = span, min(span.ended, time.perf_counter())
 
     def duration(self) -> float:
         """Return the seconds since the latest step began."""

@@ -22,6 +22,7 @@ class Failed(Exception):
 
     _set_up_by: list[str] | None = None  # see setting_up; None in the deciding steps
     _leads: tuple[list[str], dict[str, Any]] | None = None  # its `stacks` and `lines` in a Result
+    _hung = ""  # as in an Outcome
     excusable = True  # see Scene.essential
     causes: tuple[str, ...] = ()  # if any: only these checks of `excused_by` explain what was seen
     fault = ""  # names its cause; of the checks that fail by the same one, only one pays

@@ -149,7 +149,6 @@ def _observed(
         has_raised = any(program.has_own_error for program in scene.programs)
         outcome.certain |= has_raised and scene.exceptions_are_final and not is_late
         outcome.delayed &= is_late and not has_raised
-        outcome.hung = "".join(call.method.name for call in hangs.unanswered(scene)[:1])
         if lab_of(job).recipe:
             crashes.explain(outcome, scene.programs)
         seen = scene.with_exceptions(outcome.seen)
@@ -256,6 +255,8 @@ def _outcome_of(scene: Scene, failure: Failed, leads: Leads | None = None) -> Ou
     trace = trace_of(scene, failure)
     for event in trace:
         event.text = without_folders(scene, event.text)
+    # The checks of a batch may share a failure, whose programs are gone for the later ones.
+    failure._hung = failure._hung or "".join(it.method.name for it in hangs.unanswered(scene)[:1])
     is_unsafe, (steps, spans) = isinstance(failure, Unsafe), steps_of(scene, failure)
     outcome = Outcome(
         "unsafe" if is_unsafe else "failed",
@@ -275,6 +276,7 @@ def _outcome_of(scene: Scene, failure: Failed, leads: Leads | None = None) -> Ou
         fault="" if scene.expects_failure else failure.fault,
         faults=list(failure.faults),
         has_held=failure.has_held,
+        hung=failure._hung,
     )
     if leads:
         leads.failures.append((failure, outcome))
@@ -287,8 +289,7 @@ def _early(scene: Scene, failure: Failed) -> Outcome:
     outcome.steps = outcome.steps or [without_folders(scene, it) for it in scene.tried]
     outcome.seen = without_folders(scene, outcome.seen)
     outcome.stacks = failure._leads[0] if failure._leads else []
-    # A call that the gate still waits for has shown nothing that a second run could repeat.
-    outcome.is_traceable = bool(failure.seen) and ".py" in lab_of(scene._job).suffixes
+    outcome.is_traceable = ".py" in lab_of(scene._job).suffixes
     return outcome
 
 

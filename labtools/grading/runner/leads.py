@@ -48,12 +48,14 @@ class Leads:
             outcome.stacks, outcome.lines = failure._leads or ([], {})
 
     def _go_on_after(self, failure: Failed) -> None:
-        if self._log and outline(failure.expected) == self._job.sought:
-            self._examine(failure)
+        if not self._log:
+            # The gate tries out habits, so right programs fail there too. But they do not hang.
+            if (self._examine(failure) or self._job.test != GATE) and self._job.tells_early:
+                self._tell(failure)
+            return
+        self._examine(failure)
+        if outline(failure.expected) == self._job.sought:
             raise Found(failure)
-        # The gate tries out habits, so right programs fail there too. But they do not hang.
-        if (self._examine(failure) or self._job.test != GATE) and self._job.tells_early:
-            self._tell(failure)
 
     def _examine(self, failure: Failed) -> bool:
         """Give a failure its leads, unless it has them; tell whether it has got stacks."""
@@ -77,7 +79,7 @@ class Leads:
         has_ended = threading.Event()
 
         def watch() -> None:
-            while self._job.tells_early and not has_ended.wait(0.25):
+            while self._job.tells_early and not self._log and not has_ended.wait(0.25):
                 if owed := unanswered(self._scene):
                     return self._go_on_after(Failed(f"an answer to {owed[0].method.name}", ""))
 

@@ -23,9 +23,14 @@ class Runs(defaultdict[Statement, list["Row"]]):
     def __init__(self) -> None:
         super().__init__(list)
 
-    def before(self, time: float = math.inf) -> list["Row"]:
-        """Return the last row of each statement before a time, the latest first."""
-        places = ((it, bisect.bisect_left(it, time, key=_time)) for it in self.values())
+    def before(self, time: float = math.inf, names: set[str] | None = None) -> list["Row"]:
+        """Return the last row of each statement before a time, the latest first.
+
+        Args:
+            names: only of the statements that have one of these.
+        """
+        every = (rows for it, rows in self.items() if names is None or names & it.names)
+        places = ((it, bisect.bisect_left(it, time, key=_time)) for it in every)
         return sorted((it[place - 1] for it, place in places if place), key=_time, reverse=True)
 
 
@@ -123,8 +128,7 @@ class LineLog:
 
     def requests(self, lane: str, rpc: str, time: float) -> list[Row]:
         """Return the row in which a lane has last named an RPC before a time, if any."""
-        rows = self.lanes.get(lane, Runs()).before(time)
-        return [row for row in rows if rpc in row.statement.names][:1]
+        return self.lanes.get(lane, Runs()).before(time, {rpc})[:1]
 
     def times_run(self, statement: Statement) -> int:
         """Return how often a program has run a statement. A short loop counts once."""

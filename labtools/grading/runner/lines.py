@@ -61,7 +61,7 @@ def behind(
 
     def step(at: float) -> int:
         """Return 0 for a time in a step which the report leaves out."""
-        return next((k for k, it in spans.items() if it.began <= at < it.ended), 0)
+        return max((k for k, it in spans.items() if it.began <= at < it.ended), default=0)
 
     @functools.cache
     def age(row: Row) -> float:

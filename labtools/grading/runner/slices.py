@@ -32,7 +32,7 @@ def wide(log: LineLog, seeds: dict[Row, float], cost: Callable[[Row], float]) ->
         yield from (*_values(log, row), *_conditions(row), *filter(None, [row.frame.caller]))
         yield from (it for frame in row.callees[-1:] for it in frame.runs.before()[:2])
         names = row.statement.reads & log.sources.state
-        for it in log.lanes[row.frame.lane].before(row.time):
+        for it in log.lanes[row.frame.lane].before(row.time, names):
             if names & (it.statement.reads | it.statement.writes):
                 yield it
 
@@ -64,7 +64,7 @@ def _values(log: LineLog, row: Row) -> Iterator[Row]:
     for frame in filter(None, [*row.callees[-1:], *row.callees[:1], log.handler_of(row)]):
         yield from frame.result()
     names = set(own.reads)
-    for it in log.lanes[row.frame.lane].before(row.time):
+    for it in log.lanes[row.frame.lane].before(row.time, names):
         if names & it.statement.writes:
             names -= it.statement.writes
             yield it

@@ -12,7 +12,7 @@ from tests.grading.term.works import RUBRIC, canvas, moodle, work
 from tests.support.releases import LATEST, unpacked
 from tests.tools.commands import python
 
-V1_4, V1_5, FORMAT_4 = "16cfb94", "8452a99", "a9f6c2b"
+V1_4, V1_5 = "16cfb94", "8452a99"
 # It prints the format's number, and then all that the record and results.json store.
 STORED = """
 import dataclasses, typing
@@ -27,7 +27,7 @@ def shape(kind):
 print(record.FORMAT, shape(record.Account), sorted(basis.basis(1, Options([1], []), [])))
 """
 # An older grader takes an unknown field for damage. So raise results.VERSION, and add a row here.
-DIGESTS = {4: "b939e73f4e98", 5: "ade603c4be64"}
+DIGESTS = {4: "b939e73f4e98", 5: "ade603c4be64", 6: "77d9cf3604b2"}
 
 
 def stored_by(tree):
@@ -43,10 +43,11 @@ def test_the_stored_fields_change_only_with_the_format_s_number():
 
 
 @pytest.mark.slow
-def test_a_record_of_format_4_is_continued(teacher):
+@pytest.mark.parametrize("commit", ["a9f6c2b", "d73d7a6"], ids=["format 4", "format 5"])
+def test_a_record_of_an_earlier_format_is_continued(teacher, commit):
     teacher.download("week1.zip", canvas("ann_1", 10, 1, 60))
     teacher.download("late.zip", canvas("ann_1", 20))
-    teacher.grade_with(FORMAT_4, "week1.zip")
+    teacher.grade_with(commit, "week1.zip")
     assert "ann_1: Lab 1: changed from 60 to 100" in teacher.grade("late.zip")
 
 

@@ -1,6 +1,7 @@
 """A registry and its nodes: start them, let them join and leave, and wait until all know."""
 
 import contextlib
+import itertools
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -277,14 +278,20 @@ class Cluster:
 
         return bool(wait(have_all, timeout=self._patience - _LATE_POLL))
 
+    def overdue_call(self, nodes: list[Node], seconds: float = ANSWER_TIME) -> Call | None:
+        """Return a call of these nodes for which the registry has owed the answer so long."""
+        for node in nodes:
+            for call in itertools.takewhile(lambda it: not it.replies, node.back.calls[::-1]):
+                is_stream = call.method.client_streaming or call.method.server_streaming
+                is_old = call.began < time.perf_counter() - seconds
+                if is_old and not is_stream and call.error in ("", "DEADLINE_EXCEEDED"):
+                    return call
+        return None
+
     def _require_answers(self, nodes: list[Node]) -> None:
         """Raise Failed if the registry hangs: no node is to blame, and no wait would help."""
-        for call in (call for node in nodes for call in node.back.calls[-1:]):
-            is_stream = call.method.client_streaming or call.method.server_streaming
-            if not (call.done or is_stream) and call.began < time.perf_counter() - ANSWER_TIME:
-                raise failure(
-                    f"the registry answers {call.method.name}", "no answer", self.registry
-                )
+        if call := self.overdue_call(nodes):
+            raise failure(f"the registry answers {call.method.name}", "no answer", self.registry)
 
     def told_predecessors(self, node: Node) -> set[int] | None:
         """Return the nodes that the latest reply to its polls names as its predecessor."""

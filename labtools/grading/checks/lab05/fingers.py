@@ -15,7 +15,7 @@ from labtools.grading.checks.lab05.wording import outcome
 _of_tables = functools.partial(check, requirement="R6", milestone=2, batch="fingers")
 
 
-@_of_tables(points=7, name="Each node has the right finger table")
+@_of_tables(points=7, name="Each node has the right finger table", starts_early=True)
 def finger_tables_are_right(scene: Scene) -> None:
     """The fingers of p are the successors of p+1, p+2, p+4, and so on."""
     ring = Ring(scene, nodes=6)

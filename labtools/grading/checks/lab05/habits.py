@@ -4,10 +4,10 @@ import contextlib
 import itertools
 import re
 
-from labtools.author import Call, Failed, GrpcRelay, Scene
+from labtools.author import Call, Failed, GrpcRelay, Scene, wait
 from labtools.grading.checks.habits import attempt
 from labtools.grading.checks.lab05.answers import Result, has_key, peers_in, replied
-from labtools.grading.checks.lab05.client import Client, request_for
+from labtools.grading.checks.lab05.client import ANSWER_TIME, Client, request_for
 from labtools.grading.checks.lab05.cluster import Cluster
 from labtools.grading.checks.lab05.programs import NODE, QUOTES, REGISTRY, Habits
 
@@ -34,8 +34,11 @@ def _learn_all(scene: Scene) -> None:
     ring.client, habits = client, scene.known(Habits)
     if has_client:
         _learn_syntax(client, ring.nodes[0].front)
-    _learn_lists(ring)
-    _learn_keys(ring)
+    if wait(lambda: not ring.overdue_call(ring.nodes, 1), timeout=ANSWER_TIME - 1):
+        _learn_lists(ring)
+        _learn_keys(ring)
+    else:  # The registry hangs, so each further command would wait in vain.
+        ring = Cluster(scene, 0)
     is_calling = any(call.sender == "registry" for call in scene.history.of(Call))
     habits.wants_nodes = is_calling or not _takes_any_address(ring)
 

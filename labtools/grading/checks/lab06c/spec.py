@@ -61,9 +61,8 @@ def _last_writes(operations: list[Any], wrong: Any) -> str:
     """Name the write whose value an operation must find; several, if the order is open."""
     writers: dict[Any, None] = {}
     if getattr(wrong.request, "client_id", 0):  # A retry gets the result of its first try.
-        wrong = min(
-            (it for it in operations if it.request == wrong.request), key=lambda it: it.called
-        )
+        tries = (it for it in operations if it.request == wrong.request)
+        wrong = min(tries, key=lambda it: it.called)
 
     def step(operation: Any, before: Any) -> object:
         state, writer = before or (State(), None)
@@ -74,8 +73,8 @@ def _last_writes(operations: list[Any], wrong: Any) -> str:
         return after, writer if after.values == state.values else operation
 
     can_be_ordered(operations, step)
-    names = (f"{it.name}({show(it.request)})" if it else "no write" for it in writers)
-    return f", after {' or '.join(dict.fromkeys(names))}"
+    names = (f"{it.name}({show(it.request)})" if it else "the start" for it in writers)
+    return f", as left by {' or '.join(dict.fromkeys(names))}"
 
 
 def has_result(reply: Any) -> bool:

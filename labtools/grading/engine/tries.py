@@ -1,0 +1,78 @@
+"""When a check is tried again, and what its tries add up to."""
+
+import sys
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+
+from labtools.grading.common.jobs import Job, Outcome, outline
+from labtools.grading.common.results import BUSY, GAP, LOST, gaps_due
+
+TRIES = 3  # a check fails only if it fails each time
+
+
+@dataclass
+class Tries:
+    """The tries of a check that has no outcome yet."""
+
+    title: str
+    milestone: int
+    is_moot: Callable[[Outcome], bool]
+    conclude: Callable[[Outcome], object]  # takes the outcome
+    earlier: list[Outcome] = field(default_factory=list)
+
+    def is_in_doubt(self) -> bool:
+        doubts = [each.delayed or each.status == "unjudged" for each in self.earlier]
+        return bool(doubts) and all(doubts)
+
+    def is_pointless_after(self, outcome: Outcome) -> bool:
+        return is_final(outcome, self.milestone) or self.is_moot(outcome)
+
+
+class DeadEnds:
+    """The ways in which a check has failed all its tries. No other check repeats such a failure."""
+
+    def __init__(self) -> None:
+        self._ways: set[tuple[object, ...]] = set()
+
+    def note(self, job: Job, tries: list[Outcome]) -> None:
+        ways = [_way(job, it) for it in tries if it.status == "failed"]
+        if len(ways) == TRIES and len(set(ways)) == 1 and not tries[-1].delayed:
+            self._ways.add(ways[0])
+
+    def has(self, job: Job, outcome: Outcome) -> bool:
+        return _way(job, outcome) in self._ways
+
+
+def _way(job: Job, outcome: Outcome) -> tuple[object, ...]:
+    """Return what two tries share if one RPC hangs in both, or if they fail by the same steps."""
+    texts = outcome.expected, outcome.seen.partition("\n")[0], *(outcome.steps or outcome.tried)
+    return job.lab, job.seed, outcome.status, outcome.hung or tuple(map(outline, texts))
+
+
+def is_final(outcome: Outcome, milestone: int) -> bool:
+    """Tell whether another try of a check of this milestone would end the same way."""
+    if outcome.status == "failed" and GAP.search(outcome.seen):
+        # Chance can lead into the gap of a later milestone, as when Raft elects a new leader.
+        return bool(gaps_due(outcome.seen, milestone))
+    return outcome.certain
+
+
+def concluded(last: Outcome, earlier: list[Outcome]) -> Outcome:
+    """Return the outcome of a check from that of each try."""
+    failures = [outcome for outcome in earlier if outcome.status == "failed"]
+    passed = [outcome for outcome in earlier if outcome.status == "passed"]
+    is_disproved = last.status in LOST and last.certain  # Nothing else takes a pass back.
+    if passed and last.status != "passed" and not is_disproved:
+        last = replace(passed[0], violations=last.violations)
+    last.tries = len(earlier) + 1
+    for outcome in reversed(earlier):  # a violation is proof, whatever a later try shows
+        last.violations = last.violations | outcome.violations
+    if last.status == "passed" and not all(failure.delayed for failure in failures):
+        last.status, last.expected = "unsteady", failures[0].expected
+    if last.status == "failed" and failures and all(each.delayed for each in [*failures, last]):
+        last.seen += f"\n{BUSY}"
+    if last.status == "unjudged" and failures:
+        last.seen += f"\nA try had failed. Expected: {failures[0].expected}\n{failures[0].seen}"
+    if last.error:
+        print(last.error, file=sys.stderr)  # for the teacher, not for the student
+    return last

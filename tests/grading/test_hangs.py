@@ -1,0 +1,153 @@
+"""When a wait runs out, the report shows where the programs stand, and does not wait again."""
+
+import re
+import sys
+from dataclasses import replace
+
+import pytest
+
+from labtools.grading.checks.habits import unless_dead
+from labtools.grading.commands import check_lab
+from labtools.grading.common.jobs import Job, Outcome
+from labtools.grading.engine.grade import Grader, Options
+from labtools.grading.harness.verdicts import Failed
+from labtools.grading.reports import console
+from tests.grading import test_own_lines
+from tests.grading.memory_raft import empty_scene
+from tests.grading.samples import put
+from tests.grading.scripted import ScriptedMachine
+from tests.grading.test_own_lines import ASYNCIO, planted
+
+folders, unhurried = test_own_lines.folders, test_own_lines.unhurried
+with_signals = pytest.mark.skipif(sys.platform == "win32", reason="Windows gives no stacks")
+
+TABLE = """
+from labtools.author import *
+
+lab = Lab("pool", programs={"server": "server.py"})
+
+@check(points=1)
+def ends(scene):
+    server = scene.run("server")
+    server.expect("ready")
+
+    def take(row):
+        scene.note_step(row)
+        require(server.ends(1) == (row == "it ends"), row, "it does not", certain=True)
+
+    each_row(scene, ["it ends", "it runs on"], take)
+"""
+POOL = """import queue, signal, threading, time
+def take():
+    jobs.get()
+def work():
+    take()
+jobs = queue.Queue()
+for _ in range(120):
+    threading.Thread(target=work, daemon=True).start()
+print("ready")
+signal.pause()
+"""
+STACKS = """
+      server
+        120 threads server.py:3 in take  jobs.get()
+          from     server.py:5 in work  take()
+        1 thread   server.py:10 in <module>  signal.pause()
+"""
+GATE = """
+from labtools.author import *
+
+def gate(scene):
+    server = scene.serve_grpc("server")
+    require(server.status("Get") == "OK", "a reply", "none", certain=True)
+
+lab = Lab("store", programs={"server": "server.py PORT"}, gate=gate)
+
+@check(points=1)
+def nothing(scene):
+    pass
+"""
+
+
+@with_signals
+def test_stacks_are_folded_come_early_and_do_not_disturb_the_next_row(folders, tmp_path, unhurried):
+    put(tmp_path, {"lab/checks.py": TABLE, "work/server.py": POOL})
+    early, _, late = unhurried(*folders, "--report", page := tmp_path / "a.html").partition("FAIL")
+    assert STACKS in early and STACKS in late and "1 of 2 scenarios pass" in late
+    assert "server.py:10 in &lt;module&gt;" in page.read_text()
+
+
+@with_signals
+def test_a_task_that_hangs_in_the_gate_is_shown_with_its_call(folders, tmp_path, unhurried):
+    put(tmp_path, {"lab/checks.py": GATE, "work/server.py": ASYNCIO.replace("(0.1)", "(999)")})
+    for text in unhurried(*folders).split("No check was run"):
+        assert "server has not answered Get from grader" in text
+        assert re.search(r"1 task +server.py:10 in Get +await asyncio.sleep\(999\)", text)
+
+
+@with_signals
+def test_a_program_that_ignores_the_request_fails_without_stacks(folders, tmp_path, unhurried):
+    deaf = POOL.replace("jobs = ", "signal.signal(signal.SIGURG, signal.SIG_IGN)\njobs = ")
+    put(tmp_path, {"lab/checks.py": TABLE, "work/server.py": deaf})
+    assert "Where your programs" not in (out := unhurried(*folders)) and "0 of 1 points" in out
+
+
+def test_a_narrow_terminal_breaks_a_frame_before_its_code():
+    code = "item = connections.get(timeout=1 + 2 + 3)"
+    lines = console.wrap(f"  1 thread   a.py:5 in f  {code}", 40).split("\n")
+    assert list(map(str.strip, lines)) == ["1 thread   a.py:5 in f", code]
+
+
+DEAD = Outcome("failed", "port 5001 answers", "no", ["start on 5001"])
+
+
+@pytest.mark.parametrize(
+    "first, second, tries",
+    [
+        ([DEAD] * 3, replace(DEAD, tried=["start on 5002"]), 1),
+        ([DEAD] * 3, replace(DEAD, tried=["start on 5001", "ask"]), 3),
+        ([replace(DEAD, hung="Get")] * 3, replace(DEAD, tried=["ask"], hung="Get"), 1),
+        ([DEAD] * 2, DEAD, 3),
+        ([replace(DEAD, delayed=True)] * 3, DEAD, 3),
+    ],
+    ids=["the same steps", "other steps", "the same call", "it has passed once", "a busy machine"],
+)
+def test_only_a_failure_that_has_had_all_its_tries_is_not_repeated(first, second, tries):
+    class Machine(ScriptedMachine):
+        def run(self, *job, is_needed, tell):
+            return super().run(*job) if is_needed() else Outcome("unjudged")
+
+    grader = Grader(machine := Machine(a=list(first), b=[second] * 3), Options([1], []))
+    _, outcome = (grader.attempt(Job(1, name, ""), name, 0) for name in "ab")
+    assert (outcome.status, outcome.tries, len(machine.jobs["b"])) == ("failed", tries, tries)
+
+
+def test_a_batch_takes_a_dead_set_up_once():
+    scene, taken, known = empty_scene(), [], {}
+    scene.known = lambda kind: known
+    for size in 6, 6, 1:
+        scene.tried.clear()
+        with pytest.raises(Failed), unless_dead(scene, size):
+            taken.append(size)
+            scene.tried.append(f"start {size}")
+            raise Failed("a ring", "none")
+        assert scene.tried == [f"start {size}"]
+    assert taken == [6, 1]
+
+
+@pytest.mark.slow
+def test_a_registry_that_hangs_is_blamed_and_not_its_node(folders, tmp_path, unhurried):
+    work = planted(tmp_path, 5, "Registry.py", "if self.nodes:", "if self.lock.acquire():")
+    out = unhurried(5, work, "--only", "finger_tables_are_right", "--only", "registry_lists_all")
+    assert "Expected: the registry answers" in out and "6 of 13 points" in out
+    assert re.search(r"registry has not answered populate.*\n.*\s+if self.lock.acquire", out)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("read, warns", [("read()", True), ("readline()", False)])
+def test_reading_to_the_end_is_remarked_at_its_milestone(folders, tmp_path, capsys, read, warns):
+    work = planted(tmp_path, 2, "client.py", "readline()", read)
+    server = (work / "server.py").read_text("utf-8").replace('rest = b""', "return")
+    put(work, {"server.py": server})
+    assert check_lab.main(["2", str(work), "--milestone", "1"]) == 0
+    assert ("as read() does" in " ".join(capsys.readouterr().out.split())) == warns
