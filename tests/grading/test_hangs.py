@@ -80,9 +80,15 @@ def test_stacks_are_folded_come_early_and_do_not_disturb_the_next_row(folders, t
 @with_signals
 def test_a_task_that_hangs_in_the_gate_is_shown_with_its_call(folders, tmp_path, unhurried):
     put(tmp_path, {"lab/checks.py": GATE, "work/server.py": ASYNCIO.replace("(0.1)", "(999)")})
-    for text in unhurried(*folders).split("No check was run"):
-        assert "server has not answered Get from grader" in text
-        assert re.search(r"1 task +server.py:10 in Get +await asyncio.sleep\(999\)", text)
+    early, late = unhurried(*folders).split("No check was run")
+    assert re.search(r"1 task +server.py:10 in Get +await asyncio.sleep\(999\)", early)
+    assert "server has not answered Get from grader" in late
+
+
+@pytest.mark.slow
+def test_a_task_that_its_deadline_has_cancelled_is_traced(folders, tmp_path, unhurried):
+    put(tmp_path, {"work/server.py": ASYNCIO.replace("(0.1)", "(999)")})
+    assert "await asyncio.sleep(999)" in unhurried(*folders, "-x")
 
 
 @with_signals

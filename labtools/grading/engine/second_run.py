@@ -34,8 +34,10 @@ class _Failure:
     second: Outcome | None = None
 
     def fits_in(self, seconds: float) -> bool:
-        """Tell whether a run of this length is of use. For an RPC that hangs, stacks tell more."""
-        return self.first.seconds < seconds and not (self.first.hung and self.first.stacks)
+        """Tell whether a run of this length could show more than the stacks do."""
+        # With asyncio, gRPC cancels a handler at its deadline, so the stacks may lack it.
+        has_handler = any(f" in {self.first.hung}  " in line for line in self.first.stacks)
+        return self.first.seconds < seconds and not has_handler
 
 
 class SecondRuns:

@@ -41,6 +41,7 @@ class _Focus:
     ended: float
     rpc: str = ""
     results: list[Row] = field(default_factory=list)  # that gave the wrong value
+    stuck: list[Row] = field(default_factory=list)  # at which a handler without a reply has ended
     near: dict[Row, float] = field(default_factory=dict)  # that led to them, with their distance
 
 
@@ -92,6 +93,7 @@ def _ranked(focus: _Focus, log: LineLog, age: Callable[[Row], float]) -> dict[Ro
         own = row.statement
         passes_on = own.weight < 2 and bool(row.callees or not own.names)
         far[row] += _DULL * (2 - own.weight + passes_on + own.is_start)
+    far |= dict.fromkeys(focus.stuck, 0)
     nearest = {row.statement: row for row in sorted(far, key=lambda row: (-far[row], row.time))}
     rows = sorted(nearest.values(), key=far.__getitem__)[:_MOST]
     return {row: -round(far[row], 2) for row in rows if far[row] < far[rows[0]] + _SPREAD}
@@ -104,6 +106,7 @@ def _find_calls(focus: _Focus, failure: Failed, step: str, scene: Scene, log: Li
         focus.results += log.requests(call.sender, call.method.name, call.began)
         for frame in _handlers(log, call):
             focus.results += frame.result() or frame.rows[-1:]
+            focus.stuck += [] if call.replies else list(frame.tree())[-1:]
             focus.near |= dict.fromkeys({it.statement: it for it in frame.tree()}.values(), 0)
         if focus.results:
             focus.rpc, focus.began = call.method.name, call.began

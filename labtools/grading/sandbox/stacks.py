@@ -7,10 +7,14 @@ innermost on. An empty row ends the answer of a process. runner/hangs.py reads t
 has more, and the one that holds the lock is the oldest.
 """
 
+import gc
 import os
 import sys
 from collections.abc import Iterator
 from types import FrameType
+
+# gRPC awaits its handlers through these, and they have no attribute for what they wrap.
+_WRAPPERS = "coroutine_wrapper", "async_generator_asend"
 
 
 def write(log: str, lane: str) -> None:
@@ -37,6 +41,9 @@ def _callers(frame: FrameType | None) -> Iterator[FrameType]:
 
 def _awaiting(coroutine: object) -> Iterator[FrameType]:
     """Yield the frames of a coroutine that waits. Those of one that runs are in its thread."""
-    if awaited := getattr(coroutine, "cr_await", None):
-        yield from _awaiting(awaited)
-        yield from filter(None, [getattr(coroutine, "cr_frame", None)])
+    if type(coroutine).__name__ in _WRAPPERS:
+        coroutine = gc.get_referents(coroutine)[0]
+    for kind in "cr", "ag":  # An asynchronous generator has its own names for the same.
+        if awaited := getattr(coroutine, f"{kind}_await", None):
+            yield from _awaiting(awaited)
+            yield from filter(None, [getattr(coroutine, f"{kind}_frame", None)])
