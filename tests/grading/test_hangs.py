@@ -142,6 +142,13 @@ def test_a_batch_takes_a_dead_set_up_once():
 
 
 @pytest.mark.slow
+def test_a_connection_stays_open_until_the_stacks_are_taken(folders, tmp_path, unhurried):
+    work = planted(tmp_path, 2, "server.py", "connection.settimeout(TIMEOUT)", "pass")
+    out = unhurried(2, work, "--only", "ctrl_c_stops_the_workers")
+    assert "in serve  data = connection.recv" in out
+
+
+@pytest.mark.slow
 def test_a_registry_that_hangs_is_blamed_and_not_its_node(folders, tmp_path, unhurried):
     work = planted(tmp_path, 5, "Registry.py", "if self.nodes:", "if self.lock.acquire():")
     out = unhurried(5, work, "--only", "finger_tables_are_right", "--only", "registry_lists_all")

@@ -7,8 +7,10 @@ import copy
 import functools
 import math
 import re
+import threading
+from collections import defaultdict
 from collections.abc import Callable
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -51,7 +53,7 @@ class SecondRuns:
         self._machine, self._owner, self._tell = machine, owner, tell
         self._failures: list[_Failure] = []
         self._background, self._early_runs = ThreadPoolExecutor(1), MOST
-        self._pending: list[Future[None]] = []
+        self._turns = defaultdict[str, threading.Lock](threading.Lock)  # by check
 
     def note(self, job: Job, name: str, outcome: Outcome, tests: list[Test]) -> None:
         """Take a try of the check with this name."""
@@ -61,7 +63,7 @@ class SecondRuns:
                 failure = _Failure(test, replace(job, batch=job.batch and [name]), first)
                 self._failures.append(failure)
                 if job.tells_early and test.points and failure.fits_in(_EARLY_TIME):
-                    self._pending.append(self._background.submit(self._trace_early, failure))
+                    self._background.submit(self._trace_early, failure)
 
     def _trace_early(self, failure: _Failure) -> None:
         if self._early_runs > 0:
@@ -75,25 +77,35 @@ class SecondRuns:
         """Return the work that gives the first few of these final results their lines."""
         self._early_runs, runs = 0, list[Callable[[], None]]()
         for result in (it for it in results if it.status in LOST):
-            own = [it for it in self._failures if it.test == result.test]
-            for second in (it.second for it in own if it.second):
-                result.lines = result.lines or _lines(result, second)
-            own = [it for it in own if it.first.trace is result.trace and it.fits_in(seconds)]
-            runs += [functools.partial(self._trace, it, result, seconds) for it in own[-1:]]
-        # If all has passed in the end, nobody needs the run that may still be under way.
-        return [*runs[:MOST], *(it.result for it in self._pending[-1:] if runs)]
+            self._reuse(result)
+            # A result has the very list of events of the try that has decided it.
+            own = [it for it in self._failures if it.first.trace is result.trace]
+            if own and own[-1].fits_in(seconds):
+                runs.append(functools.partial(self._trace, own[-1], result, seconds))
+        if len(results) == 1:  # The closing report follows at once, and has the same lines.
+            self._tell = lambda result: None
+        return runs[:MOST]
+
+    def _reuse(self, result: Result) -> None:
+        for failure in self._failures:
+            if failure.second and failure.test == result.test:
+                result.lines = result.lines or _lines(result, failure.second)
 
     def _trace(self, failure: _Failure, result: Result, seconds: float) -> None:
-        if result.lines:
-            return
+        with self._turns[result.test.test]:  # An early run of this check may be under way.
+            self._reuse(result)
+            if not result.lines:
+                failure.second = self._run(failure, seconds)
+                self._reuse(result)
+
+    def _run(self, failure: _Failure, seconds: float) -> Outcome:
         findings = replace(failure.job.findings, time_limit=seconds)
         # With `expects_failure`, a walk ends at its first wrong step.
         job = replace(failure.job, is_traced=True, findings=findings, expects_failure=True)
         job.sought = outline(failure.first.expected)
         whole = self._machine.run(job, (-math.inf,), False, self._owner)
         own = next(iter(whole.batch.values()), whole)
-        failure.second = own.violations.get(result.test.test, own)
-        result.lines = _lines(result, failure.second)
+        return own.violations.get(failure.test.test, own)
 
 
 def _lines(result: Result, second: Outcome) -> dict[str, Any]:

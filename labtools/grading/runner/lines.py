@@ -27,7 +27,7 @@ _OLD = 6  # steps, from which on all lines are equally old
 # What counts against a line. docs/performance.md tells how often these ranks find a bug.
 _HOP, _STEP = 0.25, 0.5  # for each dependence on the way to it, and for each step since it ran
 _BEFORE = 0.5  # for each line between it and a message
-_THIN = 2.0  # at most, if the wrong value comes from it
+_THIN = 2.0  # in place of the hops and of running often, if the wrong value comes from it
 _IDLE = 2.0  # if it only ran while the check waited
 _DULL = 2.0  # if it computes nothing, again if it only passes something on, and if it only sets up
 _SPREAD = 8.0  # by which it may fall behind the first line
@@ -88,7 +88,7 @@ def _ranked(focus: _Focus, log: LineLog, age: Callable[[Row], float]) -> dict[Ro
     wide = slices.wide(log, seeds, lambda row: _HOP + age(row) / 2)
     far = {row: wide[row] + age(row) + math.log(times(row.statement)) for row in wide}
     for row in slices.thin(log, focus.results):
-        far[row] = min(far.get(row, math.inf), _THIN + age(row) / 4)
+        far[row] = min(far.get(row, math.inf), _THIN + age(row))
     for row in far:
         own = row.statement
         passes_on = own.weight < 2 and bool(row.callees or not own.names)

@@ -17,6 +17,7 @@ from labtools.grading.common.files import sources
 _Function = ast.FunctionDef | ast.AsyncFunctionDef
 _Branch = ast.If | ast.While | ast.For | ast.AsyncFor | ast.ExceptHandler | ast.Match
 _Jump = ast.Return | ast.Raise | ast.Break | ast.Continue
+_Operator = ast.Compare | ast.BinOp | ast.BoolOp | ast.UnaryOp | ast.IfExp
 _Node = ast.stmt | ast.ExceptHandler
 _COMMENT = re.compile(r"""\s#[^"']*$""")  # One with a quote could be the end of a string.
 # The methods that change a collection, a message, an event or a lock.
@@ -139,10 +140,9 @@ def statements(code: bytes, file: str) -> dict[int, Statement]:
 
 
 def _weight(node: _Node, parts: list[ast.expr]) -> int:
-    computes = ast.Compare | ast.BinOp | ast.BoolOp | ast.Slice | ast.IfExp | ast.JoinedStr
     if isinstance(node, ast.With | ast.AsyncWith | ast.Try | ast.Pass):
         return 0
-    return 1 + any(isinstance(it, computes) for it in parts)
+    return 1 + any(isinstance(it, _Operator | ast.Slice | ast.JoinedStr) for it in parts)
 
 
 def _locals(nodes: list[ast.AST]) -> set[str]:

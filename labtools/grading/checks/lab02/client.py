@@ -125,10 +125,11 @@ def _hang_up(scene: Scene) -> Program:
     """Take the client's first message, and go away without an answer."""
     client, sock = client_connects(scene)
     expected = "the client sends a number"
-    with sock, contextlib.suppress(OSError):
+    with contextlib.suppress(OSError):
         wait(lambda: select.select([sock], [], [], 0)[0], client, expected=expected)
         require(data := sock.recv(4096), expected, client.tail())
         scene.trace.message(client.lane, f"{GRADER} as server", show_bytes(data))
+    sock.close()
     scene.note_step("close the connection without an answer")
     scene.trace.fault(client.lane, "connection cut")
     return client

@@ -207,14 +207,15 @@ class LearnedClient:
         self.scene.note_step(f"connect, ask for {asked}, and disconnect")
         found: list[str] = []
         for group in [[n] for n in numbers] if self.dialect.connects_anew else [numbers]:
-            with self.server.connect(self.lane) as sock:
-                for number in group:
-                    pass_time(pause if found else 0)
-                    self._ask(sock, number)
-                    found.append(self._receive(sock, number))
-                if self.dialect.farewell:
-                    self._send(sock, self.dialect.farewell.encode("latin-1"))
-                    self._read(sock, 0.05)
+            sock = self.server.connect(self.lane)
+            for number in group:
+                pass_time(pause if found else 0)
+                self._ask(sock, number)
+                found.append(self._receive(sock, number))
+            if self.dialect.farewell:
+                self._send(sock, self.dialect.farewell.encode("latin-1"))
+                self._read(sock, 0.05)
+            sock.close()  # After a failure it stays open, or the server would stop hanging.
         return found
 
     def _ask(self, sock: socket.socket, number: int) -> None:

@@ -43,9 +43,9 @@ def two_clients_at_the_same_time(scene: Scene) -> None:
     """The server serves at least two clients at the same time."""
     server = Server(scene)
     scene.note_step("connect a client that says nothing and stays")
-    with server.connect():
-        server.program.ends(0.2)  # a worker takes it
-        server.check_serves()
+    server.connect()
+    server.program.ends(0.2)  # a worker takes it
+    server.check_serves()
 
 
 @check(
@@ -221,5 +221,5 @@ def ctrl_c_stops_the_workers(scene: Scene) -> None:
     server = Server(scene)
     server.check_serves()
     scene.note_step("connect a client that says nothing and stays")
-    with server.connect():
-        _check_stops(server.program, "with a client connected, the server and its workers end")
+    server.connect()
+    _check_stops(server.program, "with a client connected, the server and its workers end")
