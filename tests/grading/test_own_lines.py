@@ -75,7 +75,7 @@ LINES = """
          10  {}.sleep(0.1)
          11  if not values:
          13  return store_pb2.Text(text=values["<k>"])
-    Earlier lines that they depend on:
+    Earlier lines that may have led to it:
       server.py:2 in <module>, step 1
           2  values = {{}}
       server.py:6 in Put, step 3

@@ -15,7 +15,8 @@ _ENOUGH = 20  # lines of details; one more failure would push the first one off 
 _COMMAND = "labs check ", "python -m labtools check "
 # What the rest of a wrapped line stays clear of: indentation, short columns, a step's number.
 _MARGIN = re.compile(r"(.{0,13}  (?=\S))?(\d+\. )?")
-_FRAME, _CODE = re.compile(r"(.* (?=\S+\.py:\d+ in \S+  ))(.*?)  (.*)"), re.compile(r" {7,}\d+  \S")
+_FRAME = re.compile(r"(.* (?=\S+\.py:\d+ in \S+  ))(.*?)  (.*)")  # of a stack: label, place, code
+_CODE = re.compile(r" {7,}\d+  ")
 
 
 def columns() -> int:

@@ -7,7 +7,7 @@ from labtools.grading.common.results import STACKS
 
 _LINES, _FRAMES = 20, 12  # of a brief text; with stacks, it has fewer lines
 _WIDTH = 200  # characters of a statement
-ORIGINS = "Earlier lines that they depend on"
+ORIGINS = "Earlier lines that may have led to it"
 
 
 def title(lines: dict[str, Any]) -> str:
@@ -44,7 +44,10 @@ def _by_function(lines: list[dict[str, Any]]) -> Iterator[str]:
         steps = sorted({line["step"] for line in own if line.get("step")})
         step = "".join(f", step {number}" for number in steps)
         yield f"  {file}:{own[0]['number']} in {function}{step}"
-        yield from (f"  {line['number']:5}  {line['text'][:_WIDTH]}" for line in own)
+        columns = [line.get("column", 0) for line in own]  # Older results have none.
+        for line, column in zip(own, columns, strict=True):
+            margin = "  " * sorted(set(columns)).index(column)
+            yield f"  {line['number']:5}  {margin}{line['text'][:_WIDTH]}"
 
 
 def marked(lines: dict[str, Any], function: dict[str, Any]) -> Iterator[tuple[int, str, str]]:

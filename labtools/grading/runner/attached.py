@@ -32,11 +32,12 @@ _SPOILED = (
     " condition. Or make your server's timeouts long, such as a minute, while you debug."
 )
 _LATE = (
-    "What this step waits for has not come. If your server is at a breakpoint, take your time."
-    " If not, press Enter here for the verdict."
+    "What this step waits for has not come, or has come wrong. If your server is at a breakpoint,"
+    " take your time. If not, press Enter here for the verdict."
 )
 _CTRL_C = (
-    "Press Ctrl-C once in your server's window. pdb can make this step fail: `python -m pdb`"
+    "Press Ctrl-C once in your server's window. If it does not end, do not press it again."
+    " pdb can make this step fail: `python -m pdb`"
     " outlives your server, and after a stop in the main thread pdb may take the key for itself."
 )
 _join = subprocess.list2cmdline if sys.platform == "win32" else shlex.join
@@ -162,7 +163,9 @@ class _Scene(Scene):
         if any(it.lane != lane and it.running for it in servers):  # The usual run ended before.
             raise Unobservable("it now needs a second server beside yours")
         if old := {it.served for it in servers} & _listening():
-            self._await_end(old, f"Stop your {role}: the check needs a new one.")
+            self._await_end(
+                old, f"Stop your {role}, by force if need be: the check needs a new one."
+            )
         if taken := set(self._job.ports) & _listening():
             raise Unobservable(f"the lab needs port {min(taken)}: end the program that uses it")
         free = {*self._ports.values(), *self._job.ports} - _listening()

@@ -56,7 +56,7 @@ class Stacks:
         for lane in sorted(lanes, key=lambda it: (it not in debts, it in waiting, it != suspect)):
             debt = debts.get(lane)
             owes = f" has not answered {debt.method.name} from {name(debt.sender)}" if debt else ""
-            if (lines := tuple(_in_words(stacks[lane]))) or owes:
+            if (lines := tuple(_in_words(stacks[lane], debt.method.name if debt else ""))) or owes:
                 alike[owes, lines].append(name(lane))
         return [
             line
@@ -82,7 +82,8 @@ class Stacks:
         for row in answers.splitlines():
             with contextlib.suppress(ValueError):
                 lane, kind, *places = row.decode().split("\t")
-                if frames := tuple(filter(None, map(self._statement, places))):
+                # A recursion or a comprehension has one line in several frames.
+                if frames := tuple(dict.fromkeys(filter(None, map(self._statement, places)))):
                     found[lane]["task" if kind == "task" else "thread", frames] += 1
         return found
 
@@ -94,15 +95,19 @@ class Stacks:
         return None
 
 
-def _in_words(stacks: Counter[_Stack]) -> Iterator[str]:
+def _in_words(stacks: Counter[_Stack], rpc: str) -> Iterator[str]:
     folded = Counter[_Stack]()
     for (kind, (inner, *callers)), count in stacks.items():
         # That the script has called `main` is no news.
         telling = (it for it in callers if it.function.name != "<module>" or it.loop)
         folded[kind, (inner, *telling)[:_FRAMES]] += count
-    # Of the threads at a lock, the one that holds it has come furthest, and has no equal.
-    order = sorted(folded, key=lambda it: (-len(it[1]), folded[it], it[1][0].number))
-    for kind, (inner, *callers) in order[:_STACKS]:
+
+    def rank(stack: _Stack) -> tuple[int, ...]:
+        """Of the threads at a lock, the one that holds it has come furthest, and has no equal."""
+        frames = stack[1]
+        return -len(frames), frames[-1].function.name != rpc, folded[stack], frames[0].number
+
+    for kind, (inner, *callers) in sorted(folded, key=rank)[:_STACKS]:
         count = folded[kind, (inner, *callers)]
         rows = [(f"{count} {kind}{'s' * (count > 1)}", inner)]
         rows += [("  in loop", inner.loop)] if inner.loop and inner.loop.names else []

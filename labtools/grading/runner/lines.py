@@ -75,7 +75,7 @@ def behind(
     earlier = [row for row in lines if row.time < focus.began]
     return {
         "rpc": focus.rpc,
-        "step": step(focus.began),
+        "step": step(focus.began) if failure.evidence else len(steps),
         "ran": [lines[row] for row in lines if row not in earlier],
         "origins": [lines[row] | {"step": step(row.time)} for row in earlier],
         "functions": list(map(asdict, dict.fromkeys(row.statement.function for row in weights))),
@@ -141,8 +141,11 @@ def _find_messages(focus: _Focus, failure: Failed, scene: Scene, log: LineLog) -
     """Start at the lines with which the programs last sent, wrote or printed, and those before."""
     events = (event for record in failure.evidence for event in record.events)
     focus.ended = max((scene.trace._begun + it.time for it in events), default=focus.ended)
-    for runs in log.lanes.values():
+    in_use = {it.lane for it in scene.programs if not it.stopped} or log.lanes.keys()
+    for runs in (runs for lane, runs in log.lanes.items() if lane in in_use):
         latest = runs.before(focus.ended)
+        # An earlier message or file can show its effect late, but a printed line cannot.
+        latest = [it for it in latest if it.time > focus.began or "print" not in it.statement.names]
         sends = [it for it in latest if any(map(_SENDS.fullmatch, it.statement.names))]
         focus.results += sends[:1]
         for send in sends:  # In `send(answer())`, the lines of `answer` run after that line began.
@@ -157,5 +160,6 @@ def _line(row: Row, weight: float) -> dict[str, Any]:
         "function": row.statement.function.name,
         "number": row.statement.number,
         "text": row.statement.text,
+        "column": row.statement.column,
         "weight": weight,
     }

@@ -41,6 +41,7 @@ class Statement:
 
     function: Function
     number: int
+    column: int
     text: str  # in one line
     names: set[str]  # of all its variables, attributes and functions
     reads: set[str]  # state
@@ -118,6 +119,7 @@ def statements(code: bytes, file: str) -> dict[int, Statement]:
             statement = Statement(
                 function,
                 node.lineno,
+                node.col_offset,
                 " ".join(_COMMENT.sub("", lines[number - 1]).strip() for number in numbers),
                 names={_state(it, ()) for it in parts} - {""},
                 reads={_state(it, local) for it in read} - {""},
