@@ -1,6 +1,7 @@
 """The gate. It learns the command lines, the client's syntax, and which RPC serves each command."""
 
 import contextlib
+import functools
 import itertools
 import re
 
@@ -34,7 +35,8 @@ def _learn_all(scene: Scene) -> None:
     ring.client, habits = client, scene.known(Habits)
     if has_client:
         _learn_syntax(client, ring.nodes[0].front)
-    if wait(lambda: not ring.overdue_call(ring.nodes, 1), timeout=ANSWER_TIME - 1):
+    overdue = functools.partial(ring.overdue_call, ring.nodes, 1)
+    if wait(lambda: not overdue(), timeout=ANSWER_TIME - 1):
         _learn_lists(ring)
         _learn_keys(ring)
     else:  # The registry hangs, so each further command would wait in vain.
