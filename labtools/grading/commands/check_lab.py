@@ -61,7 +61,8 @@ class Lines(Listener):
         self._print(f"{'retry':13}{name}\n{'':15}Expected: {expected}")
 
     def stalled(self, name: str, failure: Outcome) -> None:
-        if not self._has_stalled:
+        has_frames = any(line.startswith(" ") for line in failure.stacks)
+        if not self._has_stalled and (has_frames or sys.platform == "win32"):
             self._has_failed = self._has_stalled = True
             head = f"{'timeout':13}{name}\n{'':15}Expected: {words.shorten(failure.expected)}"
             stacks = "\n".join(own_lines.as_text(failure.stacks, {}, self._brief))

@@ -20,7 +20,7 @@ from labtools.grading.runner.source import Sources, Statement
 from labtools.grading.sandbox import python
 
 _ANSWER_TIME = 1.0  # s for the stacks; a process that is paused, or is no Python, sends none
-_HANG = 3.0  # s without an answer
+_HANG = 2.5  # s without an answer; a write of Raft may wait for 2, and many checks give up at 3
 _MAX_LOG = 4 << 20  # bytes
 _FRAMES, _STACKS, _WIDTH = 3, 8, 200  # that are shown: of a stack, of a program, and of a line
 _Stack = tuple[str, tuple[Statement, ...]]  # "thread" or "task", and its frames from the innermost

@@ -79,7 +79,7 @@ class Leads:
         has_ended = threading.Event()
 
         def watch() -> None:
-            while self._job.tells_early and not self._log and not has_ended.wait(0.25):
+            while self._job.tells_early and not self._log and not has_ended.wait(0.1):
                 if owed := unanswered(self._scene):
                     return self._go_on_after(Failed(f"an answer to {owed[0].method.name}", ""))
 

@@ -4,15 +4,18 @@ Each row of the log has the time, the line's number, the file, the program's lan
 the line's frame and of the own frame that has called it. runner/line_log.py reads them.
 """
 
+import builtins
 import functools
 import itertools
 import os
 import sys
 import threading
 import time
-from types import CodeType, FrameType
+from collections.abc import Callable
+from types import CodeType, FrameType, ModuleType
 from typing import Any
 
+_LIBRARIES = {"grpc", "google", "zmq", *sys.stdlib_module_names}
 _MOST, _PERIOD = 30, 0.02  # A busy loop logs each of its lines only so often in so many seconds.
 
 
@@ -45,8 +48,20 @@ def install(log: str, home: str, lane: str) -> None:
                 os.write(descriptor, row.encode())
         return frame.f_trace
 
+    builtins.__import__ = functools.partial(_import, builtins.__import__)
     threading.settrace(on_call)
     sys.settrace(on_call)
+
+
+def _import(load: Callable[..., ModuleType], name: str, *more: Any, **options: Any) -> ModuleType:
+    """Import a library untraced, since a traced start takes nearly twice as long."""
+    tracer = sys.gettrace()
+    if name.partition(".")[0] in _LIBRARIES:
+        sys.settrace(None)
+    try:
+        return load(name, *more, **options)
+    finally:
+        sys.settrace(tracer)
 
 
 def _is_expression(code: CodeType) -> bool:

@@ -27,7 +27,8 @@ class Driver:
         with setting_up() if m == M else setting_up("ids_are_those_of_the_example"):
             are_possible = len(set(ids)) == len(ids) and max(ids) < 2**m
             require(are_possible, f"different ids from 0 to {2**m - 1}", str(ids), certain=True)
-        self._cluster.settle(sure=True)
+        if not scene._job.is_traced:  # Only a verdict needs this proof, which takes a second.
+            self._cluster.settle(sure=True)
         self._require_nodes()
         self.read = scene.known(Habits).read
         self.keys: list[Key] = []  # of all scenarios that have used this ring
