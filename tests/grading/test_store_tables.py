@@ -43,7 +43,7 @@ def store_with(*steps):
     store = Store.__new__(Store)
     store.cluster = Fake(operations=[it for it in steps if isinstance(it, Step)])
     store.scene = Fake(tried=list(map(str, steps)), is_in_doubt=False, is_attached=False)
-    store.scene.steps, store.scene._job = Fake(end_last=lambda: None), Fake(skips=0)
+    store.scene.steps = Fake(end_last=lambda: None)
     store.scene.known = cache(lambda kind: kind())
     return store
 

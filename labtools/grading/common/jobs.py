@@ -59,7 +59,6 @@ class Job:
     task: Task = field(default_factory=Task, kw_only=True)
     is_traced: bool = field(default=False, kw_only=True)  # see engine/second_run.py
     sought: str = field(default="", kw_only=True)  # the outline of what a traced failure expects
-    skips: int = field(default=0, kw_only=True)  # rows before that failure, which it may leave out
     tells_early: bool = field(default=False, kw_only=True)  # of a failure, while the job goes on
 
 

@@ -103,9 +103,6 @@ class SecondRuns:
         # With `expects_failure`, a walk ends at its first wrong step.
         job = replace(failure.job, is_traced=True, findings=findings, expects_failure=True)
         job.sought = outline(failure.first.expected)
-        # A bug may need the rows that have passed, so only the very first run hurries past them.
-        if self._early_runs == MOST - 1 and failure.first.scenarios.get("failed") == 1:
-            job.skips = failure.first.scenarios.get("passed", 0)
         whole = self._machine.run(job, (-math.inf,), False, self._owner)
         own = next(iter(whole.batch.values()), whole)
         return own.violations.get(failure.test.test, own)

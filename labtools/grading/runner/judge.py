@@ -288,7 +288,6 @@ def _early(scene: Scene, failure: Failed) -> Outcome:
     outcome = _outcome_of(scene, failure)
     outcome.steps = outcome.steps or [without_folders(scene, it) for it in scene.tried]
     outcome.seen = without_folders(scene, outcome.seen)
-    outcome.scenarios = dict(scene.known(RowCount))
     outcome.stacks = failure._leads[0] if failure._leads else []
     outcome.is_traceable = ".py" in lab_of(scene._job).suffixes
     return outcome

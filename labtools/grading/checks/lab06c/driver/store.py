@@ -54,9 +54,6 @@ class Servers:
         scene = self.scene
 
         def take(row: Iterable[Any]) -> None:
-            if scene._job.skips:  # Most rows have their own key, so a traced run can hurry.
-                scene._job.skips -= 1
-                return
             if not scene.is_in_doubt and not scene.is_attached:
                 with contextlib.suppress(Spoiled):
                     steps(self, *row)
