@@ -213,6 +213,16 @@ def test_more_tests_start_only_while_a_processor_is_idle_and_the_lowest_rank_fir
     assert started(*tests) == [True, True, False, True]
 
 
+def test_an_urgent_run_starts_at_once_and_keeps_later_tests_waiting(turns):
+    one, other, later, urgent = turns(), turns(), turns(), turns(is_urgent=True)
+    assert started(later, urgent) == [False, True]
+    one.end()
+    other.end()
+    assert started(later) == [False]
+    urgent.end()
+    assert started(later) == [True]
+
+
 @pytest.mark.parametrize(
     "first, second",
     [

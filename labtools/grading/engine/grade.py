@@ -353,9 +353,8 @@ class Grader:
 
     def _note_try(self, job: Job, tests: dict[str, Tries], done: int, some: Outcome) -> None:
         """Take new outcomes of the try after `done` others; remove the checks that they decide."""
-        if (
-            tests and not some.batch
-        ):  # A row has failed, in the first check that has not ended this try.
+        if tests and not some.batch:
+            # A row has failed, in the first check that has not ended this try.
             running = next(name for name in tests if len(tests[name].earlier) <= done)
             self._explain(job, running, some)
         for name, outcome in some.batch.items():

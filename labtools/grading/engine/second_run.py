@@ -35,7 +35,7 @@ class _Failure:
     first: Outcome
     second: Outcome | None = None
 
-    def fits_in(self, seconds: float) -> bool:
+    def is_worth(self, seconds: float) -> bool:
         """Tell whether a run of this length could show more than the stacks do."""
         # With asyncio, gRPC cancels a handler at its deadline, so the stacks may lack it.
         has_handler = any(f" in {self.first.hung}  " in line for line in self.first.stacks)
@@ -62,7 +62,7 @@ class SecondRuns:
             if (first := found[test.test]).status in LOST and not GAP.search(first.seen):
                 failure = _Failure(test, replace(job, batch=job.batch and [name]), first)
                 self._failures.append(failure)
-                if job.tells_early and test.points and failure.fits_in(_EARLY_TIME):
+                if job.tells_early and test.points and failure.is_worth(_EARLY_TIME):
                     self._background.submit(self._trace_early, failure)
 
     def _trace_early(self, failure: _Failure) -> None:
@@ -80,7 +80,7 @@ class SecondRuns:
             self._reuse(result)
             # A result has the very list of events of the try that has decided it.
             own = [it for it in self._failures if it.first.trace is result.trace]
-            if own and own[-1].fits_in(seconds):
+            if own and own[-1].is_worth(seconds):
                 runs.append(functools.partial(self._trace, own[-1], result, seconds))
         if len(results) == 1:  # The closing report follows at once, and has the same lines.
             self._tell = lambda result: None

@@ -18,7 +18,7 @@ def title(lines: dict[str, Any]) -> str:
 
 def as_text(stacks: list[str], lines: dict[str, Any], brief: bool) -> Iterator[str]:
     """Yield the stacks, then the lines function by function; if `brief`, only the weightiest."""
-    frames = stacks[:_FRAMES] if brief else stacks
+    frames = stacks[: _FRAMES if brief else None]
     if frames != stacks and not frames[-1].startswith(" "):  # Only the name of a program would fit.
         frames.pop()
     if frames:

@@ -95,7 +95,8 @@ def _ranked(focus: _Focus, log: LineLog, age: Callable[[Row], float]) -> dict[Ro
         far[row] += _DULL * (2 - own.weight + passes_on + own.is_start)
     far |= dict.fromkeys(focus.stuck, 0)
     nearest = {row.statement: row for row in sorted(far, key=lambda row: (-far[row], row.time))}
-    rows = sorted(nearest.values(), key=far.__getitem__)[:_MOST]
+    telling = (row for own, row in nearest.items() if not own.text.startswith("if __name__"))
+    rows = sorted(telling, key=far.__getitem__)[:_MOST]
     return {row: -round(far[row], 2) for row in rows if far[row] < far[rows[0]] + _SPREAD}
 
 

@@ -27,6 +27,7 @@ def install(log: str, home: str, lane: str) -> None:
     @functools.cache
     def own_name(path: str) -> str:
         is_own = path.startswith(home + os.sep) and not path.endswith(("_pb2.py", "_pb2_grpc.py"))
+        is_own &= os.path.dirname(path) != os.path.dirname(__file__)
         return "/".join(os.path.relpath(path, home).split(os.sep)[1:]) if is_own else ""
 
     def on_call(frame: FrameType, event: str, argument: object) -> Any:

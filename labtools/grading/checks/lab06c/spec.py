@@ -49,9 +49,8 @@ def first_wrong(operations: list[Any]) -> tuple[Any, str] | None:
         cause = _last_writes([*ended[: place + 1], *unjudged(place)], wrong)
         if wrong.name == "CompareAndSet":
             expected, swaps = _optional(wrong.request, "expected"), not wrong.reply.swapped
-            found = "not " * (not swaps) + (
-                "absent" if expected is None else f"set to {expected!r}"
-            )
+            found = "absent" if expected is None else f"set to {expected!r}"
+            found = found if swaps else f"not {found}"
             return wrong, f"swapped={swaps}: its first try must find the key {found}{cause}"
         reply, values = type(wrong.reply), [it.request.value for it in ended if it.name != "GetVal"]
         right = [f"value={it!r}" for it in values if fits(place, reply(success=True, value=it))]
