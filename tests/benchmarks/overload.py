@@ -13,7 +13,6 @@ from tests.benchmarks.measure import Goal, Row, one_core
 from tests.benchmarks.processes import earlier_release, folder
 from tests.lab05.ring import Ring
 from tests.lab06.cluster import Cluster
-from tests.support.releases import LATEST, RELEASES
 
 _FEW, _MANY = 2, 20  # clients, each with --pipeline
 _WRITES = 3000  # of all clients together
@@ -34,7 +33,7 @@ def rows(lab: int) -> Iterator[Row]:
     contestants = {
         "ours": partial(_rate, lab, ROOT, _MANY),
         few: partial(_rate, lab, ROOT, _FEW),
-        f"release {RELEASES[LATEST]}": lambda: _rate(lab, earlier_release(LATEST), _MANY),
+        "release 1.5.0": lambda: _rate(lab, earlier_release("8452a99"), _MANY),
     }
     what = f"acknowledged writes under overload, {_MANY} clients"
     yield Row(lab, what, "1/s", "higher", contestants, [Goal(few, 0.8)], rounds=3)

@@ -46,10 +46,10 @@ def small_listings() -> Iterator[Row]:
         yield Row(6, what, "ms", "lower", contestants, [Goal(FEWER, 2.0)], ROUNDS)
         contestants = {
             "ours": lambda: list_ten(filled(ROOT, KEYS), 1),
-            BEFORE: lambda: list_ten(filled(earlier_release(LATEST), KEYS), 1),
+            "release 1.5.0": lambda: list_ten(filled(earlier_release("8452a99"), KEYS), 1),
         }
         what = f"small listings: one caller lists 10 of {KEYS:,} keys"
-        yield Row(6, what, "ms", "lower", contestants, [Goal(BEFORE, 1.0)], ROUNDS)
+        yield Row(6, what, "ms", "lower", contestants, [Goal("release 1.5.0", 1.0)], ROUNDS)
 
 
 def client_of(cluster) -> raft_client.AsyncClient:

@@ -152,6 +152,7 @@ def test_a_new_rubric_has_its_edition_and_the_option_overrules_it(tmp_path):
     german = translated(tmp_path / "new.json")
     assert lacking(german) == (0, __version__)
     assert [lacking(german, lab, "1.4.0")[0] for lab in (1, 6, REPLICATION)] == [0, 0, 2]
+    assert lacking(german, REPLICATION, "1.6.0") == (0, "1.6.0")
     rubric.main([str(tmp_path / "old.json"), "--task-edition", "1.3"])
     assert lacking(tmp_path / "old.json") == (2, "1.3.0")
 

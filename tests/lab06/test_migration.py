@@ -19,10 +19,10 @@ from tests.lab06.disks import MEMBERS, Disk, Snapshot, StorageError, protocol, s
 from tests.lab06.released import LATER_VALUES, VALUES, printed, swap, unpack
 
 pytestmark = pytest.mark.ci
-FILES = dict.fromkeys(["format1", "format3/0", "format4/0"], "raft-0.sqlite3")
+FILES = dict.fromkeys(["format1", "format3/0", "format4/0", "format5/0"], "raft-0.sqlite3")
 FILES["format2/0"] = "raft.sqlite3"
 STORED = dict.fromkeys(FILES, LATER_VALUES) | {"format1": VALUES}
-each_format = pytest.mark.parametrize("name", FILES)
+each_earlier_format = pytest.mark.parametrize("name", [it for it in FILES if it != "format5/0"])
 
 
 def opened(directory, server=0):
@@ -43,7 +43,7 @@ def execute(path, statement):
         return db.execute(statement).fetchall()
 
 
-@each_format
+@pytest.mark.parametrize("name", FILES)
 @pytest.mark.parametrize("merged", [False, True])
 def test_term_vote_and_values_are_there_at_each_start(name, merged, tmp_path):
     path = unpack(name, tmp_path / "дир #1?") / FILES[name]
@@ -54,8 +54,8 @@ def test_term_vote_and_values_are_there_at_each_start(name, merged, tmp_path):
     assert execute(path, "PRAGMA user_version") == [(5,)]
 
 
-@pytest.mark.parametrize("name", ["format2/0", "format3/0"])
-def test_a_migrated_snapshot_has_its_sessions_and_takes_changes(name, tmp_path):
+@pytest.mark.parametrize("name", ["format2/0", "format3/0", "format5/0"])
+def test_a_released_snapshot_has_its_sessions_and_takes_changes(name, tmp_path):
     with closing(Disk(unpack(name, tmp_path), 0, MEMBERS)) as disk:
         before = disk.load()
         old, end = before.snapshot, before.snapshot.index + len(before.log)
@@ -75,14 +75,15 @@ def test_a_cluster_goes_on_in_the_shared_directory_of_format_1(start, tmp_path):
         assert ({key: cluster.value(n, key) for key in VALUES}, server.err) == (VALUES, "")
 
 
-def test_a_cluster_goes_on_with_the_values_and_the_results_of_format_4(start, tmp_path):
+@pytest.mark.parametrize("name", ["format4", "format5"])
+def test_a_cluster_goes_on_with_the_values_and_the_results_of_a_release(start, name, tmp_path):
     for n in range(3):
-        unpack(f"format4/{n}", tmp_path / "data")
+        unpack(f"{name}/{n}", tmp_path / "data")
     cluster = start(3, "--data-dir", tmp_path / "data")
     cluster.write("new", "1")
     for n, server in enumerate(cluster.servers):
         wait_until(lambda n=n: cluster.value(n, "new"))
-        assert server.lines[1] == f"I am a follower. Term: {printed('format4', n)[0]}"
+        assert server.lines[1] == f"I am a follower. Term: {printed(name, n)[0]}"
         assert {key: cluster.value(n, key) for key in LATER_VALUES} == LATER_VALUES
         assert (cluster.value(n, "lock"), server.err) == (None, "")
     cluster.write("lock", "b")  # Swaps that were applied again would now have other results.
@@ -115,7 +116,7 @@ storage.Disk(pathlib.Path(sys.argv[1]), 0, range(3))
 
 
 @pytest.mark.slow
-@each_format
+@each_earlier_format
 def test_a_kill_at_any_point_of_the_migration_loses_nothing(name, tmp_path, monkeypatch):
     """A migration appends to the write-ahead log, and a checkpoint then copies its pages."""
     path = unpack(name, tmp_path / "data") / FILES[name]
@@ -137,7 +138,7 @@ def test_a_kill_at_any_point_of_the_migration_loses_nothing(name, tmp_path, monk
 
 @pytest.mark.slow
 @pytest.mark.linux
-@each_format
+@each_earlier_format
 def test_kill_9_at_each_statement_of_the_migration_loses_nothing(name, tmp_path):
     formats = set()
     for count in itertools.count(1):
@@ -166,7 +167,7 @@ def test_a_kill_before_the_commit_leaves_the_old_format(tmp_path, monkeypatch):
     assert opened(tmp_path / "killed") == whole(name)
 
 
-@each_format
+@each_earlier_format
 def test_a_full_disk_ends_the_migration_and_loses_nothing(name, tmp_path):
     code = (
         "import pathlib, resource, storage, sys\n"
@@ -188,7 +189,7 @@ def test_a_file_that_format_1_had_only_begun_is_a_new_one(tmp_path):
 # What is refused
 
 
-@each_format
+@pytest.mark.parametrize("name", FILES)
 def test_a_newer_format_is_refused_and_left_as_it_is(name, tmp_path):
     path = unpack(name, tmp_path) / FILES[name]
     execute(path, "ALTER TABLE state RENAME TO other")

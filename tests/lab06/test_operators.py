@@ -15,7 +15,7 @@ from tests.lab06.disks import MEMBERS, Disk
 from tests.lab06.released import LATER_VALUES, unpack
 from tests.lab06.test_migration import opened
 from tests.lab06.test_store import client_of
-from tests.support.releases import unpacked
+from tests.support.releases import since, unpacked
 
 RECOVER = "lab06_raft/recover.py"
 VALUES = {f"key{n}": f"{n}" for n in range(50)}
@@ -90,7 +90,7 @@ def test_a_new_disk_loses_no_write_although_a_stale_server_starts_first(cluster)
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "release, emptied", [(None, [1, 2]), ("8452a99", [1]), ("8452a99", [1, 2])]
+    "release, emptied", [(None, [1, 2]), ("8452a99", [1]), ("8452a99", [1, 2]), ("b9e0069", [1, 2])]
 )
 def test_one_good_directory_is_kept_and_makes_a_cluster_again(start, spawn, release, emptied):
     others = unpacked(release) / SERVER if release else SERVER
@@ -159,17 +159,17 @@ def test_a_server_moves_to_a_new_address(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release", ["4223893", "16cfb94", "8452a99"])
+@pytest.mark.parametrize("release", since("1.3.0"))
 def test_a_rollback_of_each_server_and_a_new_upgrade_lose_nothing(cluster, release, tmp_path):
     values = {key: value * 200_000 for key, value in VALUES.items()}  # A copy takes a while.
     fill(cluster, values)
     for script in unpacked(release) / SERVER, SERVER:
-        cluster.script = script
+        cluster.script, is_old = script, script != SERVER and release not in since("1.6.0")
         for n in range(3):
-            stop(cluster, n, empty=script != SERVER)
+            stop(cluster, n, empty=is_old)
             cluster.start(n)
             await_level(cluster)
         assert has(cluster, values)
-        if script != SERVER:
+        if is_old:
             code, lines = status(cluster, 0, cwd=tmp_path)
             assert code == 1 and "too old to name the others" in lines[-1]

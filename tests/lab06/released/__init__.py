@@ -4,14 +4,16 @@
     format2/N/   cab5e79: server N of three, with LATER_VALUES, partly in its snapshot
     format3/N/   16cfb94: the same
     format4/N/   8452a99: the same, and SWAPS of client 8 in its snapshot and of client 9 in its log
+    format5/N/   b9e0069: the same
     idle2/N/     cab5e79: after an election, without any value
 
-All servers were killed, so their write-ahead logs are not merged. printed.json has the term and the
-vote that each one printed last.
+All servers were killed, so their write-ahead logs are not merged. The JSON files have the term and
+the vote that each one printed last.
 """
 
 import json
 import zipfile
+from collections import ChainMap
 from pathlib import Path
 
 from labtools.common.waiting import wait_until
@@ -50,4 +52,5 @@ def swap(cluster: Cluster, client: int) -> None:
 def printed(name: str, server: int) -> tuple[int, int | None]:
     """Return the last term of a server, and its vote in that term."""
     with zipfile.ZipFile(ARCHIVE) as archive:
-        return tuple(json.loads(archive.read("printed.json"))[name.partition("/")[0]][server])
+        tables = [json.loads(archive.read(it)) for it in archive.namelist() if it.endswith(".json")]
+    return tuple(ChainMap(*tables)[name.partition("/")[0]][server])

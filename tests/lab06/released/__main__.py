@@ -1,4 +1,4 @@
-"""Let the releases write directories.zip again: python -m tests.lab06.released"""
+"""Let the releases add what directories.zip lacks: python -m tests.lab06.released"""
 
 import json
 import re
@@ -57,11 +57,12 @@ def main() -> None:
         "format2": ("cab5e79", ".", commands),
         "format3": ("16cfb94", ".", commands),
         "format4": ("8452a99", ".", commands),
+        "format5": ("b9e0069", ".", commands),
         "idle2": ("cab5e79", ".", []),
     }
-    with zipfile.ZipFile(ARCHIVE, "w", zipfile.ZIP_DEFLATED, compresslevel=9) as archive:
-        printed = {name: record(archive, name, *run) for name, run in runs.items()}
-        archive.writestr("printed.json", json.dumps(printed))
+    with zipfile.ZipFile(ARCHIVE, "a", zipfile.ZIP_DEFLATED, compresslevel=9) as archive:
+        for name in sorted(runs.keys() - {it.partition("/")[0] for it in archive.namelist()}):
+            archive.writestr(f"{name}.json", json.dumps({name: record(archive, name, *runs[name])}))
 
 
 if __name__ == "__main__":
