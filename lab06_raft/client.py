@@ -31,6 +31,7 @@ messages, services = rpc.compile_proto("raft.proto")
 
 ANSWER_TIMEOUT = 2.0  # s for a server to answer
 SETVAL_TIMEOUT = 4.0  # s; a server gives up on a majority after 2.4
+_PIPELINE_TIMEOUT = 10.0  # s; many such clients at once may overload a cluster
 _MAX_BEGUN = 10_000  # keys that --pipeline remembers
 _NOT_CONNECTED = "Not connected: connect ADDRESS PORT comes first"
 _UNKNOWN = "the command may or may not take effect"
@@ -203,7 +204,8 @@ class Client(pipeline.Shell):
     def _submit(self, command: str, *arguments: str) -> Future:
         """Begin an operation of the library, which finds the leader."""
         if not self._cluster:
-            self._cluster = AsyncClient(self.target, timeout=SETVAL_TIMEOUT)
+            timeout = _PIPELINE_TIMEOUT if self.pipeline else SETVAL_TIMEOUT
+            self._cluster = AsyncClient(self.target, timeout=timeout)
             self._background = Background()
         return self._background.submit(getattr(self._cluster, command)(*arguments))
 

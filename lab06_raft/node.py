@@ -11,7 +11,8 @@ import math
 import os
 import sqlite3
 import traceback
-from collections.abc import Awaitable, Callable, Coroutine
+from collections import deque
+from collections.abc import Awaitable, Callable, Coroutine, Set
 from concurrent.futures import Executor
 from functools import cache, partial
 from typing import NamedTuple
@@ -31,6 +32,8 @@ from storage import StorageError
 from waiting import Waiting
 
 STALL_TIMEOUT = 0.02  # s: a timer that is so late shows that this process was not running
+_USUAL_LATENESS = 0.005  # s by which timers may be late on a machine that is not overloaded
+_MAX_SLOWDOWN = 10.0
 LONGEST_SAVE = 5.0  # s; a leader whose disk hangs for longer makes way for another
 MAX_TERM_STEP = 2**32  # more elections than any server can have missed
 _RECOVERING = (
@@ -86,6 +89,8 @@ class Node:
         self._timer: asyncio.TimerHandle | None = None
         self._earliest_election = 0.0  # after a stall, no election begins before this time
         self._put_off: float | None = None  # the deadline that a stall has put off, once
+        self._lateness = deque([0.0] * 20, maxlen=20)  # of the latest timers, about a second's
+        self._slowdown = 1.0  # see `_note_lateness`
         self._is_saving = False
         self._save_began = self._save_ended = 0.0
         # What waits for the save under way, and what waits for the one that follows it; in order.
@@ -241,13 +246,33 @@ class Node:
     def _due(self) -> float:
         """Return when to act: at the core's deadline, or later.
 
-        Later after a stall, and no election while something is being saved: it could not save its
-        own vote, and would not follow a leader that has been silent for a moment.
+        Later under overload or after a stall, and no election while something is being saved: it
+        could not save its own vote, and would not follow a leader that has been briefly silent.
         """
         if self._is_saving and not self.raft.leadership:
             return math.inf
-        deadline = self.raft.deadline
-        return deadline if self.raft.leadership else max(deadline, self._earliest_election)
+        if self.raft.leadership:
+            return self.raft.deadline
+        return max(self.raft.deadline + self.slack, self._earliest_election)
+
+    @property
+    def slack(self) -> float:
+        """The seconds that overload adds to the election timeout."""
+        return (self._slowdown - 1) * self.raft.timeout
+
+    def _note_lateness(self, late: float) -> None:
+        """Measure the factor by which overload slows this process, and stretch its timeouts by it.
+
+        A message waits for the processor as long as a timer does, and many times on its way. With
+        fixed timeouts the server would take that for a dead leader or a lost call, and elections
+        and retries would add to the load. The upper quartile ignores single stalls, so the timeouts
+        stay as assigned on a machine that has time to spare.
+        """
+        self._lateness.append(late)
+        usual = sorted(self._lateness)[len(self._lateness) * 3 // 4]
+        self._slowdown = min(max(1.0, usual / _USUAL_LATENESS), _MAX_SLOWDOWN)
+        for peer in self.peers.values():
+            peer.slowdown = self._slowdown
 
     def _arm_timer(self) -> None:
         """Plan the next `_on_timer`: when the core is due, or after 50 ms, to notice a stall."""
@@ -271,6 +296,7 @@ class Node:
         """
         now = self.loop.time()
         late = now - self._timer.when()
+        self._note_lateness(late)
         if late > STALL_TIMEOUT:
             self._save_began += late  # the disk could not report either
             if self._put_off != self.raft.deadline:

@@ -5,6 +5,10 @@ election, and the transfer begins again, for ever. So each message should cross 
 about a heartbeat interval. The leader sends one part at a time. As in TCP's slow start, parts begin
 small and double while they are that quick; on a fast link requests soon go whole.
 
+On overloaded machines calls are slow whatever their size, and small parts would only add work. An
+overloaded follower waits longer for heartbeats (node.py), so a part may take longer too. The
+leader's own load allows no larger parts, since an idle follower on a slow link would not wait.
+
 This is no part of Raft: the core sees only whole requests.
 """
 
@@ -24,6 +28,7 @@ class Pace:
 
     def __init__(self) -> None:
         self.part_size = SMALLEST_PART
+        self.slack = 0.0  # s by which the follower has lengthened its election timeout
         self._durations: deque[float] = deque(maxlen=SAMPLES)
 
     def fits(self, size: int) -> bool:
@@ -37,7 +42,8 @@ class Pace:
             return
         round_trip = min(self._durations)
         # On a long way, a part that takes less than the round trip would leave the link idle.
-        allowed, taken = max(HEARTBEAT_INTERVAL, round_trip), duration - round_trip
+        allowed = max(HEARTBEAT_INTERVAL + self.slack / 2, round_trip)
+        taken = duration - round_trip
         fitting = int(size * allowed / max(taken, allowed / 2))  # at most twice as much
         self.part_size = max(fitting, SMALLEST_PART if taken > allowed else self.part_size)
 

@@ -96,4 +96,6 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
             reply.delay = self.node.loop.time() - arrived
             reply.upgraded = True
             reply.others_upgraded = " ".join(map(str, self.raft.replica.upgraded))
+        if isinstance(reply, messages.AppendEntriesReply):
+            reply.slack = self.node.slack
         return reply

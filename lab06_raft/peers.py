@@ -48,6 +48,7 @@ class Peer:
         small = grpc.aio.insecure_channel(rpc.target(address), options=[*SMALL_OPTIONS.items()])
         large = grpc.aio.insecure_channel(rpc.target(address), options=LARGE_OPTIONS)
         self.is_muted = False  # while this server is suspended, no further part goes out
+        self.slowdown = 1.0  # of this server: it stretches the calls' timeouts, see node.py
         self.is_upgraded = False  # as its last reply to a leader's call has said, see leader.py
         self.all_upgraded: frozenset[int] = frozenset()  # what each AppendEntries tells it
         self.all_older: frozenset[int] = frozenset()  # likewise
@@ -71,7 +72,7 @@ class Peer:
             message = to_message(request)
             message.directories = directories
         if isinstance(request, protocol.RequestVoteRequest):
-            call = self._small.RequestVote(message, timeout=VOTE_TIMEOUT)
+            call = self._small.RequestVote(message, timeout=VOTE_TIMEOUT * self.slowdown)
         else:
             is_snapshot = isinstance(request, protocol.InstallSnapshotRequest)
             send = self._send if self._pace.fits(message.ByteSize()) else self._send_in_parts
@@ -81,6 +82,8 @@ class Peer:
     def _read_reply(self, reply: Any) -> tuple:
         if not isinstance(reply, messages.RequestVoteReply):
             self.is_upgraded, self.its_upgraded = reply.upgraded, reply.others_upgraded
+        if isinstance(reply, messages.AppendEntriesReply):
+            self._pace.slack = reply.slack
         self.its_directories = reply.directories
         return from_message(reply)
 
@@ -98,7 +101,7 @@ class Peer:
             return None
         size, now = message.ByteSize(), asyncio.get_running_loop().time
         stub = self._large if size > LARGE else self._small
-        begun, timeout = now(), APPEND_TIMEOUT + size / SLOWEST_LINK
+        begun, timeout = now(), APPEND_TIMEOUT * self.slowdown + size / SLOWEST_LINK
         try:
             reply = await getattr(stub, method)(message, timeout=timeout)
         except grpc.aio.AioRpcError:

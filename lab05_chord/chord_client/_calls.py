@@ -115,6 +115,8 @@ class Attempts:
         self.queued = 0.0  # when it first turned to a server, which gives its place among others
         self.problem = _SILENCE  # with the last attempt
         self.may_be_done = False  # it is a write that a server may have got
+        self.timed_out: set[str] = set()  # the servers that have not answered an attempt in time
+        self.allowed = ATTEMPT_TIMEOUT  # s for the present attempt
         self._pause = RETRY_INTERVALS[0]
 
     @property
@@ -123,11 +125,13 @@ class Attempts:
 
     def countdown(self, size: int = 0) -> Callable[[], float]:
         """Return a function that tells the seconds left for a call of `size` bytes, sent now."""
-        sent, allowed = now(), ATTEMPT_TIMEOUT + size / SLOW_RATE
+        sent, allowed = now(), self.allowed + size / SLOW_RATE
         return lambda: min(max(sent, self.since) + allowed - now(), self.left)
 
     def note(self, address: str, error: grpc.aio.AioRpcError) -> None:
         """Keep the reason why an attempt has failed."""
+        if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
+            self.timed_out.add(address)
         if self.left > 0 or self.problem == _SILENCE:  # else the deadline has cut it short
             self.problem = f"{address}: {' '.join((error.details() or error.code().name).split())}"
 
@@ -203,12 +207,16 @@ class Connections:
 
     Args:
         filename: of the lab's .proto. timeout: s after which an operation gives up.
+        retry_timeout: s for an attempt at a server where the operation has timed out before.
     """
 
-    def __init__(self, filename: str, timeout: float) -> None:
+    def __init__(
+        self, filename: str, timeout: float, retry_timeout: float = ATTEMPT_TIMEOUT
+    ) -> None:
         if not timeout > 0:
             raise ValueError(f"expected a timeout of more than 0 s, not {timeout!r}")
         self.messages, self._timeout = compiled(filename), timeout
+        self._retry_timeout = retry_timeout
         self.ownership = Ownership()
         self._current: dict[str, Connection] = {}
         self._open: set[Connection] = set()  # also those that are replaced but still in use
@@ -297,10 +305,11 @@ class Connections:
         connection.users += 1
         began = now()
         attempts.queued = attempts.queued or began
+        attempts.allowed = self._retry_timeout if address in attempts.timed_out else ATTEMPT_TIMEOUT
         try:
             if began - connection.silent_since > ATTEMPT_TIMEOUT:
                 raise failure(grpc.StatusCode.DEADLINE_EXCEEDED, _SILENCE)
-            await connection.stream.open(min(ATTEMPT_TIMEOUT, attempts.left))
+            await connection.stream.open(min(attempts.allowed, attempts.left))
             yield connection
         except asyncio.CancelledError:
             if connection.heard <= began:

@@ -15,6 +15,9 @@ from ._status import ServerStatus, survey
 T = TypeVar("T")
 
 TIMEOUT = 10.0  # s
+# A first attempt ends soon, to get past a server that hangs. An operation that comes back to that
+# server has found no other leader, so the server is probably overloaded and needs more time.
+RETRY_TIMEOUT = 5.0  # s
 MAX_LISTINGS = 4  # in flight: the leader keeps a list of the keys of each
 UPGRADE_TIMEOUT = 2.0  # s for which a refusal is retried: a server may just be starting
 
@@ -41,7 +44,7 @@ class AsyncClient:
     def __init__(self, *addresses: str, timeout: float = TIMEOUT) -> None:
         if not addresses:
             raise ValueError("expected the address of at least one server")
-        self._connections = Connections("raft.proto", timeout)
+        self._connections = Connections("raft.proto", timeout, RETRY_TIMEOUT)
         self._messages = self._connections.messages
         self._leader = Leader([*dict.fromkeys(map(check_address, addresses))], self._connections)
         # Plain writes that are queued behind a refused one must have time left.

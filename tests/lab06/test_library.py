@@ -117,6 +117,20 @@ def test_a_leader_without_a_majority_leaves_a_write_unknown_and_answers_no_read(
             client.get("key")
 
 
+def test_only_a_server_that_has_timed_out_gets_more_time_for_the_next_attempt(three):
+    async def scene():
+        attempts, (slow, other) = raft_client._calls.Attempts(), addresses(three, 0, 1)
+        error = raft_client._batches.failure(rpc.grpc.StatusCode.DEADLINE_EXCEEDED, "")
+        attempts.note(slow, error)
+        async with raft_client.AsyncClient(slow) as client:
+            for address, seconds in (slow, 5), (other, 2):
+                async with client._connections.to(address, attempts):
+                    assert seconds / 2 < attempts.countdown()() <= seconds
+
+    three.roles()
+    asyncio.run(scene())
+
+
 def applied(cluster, n):
     """Return the keys of a stopped server's log, without the entries that its sessions skip."""
     (file,) = cluster.folders[n].glob("data/*.sqlite3")

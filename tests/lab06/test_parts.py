@@ -96,6 +96,43 @@ def test_a_slow_disk_does_not_pass_for_a_slow_link():
         assert {call.path for call in calls} == {"/raft.Raft/AppendEntries"}
 
 
+@pytest.mark.filterwarnings("ignore:coroutine .* never awaited")  # A kill finds tasks unstarted.
+@pytest.mark.parametrize("seed", range(3))
+def test_a_slow_processor_passes_neither_for_a_slow_link_nor_for_a_dead_leader(seed):
+    with led(seed) as (cluster, leader):
+        for lag in 0.02, 0.06:
+            for process in cluster.processes.values():
+                process.loop.lag = lag
+            cluster.advance(2.0)
+        for _ in range(6):
+            calls = calls_of(cluster)
+            propose(cluster, leader, 1, 5000)
+            cluster.advance(1.0)
+            cluster.wait(cluster.agreed, 10.0, "no commit")
+        assert {call.path for call in calls} == {"/raft.Raft/AppendEntries"}
+        assert list(cluster.leaders.values()) == [leader]
+        cluster.kill(leader)
+        cluster.wait(lambda: len(cluster.leaders) > 1, 20.0, "no leader")
+        cluster.start(leader)
+        for process in cluster.processes.values():
+            process.loop.lag = 0.0
+        cluster.advance(5.0)
+        count = len(cluster.leaders)
+        cluster.kill(cluster.leaders[max(cluster.leaders)])
+        cluster.wait(lambda: len(cluster.leaders) > count, 1.0, "the timers stay long")
+
+
+def test_an_overloaded_leader_sends_an_idle_follower_no_larger_parts_than_its_link_allows():
+    with led(1) as (cluster, leader):
+        cluster.network.line.bandwidth, cluster.processes[leader].loop.lag = 12_500, 0.012
+        cluster.advance(2.0)
+        calls = calls_of(cluster)
+        propose(cluster, leader, 1, 30_000)
+        cluster.advance(0.1)
+        cluster.wait(cluster.agreed, 20.0, "no commit")
+        assert max(len(call.data) for call in calls) < 0.1 * 12_500
+
+
 def test_a_suspended_leader_sends_no_further_part():
     with led(1) as (cluster, leader):
         cluster.network.line.bandwidth = 12_500

@@ -42,6 +42,7 @@ class Loop(asyncio.AbstractEventLoop):
         self.world = world
         self.is_dead = False
         self.is_paused = False
+        self.lag = 0.0  # s that each of its steps waits for the processor
         self.paused_at = 0.0  # when its last pause began
         self.went_on = 0.0  # and when it ended
         self._held: list[asyncio.Handle] = []  # due while the process was paused
@@ -52,7 +53,7 @@ class Loop(asyncio.AbstractEventLoop):
     # The process
 
     def _plan(self, when: float, handle: asyncio.Handle) -> None:
-        self.world.at(when, partial(self._run, handle))
+        self.world.at(when + self.lag, partial(self._run, handle))
 
     def _run(self, handle: asyncio.Handle) -> None:
         if self.is_dead or handle.cancelled():
