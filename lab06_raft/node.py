@@ -82,6 +82,7 @@ class Node:
         self._guard = guard
         self._warn = cache(cli.complain)  # Each warning is printed once.
         self._has_had_leader = False
+        self._named_older = ""  # by the latest leader
         self._save = save
         self._executor = executor
         self._announce = announce
@@ -387,9 +388,15 @@ class Node:
     def note_releases(self, leader: int, upgraded: str, older: str) -> None:
         """Note what a leader knows of the servers' releases. An older leader names nobody."""
         replica = self.raft.replica
+        self._named_older = older if upgraded else str(leader)
         if older or not upgraded or len(replica.upgraded) < len(self.peers):
             kept = replica.upgraded - {leader, *self._named(older)}
             replica.upgraded = kept | self._named(upgraded)
+
+    def older_peers(self) -> Set[int]:
+        """Return the servers whose own messages have shown that they are older than 1.5.0."""
+        leadership = self.raft.leadership
+        return leadership.older_peers() if leadership else self._named(self._named_older)
 
     def _named(self, ids: str) -> set[int]:
         return {peer for peer in self.peers if str(peer) in ids.split()}

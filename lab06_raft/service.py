@@ -25,6 +25,7 @@ _Command: TypeAlias = protocol.Command | protocol.Swap
 
 RETRY_INTERVAL = 0.05  # s until a command is passed on again
 _UPGRADE_TIMEOUT = 1.0  # s that a command waits for word from a server that may just be starting
+_NEEDS_ALL = "compare-and-set and delete work only after every server has answered a leader"
 _PAGE_KEYS = 1000  # in a page of a listing; then other work gets its turn
 
 
@@ -79,17 +80,19 @@ class RaftServicer(PeerServicer):
 
     def _not_upgraded(self) -> list[int]:
         """Return the servers that may be older than 1.5.0; none while no leader can tell."""
-        leader, upgraded = self.raft.leader_id, self.raft.replica.upgraded
-        others = [] if leader is None else [it for it in self.raft.peers if it not in upgraded]
-        return [leader] if leader in others else others  # an old leader tells nothing of the rest
+        others = [it for it in self.raft.peers if it not in self.raft.replica.upgraded]
+        return [] if self.raft.leader_id is None else others
 
     async def _check_upgraded(self, context: Context) -> None:
         """Abort the call if the cluster may have a server that knows only plain writes."""
-        if others := self._not_upgraded():
-            older = sorted(self.raft.leadership.older_peers()) if self.raft.leadership else []
-            doubt = "" if older else NOT_ANSWERED
-            reason = "; ".join(f"server {it} is older{doubt}" for it in older or others)
-            await context.abort(grpc.StatusCode.FAILED_PRECONDITION, f"{NEEDS_UPGRADE}: {reason}")
+        if not (others := self._not_upgraded()):
+            return
+        if older := [f"server {it} is older" for it in others if it in self.node.older_peers()]:
+            reason = f"{NEEDS_UPGRADE}: {'; '.join(older)}"
+        else:
+            starts = (f"start server {it} once: it is down{NOT_ANSWERED}" for it in others)
+            reason = f"{_NEEDS_ALL}; {'; '.join(starts)}"
+        await context.abort(grpc.StatusCode.FAILED_PRECONDITION, reason)
 
     async def SetVal(self, request: Message, context: Context) -> Message:
         command = protocol.Command(request.key, request.value, request.client_id, request.sequence)
@@ -273,7 +276,6 @@ class RaftServicer(PeerServicer):
         logger.info("%s: list %s", context.peer(), request.prefix)
         if not (self.raft.leadership and await self.node.waiting.confirm_read()):
             return
-        await self._check_upgraded(context)
         yield messages.ListPage()
         pages = self._pages(request.prefix)
         while page := await self._next_page(pages):
@@ -306,8 +308,8 @@ class RaftServicer(PeerServicer):
             recovering=self.node.is_recovering,
             addresses=self.addresses,
         )
-        if not self.raft.leadership:  # A follower is not level before its disk is.
-            await self.node.saved()
+        if not (self.raft.leadership or request.at_once):
+            await self.node.saved()  # A follower is not level before its disk is.
         await self._check(context)
         return reply
 

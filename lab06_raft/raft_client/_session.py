@@ -31,7 +31,7 @@ SINCE_INTERVAL = 1.0  # s without a commit after which a session asks for the co
 # The server and the prompt import these too.
 NEEDS_UPGRADE = "compare-and-set, delete and list need release 1.5.0 on all servers"
 TOO_OLD = f"{NEEDS_UPGRADE}: this one is older"
-NOT_ANSWERED = ", or has not answered yet"  # the end of a refusal that a retry may cure
+NOT_ANSWERED = ", or has not answered yet"  # By these words, clients know to retry a refusal.
 
 
 class Refused(Exception):
@@ -102,6 +102,13 @@ class _Write:
     called: float = field(default_factory=now)
     may_be_done: bool = False
     timer: asyncio.TimerHandle | None = None
+
+    def as_unary_call(self) -> tuple[str, dict[str, object]]:
+        """Return the method that takes this write alone, and its fields beside key and session."""
+        if self.more.get("compares"):
+            value = None if self.more["deletes"] else self.value
+            return "CompareAndSet", {"expected": self.more["expected"], "value": value}
+        return ("Delete", {}) if self.more else ("SetVal", {"value": self.value})
 
     def fail(self, problem: str) -> None:
         if not self.done.done():
@@ -178,8 +185,10 @@ class Session:
                 await self._leader.replace(address, self._attempts, reply is not None)
 
     async def _renew_since(self, server: Connection) -> None:
-        if not self._sent and now() - self._since_told > SINCE_INTERVAL:
-            reply = await ask_status(server, self._messages, self._attempts)
+        is_needed = not (self._sent or server.stream.is_missing)  # `_send_one` names no index.
+        if is_needed and now() - self._since_told > SINCE_INTERVAL:
+            request = self._messages.StatusRequest(at_once=True)
+            reply = await ask_status(server, request, self._attempts)
             self._since, self._since_told = reply.state.commit_index if reply else 0, now()
 
     async def _on_refusal(self, problem: str) -> None:
@@ -236,13 +245,7 @@ class Session:
         )
         for write in self._sent:
             request.values.add(key=write.key, value=write.value, **write.more)
-        try:
-            with contextlib.nullcontext() if is_plain else refusals():
-                method = "SetVals" if is_plain else "Execute"
-                reply = await server.call(method, request, self._attempts)
-        except Refused:
-            self._put_back(before)
-            raise
+        reply = await self._call(server, "SetVals" if is_plain else "Execute", request, before)
         if reply.success:
             self._since, self._since_told = reply.commit_index, now()
         if not reply.asked_as_leader:
@@ -253,20 +256,32 @@ class Session:
         return reply
 
     async def _send_one(self, server: Connection) -> Message:
-        """Write to a server of 1.3.0 or earlier, which knows only a session's last write."""
+        """Write as the prompt does, one command at a time, to a server without the stream.
+
+        That is one behind `labs cluster --watch`, or one of 1.3.0 or earlier, which knows only a
+        session's last write.
+        """
         while len(self._sent) > 1:
             self._sent.popleft().fail("the new leader is of an earlier release, and cannot tell")
             self._sequence += 1
         before = self._take(1)
         write = self._sent[0]
-        if write.more:
-            self._put_back(before)
-            raise Refused(TOO_OLD)
-        request = self._messages.SetValRequest(
-            key=write.key, value=write.value, client_id=self._id, sequence=self._sequence
-        )
+        method, fields = write.as_unary_call()
+        kind = getattr(self._messages, f"{method}Request")
+        request = kind(key=write.key, client_id=self._id, sequence=self._sequence, **fields)
         request.forwarded = True  # so that a follower refuses it, and the client finds the leader
-        return await server.call("SetVal", request, self._attempts)
+        reply = await self._call(server, method, request, before)
+        swapped = [reply.swapped] if write.more else []
+        return self._messages.SetValsReply(success=reply.success, swapped=swapped)
+
+    async def _call(self, server: Connection, method: str, request: Message, old: int) -> Message:
+        """Send a request; if it is refused, put back all but the `old` writes of earlier ones."""
+        try:
+            with refusals() if any(it.more for it in self._sent) else contextlib.nullcontext():
+                return await server.call(method, request, self._attempts)
+        except Refused:
+            self._put_back(old)
+            raise
 
     def _commit(self, reply: Message) -> None:
         self._connections.note_progress(self._attempts)

@@ -79,7 +79,7 @@ async def _ask(connections: Connections, address: str, attempts: Attempts) -> Me
     messages = connections.messages
     try:
         async with connections.to(address, attempts) as server:
-            if reply := await ask_status(server, messages, attempts):
+            if reply := await ask_status(server, messages.StatusRequest(), attempts):
                 return reply
             # An older server tells its state only as it does to the live page.
             watch: Any = server.channel.unary_stream(
@@ -95,10 +95,10 @@ async def _ask(connections: Connections, address: str, attempts: Attempts) -> Me
         return None
 
 
-async def ask_status(server: Connection, messages: Any, attempts: Attempts) -> Message:
+async def ask_status(server: Connection, request: Message, attempts: Attempts) -> Message:
     """Call Status; return None if the server is too old to have it."""
     try:
-        return await server.call("Status", messages.StatusRequest(), attempts)
+        return await server.call("Status", request, attempts)
     except grpc.aio.AioRpcError as error:
         if error.code() is not grpc.StatusCode.UNIMPLEMENTED:
             raise

@@ -73,6 +73,27 @@ def test_the_prompt_tells_a_swap_that_may_have_taken_effect_from_one_never_sent(
     assert client.lines[2] == f"The server {address} is unavailable"
 
 
+def test_a_new_cluster_lists_at_once_and_names_the_server_that_a_swap_waits_for(start):
+    cluster = start(3)
+    cluster.servers[2].kill()  # It is still starting.
+    cluster.write("k", "1")
+    for n in 0, 1:
+        listed, refused = cluster.ask(n, "list", "delete k")
+        assert listed == "k 1" and "start server 2 once" in refused and "release" not in refused
+    cluster.start(2)
+    await_upgrade(cluster)
+
+
+def test_a_client_that_knows_only_a_follower_with_a_hung_disk_writes(start):
+    cluster = start(3, "--data-dir", "data", script=TROUBLED)
+    leader, (follower, _) = cluster.roles()
+    (cluster.folders[follower] / "sync").write_text("1000")
+    cluster.write("k", "1", through=[leader])
+    with raft_client.Client(f"127.0.0.1:{cluster.ports[follower]}") as store:
+        store.set("k", "2")
+        assert store.get("k") == "2"
+
+
 @pytest.mark.slow
 def test_a_counter_of_eight_threads_reaches_200_while_leaders_are_killed(start):
     cluster = start(3, "--data-dir", "data")
@@ -154,27 +175,28 @@ class Mixed(Cluster):
         return super().start(n)
 
 
-def check_refusals(cluster):
+def check_refusals(cluster, reason="need release 1.5.0"):
     """New commands are refused with the reason, and plain writes among them go on."""
 
     async def scene():
         async with client_of(cluster, raft_client.AsyncClient) as store:
             calls = store.set("plain", "1"), store.delete("plain"), store.set("plain", "2")
-            calls += store.compare_and_set("plain", "2", "3"), store.list()
-            first, delete, second, *others = await asyncio.gather(*calls, return_exceptions=True)
+            calls += (store.compare_and_set("plain", "2", "3"),)
+            first, delete, second, swap = await asyncio.gather(*calls, return_exceptions=True)
             assert (first, second, await store.get("plain")) == (None, None, "2")
-            for error in (delete, *others):
-                assert isinstance(error, ConnectionError) and "need release 1.5.0" in str(error)
+            for error in delete, swap:
+                assert isinstance(error, ConnectionError) and reason in str(error)
 
     cluster.write("plain", "0")
     asyncio.run(scene())
-    wait_until(lambda: "need release 1.5.0" in cluster.ask(0, "delete plain")[0])
+    wait_until(lambda: reason in cluster.ask(0, "delete plain")[0])
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("release", ["4223893", "16cfb94"])
 def test_an_old_cluster_refuses_the_new_commands_with_the_reason(start, release):
-    check_refusals(start(1, script=unpacked(release) / SERVER))
+    check_refusals(cluster := start(1, script=unpacked(release) / SERVER))
+    assert "need release 1.5.0" in cluster.ask(0, "list")[0]
 
 
 @pytest.mark.slow
@@ -213,7 +235,7 @@ def test_swaps_go_on_while_a_cluster_is_upgraded_server_by_server(start, release
 def test_a_server_of_1_4_0_stops_the_new_commands_and_never_applies_one(spawn, tmp_path):
     cluster = Mixed(spawn, tmp_path, 3, "--data-dir", "data")
     cluster.servers[2].kill()
-    check_refusals(cluster)
+    check_refusals(cluster, "start server 2 once")
     cluster.start(2)
     cluster.roles()
     check_refusals(cluster)
