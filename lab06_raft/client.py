@@ -280,6 +280,8 @@ def _may_have_run(error: grpc.RpcError) -> bool:
 
 def _describe(server: ServerStatus) -> str:
     name = f"{'?' if server.id is None else server.id} {server.address}"
+    if server.role == "foreign":
+        return f"{name} seems to belong to another cluster: check each config.conf"
     if not server.answers:
         return f"{name} does not answer"
     progress = "follows no leader" if server.behind is None else f"{server.behind} behind"

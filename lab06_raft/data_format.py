@@ -12,6 +12,7 @@
 import contextlib
 import hashlib
 import itertools
+import os
 import sqlite3
 import zlib
 from collections.abc import Iterable, Iterator
@@ -75,7 +76,9 @@ def in_words(path: Path) -> Iterator[None]:
         text = str(error)
         if "locked" in text:
             raise StorageError("another process is using it") from None
-        if not ("decode" in text or "no such" in text):  # a full disk, missing rights
+        if not all(os.access(it, os.W_OK) for it in (path.parent, path) if it.exists()):
+            raise StorageError("it is read-only: use a writable copy of it") from None
+        if not ("decode" in text or "no such" in text):  # such as a full disk
             raise StorageError(text) from None
         raise StorageError(damaged) from None
     except (sqlite3.Error, ValueError, TypeError, OverflowError):

@@ -44,7 +44,7 @@ class OtherHistory(Exception):
 
 
 class OtherCluster(OtherHistory):
-    """The leader knows other data directories altogether."""
+    """The sender knows other data directories altogether."""
 
 
 class Guard:
@@ -95,10 +95,12 @@ class Guard:
         Raises:
             OtherHistory: following its sender would erase or spoil committed entries.
         """
-        if isinstance(request, RequestVoteRequest):
-            return self._learn(ids) and not self.is_recovering
-        if not self._learn(ids or ids_to_text({request.leader_id: _UNKNOWN})):
+        if not (ids or isinstance(request, RequestVoteRequest)):
+            ids = ids_to_text({request.leader_id: _UNKNOWN})
+        if not self._learn(ids):
             raise OtherCluster
+        if isinstance(request, RequestVoteRequest):
+            return not self.is_recovering
         if self._contradicts(request) or (digest and self.digest(request) not in ("", digest)):
             raise OtherHistory
         return not (self._is_behind_snapshot(request) or (self.is_recovering and self.questions()))

@@ -38,7 +38,12 @@ LONGEST_SAVE = 5.0  # s; a leader whose disk hangs for longer makes way for anot
 MAX_TERM_STEP = 2**32  # more elections than any server can have missed
 _RECOVERING = (
     "this server has lost its data, and will not vote until a leader has sent it a copy;"
-    ' see "A new disk" in docs/raft.md'
+    ' see "A new disk" in docs/raft.md. If no server has the data any more, start over: stop all'
+    " servers, empty all their data directories, and start them again"
+)
+_OTHER_CLUSTER = (
+    "server {} has the files of another cluster, and gets no vote. Check its config.conf; after"
+    ' recover.py, all servers need the files of one run: see "One good directory" in docs/raft.md'
 )
 _OTHER_HISTORY = (
     "the leader, server {}, lacks entries that count as committed here; perhaps a majority has"
@@ -179,6 +184,9 @@ class Node:
         try:
             return not self._guard or self._guard.admits_request(request, directories, digest)
         except OtherHistory as error:
+            if isinstance(request, RequestVoteRequest):
+                self._warn(_OTHER_CLUSTER.format(request.candidate_id))
+                return False
             reason = _OTHER_HISTORY.format(request.leader_id)
             # A wrong address in another cluster's config.conf must not end a server of this one.
             if not (isinstance(error, OtherCluster) and self._has_had_leader):

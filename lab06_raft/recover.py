@@ -2,8 +2,8 @@
 
     python3 recover.py 0 data recovered
 
-This is for a cluster that has lost half of its disks or more; ../docs/raft.md has the steps. The
-new files have new ids (guard.py), which set them apart from the old ones.
+This is for a cluster that has lost half of its disks or more, and for a trial copy of a cluster;
+../docs/raft.md has the steps. The new files have new ids (guard.py), so they form a new cluster.
 """
 
 import argparse
@@ -76,6 +76,7 @@ def main(argv: list[str] | None = None) -> int:
     last = saved.snapshot.index + len(saved.log)
     term = saved.log[-1].term if saved.log else saved.snapshot.term
     cli.say(f"{args.new} has the files of all servers, up to entry {last} of term {term}")
+    cli.say("Give each server its raft-ID.* from there; another run would make another cluster")
     return 0
 
 

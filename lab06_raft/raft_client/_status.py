@@ -23,7 +23,7 @@ class ServerStatus(NamedTuple):
     id: int | None  # Servers before 1.6.0 tell neither their own nor those of the others.
     address: str
     answers: bool = False
-    role: str | None = None  # "leader", "follower", "candidate" or "recovering"
+    role: str | None = None  # "leader", "follower", "candidate", "recovering" or "foreign"
     term: int | None = None
     behind: int | None = None  # entries of the leader's log that it has not applied
 
@@ -46,8 +46,13 @@ async def survey(connections: Connections, given: Iterable[str]) -> list[ServerS
         raise ConnectionError(attempts.problem)
     members = _members(replies) or [ServerStatus(None, it) for it in given]
     replies |= await ask(it.address for it in members if it.address not in given)
-    states = [reply.state for reply in replies.values()]
-    leaders = [state for state in states if state.role == "leader"]
+    asked = {*given, *(it.address for it in members)}
+    replies |= await ask({it for reply in replies.values() for _, it in _peers(reply)} - asked)
+    foreign = _foreign(members, replies)
+    members = [it._replace(role="foreign") if it in foreign else it for it in members]
+    own = {it.address for it in members if it.role != "foreign"}
+    replies = {address: reply for address, reply in replies.items() if address in own}
+    leaders = [reply.state for reply in replies.values() if reply.state.role == "leader"]
     leader = max(leaders, key=lambda state: state.term, default=None)
     for _ in range(_ROUNDS if leader else 1):
         await asyncio.sleep(_INTERVAL)
@@ -65,11 +70,32 @@ def _members(replies: dict[str, Message]) -> list[ServerStatus]:
     return [ServerStatus(*member) for member in sorted(addresses.items())]
 
 
+def _peers(reply: Message) -> list[tuple[int, str]]:
+    return [(id, address) for id, address in reply.addresses.items() if id != reply.id]
+
+
+def _foreign(members: list[ServerStatus], replies: dict[str, Message]) -> list[ServerStatus]:
+    """Return the members at whose address a server with another id, or with other peers, answers.
+
+    A peer may have two addresses, as behind NAT. So it is recognised by its own config.conf.
+    """
+    replies = {address: reply for address, reply in replies.items() if reply.addresses}
+    found = {it.id: replies[it.address] for it in members if it.address in replies}
+
+    def has_other_peers(reply: Message) -> bool:
+        peers = [(id, replies[it]) for id, it in _peers(reply) if it in replies and id in found]
+        return any(peer.addresses != found[id].addresses for id, peer in peers)
+
+    foreign = [id for id, reply in found.items() if reply.id != id or has_other_peers(reply)]
+    return [it for it in members if it.id in foreign]
+
+
 def _judge(member: ServerStatus, reply: Message, leader: Message) -> ServerStatus:
-    if not reply or (reply.addresses and reply.id != member.id):
+    if not reply:
         return member
     state, role = reply.state, "recovering" if reply.recovering else reply.state.role
     follows = leader and state.term == leader.term and state.HasField("leader_id")
+    follows = follows and state.leader_id == leader.leader_id  # Two clusters may have one term.
     behind = max(0, leader.last_index - state.commit_index) if follows else None
     return member._replace(answers=True, role=role, term=state.term, behind=behind)
 

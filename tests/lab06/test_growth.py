@@ -1,6 +1,7 @@
 """Lab 6 with many keys, many clients, and a clean-up on a disk that is nearly full."""
 
 import asyncio
+import os
 import random
 import re
 import subprocess
@@ -128,16 +129,19 @@ def test_a_follower_that_is_away_does_not_keep_deleted_values_in_the_leaders_log
 
 
 def test_a_delete_needs_little_space_and_the_manual_shrinks_an_older_file(tmp_path):
-    data, values = unpack("format4/0", tmp_path / "data"), dict.fromkeys("abcde", "x" * 900_000)
+    data, values = unpack("format4/0", tmp_path / "data"), dict.fromkeys("abcdefgh", "x" * 900_000)
     with closing(Disk(data, 0, MEMBERS)) as disk:
         disk.save(unsaved(first=10, installed=Snapshot(9, 1, values)))
         disk.checkpoint()
         before = size(data)
         disk.save(unsaved(first=10, compacted=Snapshot(9, 1, dict.fromkeys("abcd"))))
         assert size(data) - before < 200_000
-    manual = (ROOT / "docs/upgrading.md").read_text(encoding="utf-8")
+    manual = (ROOT / "docs/raft.md").read_text(encoding="utf-8")
     (command,) = re.findall(r'python3 -c "(.*VACUUM.*)"', manual)
-    subprocess.run([sys.executable, "-c", command], cwd=data, check=True)
+    (temporary := tmp_path / "tmp").mkdir()
+    before, env = temporary.stat().st_mtime_ns, os.environ | {"TMPDIR": str(temporary)}
+    subprocess.run([sys.executable, "-c", command], cwd=data, env=env, check=True)
+    assert temporary.stat().st_mtime_ns == before  # SQLite removes a temporary file at once.
     with closing(Disk(data, 0, MEMBERS)) as disk:
-        assert list(disk.load().snapshot.values) == ["e"] and size(data) < 1_000_000
+        assert list(disk.load().snapshot.values) == [*"efgh"] and size(data) < 3_700_000
         assert disk.db.execute("PRAGMA auto_vacuum").fetchone() == (2,)

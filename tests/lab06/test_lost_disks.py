@@ -107,6 +107,18 @@ def test_an_emptied_server_does_not_help_a_leader_that_it_has_deposed(cluster):
     assert cluster.all_have("a")
 
 
+def test_servers_that_all_wait_for_their_data_say_how_to_start_over(cluster):
+    cluster.run_only(0, 1, 2)
+    cluster.run_only()
+    for emptied in (1, 2), (0,), (0, 1, 2):
+        for member in emptied:
+            cluster.lose_disk(member)
+        cluster.properties, cluster.leaders = Properties(), {}
+        cluster.run_only(0, 1, 2)
+        assert bool(cluster.leading()) == (len(emptied) == 3)
+    assert "start over: stop all servers" in cluster.complaints[-1] and cluster.write("a")
+
+
 def test_a_server_that_starts_late_for_the_first_time_votes_at_once(cluster):
     cluster.run_only(0)
     cluster.run_only(0, 1)

@@ -3,6 +3,7 @@
 import os
 import shutil
 import signal
+import sqlite3
 from contextlib import closing
 
 import pytest
@@ -10,8 +11,8 @@ import pytest
 from labtools.clients import raft_client
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
-from tests.lab06.cluster import CLIENT, SERVER
-from tests.lab06.disks import MEMBERS, Disk
+from tests.lab06.cluster import CLIENT, SERVER, Cluster, messages
+from tests.lab06.disks import MEMBERS, Disk, StorageError, storage
 from tests.lab06.released import LATER_VALUES, unpack
 from tests.lab06.test_migration import opened
 from tests.lab06.test_store import client_of
@@ -50,6 +51,13 @@ def stop(cluster, *numbers, empty=False):
             shutil.rmtree(cluster.folders[n] / "data")
 
 
+def move(cluster, n, port):
+    """Give server n another port in every config.conf."""
+    cluster.ports[n] = port
+    for each, folder in enumerate(cluster.folders):
+        (folder / "config.conf").write_text(cluster._config(each, None))
+
+
 @pytest.fixture
 def cluster(start):
     cluster = start(3, "--data-dir", "data")
@@ -70,6 +78,32 @@ def test_status_names_all_servers_to_a_client_that_knows_one(three):
     three.settled(scene)
     with raft_client.Client(f"127.0.0.1:{free_port()}") as store, pytest.raises(ConnectionError):
         store.status()
+
+
+@pytest.mark.parametrize("options", [(), ("--data-dir", "data")])
+def test_status_fails_if_another_cluster_s_server_has_one_of_our_addresses(
+    start, spawn, tmp_path, options
+):
+    (tmp_path / "other").mkdir()
+    ours, other = start(3, *options), Cluster(spawn, tmp_path / "other", 3, *options)
+    await_level(other)
+    stop(ours, 0, 1, 2)
+    move(ours, 2, other.ports[2])
+    ours.start(0), ours.start(1)
+    wait_until(lambda: ours.answers(0) and ours.answers(1))
+    code, lines = status(ours, 0)
+    assert code == 1 and ["another cluster" in it for it in lines] == [False, False, True]
+
+
+def test_status_knows_a_peer_under_two_addresses(start, relay):
+    await_level(start(3, relay=relay))
+
+
+def test_status_fails_for_two_leaders_of_one_term():
+    one, other = (messages.State(role="leader", term=3, leader_id=n) for n in (0, 1))
+    judge, member = raft_client._status._judge, raft_client._status.ServerStatus(0, "")
+    replies = [messages.StatusReply(state=it) for it in (one, other)]
+    assert [judge(member, reply, one).is_level for reply in replies] == [True, False]
 
 
 def test_a_new_disk_loses_no_write_although_a_stale_server_starts_first(cluster):
@@ -142,13 +176,44 @@ def test_recover_copies_snapshot_and_log_and_refuses_what_would_lose_data(spawn,
     assert [opened(tmp_path / "new", n)[1] for n in MEMBERS] == [LATER_VALUES] * 3
 
 
+def test_servers_with_the_files_of_separate_recoveries_say_so(cluster, spawn):
+    stop(cluster, 0, 1, 2)
+    cluster.options = "--data-dir", "recovered"
+    for n in range(3):
+        assert spawn(RECOVER, n, "data", "recovered", cwd=cluster.folders[n]).wait() == 0
+        cluster.start(n)
+    wait_until(lambda: all("files of another cluster" in it.err for it in cluster.servers))
+
+
+@pytest.mark.slow
+def test_a_trial_copy_that_names_a_server_of_the_original_does_it_no_harm(cluster, spawn, tmp_path):
+    fill(cluster, {"first": "1"})
+    (tmp_path / "trial").mkdir()
+    trial = Cluster(spawn, tmp_path / "trial", 3)
+    stop(trial, 0, 1, 2), stop(cluster, 0)
+    assert spawn(RECOVER, 0, "data", tmp_path / "copy", cwd=cluster.folders[0]).wait() == 0
+    cluster.start(0)
+    fill(cluster)
+    move(trial, 2, cluster.ports[2])
+    trial.options = "--data-dir", tmp_path / "copy"
+    trial.start(0), trial.start(1)
+    trial.write("first", "trial", through=[0, 1])
+    wait_until(lambda: "lacks entries" in cluster.servers[2].err)
+    await_level(cluster)
+    assert has(cluster, {**VALUES, "first": "1"})
+
+
+def test_a_read_only_directory_is_named_as_the_cause(tmp_path, monkeypatch):
+    monkeypatch.setattr(os, "access", lambda path, mode: False)  # chmod does not bind root
+    with pytest.raises(StorageError, match="read-only"), storage.in_words(tmp_path / "file"):
+        raise sqlite3.OperationalError("disk I/O error")
+
+
 @pytest.mark.slow
 def test_a_server_moves_to_a_new_address(cluster):
     fill(cluster)
     stop(cluster, 2)
-    cluster.ports[2] = free_port()
-    for n, folder in enumerate(cluster.folders):
-        (folder / "config.conf").write_text(cluster._config(n, None))
+    move(cluster, 2, free_port())
     for n in 0, 1:
         cluster.break_down(n, "kill")()
         wait_until(lambda: sum(", 0 behind" in line for line in status(cluster, 0)[1]) == 2)
