@@ -28,7 +28,7 @@ from messages import WRITES, Kind, Operation, Status, Unreachable
 from rpc import grpc
 from runtime import AsyncioHost, handler, listen
 from transfer import in_slices
-from wire import assigned
+from wire import BUSY, assigned
 
 REGISTRY_TIMEOUT = 2.5  # s for the registry to be there
 LEAVE_SILENCE = 0.8  # s of leaving without a word
@@ -38,7 +38,6 @@ MAX_OPERATIONS = 10_000  # of clients, waiting or in flight; it bounds a node's 
 _CLIENT_WAIT = 4.0  # s for a turn; of a client's 10 s, that leaves enough to outlast a death
 _HOP_WAIT = 0.8  # s for a turn; of a hop's 2 s, that leaves enough for the replicas
 _STREAM = "/chord.BatchService/batch"  # nodes and libraries use it whenever they have many calls
-_BUSY = grpc.StatusCode.RESOURCE_EXHAUSTED, "too many operations at a time"
 
 log = logging.getLogger(__name__)
 
@@ -84,7 +83,7 @@ class Servicer(services.NodeServiceServicer):
         if not key:
             return protobuf.Result(success=False, node_id=-1, message="the key is empty")
         if self.operations >= MAX_OPERATIONS:
-            await context.abort(*_BUSY)
+            await context.abort(*BUSY)
         path = Path()
         self.operations += 1
         try:
@@ -94,7 +93,7 @@ class Servicer(services.NodeServiceServicer):
         finally:
             self.operations -= 1
         if outcome and outcome.busy:
-            await context.abort(*_BUSY)
+            await context.abort(*BUSY)
         if outcome is None or outcome.status != Status.DONE:
             shown = key[:MAX_SHOWN]
             reason = f"the owner of {shown} cannot be reached, or cannot reach its replicas"

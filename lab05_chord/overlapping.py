@@ -13,6 +13,7 @@ from chord_client._process import Background
 from chord_client._window import Window, back_off
 from codec import protobuf
 from rpc import CHANNEL_OPTIONS, PATIENT, grpc, target
+from wire import BUSY
 
 _FIRST_WINDOW = 4  # operations in flight to a node whose speed is not known yet
 _TARGET = 2.5  # s for an operation; a node refuses one that has waited for 4
@@ -20,7 +21,7 @@ _TARGET = 2.5  # s for an operation; a node refuses one that has waited for 4
 
 def may_retry(error: grpc.RpcError, deadline: float = math.inf) -> bool:
     """Tell whether a busy node has refused a call without beginning it, and time is left."""
-    return error.code() is grpc.StatusCode.RESOURCE_EXHAUSTED and time.monotonic() < deadline
+    return (error.code(), error.details()) == BUSY and time.monotonic() < deadline
 
 
 class Overlapping:

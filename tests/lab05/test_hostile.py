@@ -2,6 +2,7 @@
 
 import argparse
 import contextlib
+from concurrent.futures import ThreadPoolExecutor
 from unittest.mock import AsyncMock
 
 import pytest
@@ -248,9 +249,9 @@ def test_the_registry_shows_the_address_of_a_false_node_escaped(spawn, rpc):
 
 
 @contextlib.contextmanager
-def serving(servicer, kind):
+def serving(servicer, kind, server=None):
     """Run a servicer of ours as a node or a registry; yields its port."""
-    server = wire.new_server()
+    server = server or wire.new_server()
     getattr(wire.services, f"add_{kind}ServiceServicer_to_server")(servicer, server)
     port = server.add_insecure_port("127.0.0.1:0")
     server.start()
@@ -258,6 +259,18 @@ def serving(servicer, kind):
         yield port
     finally:
         server.stop(0).wait()
+
+
+@pytest.mark.parametrize("options", [(), ("--pipeline",)])
+def test_the_prompt_does_not_retry_a_value_that_is_too_large_for_a_node(spawn, options):
+    class Small(wire.services.NodeServiceServicer):
+        def get_finger_table(self, request, context):
+            return wire.protobuf.FingerTable()
+
+    with serving(Small(), "Node", wire.grpc.server(ThreadPoolExecutor())) as port:  # It takes 4 MB.
+        client = spawn("lab05_chord/Client.py", *options)
+        client.send(f"connect 127.0.0.1:{port}\nsave key {'x' * 5_000_000}")
+        client.expect(".* says: .*larger than max.*")
 
 
 def test_a_malformed_reply_counts_as_no_reply(loop):
