@@ -10,7 +10,7 @@ import socket
 import sys
 import time
 from collections.abc import Awaitable, Callable
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 import cli
 from chord import REPLICAS, View
@@ -63,16 +63,10 @@ class AsyncioHost:
 
     async def gather(self, *awaitables: Awaitable[T]) -> list[T]:
         # It waits for all, so that an unreachable peer cannot hide a programming error.
-        results, errors = [], []
-        # The first needs no task of its own, which saves one for each write.
-        for each in [*awaitables[:1], *map(asyncio.ensure_future, awaitables[1:])]:
-            try:
-                results.append(await each)
-            except Exception as error:
-                errors.append(error)
-        if errors:
+        results = await asyncio.gather(*awaitables, return_exceptions=True)
+        if errors := [result for result in results if isinstance(result, BaseException)]:
             raise next((error for error in errors if not isinstance(error, Unreachable)), errors[0])
-        return results
+        return cast("list[T]", results)
 
     def spawn(self, awaitable: Awaitable[object]) -> None:
         task = asyncio.ensure_future(awaitable)

@@ -28,7 +28,7 @@ CHANNEL_IDLE_TIMEOUT = 300.0  # s
 # Keep-alive would find out after 4 s, when the registry has dropped the node; so a channel
 # with a new connection takes its place.
 ANSWER_TIMEOUT = 0.9  # s, less than messages.CALL_TIMEOUT
-# How a busy node refuses a call. The text matters: gRPC gives this code to too large a message too.
+# How a busy node refuses a call. The text matters: a message that is too large gets the same code.
 BUSY = grpc.StatusCode.RESOURCE_EXHAUSTED, "too many operations at a time"
 
 

@@ -128,6 +128,17 @@ def test_an_unreachable_peer_hides_no_programming_error(loop):
         loop.run(loop.host.gather(fail(messages.Unreachable()), fail(NameError(), 0.01)))
 
 
+@pytest.mark.parametrize("first_takes", [0, 60])
+def test_a_gather_that_is_cancelled_leaves_nothing_running(first_takes):
+    async def scene():
+        both = runtime.AsyncioHost().gather(asyncio.sleep(first_takes), asyncio.sleep(60))
+        with pytest.raises(asyncio.TimeoutError):
+            await asyncio.wait_for(both, 0.01)
+        assert asyncio.all_tasks() == {asyncio.current_task()}
+
+    asyncio.run(scene())
+
+
 @pytest.mark.parametrize("error, is_shown", [(NameError, True), (messages.Unreachable, False)])
 def test_background_work_reports_all_but_an_unreachable_peer(loop, caplog, error, is_shown):
     async def spawn():
