@@ -16,7 +16,7 @@ of its replica sets.
     (2) No heartbeat for SILENCE_TIMEOUT: its lease has run out, and the next view is without it.
     (3) It knows a view without it, or all members do.
     (4) No node of one of its replica sets is heard. (5) That is no longer so.
-    (6) No process listens at its address, or a new one does.
+    (6) A new process listens at its address, or it is certain that none does (messages.Refused).
     (7) The leases that it gave have run out. If it is still a member, it is dropped now.
 
 In every state between heard and forgotten a node is *unheard*: it may serve, or let others serve.

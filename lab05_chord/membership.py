@@ -92,6 +92,10 @@ class Membership:
             answers = False  # the newcomer, since the ring is ready for it
             # After that it has asked anew, or has given up: it would not take the place.
             while ticket in self.waiting and self.host.now() - began <= QUEUE_TIMEOUT:
+                # Another process has bound the port. Those ahead in the queue may depend on that.
+                for node in self.detector.unheard:
+                    if node.address == address:
+                        self.detector.note_dead(node)
                 ready = self.open and self.waiting[0] is ticket and self._make_room_for(address)
                 if ready and answers:
                     return self._admit(address, request.wish)
@@ -142,9 +146,6 @@ class Membership:
     def _make_room_for(self, address: str) -> bool:
         """Take out the node that had an address before; tell whether the ring is ready for one."""
         others = [node for node in self.view.members if node.address != address]
-        for node in self.detector.unheard:
-            if node.address == address:  # another process has bound its port
-                self.detector.note_dead(node)
         # Its old node is dead, but not late yet.
         if not self.detector.unheard and len(others) < len(self.view.members):
             self._change(others)

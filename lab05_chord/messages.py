@@ -26,7 +26,10 @@ class Unreachable(Exception):
 
 
 class Refused(Unreachable):
-    """No process listens at this address, or one of another ring: the node is gone."""
+    """The peer is gone for certain: its address is vacant, or a process of another ring has it.
+
+    A connection that another machine refuses is only Unreachable, since a firewall may do that.
+    """
 
 
 class WrongRing(Unreachable):

@@ -11,8 +11,9 @@ One owner at a time
     If the registry is away, the next two living successors give the lease. Each confirms that no
     registry answers it either, and that it knows no newer view. One of them would be the next
     owner, or would be asked by it. So each promises to take no part in the sync of a newer view
-    before the lease has run out. A node that is left alone serves on only if no process listens at
-    the registry's address: a new registry first listens for a while (see membership.py).
+    before the lease has run out. A successor counts as living unless its death is certain (see
+    messages.Refused). A node that is left alone serves on only if the registry's death is certain
+    too: a new registry first listens for a while (see membership.py).
 
 States
     Entry and Exit are independent: a node may be told to stop while it joins.

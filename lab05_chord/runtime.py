@@ -1,5 +1,6 @@
 """Runs the rules on asyncio and grpc.aio: the Host of the scripts, and their servers."""
 
+import argparse
 import asyncio
 import functools
 import inspect
@@ -17,7 +18,7 @@ from chord import REPLICAS, View
 from codec import from_message, protobuf, to_message
 from lookup import OPERATION_TIMEOUT
 from messages import Kind, Operation, Refused, Unreachable, WrongRing
-from rpc import SERVER_OPTIONS, bind, grpc, is_refused
+from rpc import SERVER_OPTIONS, bind, grpc, is_refused, own_addresses
 from transfer import LARGE_REPLY_TIMEOUT, RETRY_INTERVAL, slow_link_time
 from wire import ANY_LENGTH, BULK_OPTIONS, Channel, Channels, is_bulk, is_one_large_value
 
@@ -109,7 +110,8 @@ class AsyncioHost:
             other_ring = error.code() is grpc.StatusCode.FAILED_PRECONDITION
             if other_ring or is_refused(error) or await will_be_refused(address):
                 self.channels.forget(channel)
-                raise Refused(address) from None
+                if other_ring or await _is_vacant(address, timeout):
+                    raise Refused(address) from None
             if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
                 self.channels.replace_silent(channel)
             raise Unreachable(address) from None
@@ -202,6 +204,27 @@ def _extra_time(request: object, message: Any, timeout: float) -> float:
     # The copies share the owner's link. A save goes to the owner first, and then waits for them.
     transfers = REPLICAS + 1 if isinstance(request, Operation) else REPLICAS
     return transfers * slow_link_time(message.ByteSize())
+
+
+async def _is_vacant(address: str, timeout: float) -> bool:
+    """Tell whether an address is of this machine, and no process listens there.
+
+    A refused connection does not prove that: a firewall refuses in the name of a living process.
+    """
+
+    def bind_it() -> None:
+        host, port = cli.parse_address(address)
+        for ip, _, *ipv6_fields in own_addresses(host):
+            with socket.socket(socket.AF_INET6 if ipv6_fields else socket.AF_INET) as probe:
+                # Only on Linux does this option let a node that starts now bind the port too.
+                probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                probe.bind((ip, port if sys.platform == "linux" else 0, *ipv6_fields))
+
+    try:  # in a thread, since a name may take long to resolve
+        await asyncio.wait_for(asyncio.to_thread(bind_it), timeout)
+    except (OSError, UnicodeError, argparse.ArgumentTypeError, asyncio.TimeoutError):
+        return False
+    return True
 
 
 async def will_be_refused(address: str) -> bool:

@@ -1,6 +1,9 @@
 """Lab 5's connections: what shares one, when they are closed, and when they die without a word."""
 
+import asyncio
 import contextlib
+import shutil
+import socket
 import time
 from functools import partial
 
@@ -9,7 +12,7 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
-from tests.lab05.loop import Loop
+from tests.lab05.loop import Loop, runtime
 from tests.support.harness import LOSSY, load
 from tests.support.relays import TcpRelay
 
@@ -223,6 +226,32 @@ def test_a_registry_that_is_cut_off_gives_the_ring_to_no_newcomer(spawn, network
     newcomer.expect("assigned .*")
     client.send("find Kazan")
     client.expect("True, Kazan is saved in node .*")
+
+
+def test_only_a_port_of_this_machine_without_a_listener_is_vacant(network):
+    here, there = network.host(), network.host()
+    hosts = "127.0.0.1", "localhost", here.address, there.address
+
+    def vacant():
+        return [asyncio.run(runtime._is_vacant(f"{host}:{NODE_PORT}", 20)) for host in hosts]
+
+    assert here.call(vacant) == [True, True, True, False]
+    with here.call(lambda: socket.create_server(("0.0.0.0", NODE_PORT))):
+        assert not any(here.call(vacant))
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("nft"), reason="needs nftables")
+def test_an_owner_behind_a_firewall_that_rejects_gives_no_old_value(spawn, network):
+    ring = Distributed(spawn, network, 4)
+    owner, other = (ring.client(node.host, node.address) for node in ring.nodes[:2])
+    owner.send("save Kazan old")
+    owner.expect("True, Kazan is saved in node 24")
+    ring.nodes[0].host.reject()
+    other.send("remove Kazan")
+    other.expect("True, Kazan is removed from node 26")
+    owner.send("get Kazan")
+    assert "cannot be reached" in owner.expect("True, .*|.* says: .*")[0]
 
 
 @pytest.mark.slow

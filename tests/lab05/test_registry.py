@@ -215,6 +215,14 @@ def test_a_newcomer_takes_the_place_of_a_node_that_does_not_answer_at_the_same_a
     assert "host:1" in {node.address for node in ring.view.members}
 
 
+def test_a_newcomer_shows_that_its_old_node_is_dead_also_from_the_end_of_the_queue(ring):
+    ring.host.silent = {24, 25, 26}
+    advance(ring, 10, heard=[2, 16, 31])
+    ring.waiting = [("host:9", object())]
+    admit(ring, 1)
+    assert ids(ring.view.members) == [2, 16, 31]
+
+
 def test_a_line_that_is_mended_brings_back_all_nodes(ring):
     assert advance(ring, 10) == []
     assert advance(ring, 0.5, heard=[24]) == []

@@ -43,9 +43,10 @@ def test_a_registry_that_is_killed_and_restarted_finds_its_ring_again(seed):
     scenario("a registry killed and restarted", seed)
 
 
+@pytest.mark.parametrize("name", ["one-way cuts", "links that reject"])
 @pytest.mark.parametrize("seed", SEEDS)
-def test_cuts_in_one_direction_lose_nothing(seed):
-    scenario("one-way cuts", seed)
+def test_cuts_lose_nothing(seed, name):
+    scenario(name, seed)
 
 
 @pytest.mark.parametrize("seed", SEEDS)

@@ -110,6 +110,12 @@ class Peer(Host):
         for way in ("to", "from"):
             self.router.ip(f"rule add {way} {self.address} priority {VANISHED} blackhole")
 
+    def reject(self) -> None:
+        """Refuse all connections to and from this host, as a firewall may; it needs nftables."""
+        ends = (f"ip {end} {self.address} reject with tcp reset;" for end in ("saddr", "daddr"))
+        chain = f"chain cut {{ type filter hook forward priority 0; {' '.join(ends)} }}"
+        self.router.run("nft", f"table ip firewall {{ {chain}; }}")
+
     def reappear(self) -> None:
         """End `vanish`."""
         for way in ("to", "from"):

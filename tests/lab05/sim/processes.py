@@ -109,9 +109,12 @@ class Process:
         number, future = self.serial, Future()
         self.calls[number] = address, future
         target = self.ring.processes.get(address)
-        if target and target.alive:
+        is_alive, is_linked = target and target.alive, self.ring.net.connects(self.address, address)
+        if self.ring.rejects and not (is_alive and is_linked):  # The two refusals look the same.
+            self.ring.sim.after(0.001, lambda: self.run(self.fail, number))
+        elif is_alive:
             self.send(address, ("request", self.address, number, method, request))
-        elif self.ring.net.connects(self.address, address):  # else no refusal comes, either
+        elif is_linked:  # else no refusal comes, either
             fail = functools.partial(self.fail, number, messages.Refused())
             self.ring.sim.after(0.001, lambda: self.run(fail))
         expire = functools.partial(self.run, self.fail, number)

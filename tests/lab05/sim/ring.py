@@ -16,9 +16,10 @@ class Ring:
     Args:
         beside: another ring in the same network, if there is one.
         delay_of_each: s by which each record or key in a message makes it slower.
+        rejects: each process has a machine of its own, and a link that is cut refuses calls.
     """
 
-    def __init__(self, seed, m=5, beside=None, delay_of_each=0.0, **network):
+    def __init__(self, seed, m=5, beside=None, delay_of_each=0.0, rejects=False, **network):
         self.seed = seed
         self.sim = beside.sim if beside else Simulation(seed)
         self.random = self.sim.random
@@ -27,7 +28,7 @@ class Ring:
         self.rings: list[Ring] = beside.rings if beside else []
         self.rings.append(self)
         self.name = "" if beside is None else f" {len(self.rings)}"
-        self.delay_of_each = delay_of_each
+        self.delay_of_each, self.rejects = delay_of_each, rejects
         self.started_nodes: list[Process] = []
         self.told_to_leave: set[Process] = set()
         self.history: list[Operation] = []
@@ -223,6 +224,9 @@ class Ring:
             ring.start_registry()
         limit = self.sim.now + 90  # s: a lost piece of a transfer may be noticed only after 30 s
         while not all(ring.is_whole() for ring in self.rings) and self.sim.now < limit:
+            for node in sorted(self.registry.rules.detector.needed) if self.rejects else ():
+                if not self.processes[node.address].alive:  # as an operator ends this wait
+                    self.start_node(node.address)
             self.run(self.sim.now + 1)
         self.run(self.sim.now + peace)
 

@@ -113,6 +113,10 @@ SCENARIOS: dict[str, tuple[list, dict]] = {
     ),
     "one-way cuts": ([cut, cut, join, leave], {"network": QUIET, "nodes": 7, "every": 0.6}),
     "a registry cut off": ([cut_off_registry, join, leave], {"network": QUIET, "length": 40}),
+    "links that reject": (
+        [cut, cut, cut_off_registry, crash_two, kill_registry, join, leave],
+        {"network": {**QUIET, "rejects": True}, "nodes": 7, "every": 0.6, "length": 40},
+    ),
     "slow transfers": (
         [join, leave, crash_two, hang],
         {"network": {**QUIET, "delay_of_each": 0.1}, "nodes": 7, "every": 0.6},

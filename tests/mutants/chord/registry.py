@@ -141,8 +141,8 @@ MUTANTS = [
     Mutant(
         "a newcomer does not take the place of a needed node at its address",
         MEMBERSHIP,
-        "            if node.address == address:  # another",
-        "            if False:  # another",
+        "if node.address == address:\n",
+        "if False:\n",
     ),
     Mutant(
         "a node does not say which view it knows when it gives no lease",

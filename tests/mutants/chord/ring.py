@@ -294,6 +294,12 @@ MUTANTS = [
         "if is_refused(error)",
     ),
     Mutant(
+        "a firewall's refusal counts as a death",
+        "lab05_chord/runtime.py",
+        "other_ring or await _is_vacant(address, timeout)",
+        "True",
+    ),
+    Mutant(
         "a registry may give an id without a view",
         "lab05_chord/codec.py",
         '"Registered", lambda it: it.id < 0 or it.view',
