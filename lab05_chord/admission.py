@@ -6,7 +6,8 @@
    that wait for a dead node or a slow link hold up no others, and no two nodes wait for each other.
 3. An operation is never begun if its caller has gone, or would give up before the answer. It is
    refused as *busy* if those ahead of it succeed, and fails if they fail. So a caller may retry a
-   busy node for as long as it takes.
+   busy node for as long as it takes. While those ahead of it neither succeed nor fail, it keeps
+   waiting, since the registry may be replacing a dead node. Without a registry it fails on time.
 4. gRPC accepts one new call in a few turns of the event loop. While the turns are long, new calls
    and streams pile up unseen, also those of other nodes. So a node under load calls itself now and
    then, and begins no operation while this *probe* is overdue.
@@ -89,6 +90,7 @@ class Admission:
         self._windows: dict[object, Window] = defaultdict(
             lambda: Window(_FIRST_SIZE, _SMALLEST_SIZE)
         )
+        self._progress: dict[Window, float] = defaultdict(lambda: -math.inf)  # its last success
 
     async def run(
         self, operation: Operation, rule: _Rule, wait: float, method: str
@@ -106,15 +108,26 @@ class Admission:
         if window.in_flight:
             self._backlog.check(method)
         try:
-            await self._enter(window, self._host.now() + wait)
+            await self._enter(window, wait)
         except (_Busy, _Stuck) as refusal:
             return Outcome(Status.RETRY, untouched=True, busy=isinstance(refusal, _Busy))
         timeout = CALL_TIMEOUT if owner == place.id else HOP_TIMEOUT
         work = self._measure(rule, window, timeout / 2)
         return await (self._host.finish(work) if operation.kind in WRITES else work)
 
-    async def _enter(self, window: Window, deadline: float) -> None:
-        await window.enter(deadline)
+    async def _enter(self, window: Window, wait: float) -> None:
+        arrived = self._host.now()
+        deadline = arrived + wait
+
+        def expire() -> None:
+            if self._member.place.registry_lost and self._progress[window] < arrived:
+                window.refuse(math.nextafter(deadline, math.inf), _Stuck)
+
+        timer = asyncio.get_running_loop().call_later(wait, expire)
+        try:
+            await window.enter(deadline)
+        finally:
+            timer.cancel()
         try:
             if not await self._backlog.clears_by(deadline):
                 window.refuse(self._host.now(), _Busy)
@@ -128,6 +141,10 @@ class Admission:
         try:
             outcome = await rule()
             has_failed = not outcome or (outcome.status == Status.RETRY and not outcome.untouched)
+            if not has_failed:
+                self._progress[window] = self._host.now()
+            elif not outcome and self._progress[window] < began:
+                window.refuse(math.inf, _Stuck)  # Each would walk for as long, and in vain.
             window.refuse(self._host.now(), _Stuck if has_failed else _Busy)
             return outcome
         finally:

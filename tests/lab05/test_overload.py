@@ -9,7 +9,7 @@ from lab05_chord.chord_client._window import Window
 from labtools.catalog import ROOT
 from labtools.clients import chord_client
 from tests.lab05.loop import runtime, wire
-from tests.lab05.parts import FIRST, KEY, chord, messages, serving_node
+from tests.lab05.parts import FIRST, KEY, Contact, chord, messages, serving_node
 from tests.lab05.ring import Ring
 from tests.lab05.test_batches import serving, until
 from tests.support.harness import load
@@ -18,6 +18,7 @@ admission = load(ROOT / "lab05_chord/admission.py")
 SAVE, FIND = messages.Kind.SAVE, messages.Kind.FIND
 DONE = messages.Outcome(node=chord.Node(16, "host:16"))
 BUSY = messages.Outcome(messages.Status.RETRY, untouched=True, busy=True)
+FAILED = BUSY._replace(busy=False)
 ROOM = admission._FIRST_SIZE
 
 
@@ -62,11 +63,12 @@ class Gate:
     def __init__(self, address=""):
         host, self.time, self.begun = runtime.AsyncioHost(), 0.0, 0
         host.now = lambda: self.time
-        self.admission = admission.Admission(host, serving_node(), address)
+        self.node = serving_node()
+        self.admission = admission.Admission(host, self.node, address)
         self.outcome = asyncio.get_running_loop().create_future()
 
-    async def offer(self, count, kind=SAVE, key=KEY, text=""):
-        arguments = messages.Operation(kind, key, text), self._rule, 60, "/chord.NodeService/get"
+    async def offer(self, count, kind=SAVE, key=KEY, text="", wait=60):
+        arguments = messages.Operation(kind, key, text), self._rule, wait, "/chord.NodeService/get"
         tasks = [asyncio.create_task(self.admission.run(*arguments)) for _ in range(count)]
         await settle()
         return tasks
@@ -78,7 +80,7 @@ class Gate:
 
 @pytest.mark.parametrize(
     "waited, ahead, answer",
-    [(59, DONE, DONE), (61, DONE, BUSY), (61, None, BUSY._replace(busy=False))],
+    [(59, DONE, DONE), (61, DONE, BUSY), (59, None, FAILED), (61, None, FAILED)],
 )
 def test_a_late_operation_is_refused_and_as_busy_only_if_others_succeed(waited, ahead, answer):
     async def scene():
@@ -88,6 +90,18 @@ def test_a_late_operation_is_refused_and_as_busy_only_if_others_succeed(waited, 
         gate.outcome.set_result(ahead)
         assert await asyncio.gather(*tasks) == [ahead] * ROOM + [answer]
         assert gate.begun == ROOM + (answer == DONE)
+
+    asyncio.run(scene())
+
+
+@pytest.mark.parametrize("contact, answer", [(Contact.GONE, FAILED), (Contact.ANSWERS, DONE)])
+def test_an_operation_behind_stuck_ones_fails_on_time_if_no_registry_can_help(contact, answer):
+    async def scene():
+        gate = Gate()
+        gate.node.place.contact = contact
+        asyncio.get_running_loop().call_later(0.5, gate.outcome.set_result, DONE)
+        *_, last = await gate.offer(ROOM + 1, FIND, wait=0)
+        assert await last == answer
 
     asyncio.run(scene())
 
