@@ -76,7 +76,6 @@ def main(argv: list[str] | None = None) -> int:
     last = saved.snapshot.index + len(saved.log)
     term = saved.log[-1].term if saved.log else saved.snapshot.term
     cli.say(f"{args.new} has the files of all servers, up to entry {last} of term {term}")
-    cli.say("Give each server its raft-ID.* from there; another run would make another cluster")
     return 0
 
 
