@@ -10,6 +10,7 @@ import asyncio
 import math
 import os
 import sqlite3
+import sys
 import traceback
 from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine, Set
@@ -32,7 +33,8 @@ from storage import StorageError
 from waiting import Waiting
 
 STALL_TIMEOUT = 0.02  # s: a timer that is so late shows that this process was not running
-_USUAL_LATENESS = 0.005  # s by which timers may be late on a machine that is not overloaded
+# s by which timers may be late without overload. Other systems have coarser timers than Linux.
+_USUAL_LATENESS = 0.005 if sys.platform == "linux" else STALL_TIMEOUT
 _MAX_SLOWDOWN = 10.0
 LONGEST_SAVE = 5.0  # s; a leader whose disk hangs for longer makes way for another
 MAX_TERM_STEP = 2**32  # more elections than any server can have missed

@@ -96,6 +96,7 @@ def test_a_slow_disk_does_not_pass_for_a_slow_link():
         assert {call.path for call in calls} == {"/raft.Raft/AppendEntries"}
 
 
+@pytest.mark.linux  # Elsewhere a timer must be later to show overload.
 @pytest.mark.filterwarnings("ignore:coroutine .* never awaited")  # A kill finds tasks unstarted.
 @pytest.mark.parametrize("seed", range(3))
 def test_a_slow_processor_passes_neither_for_a_slow_link_nor_for_a_dead_leader(seed):

@@ -44,8 +44,8 @@ MUTANTS = [
     Mutant(
         "a leader that stood still puts its heartbeats off",
         NODE,
-        "deadline if self.raft.leadership else max(deadline, self._earliest_election)",
-        "max(deadline, self._earliest_election)",
+        "            return self.raft.deadline\n",
+        "            return max(self.raft.deadline, self._earliest_election)\n",
     ),
     Mutant(
         "a suspension does not restart the timer",
