@@ -44,8 +44,9 @@ _RECOVERING = (
     " servers, empty all their data directories, and start them again"
 )
 _OTHER_CLUSTER = (
-    "server {} has the files of another cluster, and gets no vote. Check its config.conf; after"
-    ' recover.py, all servers need the files of one run: see "One good directory" in docs/raft.md'
+    "ignoring calls from a server that has the files of another cluster. Either that cluster's"
+    " config.conf names this server, or the servers have files from different runs of recover.py;"
+    ' see "One good directory" in docs/raft.md'
 )
 _OTHER_HISTORY = (
     "the leader, server {}, lacks entries that count as committed here; perhaps a majority has"
@@ -186,14 +187,11 @@ class Node:
         try:
             return not self._guard or self._guard.admits_request(request, directories, digest)
         except OtherHistory as error:
-            if isinstance(request, RequestVoteRequest):
-                self._warn(_OTHER_CLUSTER.format(request.candidate_id))
-                return False
-            reason = _OTHER_HISTORY.format(request.leader_id)
             # A wrong address in another cluster's config.conf must not end a server of this one.
-            if not (isinstance(error, OtherCluster) and self._has_had_leader):
-                os._exit(cli.complain(reason))
-            self._warn(reason)
+            goes_on = self._has_had_leader or isinstance(request, RequestVoteRequest)
+            if not (isinstance(error, OtherCluster) and goes_on):
+                os._exit(cli.complain(_OTHER_HISTORY.format(request.leader_id)))
+            self._warn(_OTHER_CLUSTER)
             return False
 
     def _admits_reply(self, call: Call) -> bool:

@@ -83,6 +83,8 @@ def _foreign(members: list[ServerStatus], replies: dict[str, Message]) -> list[S
     found = {it.id: replies[it.address] for it in members if it.address in replies}
 
     def has_other_peers(reply: Message) -> bool:
+        if set(reply.addresses) != set(next(iter(replies.values())).addresses):
+            return True  # The first reply is from a server that the user has named.
         peers = [(id, replies[it]) for id, it in _peers(reply) if it in replies and id in found]
         return any(peer.addresses != found[id].addresses for id, peer in peers)
 

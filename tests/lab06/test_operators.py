@@ -80,19 +80,19 @@ def test_status_names_all_servers_to_a_client_that_knows_one(three):
         store.status()
 
 
-@pytest.mark.parametrize("options", [(), ("--data-dir", "data")])
+@pytest.mark.parametrize("size, options", [(3, ()), (3, ("--data-dir", "data")), (1, ())])
 def test_status_fails_if_another_cluster_s_server_has_one_of_our_addresses(
-    start, spawn, tmp_path, options
+    start, spawn, tmp_path, size, options
 ):
     (tmp_path / "other").mkdir()
-    ours, other = start(3, *options), Cluster(spawn, tmp_path / "other", 3, *options)
+    ours, other = start(3, *options), Cluster(spawn, tmp_path / "other", size, *options)
     await_level(other)
     stop(ours, 0, 1, 2)
-    move(ours, 2, other.ports[2])
-    ours.start(0), ours.start(1)
-    wait_until(lambda: ours.answers(0) and ours.answers(1))
-    code, lines = status(ours, 0)
-    assert code == 1 and ["another cluster" in it for it in lines] == [False, False, True]
+    move(ours, 0, other.ports[0])
+    ours.start(1), ours.start(2)
+    wait_until(lambda: ours.answers(1) and ours.answers(2))
+    code, lines = status(ours, 1)
+    assert code == 1 and ["another cluster" in it for it in lines] == [True, False, False]
 
 
 def test_status_knows_a_peer_under_two_addresses(start, relay):
@@ -198,7 +198,7 @@ def test_a_trial_copy_that_names_a_server_of_the_original_does_it_no_harm(cluste
     trial.options = "--data-dir", tmp_path / "copy"
     trial.start(0), trial.start(1)
     trial.write("first", "trial", through=[0, 1])
-    wait_until(lambda: "lacks entries" in cluster.servers[2].err)
+    wait_until(lambda: "another cluster" in cluster.servers[2].err)
     await_level(cluster)
     assert has(cluster, {**VALUES, "first": "1"})
 
