@@ -48,8 +48,7 @@ async def survey(connections: Connections, given: Iterable[str]) -> list[ServerS
     replies |= await ask(it.address for it in members if it.address not in given)
     asked = {*given, *(it.address for it in members)}
     replies |= await ask({it for reply in replies.values() for _, it in _peers(reply)} - asked)
-    foreign = _foreign(members, replies)
-    members = [it._replace(role="foreign") if it in foreign else it for it in members]
+    members = _mark_foreign(members, replies)
     own = {it.address for it in members if it.role != "foreign"}
     replies = {address: reply for address, reply in replies.items() if address in own}
     leaders = [reply.state for reply in replies.values() if reply.state.role == "leader"]
@@ -74,22 +73,24 @@ def _peers(reply: Message) -> list[tuple[int, str]]:
     return [(id, address) for id, address in reply.addresses.items() if id != reply.id]
 
 
-def _foreign(members: list[ServerStatus], replies: dict[str, Message]) -> list[ServerStatus]:
-    """Return the members at whose address a server with another id, or with other peers, answers.
+def _mark_foreign(members: list[ServerStatus], replies: dict[str, Message]) -> list[ServerStatus]:
+    """Mark the members at whose address a server with another id, or with other peers, answers.
 
     A peer may have two addresses, as behind NAT. So it is recognised by its own config.conf.
     """
     replies = {address: reply for address, reply in replies.items() if reply.addresses}
     found = {it.id: replies[it.address] for it in members if it.address in replies}
+    first: Message = next(iter(replies.values()), None)  # from a server that the user has named
 
-    def has_other_peers(reply: Message) -> bool:
-        if set(reply.addresses) != set(next(iter(replies.values())).addresses):
-            return True  # The first reply is from a server that the user has named.
+    def is_foreign(member: ServerStatus) -> bool:
+        if not (reply := found.get(member.id)):
+            return False
+        if reply.id != member.id or set(reply.addresses) != set(first.addresses):
+            return True
         peers = [(id, replies[it]) for id, it in _peers(reply) if it in replies and id in found]
         return any(peer.addresses != found[id].addresses for id, peer in peers)
 
-    foreign = [id for id, reply in found.items() if reply.id != id or has_other_peers(reply)]
-    return [it for it in members if it.id in foreign]
+    return [it._replace(role="foreign") if is_foreign(it) else it for it in members]
 
 
 def _judge(member: ServerStatus, reply: Message, leader: Message) -> ServerStatus:
