@@ -158,7 +158,7 @@ test-windows: $(VENV)/ready
 	$(RUN) -m tests.windows
 
 # Each folder of scripts is a program of its own for mypy, since their modules have the same names.
-TYPED = $(filter-out $(shell grep -v '^[^a-z]' .ci/mypy-exempt.txt),$(shell find lab0* labtools -name '*.py'))
+TYPED = $(filter-out $(shell grep -v '^[^a-z]' .ci/mypy-exempt.txt),$(shell find lab0* labtools -name '*.py' ! -name '*_pb2*'))
 define mypy
 $(if $(1),$(RUN) -m mypy $(sort $(1)))
 

@@ -16,10 +16,13 @@ from contextlib import closing
 import cli
 import rpc
 import shell
+import stubs
 from google.protobuf import text_format
 from rpc import grpc
 
-messages, services = rpc.compile_proto("service.proto")
+with stubs.up_to_date("service.proto"):
+    import service_pb2 as messages
+    import service_pb2_grpc as services
 
 CALL_TIMEOUT = 5.0  # s; in a stream for each answer
 SLOWEST_LINK = 100_000  # bytes/s: a long text has more time, as much as it needs at this rate

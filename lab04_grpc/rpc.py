@@ -1,14 +1,13 @@
 # Shared, so that each lab runs alone: edit lab05_chord/rpc.py, then run `make copies`.
-"""What the gRPC labs share: compile the .proto of the folder, open a channel, bind a port."""
+"""What the gRPC labs share: the options of gRPC, opening a channel, binding a port."""
 
 import contextlib
+import importlib
 import logging
 import os
 import socket
-import sys
 import time
-from collections.abc import Callable, Iterator
-from pathlib import Path
+from collections.abc import Callable
 
 # Without this gRPC's own log would add lines to the one that we print. gRPC reads the variable when
 # it is imported; so the scripts import grpc from here.
@@ -17,10 +16,9 @@ os.environ.setdefault("GRPC_VERBOSITY", "NONE")
 os.environ.setdefault("GRPC_DNS_RESOLVER", "native")
 
 import grpc  # noqa: E402
+import stubs  # noqa: E402
 from cli import cannot_listen, join_address  # noqa: E402
-from google.protobuf import descriptor_pb2  # noqa: E402, F401  (what a compiled .proto imports)
 from google.protobuf.message import DecodeError  # noqa: E402
-from grpc_tools import protoc  # noqa: E402
 
 KEEPALIVE_INTERVAL = 2000  # ms without a byte from the peer, then a ping asks for one
 KEEPALIVE_TIMEOUT = 2000  # ms from the ping until the connection counts as dead; see below
@@ -66,43 +64,10 @@ PATIENT = ("grpc.min_reconnect_backoff_ms", 1500)
 
 
 def compile_proto(filename: str) -> tuple:
-    """Return (messages, services), compiled in memory from a .proto in the folder of this file."""
-    path, importers = sys.path[:], sys.meta_path[:]
-    with working_directory(Path(__file__).parent):
-        # The compiler searches sys.path, and fails if a name there is not ASCII, as that of a
-        # user's home may be. Relative paths leave that name out.
-        sys.path[:] = [".", *well_known_protos()]
-        # It goes first, so that a stale `*_pb2.py` is not imported instead.
-        sys.meta_path.sort(key=lambda importer: not isinstance(importer, protoc.ProtoFinder))
-        try:
-            return grpc.protos_and_services(filename)
-        finally:
-            sys.path[:], sys.meta_path[:] = path, importers
-
-
-def well_known_protos() -> list[str]:
-    """Return the folder with google/protobuf/empty.proto and its like, if it has an ASCII path."""
-    folder = str(Path(protoc.__file__).with_name("_proto"))
-    with contextlib.suppress(ValueError):  # it is on another drive
-        folder = os.path.relpath(folder)
-    return [folder] if folder.isascii() else []
-
-
-@contextlib.contextmanager
-def working_directory(folder: Path) -> Iterator[None]:
-    """Like contextlib.chdir of Python 3.11, but also from a directory that has been deleted."""
-    try:
-        before = os.open(".", os.O_RDONLY)
-    except PermissionError:  # on Windows, or in the home of another user
-        before = os.getcwd()
-    os.chdir(folder)
-    try:
-        yield
-    finally:
-        with contextlib.suppress(PermissionError):  # no file in it can be used either
-            os.chdir(before)
-        if isinstance(before, int):
-            os.close(before)
+    """Return (messages, services): the two stubs of a .proto in the folder of this file."""
+    module = filename.removesuffix(".proto").replace("/", ".") + "_pb2"
+    with stubs.up_to_date(filename):
+        return importlib.import_module(module), importlib.import_module(f"{module}_grpc")
 
 
 def is_our_error(record: logging.LogRecord) -> bool:
@@ -202,5 +167,6 @@ def bind_address(server: grpc.Server | grpc.aio.Server, address: tuple, port: in
     raise OSError("is the port taken?")
 
 
-# Not used here: programs written against version 1.0.0 import these names from this module.
+# Not used here: programs written against earlier versions import these names from this module.
 from cli import parse_address, parse_port  # noqa: E402, F401
+from stubs import well_known_protos, working_directory  # noqa: E402, F401

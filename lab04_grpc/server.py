@@ -11,11 +11,15 @@ from concurrent.futures import ThreadPoolExecutor
 
 import cli
 import rpc
+import stubs
 from primes import is_prime
 from rpc import grpc
 
+with stubs.up_to_date("service.proto"):
+    import service_pb2 as messages
+    import service_pb2_grpc as services
+
 log = logging.getLogger(__name__)
-messages, services = rpc.compile_proto("service.proto")
 
 # An open stream occupies a thread, so there may be as many threads as calls. The pool starts one
 # only when none is free. grpc.aio needs no thread for a stream, but its unary calls are slower.

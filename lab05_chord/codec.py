@@ -14,11 +14,15 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 import messages
+import rpc  # noqa: F401  (it must come before anything that imports gRPC)
+import stubs
 from chord import Node, View
 from messages import LARGEST_VERSION, Kind, Record, RequestId, Status
-from rpc import compile_proto
 
-protobuf, services = compile_proto("chord.proto")
+with stubs.up_to_date("chord.proto"):
+    import chord_pb2 as protobuf
+    import chord_pb2_grpc as services  # noqa: F401  (for the other modules)
+
 layouts: dict[str, "Layout"] = {}
 
 

@@ -20,6 +20,7 @@ import pipeline
 import raft_client
 import rpc
 import shell
+import stubs
 from config import find_config, read_config
 from raft_client import AsyncClient, OutcomeUnknown
 from raft_client._process import Background
@@ -27,7 +28,9 @@ from raft_client._session import TOO_OLD
 from raft_client._status import ServerStatus
 from rpc import grpc
 
-messages, services = rpc.compile_proto("raft.proto")
+with stubs.up_to_date("raft.proto"):
+    import raft_pb2 as messages
+    import raft_pb2_grpc as services
 
 ANSWER_TIMEOUT = 2.0  # s for a server to answer
 SETVAL_TIMEOUT = 4.0  # s; a server gives up on a majority after 2.4

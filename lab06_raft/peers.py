@@ -9,12 +9,15 @@ from typing import Any
 
 import protocol
 import rpc
+import stubs
 from parts import APPEND_TIMEOUT, SLOWEST_LINK, Pace
 from raft import ELECTION_TIMEOUT_RANGE
 from rpc import grpc  # not `import grpc`: rpc first silences its log
 
 logger = logging.getLogger(__name__)
-messages, services = rpc.compile_proto("raft.proto")
+with stubs.up_to_date("raft.proto"):
+    import raft_pb2 as messages
+    import raft_pb2_grpc as services
 
 VOTE_TIMEOUT = ELECTION_TIMEOUT_RANGE[1]  # s: a later vote does not count any more
 

@@ -14,12 +14,15 @@ import time
 
 import cli
 import rpc
+import stubs
 import web
 from config import add_config, members_of
 from rpc import grpc
 from timeline import Timeline
 
-messages, services = rpc.compile_proto("raft.proto")
+with stubs.up_to_date("raft.proto"):
+    import raft_pb2 as messages
+    import raft_pb2_grpc as services
 
 EVENT_INTERVAL = 0.1  # s
 KEPT_EVENTS = 600  # the last minute

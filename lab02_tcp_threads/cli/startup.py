@@ -34,7 +34,7 @@ def check_requirements() -> None:
 def explain(
     kind: type[BaseException], error: BaseException, traceback: TracebackType | None
 ) -> None:
-    """Say in one line that a package is missing; leave any other exception to Python."""
+    """Say in one line that a package or a stub is missing; leave other exceptions to Python."""
     module = error.name if isinstance(error, ModuleNotFoundError) else None
     package = PACKAGES.get((module or "").partition(".")[0])
     if package:
@@ -43,6 +43,8 @@ def explain(
             "`. .venv/bin/activate`, or in a virtual environment "
             "`python3 -m pip install pyzmq grpcio-tools`"  # grpcio and protobuf come with it
         )
+    elif isinstance(error, ImportError) and str(error.path).endswith(".proto"):
+        complain(str(error))
     else:
         _usual_excepthook(kind, error, traceback)
 

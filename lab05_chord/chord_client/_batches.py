@@ -27,8 +27,8 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Collection
 from typing import Any, NoReturn, TypeAlias
 
 import grpc
+from google.protobuf import message_factory
 from google.protobuf.descriptor import FileDescriptor, MethodDescriptor
-from google.protobuf.message_factory import GetMessageClass
 
 Message: TypeAlias = Any  # of a .proto, whose classes exist only at run time
 Timeout: TypeAlias = float | Callable[[], float]  # s; a function is asked again when they are over
@@ -123,7 +123,7 @@ class Stream:
     def __init__(self, channel: grpc.aio.Channel, proto: FileDescriptor) -> None:
         self._channel, self._method = channel, _batch_method(proto)
         self._carried = set(proto.message_types_by_name["Call"].fields_by_name)
-        self._queue = _Queue(GetMessageClass(self._method.input_type))
+        self._queue = _Queue(message_factory.GetMessageClass(self._method.input_type))
         self._waiting: dict[int, asyncio.Future[Message]] = {}
         self._ids = itertools.count(1)
         self._task: asyncio.Task[None] | None = None
@@ -217,8 +217,8 @@ class Stream:
     async def _run(self) -> None:
         stream: Any = self._channel.stream_stream(
             path_of(self._method),
-            GetMessageClass(self._method.input_type).SerializeToString,
-            GetMessageClass(self._method.output_type).FromString,
+            message_factory.GetMessageClass(self._method.input_type).SerializeToString,
+            message_factory.GetMessageClass(self._method.output_type).FromString,
         )()
         helpers = [asyncio.create_task(self._close_when_idle())]
         try:
@@ -283,13 +283,15 @@ def serve_batches(
     would hold up the event loop, and with it the server's heartbeats.
     """
     method, turn = _batch_method(proto), asyncio.Lock()
-    replies = GetMessageClass(method.output_type)
+    replies = message_factory.GetMessageClass(method.output_type)
 
     async def answer(batches: AsyncIterator[Message], context: grpc.aio.ServicerContext) -> None:
         await _Answering(servicer, context, replies).run(batches, paced, turn)
 
     handler: Any = grpc.stream_stream_rpc_method_handler(
-        answer, GetMessageClass(method.input_type).FromString, replies.SerializeToString
+        answer,
+        message_factory.GetMessageClass(method.input_type).FromString,
+        replies.SerializeToString,
     )
     service = method.containing_service.full_name
     server.add_generic_rpc_handlers(

@@ -19,10 +19,8 @@ from types import SimpleNamespace
 from typing import Any, TypeVar
 
 import grpc
-from google.protobuf import descriptor_pb2, descriptor_pool
+from google.protobuf import descriptor_pool, message_factory
 from google.protobuf.descriptor import FileDescriptor
-from google.protobuf.message_factory import GetMessageClass
-from grpc_tools import protoc
 
 from ._batches import LARGE_REQUEST, Message, Stream, failure, path_of
 from ._process import CLOSED, Ownership, now
@@ -70,15 +68,20 @@ def compiled(filename: str) -> SimpleNamespace:
     They are in a pool of their own, since the program may have another .proto of this name.
     Threads that call this at once may get different pools, so a client must call it only once.
     """
+    # Not at the top: the scripts import this module too, and they have stubs.
+    from google.protobuf.descriptor_pb2 import FileDescriptorSet
+    from grpc_tools import protoc
+
     with tempfile.TemporaryDirectory() as folder:
         # The compiler would read a ":" or "=" in the path of the lab's folder as a separator.
         shutil.copy(Path(__file__).parent.parent / filename, folder)
         out = Path(folder, "descriptors")
         if protoc.main(["protoc", f"-I{folder}", f"--descriptor_set_out={out}", filename]):
             raise ImportError(f"{filename} cannot be compiled")
-        (file,) = descriptor_pb2.FileDescriptorSet.FromString(out.read_bytes()).file
+        (file,) = FileDescriptorSet.FromString(out.read_bytes()).file
     proto = descriptor_pool.DescriptorPool().AddSerializedFile(file.SerializeToString())
-    classes = {name: GetMessageClass(kind) for name, kind in proto.message_types_by_name.items()}
+    kinds = proto.message_types_by_name.items()
+    classes = {name: message_factory.GetMessageClass(kind) for name, kind in kinds}
     return SimpleNamespace(DESCRIPTOR=proto, **classes)
 
 
@@ -191,7 +194,7 @@ class Connection:
             send: Any = self.channel.unary_unary(
                 path_of(method),
                 type(request).SerializeToString,
-                GetMessageClass(method.output_type).FromString,
+                message_factory.GetMessageClass(method.output_type).FromString,
             )
             return await send(request)
 
