@@ -1,8 +1,6 @@
 """rpc.py, in labs 4 to 6: dead connections are replaced, and a taken port is an error."""
 
 import contextlib
-import os
-import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
@@ -186,34 +184,3 @@ def test_a_call_to_a_port_where_no_process_listens_is_not_repeated():
         with pytest.raises(grpc.RpcError):
             rpc.insist(echo, b"here", 20)
     assert echo.call_count == 1
-
-
-# --- Files ---
-
-
-def test_the_working_directory_may_be_one_that_cannot_be_read(monkeypatch):
-    """As the home of another user is."""
-    before, opened = os.getcwd(), os.open
-
-    def refuse(path, *flags, **options):
-        if path == ".":
-            raise PermissionError
-        return opened(path, *flags, **options)
-
-    monkeypatch.setattr(os, "open", refuse)
-    try:
-        assert hasattr(rpc.compile_proto("service.proto")[0], "SplitRequest")
-    finally:
-        os.chdir(before)
-
-
-def test_a_proto_may_import_the_well_known_types(spawn, tmp_path):
-    folder = shutil.copytree(ROOT / "lab04_grpc", tmp_path / "Казань")
-    with open(folder / "service.proto", "a") as proto:
-        proto.write("""
-            import "google/protobuf/empty.proto";
-            import "google/protobuf/timestamp.proto";
-            service Clock { rpc now (google.protobuf.Empty) returns (google.protobuf.Timestamp); }
-        """)
-    server = spawn(folder / "server.py", 0)
-    spawn(folder / "client.py", f"127.0.0.1:{server.port()}", "-c", "reverse abc").expect("cba")

@@ -1,8 +1,5 @@
 """Lab 4's scripts as processes: what they promise beyond the assignment."""
 
-import shutil
-import subprocess
-import sys
 import threading
 
 import pytest
@@ -145,22 +142,5 @@ def test_ipv6_and_a_host_that_does_not_resolve(spawn):
 def test_proxies_in_the_environment_are_not_used(shared_server, spawn):
     proxy = f"http://127.0.0.1:{free_port()}"
     client = spawn(CLIENT, shared_server.address, env={"http_proxy": proxy, "https_proxy": proxy})
-    client.send("reverse abc")
-    client.expect("cba")
-
-
-def test_generated_stubs_can_be_made_in_the_folder_and_are_not_used(spawn, tmp_path, labs):
-    folder = shutil.copytree(labs / "lab04_grpc", tmp_path / "dossier é")
-    made = subprocess.run(
-        [sys.executable, "-m", "grpc_tools.protoc", "-I.", "--python_out=.", "--grpc_python_out=."]
-        + ["service.proto"],
-        cwd=folder,
-        check=False,
-    )
-    assert made.returncode == 0 and (folder / "service_pb2_grpc.py").exists()
-    for stub in folder.glob("*_pb2*.py"):
-        stub.write_text("raise SystemExit('a stale stub was imported')")
-    server = spawn(folder / "server.py", 0)
-    client = spawn(folder / "client.py", f"127.0.0.1:{server.port()}")
     client.send("reverse abc")
     client.expect("cba")

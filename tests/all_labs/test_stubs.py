@@ -1,0 +1,173 @@
+"""stubs.py, in labs 4 to 6: a script compiles its .proto in place, and only when it has to."""
+
+import os
+import shutil
+import subprocess
+import sys
+
+import pytest
+
+from labtools.catalog import ROOT
+from tests.all_labs.scripts import SCRIPTS
+
+STUBS = ["service_pb2.py", "service_pb2.pyi", "service_pb2_grpc.py"]
+WITH_GRPC = [script for script, _ in SCRIPTS if script >= "lab04"]
+NO_COMPILER = "import sys; sys.modules['grpc_tools.protoc'] = None"
+FIELDS = "import server; print(*server.messages.SplitReply.DESCRIPTOR.fields_by_name)"
+
+
+@pytest.fixture
+def folder(tmp_path):
+    """Return a copy of lab 4 without stubs. The compiler could misread its name."""
+    generated = shutil.ignore_patterns("*_pb2*")
+    return shutil.copytree(ROOT / "lab04_grpc", tmp_path / "Казань: a=b", ignore=generated)
+
+
+def python(folder, *arguments, before=(), **variables):
+    command, environment = [*before, sys.executable, *arguments], os.environ | variables
+    return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True)
+
+
+def output(folder, code, **options):
+    done = python(folder, "-c", code, **options)
+    assert (done.returncode, done.stderr) == (0, "")
+    return done.stdout.strip()
+
+
+def stubs_in(folder):
+    return sorted(path.name for path in folder.glob("*_pb2*"))
+
+
+def edit(path, old, new):
+    text = path.read_text()
+    assert old in text
+    path.write_text(text.replace(old, new))
+
+
+def test_six_scripts_that_start_at_once_leave_stubs_for_any_program(spawn, folder):
+    servers = [spawn(folder / "server.py", 0) for _ in range(6)]
+    assert len({server.port() for server in servers}) == 6
+    assert stubs_in(folder) == STUBS
+    code = "import service_pb2, service_pb2_grpc; print(service_pb2.SplitReply(number=2))"
+    assert output(folder, code) == "number: 2"
+    assert "class SplitReply" in (folder / "service_pb2.pyi").read_text()
+
+
+@pytest.mark.parametrize("script", WITH_GRPC)
+def test_with_fresh_stubs_a_script_does_not_import_the_compiler(spawn, patched, script):
+    assert spawn(script, "--help").wait() == 0
+    assert spawn(script, "--help", env=patched(NO_COMPILER)).wait() == 0
+
+
+def test_an_edit_counts_whatever_the_times_and_sizes_of_the_files(folder):
+    assert output(folder, FIELDS) == "number parts"
+    proto, stub = folder / "service.proto", folder / STUBS[0]
+    times = {path: path.stat().st_mtime for path in (proto, stub)}
+    edit(proto, "parts =", "words =")
+    os.utime(proto, (times[proto], times[proto]))
+    output(folder, "import sys; sys.dont_write_bytecode = True; import server")
+    os.utime(stub, (times[stub], times[stub]))  # as if all had happened within a second
+    assert output(folder, FIELDS) == "number words"
+
+
+@pytest.mark.parametrize(
+    "name", ["grpc_tools.grpc_version.VERSION", "google.protobuf.__version__"], ids=str
+)
+def test_stubs_are_made_anew_for_another_version(folder, name):
+    output(folder, f"import {name.rpartition('.')[0]}; {name} = '1.60.99'; import server")
+    assert "1.60.99" in (folder / STUBS[0]).read_text()
+    output(folder, "import server")
+    assert not any("1.60.99" in (folder / stub).read_text() for stub in STUBS)
+
+
+@pytest.mark.parametrize("stub", STUBS)
+def test_a_stub_that_is_cut_short_is_made_anew(folder, stub):
+    output(folder, "import server")
+    whole = (folder / stub).read_bytes()
+    (folder / stub).write_bytes(whole[:300])
+    output(folder, "import server")
+    assert (folder / stub).read_bytes() == whole
+
+
+def test_stubs_from_protoc_itself_do_not_hide_a_later_edit(folder):
+    outputs = "--python_out=.", "--grpc_python_out=.", "--pyi_out=."
+    assert not python(folder, "-m", "grpc_tools.protoc", "-I.", *outputs, "service.proto").stderr
+    assert stubs_in(folder) == STUBS
+    edit(folder / "service.proto", "parts =", "words =")
+    assert output(folder, FIELDS) == "number words"
+
+
+def test_a_proto_may_import_well_known_types_and_files_of_its_own(folder):
+    (folder / "more").mkdir()
+    (folder / "more/clock.proto").write_text('syntax = "proto3"; message Time { int32 hour = 1; }')
+    with open(folder / "service.proto", "a") as proto:
+        proto.write("""
+            import "google/protobuf/empty.proto";
+            import "more/clock.proto";
+            service Clock { rpc now (google.protobuf.Empty) returns (Time); }
+        """)
+    code = "import rpc; print(*rpc.compile_proto('service.proto')[0].DESCRIPTOR.pool"
+    code += ".FindMessageTypeByName('Time').fields_by_name)"
+    assert output(folder, code) == "hour"
+    edit(folder / "more/clock.proto", "hour", "minute")
+    assert output(folder, code) == "minute"
+
+
+@pytest.mark.linux
+def test_in_a_read_only_folder_stale_stubs_give_way_to_temporary_ones(folder, tmp_path_factory):
+    output(folder, "import server")
+    edit(folder / "service.proto", "parts =", "words =")
+    old, temporary = (folder / STUBS[0]).read_bytes(), tmp_path_factory.mktemp("temporary")
+    folder.chmod(0o555)
+    before = ["setpriv", "--bounding-set=-dac_override"] if os.geteuid() == 0 else []
+    # Servers end by os._exit, which would leave a folder that is to be removed at exit.
+    code = f"{FIELDS}; import os, sys; sys.stdout.flush(); os._exit(0)"
+    assert output(folder, code, before=before, TMPDIR=str(temporary)) == "number words"
+    assert (folder / STUBS[0]).read_bytes() == old and stubs_in(folder) == STUBS
+    assert not list(temporary.iterdir())
+
+
+def test_the_working_directory_may_be_one_that_cannot_be_read(folder):
+    """As the home of another user is."""
+    code = """if True:
+        import os
+        def refuse(path, *flags, opened=os.open, **options):
+            if path == ".":
+                raise PermissionError
+            return opened(path, *flags, **options)
+        os.open = refuse
+    """
+    assert output(folder, f"{code}\n{FIELDS}") == "number parts"
+
+
+def test_a_typo_gives_the_message_of_the_compiler_and_keeps_the_stubs(folder):
+    output(folder, "import server")
+    edit(folder / "service.proto", "repeated string", "repeated strnig")
+    done = python(folder, "server.py", "0")
+    compiler, ours = done.stderr.splitlines()
+    assert compiler.startswith("service.proto:") and '"strnig" is not defined' in compiler
+    assert ours.startswith("server.py: cannot compile service.proto")
+    assert done.returncode == 1 and stubs_in(folder) == STUBS
+
+
+def test_a_missing_proto_is_one_line(folder):
+    (folder / "service.proto").unlink()
+    done = python(folder, "server.py", "0")
+    assert done.returncode == 1 and done.stderr.count("\n") == 1 and "No such file" in done.stderr
+
+
+@pytest.mark.parametrize("script", WITH_GRPC)
+def test_a_grpc_as_old_as_that_of_debian_12_is_one_line_with_the_needed_version(
+    spawn, patched, script
+):
+    code = "import grpc_tools.grpc_version as tools, google.protobuf.message_factory as factory\n"
+    code += "tools.VERSION = '1.14.1'; del factory.GetMessageClass"
+    process = spawn(script, "--help", env=patched(code))
+    assert process.wait() == 1 and process.err.count("\n") == 1
+    assert "needs grpcio-tools 1.66 or later, not 1.14.1" in process.err
+    assert "grpcio-tools>=1.66," in (ROOT / "labtools/requirements.txt").read_text()
+
+
+def test_a_grpcio_that_is_older_than_the_compiler_is_one_line(spawn, patched, folder):
+    process = spawn(folder / "server.py", 0, env=patched("import grpc; grpc.__version__ = '1.5.1'"))
+    assert process.wait() == 1 and process.err.count("\n") == 1 and "grpcio>=" in process.err
