@@ -166,8 +166,9 @@ endef
 lint: $(VENV)/ready
 	$(RUN) -m ruff check .
 	$(RUN) -m ruff format --check .
-	@$(call mypy,$(filter-out lab0% labtools/course/plain/% labtools/course/examples/%,$(TYPED)))
-	@$(foreach folder,$(wildcard lab0* labtools/course/plain/* labtools/course/examples/*),$(call mypy,$(filter $(folder)/%,$(TYPED))))
+	@$(call mypy,$(filter-out lab0% labtools/course/examples/%,$(TYPED)))
+	@$(foreach folder,$(wildcard lab0*),$(call mypy,$(filter-out $(folder)/plain%,$(filter $(folder)/%,$(TYPED)))))
+	@$(foreach folder,$(wildcard lab0*/plain* labtools/course/examples/*),$(call mypy,$(filter $(folder)/%,$(TYPED))))
 
 clean:
 	rm -rf $(VENV)

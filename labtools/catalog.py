@@ -7,7 +7,7 @@ from pathlib import Path
 PACKAGE = Path(__file__).resolve().parent
 # The folder with the six lab folders: a wheel has them in the package, a checkout beside it.
 ROOT = PACKAGE / "labs" if (PACKAGE / "labs").is_dir() else PACKAGE.parent
-PLAIN = PACKAGE / "course" / "plain"
+PLAIN = PACKAGE / "course" / "plain"  # only for older programs: links to each `plain_folder`
 TASKS = PACKAGE / "course" / "tasks"
 LABS = [
     "lab01_udp",
@@ -17,6 +17,7 @@ LABS = [
     "lab05_chord",
     "lab06_raft",
 ]
+HAS_SOLUTIONS = (ROOT / LABS[0] / "plain").is_dir()  # a kit has none
 LabId = int | str  # the number of one of our labs, or the name of a teacher's own
 LAB_NAME = re.compile(r"(?!lab[\d_-]|lab$)[a-z][a-z\d_-]*")  # of a teacher's lab
 REQUIRED = (1, 2, 3, 4, 5, 6)
@@ -33,6 +34,12 @@ def label(lab: LabId) -> str:
 def slug(lab: LabId) -> str:
     """Return the name of a lab in a file's or column's name: "lab6b", or a teacher's word."""
     return lab if isinstance(lab, str) else f"lab{label(lab)}"
+
+
+def plain_folder(lab: LabId) -> Path:
+    """Return the folder with the plain solution of one of our labs, by its number or label."""
+    name = label(lab)
+    return ROOT / LABS[int(name[0]) - 1] / ("plain" if name.isdigit() else f"plain{name}")
 
 
 def order(lab: LabId) -> tuple[bool, str]:

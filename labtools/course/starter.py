@@ -6,7 +6,7 @@ import re
 import sys
 from pathlib import Path
 
-from labtools.catalog import PLAIN, TASKS, LabId, label
+from labtools.catalog import TASKS, LabId, label, plain_folder
 from labtools.common.arguments import Parser
 from labtools.course import gaps
 from labtools.course.files import Files, abridged, write_missing
@@ -17,9 +17,9 @@ from labtools.grading.submissions.tables import located, read_text
 
 SOURCES = ".py", ".proto", ".conf"
 _MILESTONES = re.compile(r"(?im)^\| *milestone *\|.*\n(?:\|.*\n?)+")  # a table
-_COPIES = {
-    "6b": {"election.py": "your lab 6's server.py"},
-    "6c": {"election.py": "your lab 6b's election.py", "replication.py": "your lab 6b's server.py"},
+_COPIES = {  # by lab: the files that a student copies from an earlier lab, with their names there
+    "6b": {"election.py": ("6", "server.py")},
+    "6c": {"election.py": ("6b", "election.py"), "replication.py": ("6b", "server.py")},
 }
 
 
@@ -30,12 +30,15 @@ def starter(lab: LabId, milestone: int = 0) -> Files:
     """
     own, name = known.get(lab), f"lab{label(lab)}"
     task = own.folder / "TASK.md" if own.folder else TASKS / f"{name}.md"
-    solution = own.folder / "solution" if own.folder else PLAIN / name
+    solution = own.folder / "solution" if own.folder else plain_folder(lab)
     files = {"TASK.md": with_checks(read_text(task), own.rubric())}
     usual = [p for p in work_files(solution) if p.suffix in SOURCES and "_pb2" not in p.name]
     secrets: dict[str, set[str]] = {}  # the lines that only the gaps have, by file
     for path in [solution / file for file in own.recipe.files] if own.recipe else usual:
         source, file = read_text(path), path.relative_to(solution).as_posix()
+        if not own.folder and file in _COPIES.get(label(lab), ()):
+            todo = "copy your {1} of lab {0} over this file.".format(*_COPIES[label(lab)][file])
+            source = re.sub(r"# Milestone \d: .*", f"# Milestone 1: {todo}", source)
         with located(str(path)):
             files.setdefault(file, gaps.solved(source, milestone, file))
             whole, bare = gaps.solved(source, name=file), gaps.solved(source, 0, file)
@@ -108,8 +111,8 @@ def main(argv: list[str] | None = None) -> int:
     lab, folder = (f'"{word}"' if " " in word else word for word in words)
     if copies := _COPIES.get(label(args.lab)):
         print("\nThis lab builds on your own work. Replace the starter's files with copies of it:")
-        for name, source in copies.items():
-            print(f"- {source} becomes {args.folder / name}")
+        for name, (earlier, source) in copies.items():
+            print(f"- your lab {earlier}'s {source} becomes {args.folder / name}")
     print(f"\nRead {args.folder / 'TASK.md'}, fill in the TODOs of milestone 1, and run:")
     print(f"    labs check {lab} {folder} --milestone 1")
     return 0

@@ -20,7 +20,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from labtools.catalog import ROOT
+from labtools.catalog import HAS_SOLUTIONS, ROOT
 from labtools.common import system
 from labtools.common.arguments import Parser
 from labtools.launcher.children import Child, Command, StudentChild, Work, show
@@ -31,7 +31,6 @@ DEFAULT_PORTS = {"ring": 5000, "cluster": 50000, "watch": 5000}
 PAGES = 8005  # the port of the ring's page; the cluster's has the next one
 WATCHED_SERVERS = 3
 _SAME_REQUEST = 0.5  # s within which two signals are one request, as when a wrapper passes one on
-_HAS_SOLUTIONS = (ROOT / "lab06_raft").is_dir()  # a kit has none
 
 
 class _StopRequests:
@@ -205,11 +204,11 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
         "--watch", action="store_true", help="show all calls on a page, with buttons for faults"
     )
     args = parser.parse_intermixed_args(argv)
-    if args.what == "watch" and (args.folder or args.watch or not _HAS_SOLUTIONS):
+    if args.what == "watch" and (args.folder or args.watch or not HAS_SOLUTIONS):
         parser.error(
             "the live pages need the full solutions; ring and cluster take your folder, and --watch"
         )
-    if not args.folder and not _HAS_SOLUTIONS:
+    if not args.folder and not HAS_SOLUTIONS:
         example = "lab5" if args.what == "ring" else "lab6"
         parser.error(f"name the folder with your programs, such as {example}")
     args.is_sized = args.n is not None or args.port is not None

@@ -77,7 +77,8 @@ def compile_protos(folder: Path, scripts: dict[str, str] | None = None) -> list[
         judge.compile_protos(scene, findings)
         for stub, stem in _imported_stubs(scene.folder).items():
             own = folder / stub.relative_to(scene.folder)
-            if not own.is_file() or own.read_bytes() != stub.read_bytes():
+            # The full solutions add a last line to their stubs.
+            if not own.is_file() or not own.read_bytes().startswith(stub.read_bytes()):
                 shutil.copyfile(stub, own)
                 written.add(f"{stem}.proto")
         for proto in scene.folder.rglob("*.proto"):

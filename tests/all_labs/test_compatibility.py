@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from labtools import __version__
-from labtools.catalog import LABS, ROOT
+from labtools.catalog import LABS, ROOT, plain_folder
 from labtools.common.ports import free_port
 from tests.all_labs.surface import shown_members
 from tests.support.releases import RELEASES, since, unpacked
@@ -175,3 +175,8 @@ def test_a_live_page_keeps_its_routes(spawn, tmp_path, lab, actions):
 
     assert {status("GET", path) for path in ("/", "/watch.js", "/watch.css", "/events")} == {200}
     assert {status("POST", f"/do/{action}", "{}") for action in actions.split()} == {400}
+
+
+@pytest.mark.parametrize("lab", ["1", "2", "3", "4", "5", "6", "6b", "6c"])
+def test_a_plain_solution_keeps_its_old_path(lab):
+    assert (ROOT / f"labtools/course/plain/lab{lab}").resolve() == plain_folder(lab)

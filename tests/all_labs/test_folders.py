@@ -58,10 +58,12 @@ def test_a_copy_of_the_folder_elsewhere_runs_from_anywhere(spawn, script, argume
 def test_no_script_imports_from_outside_its_folder(lab):
     packages = {"lab01_udp": set(), "lab02_tcp_threads": set(), "lab03_zmq": {"zmq"}}
     allowed = packages.get(lab, {"grpc", "grpc_tools", "google"})
-    allowed |= {path.stem for path in (ROOT / lab).glob("*.py")}
-    allowed |= {path.parent.name for path in (ROOT / lab).glob("*/__init__.py")}
     for path in (ROOT / lab).rglob("*.py"):
-        assert imports(path) - set(sys.stdlib_module_names) <= allowed, path
+        folder = path.parent if path.parent.name.startswith("plain") else ROOT / lab
+        own = {it.stem for it in folder.glob("*.py")}
+        own |= {it.parent.name for it in folder.glob("*/__init__.py")}
+        own |= {it.stem + end for it in folder.glob("*.proto") for end in ("_pb2", "_pb2_grpc")}
+        assert imports(path) - set(sys.stdlib_module_names) <= allowed | own, path
 
 
 def imports(path):
@@ -102,7 +104,6 @@ def test_a_core_has_no_socket_thread_clock_randomness_or_output(core):
 
 
 def test_no_generated_file_is_committed():
-    """A user may have generated stubs in a lab's folder, as the README shows."""
     if not (ROOT / ".git").exists():
         pytest.skip("needs a git clone")
     assert not subprocess.check_output(["git", "ls-files", "*_pb2*"], cwd=ROOT)
@@ -136,3 +137,8 @@ def test_make_copies_renews_and_adds_copies_and_deletes_nothing(tmp_path, capsys
     assert [file.read_text() for file in tmp_path.glob("*/cli/text.py")] == [f"{header}\nnew"] * 6
     assert [copy.read_text() for _, copy in copies.stale(tmp_path)] == ["mine"]
     assert "mine.py has no source" in capsys.readouterr().out
+
+
+def test_each_config_has_a_line_for_each_server_and_no_other():
+    for config in ROOT.glob("lab06_raft/**/config.conf"):
+        assert [line.split()[0] for line in config.read_text().splitlines()] == ["0", "1", "2"]

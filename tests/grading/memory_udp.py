@@ -11,7 +11,7 @@ from types import SimpleNamespace
 from unittest.mock import Mock
 
 from labtools.author import HOST
-from labtools.catalog import PLAIN
+from labtools.catalog import plain_folder
 from labtools.grading.checks.lab01 import disk, fake_client, fake_server, peers, server
 from labtools.grading.checks.lab01.protocol import OWN_NAME, Habits
 from labtools.grading.common.trace import Trace
@@ -86,7 +86,7 @@ class World:
     def __init__(self, monkeypatch, *edits):
         self.now, self.inboxes, self.files, self.program = 0.0, {}, {}, None
         self._ports, self.code = itertools.count(1), {}
-        sources = {it.stem: it.read_text("utf-8") for it in (PLAIN / "lab1").glob("*.py")}
+        sources = {it.stem: it.read_text("utf-8") for it in plain_folder(1).glob("*.py")}
         assert all("".join(sources.values()).count(old) == 1 for old, _ in edits)
         for role, source in sources.items():
             for old, new in [("import time\n", ""), *edits]:

@@ -5,7 +5,7 @@ import tarfile
 import zipfile
 from pathlib import Path
 
-from labtools.catalog import PLAIN, label
+from labtools.catalog import plain_folder
 from labtools.grading import reports, submissions
 from labtools.grading.common import results
 from labtools.grading.common.results import PASSED, LabResult, Result
@@ -15,8 +15,10 @@ from labtools.grading.submissions import Roster, Submission
 
 def lab_files(lab, prefix=""):
     """Return {path: text} of a plain solution."""
-    paths = (PLAIN / f"lab{label(lab)}").glob("*.*")
-    return {prefix + path.name: path.read_text("utf-8") for path in paths if path.is_file()}
+    paths = plain_folder(lab).glob("*.*")
+    return {
+        prefix + path.name: path.read_text("utf-8") for path in paths if "_pb2" not in path.name
+    }
 
 
 def put(folder, files):

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import psutil
 
-from labtools.catalog import PLAIN
+from labtools.catalog import plain_folder
 from labtools.grading.common.jobs import Outcome
 from tests.tools import commands
 
@@ -53,7 +53,7 @@ def write_rubric(path, lab=1, **points):
 
 def lab1(folder, preamble=""):
     """Write the plain lab 1, with some lines before those of each program."""
-    shutil.copytree(PLAIN / "lab1", folder, dirs_exist_ok=True)
+    shutil.copytree(plain_folder(1), folder, dirs_exist_ok=True)
     for path in folder.glob("*.py"):
         path.write_text(f"{preamble}\n{path.read_text()}")
     return folder

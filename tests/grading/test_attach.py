@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from labtools.catalog import PLAIN, ROOT
+from labtools.catalog import ROOT, plain_folder
 from labtools.grading.commands import check_lab
 from tests.grading import test_own_lines
 from tests.grading.samples import put
@@ -68,7 +68,7 @@ def test_attach_begins_again_if_rafts_timer_ran_out_at_an_early_breakpoint(spawn
     server.send("continue")
     assert "timer" in check.expect("(?s)has left the state.*Stop your server")[0]
     server.kill()
-    code = (PLAIN / "lab6/server.py").read_text("utf-8")
+    code = (plain_folder(6) / "server.py").read_text("utf-8")
     put(work, {"server.py": code.replace("0.15, 0.3", "600, 601")})
     as_told(spawn, check)
     assert check.wait() == 0 and "All steps were right" in check.out
@@ -147,5 +147,5 @@ def test_attach_needs_one_check_of_one_server(folders, machine, capsys):
     machine.outcomes["overwrites"] = [replace(FAILED, servers=3)] * 2
     assert check_lab.main([*folders, "--attach"]) == 2
     assert "one server, but overwrites starts 3" in capsys.readouterr().err
-    assert check_lab.main(["4", str(PLAIN / "lab4"), "--attach"]) == 2
+    assert check_lab.main(["4", str(plain_folder(4)), "--attach"]) == 2
     assert "name it with --only" in capsys.readouterr().err

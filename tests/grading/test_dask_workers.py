@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from labtools.catalog import PLAIN, ROOT
+from labtools.catalog import ROOT, plain_folder
 from labtools.common.ports import free_port
 from labtools.common.processes import spawning
 from labtools.grading.engine.grade import Options
@@ -27,14 +27,14 @@ def test_a_worker_hides_the_teacher_s_folders_and_tells_what_it_lacks(spread, mo
     machine = ScriptedMachine()
     machine.warning = "no sandbox here"
     monkeypatch.setattr(spread, "_machine", lambda: machine)
-    [lab], warning = spread.task(pack(PLAIN / "lab1"), Options([1], [], hidden=["/a"]), edition())
+    [lab], warning = spread.task(pack(plain_folder(1)), Options([1], [], hidden=["/a"]), edition())
     assert machine.jobs["gate"][0].hidden == ["/a"]
     assert warning.endswith(": no sandbox here") and lab.notes == [warning]
 
 
 def test_a_worker_with_other_checks_gives_no_mark(spread):
     with pytest.raises(Unusable, match="of the grader, not 1-0"):
-        spread.task(pack(PLAIN / "lab1"), Options([1], []), "1-0")
+        spread.task(pack(plain_folder(1)), Options([1], []), "1-0")
 
 
 def test_a_shell_without_the_key_is_told_so(spread):

@@ -5,8 +5,9 @@ import shutil
 
 import pytest
 
-from labtools.catalog import DURABILITY, PLAIN, REPLICATION, REQUIRED, ROOT, TASKS, label
+from labtools.catalog import DURABILITY, REPLICATION, REQUIRED, ROOT, TASKS, label, plain_folder
 from labtools.course import gaps
+from labtools.grading.common.files import work_files
 from labtools.grading.loader import known
 from labtools.grading.submissions import LABS, Unusable, describe, find, find_lab
 from labtools.grading.submissions.finding import lab_in_name
@@ -16,7 +17,7 @@ LAYOUTS = {
     "as here": {
         lab: folder for lab, folder in enumerate(sorted(p.name for p in ROOT.glob("lab0*")), 1)
     },
-    "plain": {lab: f"labtools/course/plain/lab{lab}" for lab in REQUIRED},
+    "plain": {lab: plain_folder(lab) for lab in REQUIRED},
 }
 
 
@@ -42,7 +43,7 @@ def test_a_lab_is_found_by_its_source_alone(tmp_path):
     for lab in REQUIRED:
         target = tmp_path / "abcdef"[lab - 1]
         target.mkdir()
-        for path in (PLAIN / f"lab{lab}").iterdir():
+        for path in plain_folder(lab).iterdir():
             if path.is_file():
                 (target / path.name).write_bytes(path.read_bytes())
     found = find(tmp_path)
@@ -50,13 +51,13 @@ def test_a_lab_is_found_by_its_source_alone(tmp_path):
 
 
 def test_a_cyrillic_letter_that_looks_like_c_is_read_as_one(tmp_path):
-    shutil.copytree(PLAIN / "lab5", tmp_path / "lab5")
+    shutil.copytree(plain_folder(5), tmp_path / "lab5")
     (tmp_path / "lab5/Client.py").rename(tmp_path / "lab5/\u0421lient.py")
     assert find(tmp_path)[5].scripts["client"] == "\u0421lient.py"
 
 
 def test_the_one_program_that_is_left_takes_the_one_role_that_is_left(tmp_path):
-    lab = shutil.copytree(PLAIN / "lab1", tmp_path / "lab1")
+    lab = shutil.copytree(plain_folder(1), tmp_path / "lab1")
     (lab / "client.py").rename(lab / "upload.py")
     (lab / "constants.py").write_text("SIZE = 1024")
     found = find(tmp_path)[1]
@@ -265,3 +266,16 @@ def test_a_starter_that_only_its_name_tells_is_the_last_choice(tmp_path):
 )
 def test_the_number_in_a_name_is_read_whole(name, lab):
     assert lab_in_name(name) == lab
+
+
+def test_the_plain_solutions_in_a_full_one_are_no_part_of_it(tmp_path):
+    for folder in ROOT.glob("lab0*"):
+        copy = shutil.copytree(folder, tmp_path / f"{folder.name} of mine")
+        assert not [it for it in work_files(copy) if it.parent.name.startswith("plain")]
+    for lab, found in find(tmp_path).items():
+        assert (found.folder.parent, found.notes) == (tmp_path, [])
+        assert find_lab(plain_folder(lab), lab).folder == plain_folder(lab)
+
+
+def test_a_student_may_have_a_folder_called_plain(tmp_path):
+    assert folders(put(tmp_path, lab_files(1, "lab01_udp/plain/"))) == {1: "lab01_udp/plain"}

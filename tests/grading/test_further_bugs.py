@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from labtools.catalog import DURABILITY, PLAIN, REPLICATION, label
+from labtools.catalog import DURABILITY, REPLICATION, plain_folder
 from labtools.grading import reports, submissions
 from labtools.grading.common import results
 from labtools.grading.common.jobs import WALK, Outcome
@@ -22,7 +22,7 @@ PRINTS, VOTES = "server_prints_the_required_lines", "one_vote_in_a_term"
 
 def graded(lab, outcomes):
     machine = ScriptedMachine(**{name: [outcome] for name, outcome in outcomes.items()})
-    folder = PLAIN / f"lab{label(lab)}"
+    folder = plain_folder(lab)
     grader = grade.Grader(machine, grade.Options([lab], known.get(lab).rubric()))
     return grader.grade_lab(lab, submissions.find_lab(folder, lab), folder)
 

@@ -7,17 +7,16 @@ import tarfile
 
 import pytest
 
-from labtools.catalog import ROOT
+from labtools.catalog import ROOT, plain_folder
 from labtools.grading.submissions import Unusable, archives, collect, digest, find, pack, unpack
 from tests.grading.samples import lab_files, put, tarred, zipped
-
-PLAIN = ROOT / "labtools/course/plain"
 
 
 @pytest.mark.parametrize("outer", ["folder", "archive"])
 def test_an_archive_in_a_folder_or_in_another_archive_is_unpacked(tmp_path, outer):
     submission = tmp_path / "Ann Lee_12345_assignsubmission_file"
-    shutil.make_archive(str(submission / "labs"), "zip", PLAIN, "lab1")
+    shutil.copytree(plain_folder(1), tmp_path / "lab1")
+    shutil.make_archive(str(submission / "labs"), "zip", tmp_path, "lab1")
     if outer == "archive":
         submission = tmp_path / shutil.make_archive(str(tmp_path / "all"), "gztar", submission)
     unpacked = unpack(submission, tmp_path / "unpacked").folder
@@ -44,7 +43,7 @@ def test_a_folder_and_an_archive_of_one_name_are_two_submissions(tmp_path):
 @pytest.mark.slow
 def test_what_cannot_be_read_is_named_and_not_judged(tmp_path):
     subs, out = tmp_path / "subs", tmp_path / "out"
-    whole = shutil.make_archive(str(tmp_path / "whole"), "gztar", PLAIN)
+    whole = shutil.make_archive(str(tmp_path / "whole"), "gztar", plain_folder("6c"))
     subs.mkdir()
     with open(whole, "rb") as file:
         (subs / "gil.tar.gz").write_bytes(file.read(4000))

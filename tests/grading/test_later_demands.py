@@ -9,7 +9,7 @@ from typing import NamedTuple
 import pytest
 
 from labtools import __version__
-from labtools.catalog import PLAIN, REPLICATION, TASKS, label
+from labtools.catalog import REPLICATION, TASKS, label, plain_folder
 from labtools.course import kit, rubric
 from labtools.grading.common.editions import LATER_RULES, Task
 from labtools.grading.loader import known
@@ -69,7 +69,7 @@ def kit_of(tmp_path_factory):
 
 def breaking(demand, folder, kit=None):
     """Write a solution that breaks a demand, beside the task of a kit."""
-    shutil.copytree(PLAIN / f"lab{label(demand.lab)}", folder)
+    shutil.copytree(plain_folder(demand.lab), folder)
     if kit:
         shutil.copy(kit / f"lab{label(demand.lab)}/TASK.md", folder)
     source = (folder / "server.py").read_text("utf-8")

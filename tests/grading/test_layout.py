@@ -33,7 +33,7 @@ def imports():
             ".__init__"
         ): (ast.parse(path.read_bytes()))
         for path in PACKAGE.rglob("*.py")
-        if not {"plain", "examples"} & set(path.parent.relative_to(PACKAGE).parts)
+        if "examples" not in path.parent.relative_to(PACKAGE).parts
     }
 
     def named(node):

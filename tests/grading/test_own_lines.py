@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from labtools.catalog import PLAIN
+from labtools.catalog import plain_folder
 from labtools.grading import reports
 from labtools.grading.commands import check_lab
 from labtools.grading.common.jobs import Outcome
@@ -261,7 +261,7 @@ def test_lines_come_from_decorators_and_other_threads(folders, tmp_path, unhurri
 
 
 def planted(folder, lab, name, right, wrong):
-    path = shutil.copytree(PLAIN / f"lab{lab}", folder / "planted") / name
+    path = shutil.copytree(plain_folder(lab), folder / "planted") / name
     assert right in path.read_text("utf-8")
     path.write_text(path.read_text("utf-8").replace(right, wrong), "utf-8")
     return path.parent

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from labtools.catalog import PLAIN
+from labtools.catalog import ROOT
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.engine.grade import Grader, Options
 from labtools.grading.loader import known
@@ -31,7 +31,9 @@ def assert_is_named(top, module, file):
     assert "--with" not in reasons and not packages
 
 
-@pytest.mark.parametrize("module", sorted({path.stem for path in PLAIN.glob("lab*/*.py")}))
+@pytest.mark.parametrize(
+    "module", sorted({it.stem for it in ROOT.glob("lab0*/plain*/*.py") if "_pb2" not in it.name})
+)
 def test_no_file_of_our_starters_is_a_package(tmp_path, module):
     assert_is_named(tmp_path, module, f"{module}.py")
 

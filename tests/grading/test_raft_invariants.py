@@ -6,7 +6,7 @@ import pytest
 from google.protobuf import message_factory
 
 from labtools.author import Call, History
-from labtools.catalog import PLAIN
+from labtools.catalog import plain_folder
 from labtools.grading.checks.lab06 import invariants as elections
 from labtools.grading.checks.lab06.programs.runs import Formed, Killed, Restarted
 from labtools.grading.checks.lab06b import invariants as log
@@ -31,7 +31,7 @@ A2 = A[0], "9999999"
 @pytest.fixture(scope="module")
 def methods(tmp_path_factory):
     folder = tmp_path_factory.mktemp("raft")
-    (folder / "raft.proto").write_bytes((PLAIN / "lab6b/raft.proto").read_bytes())
+    (folder / "raft.proto").write_bytes((plain_folder("6b") / "raft.proto").read_bytes())
     return {method.name: method for method in Services(folder).methods}
 
 

@@ -10,7 +10,7 @@ import uuid
 import pytest
 import typing_extensions
 
-from labtools.catalog import PACKAGE
+from labtools.catalog import PACKAGE, plain_folder
 from labtools.common.waiting import wait_until
 from tests.grading.scripted import lab1, python, running, write_rubric
 
@@ -71,7 +71,8 @@ def before(request):
 def site(tmp_path):
     """Return a link to a folder in which a copy of the grader lies beside a package of the labs."""
     real = tmp_path / "site-packages"
-    shutil.copytree(PACKAGE, real / "labtools")
+    shutil.copytree(PACKAGE, real / "labtools", symlinks=True)
+    shutil.copytree(plain_folder(1), real / "labtools/labs/lab01_udp/plain")  # as a wheel has it
     shutil.copy(typing_extensions.__file__, real)
     shutil.rmtree(package := real / "labtools/grading/checks/lab01")
     package.mkdir()
@@ -95,7 +96,12 @@ def outcome_of(source, site, before):
 
 
 def test_a_submission_reads_and_changes_nothing_and_leaves_no_process(site, before):
-    names = "rubric.json", "labtools/course/plain/lab1/server.py", "out/ann/notes", "subs/.bob/work"
+    names = (
+        "rubric.json",
+        "labtools/labs/lab01_udp/plain/server.py",
+        "out/ann/notes",
+        "subs/.bob/work",
+    )
     paths = [site.resolve() / name for name in names]
     for path in paths[2:]:
         path.parent.mkdir(parents=True)

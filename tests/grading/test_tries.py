@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from labtools.catalog import PLAIN
+from labtools.catalog import plain_folder
 from labtools.common.waiting import wait_until
 from labtools.grading import submissions
 from labtools.grading.common import results, trace
@@ -31,8 +31,9 @@ def row(name, points=5, **fields):
     return results.Test(1, name, points, name, "", **fields)
 
 
-def graded(machine, *rows, folder=PLAIN / "lab1", **options):
-    return grade.Grader(machine, grade.Options([1], list(rows), **options)).grade(folder)[0]
+def graded(machine, *rows, folder=None, **options):
+    grader = grade.Grader(machine, grade.Options([1], list(rows), **options))
+    return grader.grade(folder or plain_folder(1))[0]
 
 
 @pytest.mark.parametrize(
@@ -125,8 +126,8 @@ def test_a_test_without_points_makes_a_remark(failure, remark):
     assert (result.status, result.remarks) == ("remarked", [remark])
 
 
-def test_without_solutions_a_test_that_needs_them_is_left_to_the_teacher(monkeypatch, tmp_path):
-    monkeypatch.setattr(grade, "PLAIN", tmp_path / "absent")
+def test_without_solutions_a_test_that_needs_them_is_left_to_the_teacher(monkeypatch):
+    monkeypatch.setattr(grade, "HAS_SOLUTIONS", False)
     lab = graded(ScriptedMachine(), row("a", reference=True), row("b"))
     assert (lab.results[0].status, lab.score, lab.most, lab.judged) == ("teacher", 5, 5, True)
 

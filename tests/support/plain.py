@@ -4,17 +4,15 @@ import shutil
 
 from grpc_tools import protoc
 
-from labtools.catalog import PLAIN
+from labtools.catalog import PACKAGE, plain_folder
 
-EXAMPLES = PLAIN.with_name("examples")
+EXAMPLES = PACKAGE / "course" / "examples"
 
 
 def compiled(lab, parent):
     """Copy a plain solution, or an example's, into a folder, and run protoc there."""
     folder, example = parent / f"plain{lab}", EXAMPLES / str(lab)
-    sources = (
-        [example / "given", example / "solution"] if example.is_dir() else [PLAIN / f"lab{lab}"]
-    )
+    sources = [example / "given", example / "solution"] if example.is_dir() else [plain_folder(lab)]
     for source in sources:
         shutil.copytree(source, folder, dirs_exist_ok=True)
     for proto in folder.glob("*.proto"):

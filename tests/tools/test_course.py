@@ -5,7 +5,7 @@ import re
 import pytest
 
 from labtools.__main__ import main
-from labtools.catalog import OPTIONAL, REQUIRED, label
+from labtools.catalog import DURABILITY, OPTIONAL, REQUIRED, label
 from labtools.course import gaps
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
@@ -73,6 +73,11 @@ def test_new_names_the_copies_that_the_task_asks_for(tmp_path, capsys, lab):
     copies = re.findall(r"cp lab(\w+)/(\S+) lab\w+/(\w+\.py)", (tmp_path / "TASK.md").read_text())
     named = [line for line in capsys.readouterr().out.splitlines() if line.startswith("- ")]
     assert named == [f"- your lab {n}'s {old} becomes {tmp_path / new}" for n, old, new in copies]
+
+
+def test_a_file_that_students_copy_has_a_todo_that_says_so_in_each_gap():
+    todos = set(re.findall("TODO (.*)", starter(DURABILITY)["replication.py"]))
+    assert todos == {"milestone 1: copy your server.py of lab 6b over this file."}
 
 
 NESTED = "a\n# Milestone 1: one.\nb\n# Milestone 2: two.\nc\n# End. Starter: pass\n# End.\n"

@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from labtools.__main__ import main
-from labtools.catalog import OPTIONAL, PLAIN, REQUIRED, ROOT
+from labtools.catalog import OPTIONAL, REQUIRED, ROOT
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
 from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
@@ -56,7 +56,7 @@ def test_a_kit_has_no_passage_of_a_solution(tmp_path):
     secret -= passages(texts(ROOT, "lab0*/web_server.py"))  # It is part of no task.
     for lab in (*REQUIRED, *OPTIONAL):
         secret |= passages(starter(lab, 9).values()) - passages(starter(lab).values())
-    assert secret & passages(texts(PLAIN, "*/*.py"))
+    assert secret & passages(texts(ROOT, "lab0*/plain*/*.py"))
     assert not secret & passages(texts(tmp_path))
 
 

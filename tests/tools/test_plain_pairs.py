@@ -8,11 +8,10 @@ import pytest
 from google.protobuf.descriptor_pb2 import FileDescriptorSet
 from grpc_tools import protoc
 
-from labtools.catalog import LABS, PLAIN, ROOT
+from labtools.catalog import LABS, ROOT, plain_folder
 from labtools.common.ports import free_port, listens
 from labtools.common.relay import UdpRelay
 from labtools.common.waiting import wait_until
-from labtools.course import gaps
 from tests.support.plain import compiled
 
 # Chord's nodes do not mix in one ring: the full ones move keys as replicas, by other calls.
@@ -37,19 +36,17 @@ def full(lab):
 
 @pytest.mark.parametrize("lab", ["4", "5", "6", "6b", "6c"])
 def test_a_plain_proto_is_a_subset_of_the_full_one(lab, tmp_path):
-    plain, whole = declarations(PLAIN / f"lab{lab}", tmp_path), declarations(full(lab), tmp_path)
+    plain, whole = declarations(plain_folder(lab), tmp_path), declarations(full(lab), tmp_path)
     shared = {name: part for name, part in plain.items() if not HANDOFF.fullmatch(name)}
     assert shared == {name: whole.get(name) for name in shared}
 
 
-@pytest.mark.parametrize("upto", [0, 9], ids=["starter", "solution"])
-def test_labs_6b_and_6c_have_the_servers_of_the_labs_before(upto):
-    def code(path):
-        source = gaps.solved((PLAIN / path).read_text("utf-8"), upto)
-        return re.sub(r"milestone \d.*", "", source)
+def test_labs_6b_and_6c_have_the_servers_of_the_labs_before():
+    def code(lab, name):
+        return (plain_folder(lab) / name).read_text("utf-8")
 
-    assert code("lab6b/election.py") == code("lab6c/election.py") == code("lab6/server.py")
-    assert code("lab6c/replication.py") == code("lab6b/server.py")
+    assert code("6b", "election.py") == code("6c", "election.py") == code(6, "server.py")
+    assert code("6c", "replication.py") == code("6b", "server.py")
 
 
 @pytest.fixture(params=["plain client", "plain server"])

@@ -6,7 +6,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from labtools.catalog import PLAIN
+from labtools.catalog import plain_folder
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
 
@@ -47,14 +47,14 @@ def test_a_server_leaves_its_port_free_on_other_addresses(spawn, tmp_path, lab, 
 def test_the_client_of_lab_1_tells_which_names_a_server_may_refuse(spawn, tmp_path, name):
     (tmp_path / "file").write_text("data")
     port = port_of(spawn("lab01_udp/server.py", 0, cwd=tmp_path))
-    client = spawn(PLAIN / "lab1/client.py", f"127.0.0.1:{port}", "file", name, cwd=tmp_path)
+    client = spawn(plain_folder(1) / "client.py", f"127.0.0.1:{port}", "file", name, cwd=tmp_path)
     assert client.wait() == 1
     assert "refuses the file" in client.err and "ASCII, without a folder" in client.err
 
 
 @pytest.mark.linux
 def test_ctrl_c_ends_lab_2_while_500_clients_wait(spawn):
-    server = spawn(PLAIN / "lab2/server.py", 0)
+    server = spawn(plain_folder(2) / "server.py", 0)
     address = "127.0.0.1", port_of(server)
     with ExitStack() as clients:
         for _ in range(500):
@@ -65,7 +65,7 @@ def test_ctrl_c_ends_lab_2_while_500_clients_wait(spawn):
 
 def test_ctrl_c_ends_lab_2_while_it_puts_a_connection_into_the_queue(spawn, tmp_path):
     (tmp_path / "run.py").write_text(CTRL_C_IN_PUT)
-    server = spawn(tmp_path / "run.py", PLAIN / "lab2/server.py", 0)
+    server = spawn(tmp_path / "run.py", plain_folder(2) / "server.py", 0)
     address = "127.0.0.1", port_of(server)
     with socket.create_connection(address), socket.create_connection(address):
         assert (server.wait(), server.err) == (0, "")
@@ -73,7 +73,7 @@ def test_ctrl_c_ends_lab_2_while_it_puts_a_connection_into_the_queue(spawn, tmp_
 
 @pytest.mark.linux
 def test_lab_2_ends_with_its_workers_when_it_has_no_descriptor_left(spawn_after):
-    server = spawn_after(DESCRIPTORS.format(64), PLAIN / "lab2/server.py", 0)
+    server = spawn_after(DESCRIPTORS.format(64), plain_folder(2) / "server.py", 0)
     address = "127.0.0.1", port_of(server)
     with ExitStack() as clients:
         with pytest.raises(ConnectionError):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from labtools.catalog import PLAIN
+from labtools.catalog import plain_folder
 from labtools.clients import raft_client
 from labtools.common.waiting import wait_until
 from tests.tools.commands import labs, score
@@ -23,7 +23,7 @@ CHECKS = {
 
 @pytest.mark.parametrize("lab", CHECKS)
 def test_a_plain_solution_passes_the_gate_and_a_check(lab):
-    done = labs("check", lab, PLAIN / f"lab{lab}", "--only", CHECKS[lab])
+    done = labs("check", lab, plain_folder(lab), "--only", CHECKS[lab])
     assert done.returncode == 0, done.stdout + done.stderr
     points, most = score(done)
     assert points == most > 0

@@ -220,6 +220,9 @@ def test_only_stubs_that_are_imported_and_missing_or_old_are_compiled(tmp_path):
     empty = 'syntax = "proto3";'
     write_missing({"a.proto": empty, "b.proto": empty, "server.py": "import a_pb2"}, tmp_path)
     assert [lab_folder.compile_protos(tmp_path) for _ in range(2)] == [["a.proto"], []]
+    with open(tmp_path / "a_pb2.py", "a") as stub:
+        stub.write("# as a full solution ends it\n")
+    assert lab_folder.compile_protos(tmp_path) == []
     (tmp_path / "a.proto").write_text("wrong")
     with pytest.raises(lab_folder.NotRunnable, match="a.proto"):
         lab_folder.compile_protos(tmp_path)

@@ -3,7 +3,7 @@
 import pytest
 
 from labtools.__main__ import main
-from labtools.catalog import DURABILITY, PLAIN
+from labtools.catalog import DURABILITY, plain_folder
 from labtools.grading.common.files import Unusable
 from labtools.grading.loader import known
 from tests.tools.commands import labs, score
@@ -68,7 +68,7 @@ def test_a_mistake_is_named(vary, variation, complaint):
 @pytest.mark.slow
 def test_our_checks_start_the_teacher_s_file_with_the_teacher_s_command_line(vary, tmp_path):
     lab = vary("Variation(1, {'file_is_saved': 10})", '{"server": "receiver.py --at PORT"}')
-    source = (PLAIN / "lab1/server.py").read_text().replace("argv[1]", "argv[2]")
+    source = (plain_folder(1) / "server.py").read_text().replace("argv[1]", "argv[2]")
     (tmp_path / "mine").mkdir()
     (tmp_path / "mine/receiver.py").write_text(source)
     done = labs("check", lab, tmp_path / "mine")

@@ -7,7 +7,7 @@ from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 from grpc_tools import protoc
 
 from labtools.author import Call
-from labtools.catalog import PLAIN
+from labtools.catalog import plain_folder
 from labtools.grading.checks.lab05.steps import Ask, Key
 from labtools.grading.checks.lab06.programs.runs import sent
 from labtools.launcher.live.chord_keys import Keys
@@ -23,7 +23,16 @@ from labtools.launcher.live.recording import Batch
 def call(tmp_path_factory):
     """Return a function that makes a call, which begins after the last one has ended."""
     out, pool = tmp_path_factory.mktemp("protos") / "set", descriptor_pool.DescriptorPool()
-    protoc.main(["", f"-I{PLAIN}", f"-o{out}", "lab5/chord.proto", "lab6c/raft.proto"])
+    protoc.main(
+        [
+            "",
+            f"-I{plain_folder(5)}",
+            f"-I{plain_folder('6c')}",
+            f"-o{out}",
+            "chord.proto",
+            "raft.proto",
+        ]
+    )
     for file in descriptor_pb2.FileDescriptorSet.FromString(out.read_bytes()).file:
         pool.Add(file)
     clock = itertools.count(1)

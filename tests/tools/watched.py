@@ -6,7 +6,7 @@ import re
 import shutil
 import sys
 
-from labtools.catalog import PLAIN, ROOT
+from labtools.catalog import ROOT, plain_folder
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.support.live_page import do
@@ -21,7 +21,7 @@ PASSES_THE_ID = (
 
 def plain(folder, lab, *edits):
     """Return a copy of a plain solution with these edits: file, old text, new text."""
-    copy = shutil.copytree(PLAIN / lab, folder / lab)
+    copy = shutil.copytree(plain_folder(lab.removeprefix("lab")), folder / lab)
     for name, old, new in edits:
         text = (copy / name).read_text("utf-8")
         assert text.count(old) == 1, old

@@ -6,7 +6,7 @@ import urllib.request
 
 import pytest
 
-from labtools.catalog import PLAIN
+from labtools.catalog import plain_folder
 from labtools.common.ports import free_port, listens
 from labtools.common.waiting import wait_until
 from tests.support.live_page import Events, do
@@ -75,5 +75,5 @@ def test_a_new_starter_is_judged_and_gets_a_report(labs, tmp_path):
 @pytest.mark.parametrize("lab", "14")
 def test_a_plain_solution_passes_its_check(labs, tmp_path, lab):
     # The default function, copy2, calls CopyFile2, which Wine 8 lacks.
-    shutil.copytree(PLAIN / f"lab{lab}", tmp_path / "my work", copy_function=shutil.copyfile)
+    shutil.copytree(plain_folder(lab), tmp_path / "my work", copy_function=shutil.copyfile)
     assert status(labs("check", lab, "my work")) == 0

@@ -12,7 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 from textwrap import indent
 
-from labtools.catalog import PLAIN, label
+from labtools.catalog import HAS_SOLUTIONS, label
 from labtools.common.arguments import Parser
 from labtools.grading import reports, submissions
 from labtools.grading.commands import cli, last_failures
@@ -123,7 +123,7 @@ def listing(tests: list[Test]) -> str:
     """Return a table of checks. If it is too wide, each requirement stands below its check."""
     rows = [("milestone  points", "check", "requirement")]
     for test in tests:
-        note = " (run by the teacher)" if test.reference and not PLAIN.is_dir() else ""
+        note = " (run by the teacher)" if test.reference and not HAS_SOLUTIONS else ""
         subject = f"{test.requirement} {test.name}{note}".strip()
         rows.append((f"{test.milestone or '':>9}  {test.points:6g}", test.test, subject))
     width, room = max(len(name) for _, name, _ in rows), console.columns()

@@ -16,7 +16,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
-from labtools.catalog import PACKAGE, PLAIN, LabId, label
+from labtools.catalog import HAS_SOLUTIONS, PACKAGE, LabId, label
 from labtools.common import system
 from labtools.grading.common.editions import parse_edition
 from labtools.grading.engine.grade import Options
@@ -120,7 +120,7 @@ def as_argument(lab: LabId) -> str:
 
 def command(args: argparse.Namespace, words: Iterable[object]) -> str:
     """Return a line to paste: `labs` with these words, and this run's rubric, task and packages."""
-    parts = ["labs"] if PLAIN.is_dir() else ["python", "-m", "labtools"]  # A kit has no `labs`.
+    parts = ["labs"] if HAS_SOLUTIONS else ["python", "-m", "labtools"]  # A kit has no `labs`.
     parts += map(str, words)
     if args.rubric != DEFAULT_RUBRIC:
         parts += ["--rubric", str(args.rubric)]

@@ -15,6 +15,7 @@ IGNORED = {  # folders that have no files of a student
     *(LIBRARIES, "__pycache__", "__MACOSX"),
 }
 LITTER = {"Thumbs.db", "desktop.ini", "__MACOSX"}  # what file managers leave
+_PLAIN = re.compile("plain(6[bc])?")
 MAX_NAME = 240  # bytes; file systems allow 255, and the grader adds endings such as "-unpacked"
 
 
@@ -72,7 +73,9 @@ def lost_links(top: Path) -> list[str]:
 
 def _has_work(folder: Path) -> bool:
     is_the_grader = folder.name == "labtools" and (folder / "grading").is_dir()  # a kit's copy
-    return folder.name not in IGNORED and not is_the_grader
+    # The folder of a full solution, which has our cli/, also holds the plain ones.
+    is_second = _PLAIN.fullmatch(folder.name) and (folder.parent / "cli" / "startup.py").is_file()
+    return folder.name not in IGNORED and not is_the_grader and not is_second
 
 
 def digest(path: Path) -> str:

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TypeVar
 
-from labtools.catalog import PLAIN, LabId, label
+from labtools.catalog import HAS_SOLUTIONS, LabId, label
 from labtools.grading import submissions
 from labtools.grading.common.editions import Task
 from labtools.grading.common.jobs import BUILD, GATE, WALK, Job, Outcome
@@ -389,7 +389,7 @@ class Grader:
 
 def _is_the_teachers(test: Test) -> bool:
     """Tell whether a check needs solutions that this copy of the grader lacks."""
-    return test.reference and not PLAIN.is_dir()
+    return test.reference and not HAS_SOLUTIONS
 
 
 def _starts_early(test: Test) -> bool:

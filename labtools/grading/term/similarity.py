@@ -112,7 +112,7 @@ def _solutions(lab: LabId, others: Path) -> tuple[dict[str, Sources], Sources]:
     """
     name = catalog.label(lab)
     own = known.get(lab).folder
-    marked = _sources_in(own / "solution" if own else catalog.PLAIN / f"lab{name}", lab)
+    marked = _sources_in(own / "solution" if own else catalog.plain_folder(lab), lab)
     title = "your solution" if own else "the plain solution"
     ours = {title: {file: gaps.solved(text, name=file) for file, text in marked.items()}}
     for folder in () if own else catalog.ROOT.glob(f"lab0{name[0]}_*"):

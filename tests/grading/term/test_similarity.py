@@ -7,7 +7,7 @@ import shutil
 
 import pytest
 
-from labtools.catalog import OPTIONAL, PLAIN, REQUIRED, ROOT, label
+from labtools.catalog import OPTIONAL, REQUIRED, ROOT, label, plain_folder
 from labtools.course import gaps
 from labtools.course.starter import starter
 from labtools.grading.common.results import LabResult
@@ -95,7 +95,7 @@ def renamed(source):
 
 @pytest.mark.parametrize("lab", [*REQUIRED, *OPTIONAL])
 def test_a_renamed_copy_of_each_solution_is_found_but_no_renamed_starter(teacher, lab):
-    plain, [full] = PLAIN / f"lab{label(lab)}", ROOT.glob(f"lab0{label(lab)[0]}_*")
+    plain, [full] = plain_folder(lab), ROOT.glob(f"lab0{label(lab)[0]}_*")
     works = {"ann": (plain, 9), "bob": (full, 9), "cy": (plain, 0)}
     sources = {}
     for name, (folder, upto) in works.items():
@@ -106,7 +106,7 @@ def test_a_renamed_copy_of_each_solution_is_found_but_no_renamed_starter(teacher
 
 
 def plain(lab):
-    paths = (PLAIN / f"lab{label(lab)}").glob("*.py")
+    paths = plain_folder(lab).glob("*.py")
     return {path.name: gaps.solved(path.read_text("utf-8")) for path in paths}
 
 
@@ -198,7 +198,7 @@ def test_a_solution_that_the_teacher_adds_is_compared_too(teacher):
 def test_a_copy_of_the_solution_of_a_teacher_s_own_lab_links_to_its_page(teacher, monkeypatch):
     known.every()
     monkeypatch.setattr(known, "_loaded", dict(known._loaded))  # Other tests must not know it.
-    lab = shutil.copytree(PLAIN.with_name("examples") / "nim", teacher.folder / "nim")
+    lab = shutil.copytree(ROOT / "labtools/course/examples/nim", teacher.folder / "nim")
     source = (lab / "solution/server.py").read_text("utf-8")
     put(teacher.folder / "subs", {"ann/server.py": renamed(source)})
     teacher.write("rubric.csv", "lab,test,points\nnim,games_start,10\n")

@@ -6,7 +6,7 @@ import shutil
 import pytest
 
 from labtools import __version__
-from labtools.catalog import DURABILITY, OPTIONAL, PLAIN, label
+from labtools.catalog import DURABILITY, OPTIONAL, label, plain_folder
 from labtools.course.starter import starter
 from labtools.grading.commands import grade_class
 from labtools.grading.common.jobs import Outcome
@@ -121,7 +121,7 @@ def test_a_mark_for_a_lab_that_was_never_there_is_withdrawn_in_the_open(teacher,
 
     rows = (f"{label(lab)},{next(iter(known.get(lab).checks))},0\n" for lab in (6, DURABILITY))
     teacher.write("rubric.csv", "lab,test,points\n" + "".join(rows))
-    shutil.copytree(PLAIN / "lab6", teacher.folder / "subs/ann/lab6")
+    shutil.copytree(plain_folder(6), teacher.folder / "subs/ann/lab6")
     teacher.grade_with("8452a99", "subs", "--labs", chosen)
     said = teacher.grade("subs", "--labs", chosen)
     assert "does not find this lab" in teacher.section("review") and exported() == "0"

@@ -26,7 +26,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from labtools.catalog import DURABILITY, LABS, PLAIN, ROOT, label
+from labtools.catalog import DURABILITY, LABS, ROOT, label, plain_folder
 from labtools.course import gaps
 from labtools.grading.common.results import LOST, PASSED
 from labtools.grading.reports.words import by_urgency
@@ -49,9 +49,9 @@ def plant(row: dict, folder: Path) -> Path:
     """Return a copy of the plain lab with a row's edits; raise ValueError if one does not apply."""
     target = folder / f"lab{label(row['lab'])}"
     base = row.get("base", BASE)
-    place = PLAIN.relative_to(ROOT).as_posix()
-    plain = PLAIN if base == "today" else unpacked(base, place) / place
-    shutil.copytree(plain / target.name, target)
+    old = f"labtools/course/plain/{target.name}"
+    plain = plain_folder(row["lab"]) if base == "today" else unpacked(base, old) / old
+    shutil.copytree(plain, target)
     for path in target.glob("*.py"):
         path.write_text(_solved(path.read_text("utf-8")), "utf-8")
     if "folder" in row:

@@ -49,7 +49,7 @@ class Server(election.Server):
                 self.refuse_if_suspended(context)
                 return pb.SetValReply(success=success)
             leader = None if self.leader_id is None else self.peers.get(self.leader_id)
-        # Milestone 1: copy your server.py of lab 6b over this file.
+        # Milestone 4: pass the request on to `leader`, if there is one (R11).
         try:
             return leader.SetVal(request, COMMIT_TIMEOUT + 1) if leader else pb.SetValReply()
         except grpc.RpcError:
@@ -59,13 +59,13 @@ class Server(election.Server):
     def GetVal(self, request: pb.GetValRequest, context: Context) -> pb.GetValReply:
         with self.lock:
             self.refuse_if_suspended(context)
-            # Milestone 1: copy your server.py of lab 6b over this file.
+            # Milestone 2: answer from self.values (R6).
             value = self.values.get(request.key)
             return pb.GetValReply(success=value is not None, value=value)
             # End.
 
     def commit(self, index: int) -> None:
-        # Milestone 1: copy your server.py of lab 6b over this file.
+        # Milestone 2: apply the entries up to this index; self.committed.notify_all() (R5).
         while self.commit_index < index:
             self.commit_index += 1
             entry = self.log[self.commit_index]
@@ -78,18 +78,18 @@ class Server(election.Server):
 
     def lead(self) -> None:
         super().lead()
-        # Milestone 1: copy your server.py of lab 6b over this file.
+        # Milestone 2: set next_index and match_index anew for every peer (R3).
         self.next_index = dict.fromkeys(self.peers, len(self.log))
         self.match_index = dict.fromkeys(self.peers, 0)
         # End. Starter: pass
-        # Milestone 1: copy your server.py of lab 6b over this file.
+        # Milestone 2: if you like, append an entry without a key, which commits the older ones.
         self.log.append(pb.Entry(term=self.current_term))
         self.commit_what_a_majority_has()
         # End. Starter: pass
 
     def append(self, key: str, value: str) -> bool:
         """Add an entry to the log; return whether it was committed in time."""
-        # Milestone 1: copy your server.py of lab 6b over this file.
+        # Milestone 2: append the entry, and self.committed.wait_for its commit (R2).
         index, term = len(self.log), self.current_term
         self.log.append(pb.Entry(term=term, key=key, value=value))
         self.commit_what_a_majority_has()
@@ -100,7 +100,7 @@ class Server(election.Server):
 
     def append_entries(self, peer: int) -> None:
         request = pb.AppendEntriesRequest(term=self.current_term, leader_id=self.id)
-        # Milestone 1: copy your server.py of lab 6b over this file.
+        # Milestone 2: add a batch of the entries that this peer lacks, and the other fields (R3).
         request.prev_log_index = self.next_index[peer] - 1
         request.prev_log_term = self.log[request.prev_log_index].term
         request.entries.extend(batch(self.log[self.next_index[peer] :]))
@@ -115,14 +115,14 @@ class Server(election.Server):
         if self.state != "leader":
             return
         if reply.success:
-            # Milestone 1: copy your server.py of lab 6b over this file.
+            # Milestone 2: note what the peer has now, and try to commit (R3, R4).
             confirmed = request.prev_log_index + len(request.entries)
             self.match_index[peer] = max(self.match_index[peer], confirmed)
             self.next_index[peer] = self.match_index[peer] + 1
             self.commit_what_a_majority_has()
             # End. Starter: pass
         else:
-            # Milestone 1: copy your server.py of lab 6b over this file.
+            # Milestone 3: go back one entry for this peer, and try again (R8).
             if 0 < request.prev_log_index < self.next_index[peer]:
                 self.next_index[peer] = request.prev_log_index
                 self.match_index[peer] = 0  # A peer that was restarted has lost its log.
@@ -130,7 +130,7 @@ class Server(election.Server):
             # End. Starter: pass
 
     def commit_what_a_majority_has(self) -> None:
-        # Milestone 1: copy your server.py of lab 6b over this file.
+        # Milestone 2: find the index to commit (R4).
         index = sorted([len(self.log) - 1, *self.match_index.values()])[-self.majority]
         # An entry of an earlier term may yet be replaced, however many have it (Figure 8).
         if self.log[index].term == self.current_term:
@@ -150,11 +150,11 @@ class Server(election.Server):
     def store(self, request: pb.AppendEntriesRequest) -> bool:
         """Take the leader's entries; return whether they fit onto this log."""
         previous = request.prev_log_index
-        # Milestone 1: copy your server.py of lab 6b over this file.
+        # Milestone 3: refuse them unless this log has the entry before them (R7).
         if previous >= len(self.log) or self.log[previous].term != request.prev_log_term:
             return False
         # End. Starter: pass
-        # Milestone 1: copy your server.py of lab 6b over this file.
+        # Milestone 2: add the entries (R9), and commit what the leader has committed (R5).
         for index, entry in enumerate(request.entries, previous + 1):
             # Cut the log only at a conflict: a delayed request must not delete newer entries.
             if index >= len(self.log) or self.log[index].term != entry.term:
@@ -167,7 +167,7 @@ class Server(election.Server):
 
     def request_vote(self, peer: int) -> None:
         request = pb.RequestVoteRequest(term=self.current_term, candidate_id=self.id)
-        # Milestone 1: copy your server.py of lab 6b over this file.
+        # Milestone 3: add the index and the term of the last entry (R10).
         request.last_log_index, request.last_log_term = len(self.log) - 1, self.log[-1].term
         # End. Starter: pass
         self.ask(self.peers[peer].RequestVote, request, lambda it: self.count_vote(peer, it.result))
@@ -175,7 +175,7 @@ class Server(election.Server):
     def RequestVote(self, request: pb.RequestVoteRequest, context: Context) -> pb.RequestVoteReply:
         with self.lock:
             self.refuse_if_suspended(context)
-            # Milestone 1: copy your server.py of lab 6b over this file.
+            # Milestone 3: refuse an older log than this one, but still observe the term (R10).
             own = self.log[-1].term, len(self.log) - 1
             if (request.last_log_term, request.last_log_index) < own:
                 self.observe(request.term)

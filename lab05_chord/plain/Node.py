@@ -70,8 +70,8 @@ class Node(rpc.NodeServiceServicer):
             # Milestone 2: keep the reply's finger table (R7).
             self.finger_table = list(reply.finger_table)
             # End. Starter: pass
-            # Milestone 5: delete the next line; only a handoff may move the arc (R16).
-            # self.predecessor stays: a node that has just registered has no keys yet.
+            # Milestone 5: do not set self.predecessor here; only a handoff may move the arc (R16).
+            # The registry may name a node that has just registered, and has no keys yet.
             # End. Starter: self.predecessor = reply.predecessor
             return reply.predecessor
 

@@ -51,7 +51,7 @@ class Server(rpc.RaftServicer):
     def RequestVote(self, request: pb.RequestVoteRequest, context: Context) -> pb.RequestVoteReply:
         with self.lock:
             self.refuse_if_suspended(context)
-            # Milestone 1: copy your server.py of lab 6 over this file.
+            # Milestone 1: self.observe the term, vote or refuse, and return the reply (R4).
             self.observe(request.term)
             is_free = self.voted_for in (None, request.candidate_id)
             result = request.term == self.current_term and is_free
@@ -65,7 +65,7 @@ class Server(rpc.RaftServicer):
     ) -> pb.AppendEntriesReply:
         with self.lock:
             self.refuse_if_suspended(context)
-            # Milestone 1: copy your server.py of lab 6 over this file.
+            # Milestone 1: self.observe the term, follow or refuse, and return the reply (R5).
             self.observe(request.term)
             success = request.term == self.current_term
             if success:
@@ -79,7 +79,7 @@ class Server(rpc.RaftServicer):
     def GetLeader(self, request: pb.GetLeaderRequest, context: Context) -> pb.GetLeaderReply:
         with self.lock:
             self.refuse_if_suspended(context)
-            # Milestone 1: copy your server.py of lab 6 over this file.
+            # Milestone 4: return the reply (R11), and print the lines of R13.
             print("Command from client: getleader")
             known = self.voted_for if self.leader_id is None else self.leader_id
             if known is None:
@@ -91,7 +91,7 @@ class Server(rpc.RaftServicer):
     def Suspend(self, request: pb.SuspendRequest, context: Context) -> pb.SuspendReply:
         with self.lock:
             self.refuse_if_suspended(context)
-            # Milestone 1: copy your server.py of lab 6 over this file.
+            # Milestone 4: set self.suspended_until and self.deadline (R12); print as in R13.
             print(f"Command from client: suspend {request.period}")
             print(f"Sleeping for {request.period} seconds")
             self.suspended_until = time.monotonic() + request.period
@@ -114,7 +114,7 @@ class Server(rpc.RaftServicer):
 
     def observe(self, term: int) -> None:
         """Act on the term of a request or a reply."""
-        # Milestone 1: copy your server.py of lab 6 over this file.
+        # Milestone 1: take a higher term, and become a follower without vote or leader (R3).
         if term > self.current_term:
             if self.state != "follower":
                 self.reset_timer()
@@ -123,14 +123,14 @@ class Server(rpc.RaftServicer):
         # End.
 
     def vote_for(self, candidate: int) -> None:
-        # Milestone 1: copy your server.py of lab 6 over this file.
+        # Milestone 1: note the vote, print it (R13), and reset the timer.
         self.voted_for = candidate
         print(f"Voted for node {candidate}")
         self.reset_timer()
         # End.
 
     def start_election(self) -> None:
-        # Milestone 1: copy your server.py of lab 6 over this file.
+        # Milestone 2: become a candidate of the next term; self.request_vote of each peer (R6).
         print("The leader is dead")
         self.current_term += 1
         self.leader_id, self.votes = None, set()
@@ -142,7 +142,7 @@ class Server(rpc.RaftServicer):
         # End.
 
     def count_vote(self, voter: int, is_granted: bool) -> None:
-        # Milestone 1: copy your server.py of lab 6 over this file.
+        # Milestone 3: count it while the election is on; with a majority, self.lead (R8).
         if is_granted and self.state == "candidate":
             self.votes.add(voter)
             if len(self.votes) >= self.majority:
@@ -150,7 +150,7 @@ class Server(rpc.RaftServicer):
         # End. Starter: pass
 
     def lead(self) -> None:
-        # Milestone 1: copy your server.py of lab 6 over this file.
+        # Milestone 3: become the leader, whose first heartbeat is due at once (R8, R13).
         print("Votes received")
         self.leader_id, self.next_heartbeat = self.id, 0.0
         self.become("leader")
@@ -176,7 +176,7 @@ class Server(rpc.RaftServicer):
                 return  # The next heartbeat or election is the retry.
             with self.lock:
                 if not self.is_suspended():
-                    # Milestone 1: copy your server.py of lab 6 over this file.
+                    # Milestone 3: observe its term; then(reply), unless a new term has begun (R8).
                     self.observe(reply.term)
                     if request.term == self.current_term:
                         then(reply)
@@ -187,27 +187,27 @@ class Server(rpc.RaftServicer):
     # Time
 
     def draw_timeout(self) -> None:
-        # Milestone 1: copy your server.py of lab 6 over this file.
+        # Milestone 2: draw self.timeout at random, and reset the timer (R7).
         self.timeout = random.uniform(0.15, 0.3)
         self.reset_timer()
         # End. Starter: pass
 
     def reset_timer(self) -> None:
-        # Milestone 1: copy your server.py of lab 6 over this file.
+        # Milestone 2: set self.deadline (R7).
         self.deadline = time.monotonic() + self.timeout
         # End. Starter: pass
 
     def tick(self, now: float) -> None:
         """Do what is due."""
         if self.state == "leader":
-            # Milestone 1: copy your server.py of lab 6 over this file.
+            # Milestone 3: when a heartbeat is due, self.append_entries to each peer (R9).
             if now >= self.next_heartbeat:
                 self.next_heartbeat = now + HEARTBEAT
                 for peer in self.peers:
                     self.append_entries(peer)
             # End.
         elif now >= self.deadline:
-            # Milestone 1: copy your server.py of lab 6 over this file.
+            # Milestone 2: a follower starts an election, and a candidate gives up (R6, R7).
             if self.state == "follower":
                 self.start_election()
             else:
@@ -237,7 +237,7 @@ def main(kind: type[Server] = Server) -> None:
         server.add_insecure_port(addresses[raft.id])
     except RuntimeError:
         sys.exit(f"Cannot listen on {addresses[raft.id]}. Is the port taken?")
-    # Milestone 1: copy your server.py of lab 6 over this file.
+    # Milestone 1: print the address, and raft.become a follower (R2).
     print(f"The server starts at {addresses[raft.id]}")
     raft.become("follower")
     # End. Starter: pass
