@@ -215,7 +215,7 @@ def test_every_link_in_a_readme_leads_to_a_file_and_a_heading():
 
 def test_every_file_in_a_readme_is_there():
     for page, file in found_in_readmes(r"`([\w./]+\.(?:py|md|proto|conf|json|txt))`"):
-        if file.startswith("OUT/"):  # written by `labs grade`
+        if file.startswith("OUT/") or "_pb2" in file:  # written by `labs grade`, or by protoc
             continue
         path = ROOT / page
         homes = [ROOT / "tests", *ROOT.glob("lab*")] if page.startswith("docs") else [path.parent]
@@ -225,8 +225,21 @@ def test_every_file_in_a_readme_is_there():
 
 
 @pytest.mark.parametrize("lab", LABS)
-def test_each_lab_has_a_readme_of_a_page(lab):
+def test_each_lab_has_a_short_readme_that_begins_with_the_plain_solution(lab):
     text = (ROOT / lab / "README.md").read_text()
-    assert len(text.splitlines()) <= 150
-    for heading in ("An example", "Promises", "Reading order", "Things to try"):
-        assert f"\n## {heading}\n" in text
+    assert len(text.splitlines()) <= 170
+    headings = re.findall(r"(?m)^##+ (.*)", text)
+    assert headings[:4] == [
+        "The plain solution",
+        "The full solution",
+        "Reading order",
+        "An example",
+    ]
+    assert {"Promises", "Things to try"} <= set(headings)
+
+
+@pytest.mark.parametrize("lab", LABS)
+def test_the_reading_order_has_every_module_of_a_lab(lab):
+    table = " ".join(re.findall(r"(?m)^\|.*", (ROOT / lab / "README.md").read_text()))
+    modules = {path.name for path in (ROOT / lab).glob("*.py") if "_pb2" not in path.name}
+    assert set(re.findall(r"`(\w+\.py)`", table)) == modules
