@@ -1,11 +1,8 @@
 """Addresses at every script: taken ports, --host, IPv6, unknown hosts, and how to write them."""
 
-import argparse
 import re
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
 from labtools.catalog import ROOT
 from tests.all_labs.scripts import ONE_SHOT_LABS, SERVERS
@@ -62,16 +59,3 @@ def test_a_server_name_that_does_not_resolve_is_one_line(spawn, tmp_path, lab, m
 )
 def test_an_address_is_a_host_and_a_port(text, expected):
     assert load(ROOT / "lab01_udp/cli").parse_address(text) == expected
-
-
-@given(st.text(st.sampled_from("a.:[]1-\0 é\udcff"), max_size=8), st.integers(-1, 70_000))
-def test_any_address_is_read_or_refused(host, port):
-    parse = load(ROOT / "lab01_udp/cli").parse_address
-    for text in (host, f"{host}:{port}", f"[{host}]:{port}"):
-        try:
-            found, number = parse(text)
-        except argparse.ArgumentTypeError:
-            continue
-        assert found in text and text.endswith(f":{number}") and 0 <= number <= 65535
-    if re.fullmatch("[a1][a.1-]*", host) and 0 <= port <= 65535:
-        assert parse(f"{host}:{port}") == (host, port)

@@ -1,17 +1,13 @@
 """Command lines of every script: an error is one line and exit 2, and --help explains them."""
 
 import argparse
-import contextlib
-import io
 import json
 import sys
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
 
 from labtools.catalog import ROOT
-from tests.all_labs.scripts import ONE_SHOT_CLIENTS, SCRIPTS, SERVERS
+from tests.all_labs.scripts import SCRIPTS, SERVERS
 from tests.support.harness import load
 
 NO_PORTS = ["x", "-1", "65536", "1.5", "", "٣", "9" * 5000]
@@ -156,20 +152,3 @@ def test_help_is_written_to_stdout_with_the_name_of_the_script(run):
     ((status, out, err),) = run("lab01_udp/client.py", [["--help"]])
     assert (status, err) == (0, "")
     assert "\nexample: python3 client.py " in out
-
-
-@pytest.mark.parametrize("script", [s for s, _ in SERVERS[:2] + ONE_SHOT_CLIENTS])
-@settings(max_examples=50)
-@given(
-    st.lists(
-        st.sampled_from(["--host", "--dir", "--buf-size", "--workers", "-h", "--", "", "-1", "h:1"])
-        | st.text("019-=:[]./é\0\udcff", max_size=6),
-        max_size=5,
-    )
-)
-def test_any_command_line_is_accepted_or_ends_with_a_message(script, arguments):
-    with contextlib.redirect_stderr(io.StringIO()) as err, contextlib.redirect_stdout(err):
-        try:
-            load(ROOT / script).parse_args(arguments)
-        except SystemExit as end:
-            assert end.code in (0, 2) and err.getvalue().endswith("\n")

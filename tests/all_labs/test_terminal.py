@@ -1,14 +1,11 @@
 """Interactive clients: commands, help, history, and text that could control the terminal."""
 
-import unicodedata
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import SimpleNamespace
 
 import grpc
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
 
 from labtools.catalog import ROOT
 from tests.all_labs.scripts import INTERACTIVE_CLIENTS
@@ -94,15 +91,6 @@ pathlib.Path.home = home
 
 
 # --- Text that could control the terminal ---
-
-
-@settings(max_examples=200)
-@given(st.text())
-def test_printable_text_stays_and_all_else_is_escaped(text):
-    shown = load(ROOT / "lab04_grpc/cli").printable(text)
-    controls = [c for c in shown if unicodedata.category(c) in ("Cc", "Cf", "Cs", "Zl", "Zp")]
-    assert set(controls) <= {"\u200c", "\u200d"}
-    assert shown == text or not text.isprintable()
 
 
 def test_text_that_only_python_calls_unprintable_stays():

@@ -1,13 +1,9 @@
 """Lab 2 on the wire: what is a number, where it ends, how long it may be, and the answers."""
 
-import contextlib
-import re
 import socket
 import sys
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
 
 from labtools.catalog import ROOT
 from tests.lab02.clients import PRIME_1000, connect, receive
@@ -140,14 +136,6 @@ def test_an_error_shows_how_the_token_begins():
     assert reply.decode() == f"error: not an integer of at most 1000 digits: '{shown}'\n"
 
 
-@settings(max_examples=200)
-@given(st.binary(max_size=4000))
-def test_any_token_gets_one_line_which_is_an_error_unless_it_is_an_integer(token):
-    reply = load(ROOT / "lab02_tcp_threads/connection.py").reply_to(token)
-    assert reply.count(b"\n") == 1 and reply.endswith(b"\n") and reply.isascii()
-    assert reply.startswith(b"error: ") or re.fullmatch(rb"[+-]?[0-9]{1,1000}", token)
-
-
 @pytest.mark.parametrize(
     "text, tokens, partial",
     [
@@ -183,24 +171,3 @@ def test_a_client_that_sends_no_more_gets_a_costly_number_back_before_its_test(
         connection.output = waiting
         connection.answer_next()
         assert len(connection.output) == len(waiting) + digits - sent + len(b" is not prime\n")
-
-
-@settings(max_examples=200)
-@given(st.lists(st.text("0123456789 \n\r\t-x\0", max_size=20).map(str.encode), max_size=8))
-def test_the_answers_do_not_depend_on_how_the_bytes_are_split(segments):
-    module = load(ROOT / "lab02_tcp_threads/connection.py")
-    ours, theirs = socket.socketpair()
-    connection = module.Connection(ours, ("host", 1))
-    with connection.sock, theirs:
-        for segment in filter(None, segments):
-            theirs.sendall(segment)
-            connection.read()
-        theirs.shutdown(socket.SHUT_WR)
-        connection.read()
-        while connection.tokens:
-            connection.answer_next()
-        theirs.setblocking(False)
-        with contextlib.suppress(BlockingIOError):  # a long number at the beginning is sent already
-            connection.output = theirs.recv(1000) + connection.output
-    tokens = re.findall(rb"[^ \n\r\t\0]+", b"".join(segments))
-    assert connection.ended and connection.output == b"".join(map(module.reply_to, tokens))

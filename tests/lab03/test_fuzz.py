@@ -5,10 +5,9 @@ import re
 import time
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
 from labtools.catalog import ROOT
+from tests.support.fuzzing import given, st
 from tests.support.harness import load
 
 prime, gcd, client, server = (

@@ -6,10 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 from google.protobuf import text_format
-from hypothesis import given
-from hypothesis import strategies as st
 
 from labtools.catalog import ROOT
+from tests.support.fuzzing import given, st
 from tests.support.harness import load
 
 client, server = load(ROOT / "lab04_grpc/client.py"), load(ROOT / "lab04_grpc/server.py")

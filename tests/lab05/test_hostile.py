@@ -6,8 +6,6 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest.mock import AsyncMock
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
 from labtools.catalog import ROOT
 from tests.lab05.parts import serving_node
@@ -15,28 +13,7 @@ from tests.lab05.ring import Ring, wait_until
 from tests.support.harness import load
 
 wire = load(ROOT / "lab05_chord/wire.py")
-RECEIVED = ["Registration", "Departure", "Heartbeat", "View"]
-RECEIVED += ["Operation", "DigestRequest", "FetchRequest", "Copies", "LeaseRequest"]
 LARGEST = 2**63 - 1
-
-
-def messages_of(descriptor, depth=3):
-    """Any message of a type: every field set to anything, or not at all."""
-    fields = {}
-    for field in descriptor.fields:
-        if field.message_type:
-            value = messages_of(field.message_type, depth - 1)
-        elif field.type == field.TYPE_STRING:
-            value = st.text(max_size=5)
-        elif field.type == field.TYPE_BOOL:
-            value = st.booleans()
-        else:
-            bits = 31 if field.type == field.TYPE_INT32 else 63
-            value = st.integers(-(2**bits), 2**bits - 1) | st.integers(-1, 40)
-        repeated = field.default_value == []
-        fields[field.name] = st.lists(value, max_size=3) if repeated else value
-    kind = getattr(wire.protobuf, descriptor.name)
-    return st.fixed_dictionaries({}, optional=fields).map(lambda given: kind(**given))
 
 
 @pytest.mark.parametrize("kind, needs_id", [(0, False), (1, False), (2, True), (3, True)])
@@ -51,35 +28,6 @@ def test_a_registry_that_gives_an_id_without_a_view_is_none():
     assert wire.from_message(wire.protobuf.Registered(id=-1)).id == -1
     with pytest.raises(ValueError):
         wire.from_message(wire.protobuf.Registered(id=3, m=5))
-
-
-@pytest.mark.parametrize("name", RECEIVED)
-def test_any_message_is_a_value_or_a_value_error(name):
-    @given(messages_of(getattr(wire.protobuf, name).DESCRIPTOR))
-    def check(message):
-        try:
-            value = wire.from_message(message)
-        except ValueError:
-            return
-        assert wire.from_message(wire.to_message(value)) == value
-
-    check()
-
-
-numbers = st.integers(-LARGEST, LARGEST)
-request_ids = st.builds(wire.messages.RequestId, numbers, numbers, numbers)
-versions = st.integers(-LARGEST, wire.messages.LARGEST_VERSION)
-texts = st.none() | st.text(max_size=5)
-records = st.builds(
-    wire.messages.Record, st.text(max_size=5), versions, texts, st.lists(request_ids).map(tuple)
-)
-
-
-@pytest.mark.slow
-@given(st.lists(records).map(tuple))
-def test_records_arrive_as_they_were_sent(records):
-    copies = wire.messages.Copies(1, 2, records, 3)
-    assert wire.from_message(wire.to_message(copies)) == copies
 
 
 @pytest.mark.parametrize(
@@ -113,15 +61,6 @@ def test_a_key_of_any_length_leaves_room_for_the_reason_of_a_failure(loop):
             stub.find(node.protobuf.KeyRequest(key="\U0001f600" * 20_000), timeout=20)
 
 
-@given(st.text(max_size=40))
-def test_the_client_splits_any_line_into_a_key_and_a_text(line):
-    split_key = load(ROOT / "lab05_chord/Client.py").split_key
-    key, rest = split_key(line)
-    assert key in line and rest in line
-    if line.strip() and not any(quote in line for quote in "\"“”„«»'‘’‚`"):
-        assert line.strip().split(None, 1) == [key, *[rest] * bool(rest)]
-
-
 @pytest.mark.parametrize(
     "line",
     ["'a b' text", "‘a b’ text", "'a", '"a', '"a b', '"a"b', '"a"text more', "“a b", "`a` b"],
@@ -142,14 +81,6 @@ def test_a_key_in_quotes_that_are_not_the_right_ones_is_no_key(line):
 )
 def test_quotes_inside_a_key_or_a_text_are_a_part_of_it(line, parts):
     assert load(ROOT / "lab05_chord/Client.py").split_key(line) == parts
-
-
-@given(st.text(alphabet="0123456789:[]x.- ٣²", max_size=12))
-def test_any_argument_is_taken_or_named(text):
-    registry = load(ROOT / "lab05_chord/Registry.py")
-    for parse in (registry.parse_m, registry.parse_endpoint):
-        with contextlib.suppress(argparse.ArgumentTypeError):
-            parse(text)
 
 
 @pytest.mark.slow

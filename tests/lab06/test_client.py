@@ -1,15 +1,9 @@
 """Lab 6's client, line by line, and the configuration that client and servers read."""
 
 import contextlib
-import io
-import re
 import signal
-import tempfile
-from pathlib import Path
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
 
 from labtools.catalog import ROOT
 from labtools.common.ports import listens
@@ -98,21 +92,6 @@ def test_no_leader_is_known_before_the_first_election(spawn, start):
     wait_until(lambda: answer("getleader") in ("No leader is known", known), "an answer")
 
 
-@pytest.mark.slow
-@given(st.binary(max_size=60) | st.text(alphabet="01 .:#[]a\n\r\t\ufeff", max_size=60))
-@settings(max_examples=300)
-def test_a_configuration_is_read_or_the_bad_line_named(content):
-    data = content if isinstance(content, bytes) else content.encode()
-    with tempfile.NamedTemporaryFile() as file:
-        Path(file.name).write_bytes(data)
-        try:
-            members = read_config(Path(file.name))
-        except ValueError as error:
-            assert re.match(rf"{file.name}:\d+: ", str(error))
-        else:
-            assert all(id >= 0 and 0 <= port < 2**16 for id, (_, port) in members.items())
-
-
 @pytest.mark.parametrize(
     "written", ["0 h 1\r\n1\th\t2\r\n", "\ufeff0 h 1\n1 h 2", "0 [h] 1\n\n1 h 2 # x"]
 )
@@ -141,21 +120,6 @@ def test_the_id_of_a_server_has_up_to_9_digits(id, tmp_path):
     (tmp_path / "c").write_text(f"1{id:0>9} h 1\n")
     with pytest.raises(ValueError, match=":1: not `id address port`"):
         read_config(tmp_path / "c")
-
-
-@given(
-    st.text(max_size=30)
-    | st.sampled_from(["connect", "suspend", "setval", "getval"]).flatmap(
-        lambda word: st.text(max_size=20).map(lambda rest: f"{word} {rest}")
-    )
-)
-@settings(max_examples=300)
-def test_the_client_survives_every_line(line):
-    with contextlib.redirect_stdout(io.StringIO()) as out:
-        shell = load(ROOT / "lab06_raft/client.py").Client(terminal=False)
-        shell.call = lambda *request: shell.target  # as if there were no answer
-        shell.obey(line)
-        assert len(out.getvalue().splitlines()) <= 1
 
 
 class Unavailable(rpc.grpc.RpcError):

@@ -1,0 +1,16 @@
+"""The packages of requirements.txt that the labs do not need, and the skip for lack of one."""
+
+from importlib.util import find_spec
+
+import pytest
+
+TOOLS = {"jinja2", "psutil", "tqdm", "yaml"}  # of the `labs` command
+MISSING = {name for name in (*TOOLS, "hypothesis") if not find_spec(name)}
+
+
+def need(*names: str) -> None:
+    """Skip the test or file that calls this, if one of these packages is missing."""
+    if MISSING.intersection(names):
+        # The same place and reason for all, so that pytest's summary has one line for them.
+        reason = "these tests, files and folders need `pip install -r requirements.txt`"
+        pytest.skip(reason, allow_module_level=True)
