@@ -3,7 +3,6 @@
 import collections
 import contextlib
 import gc
-import os
 import random
 import shutil
 import signal
@@ -12,60 +11,41 @@ import threading
 from pathlib import Path
 
 import pytest
-from hypothesis import HealthCheck, is_hypothesis_test, settings
 
 from labtools.catalog import LABS, ROOT
 from labtools.common.processes import STATE, leftovers, spawning
 from labtools.common.waiting import Failure, wait_until
 from tests.support import chromium, namespaces
+from tests.support.packages import MISSING, TOOLS, need
 from tests.support.sharing import SharedServers
 
-pytest_plugins = ["tests.support.failures"]
 SHARED = SharedServers(ROOT)  # each worker of xdist has its own
 
-# The suite starts the same scripts hundreds of times: let Python keep them compiled, also in a
-# container that switches this off.
-os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
-sys.dont_write_bytecode = False
-
 # The same examples in each run, however slow the machine is.
-settings.register_profile(
-    "labs",
-    derandomize=True,
-    database=None,
-    deadline=None,
-    suppress_health_check=[HealthCheck.too_slow],
-)
-settings.load_profile("labs")
+if "hypothesis" not in MISSING:
+    from hypothesis import HealthCheck, settings
+
+    slowly = {"deadline": None, "suppress_health_check": [HealthCheck.too_slow]}
+    settings.register_profile("labs", derandomize=True, database=None, **slowly)
+    settings.load_profile("labs")
 
 
-def pytest_addoption(parser):
-    text = "grade the folders lab01_udp to lab06_raft in DIR, instead of testing this project"
-    parser.addoption("--labs", metavar="DIR", type=os.path.expanduser, help=text)
+class NeedsTools(pytest.File):
+    """Skips a file or folder without importing it. A Directory would import its conftest.py."""
+
+    def collect(self):
+        need(*TOOLS)
 
 
-def pytest_configure(config):
-    if folder := config.getoption("--labs"):
-        if not any(Path(folder, lab).is_dir() for lab in LABS):
-            raise pytest.UsageError(f"--labs: {folder} has none of {', '.join(LABS)}")
-        # `pytest --labs=DIR tests/lab03` means lab 3 alone.
-        chosen = [lab for lab in LABS if any(lab[:5] in path for path in config.args)] or LABS
-        test = f"{ROOT}/tests/own_labs.py::test_the_lab_gets_all_points"
-        config.args = [f"{test}[{lab}]" for lab in chosen]
-    if not chooses_tests(config):
-        config.option.markexpr = "not slow"
+def pytest_collect_directory(path, parent):
+    if MISSING & TOOLS and path.name in ("grading", "tools", "windows"):
+        return NeedsTools.from_parent(parent, path=path)
+    return None
 
 
-def chooses_tests(config) -> bool:
-    """Tell whether the command line names some tests: by path, mark, name or last failure."""
-    paths = {(config.invocation_params.dir / path).resolve() for path in config.args}
-    options = (config.getoption(name, None) for name in ("markexpr", "keyword", "lf"))
-    return any(options) or not paths <= {ROOT, ROOT / "tests"}
-
-
-def pytest_report_header(config):
-    if config.option.markexpr == "not slow":
-        return "The slow tests are left out; `make test-all` has them too."
+def pytest_pycollect_makemodule(module_path, parent):
+    if MISSING & TOOLS and module_path.match("all_labs/test_earlier_*"):
+        return NeedsTools.from_parent(parent, path=module_path)
     return None
 
 
@@ -89,7 +69,7 @@ def row_of(item):
     if "shared" in item.fixturenames:
         return item.path.parent
     # Hypothesis searches all our modules for constants, once in each worker that uses it.
-    return "hypothesis" if is_hypothesis_test(item.obj) else item
+    return "hypothesis" if item.path.name == "test_fuzz.py" else item
 
 
 @pytest.hookimpl(trylast=True)  # when `-m` has left some tests out
@@ -111,21 +91,26 @@ def pytest_collection_modifyitems(config, items):
         items[:] = [item for piece in pieces for group in piece for item in group]
 
 
-@pytest.hookimpl(wrapper=True)
-def pytest_collection():
-    """Keep the garbage collector away from the collected tests, which stay to the end."""
-    gc.disable()
-    try:
-        return (yield)
-    finally:
-        gc.freeze()
-        gc.enable()
-
-
 @pytest.fixture(scope="session")
 def labs() -> Path:
     """Return the folder that holds the six lab folders."""
     return ROOT
+
+
+@contextlib.contextmanager
+def no_signal_ignored():
+    """Keep new processes from inheriting the signals that `nohup pytest` and `pytest &` ignore.
+
+    A handler that does nothing is not inherited. It is only for the moment: other children, such
+    as the browser, share pytest's terminal and must survive its end.
+    """
+    in_main = threading.current_thread() is threading.main_thread()  # no other can set a handler
+    signals = (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT) if in_main else ()
+    with contextlib.ExitStack() as stack:
+        for signum in signals:
+            if signal.getsignal(signum) == signal.SIG_IGN:
+                stack.callback(signal.signal, signum, signal.signal(signum, lambda *_: None))
+        yield
 
 
 @pytest.fixture
@@ -133,7 +118,7 @@ def spawn(request, labs):
     """Start scripts: `spawn("lab01_udp/server.py", 0)`. All of them end with the test."""
     with spawning(labs) as start:
         request.node.scripts = start.scripts
-        yield start
+        yield no_signal_ignored()(start)
 
 
 @pytest.fixture
@@ -250,7 +235,7 @@ def nothing_left_behind():
 
 def _lab_files() -> list[Path]:
     found = [file for lab in LABS for file in (ROOT / lab).rglob("*")]
-    return [file for file in found if "__pycache__" not in file.parts]
+    return [file for file in found if "__pycache__" not in file.parts and "_pb2" not in file.name]
 
 
 @pytest.fixture(scope="session", autouse=True)

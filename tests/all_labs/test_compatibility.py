@@ -15,6 +15,7 @@ from labtools import __version__
 from labtools.catalog import LABS, ROOT, plain_folder
 from labtools.common.ports import free_port
 from tests.all_labs.surface import shown_members
+from tests.support.packages import TOOLS, need
 from tests.support.releases import RELEASES, since, unpacked
 
 pytestmark = [pytest.mark.ci, pytest.mark.in_a_row]
@@ -46,6 +47,8 @@ def takes_every_call(old, new):
 @functools.cache
 def offered_by(release, folder):
     """Return the surface of a release's folder, as JSON."""
+    if folder == "labtools":
+        need(*TOOLS)
     return python(SURFACE, unpacked(release) / folder)
 
 
@@ -152,6 +155,7 @@ def test_make_keeps_its_targets_and_variables(release):
     ],
 )
 def test_a_tool_keeps_its_command_and_flags(release, command):
+    need(*TOOLS)
     old, new = (
         set(re.findall(r"^  (-[\w-]+)", python(*command.split(), "--help", cwd=root), re.M))
         for root in (unpacked(release), ROOT)

@@ -8,6 +8,7 @@ import pytest
 from tests.lab05.ring import Ring
 from tests.lab06.cluster import Cluster
 from tests.support.namespaces import with_file
+from tests.support.packages import need
 
 pytestmark = [pytest.mark.slow, pytest.mark.linux]
 
@@ -154,6 +155,7 @@ def test_the_time_for_which_a_program_holds_up_its_event_loop_causes_no_timeout(
 
 
 def test_dropped_clients_leave_no_threads_and_files(run):
+    need("psutil")
     run("""
         import psutil
         from labtools.common.waiting import wait_until

@@ -6,12 +6,12 @@ import signal
 import sys
 import termios
 
-import psutil
 import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests.support.harness import load
+from tests.support.packages import need
 
 CLIENT = """
 import sys
@@ -57,6 +57,9 @@ def test_tab_completes_commands_and_all_else_arrives_as_it_was_typed(spawn, scri
 @pytest.mark.linux
 @pytest.mark.skipif(not shutil.which("bash"), reason="needs bash")
 def test_a_prompt_comes_back_from_the_background_and_can_be_ended_there(spawn, script):
+    need("psutil")
+    import psutil
+
     def send_to_background():
         wait_until(lambda: client.status() == psutil.STATUS_SLEEPING, "it to wait for a key")
         bash.write("\x1a")

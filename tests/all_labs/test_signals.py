@@ -7,7 +7,6 @@ import subprocess
 import sys
 import termios
 
-import psutil
 import pytest
 
 from labtools.catalog import LABS, ROOT
@@ -18,14 +17,10 @@ from tests.all_labs.scripts import (
     SCRIPTS,
     SERVERS,
 )
-
-IS_IGNORED = signal.getsignal(signal.SIGHUP) is signal.SIG_IGN  # as under nohup
-CLOSED_WINDOW = pytest.param(
-    signal.SIGHUP, marks=pytest.mark.skipif(IS_IGNORED, reason="started with SIGHUP ignored")
-)
+from tests.support.packages import need
 
 
-@pytest.mark.parametrize("signum", [signal.SIGTERM, CLOSED_WINDOW])
+@pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGHUP])
 def test_sigterm_and_a_closed_window_stop_a_server_as_ctrl_c_does(spawn, signum):
     server = spawn("lab02_tcp_threads/server.py", 0)
     server.port()
@@ -87,6 +82,9 @@ def test_a_client_suspended_with_ctrl_z_comes_back_and_can_be_told_to_end(
 
 @pytest.mark.linux
 def test_ctrl_z_suspends_a_client_even_if_it_does_not_interrupt_readline(spawn, tmp_path):
+    need("psutil")
+    import psutil
+
     (tmp_path / "shell.py").write_text(JOB_CONTROL)
     script, arguments = PROMPTS[0]
     shell = spawn(tmp_path / "shell.py", ROOT / script, *arguments, tty=True)

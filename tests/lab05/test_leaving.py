@@ -167,7 +167,6 @@ def test_all_nodes_may_leave_at_once(spawn):
     wait_until(lambda: ring.ask("get_info") == [], "an empty ring")
 
 
-@pytest.mark.skipif(signal.getsignal(signal.SIGHUP) is signal.SIG_IGN, reason="under nohup")
 def test_neither_a_doubled_signal_nor_a_closed_window_cuts_a_handoff_short(spawn, rpc):
     ring = Ring(spawn, 2)
     wait_until(lambda: rpc.is_whole(ring), "both nodes to be in sync")

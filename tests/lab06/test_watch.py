@@ -270,12 +270,7 @@ def test_a_server_that_does_not_run_is_named(lone):
 # --- The script ---
 
 
-STOP_SIGNALS = [signal.SIGINT, signal.SIGTERM]
-if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # as it is under nohup, for children too
-    STOP_SIGNALS.append(signal.SIGHUP)
-
-
-@pytest.mark.parametrize("signum", STOP_SIGNALS)
+@pytest.mark.parametrize("signum", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
 def test_a_signal_ends_it_at_once_while_pages_are_open(spawn, tmp_path, listening, signum):
     (tmp_path / "config.conf").write_text(f"0 127.0.0.1 {free_port()}\n")
     script = spawn("lab06_raft/watch.py", "--port", 0, cwd=tmp_path)

@@ -3,6 +3,7 @@
 At a test's time limit, pytest-timeout raises an exception in it, so that its fixtures clean up. But
 a test can hang on, as when it then joins a thread that is stuck. Such a test ends its whole worker
 a little later; xdist reports it as failed, and starts another worker for the remaining tests.
+Without workers it ends pytest, and without pytest-timeout there is no limit.
 """
 
 import contextlib
@@ -11,14 +12,19 @@ import os
 import shlex
 import sys
 
-import psutil
 import pytest
-import pytest_timeout
+
+from tests.support.packages import MISSING
 
 GRACE = 1.25  # times the limit, until the worker ends
 MOST_NAMED = 10  # failed tests, so that they fit on one screen
 STDERR = pytest.StashKey[int]()
-LIMIT = pytest.StashKey[pytest_timeout.Settings]()
+LIMIT = pytest.StashKey[tuple]()  # the Settings of pytest-timeout
+
+
+def pytest_addoption(parser, pluginmanager):
+    if not pluginmanager.hasplugin("timeout"):
+        parser.addini("timeout", "has no effect without pytest-timeout")
 
 
 def pytest_configure(config):
@@ -27,13 +33,17 @@ def pytest_configure(config):
     config.add_cleanup(lambda: os.close(config.stash[STDERR]))
 
 
+@pytest.hookimpl(optionalhook=True)
 def pytest_timeout_set_timer(item, settings):
+    import pytest_timeout
+
     item.stash[LIMIT] = settings
     if not pytest_timeout.is_debugging():
         stderr = item.config.stash[STDERR]
         faulthandler.dump_traceback_later(settings.timeout * GRACE, file=stderr, exit=True)
 
 
+@pytest.hookimpl(optionalhook=True)
 def pytest_timeout_cancel_timer():
     faulthandler.cancel_dump_traceback_later()
 
@@ -45,13 +55,18 @@ def pytest_exception_interact(node):
         node.ihook.pytest_timeout_set_timer(item=node, settings=limit)
 
 
+@pytest.hookimpl(optionalhook=True)
 def pytest_testnodedown(node, error):
     """Kill the processes that a crashed worker has left. They have inherited its variables."""
+    if not error or "psutil" in MISSING:
+        return
+    import psutil
+
     its_own = {
         "PYTEST_XDIST_TESTRUNUID": node.workerinput["testrunuid"],
         "PYTEST_XDIST_WORKER": node.workerinput["workerid"],
     }
-    for process in psutil.process_iter() if error else ():
+    for process in psutil.process_iter():
         with contextlib.suppress(psutil.Error):
             if its_own.items() <= process.environ().items():
                 process.kill()

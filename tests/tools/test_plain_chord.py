@@ -124,11 +124,8 @@ def test_all_nodes_can_leave_at_once(ring):
 
 
 @pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGHUP])
-def test_a_node_also_leaves_on_kill_and_when_its_window_is_closed(ring, spawn_after, signum):
+def test_a_node_also_leaves_on_kill_and_when_its_window_is_closed(ring, signum):
     (first,) = ring.join(1)
-    # The tests themselves may run under nohup.
-    code = "import signal; signal.signal(signal.SIGHUP, signal.SIG_DFL)"
-    ring.spawn = functools.partial(spawn_after, code)
     (other,) = ring.join(1)
     for _ in range(40):
         ring.save(first)

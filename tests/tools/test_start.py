@@ -152,10 +152,7 @@ def test_ctrl_c_also_ends_a_child_that_was_stopped(start, what, stopped, ready):
 )
 def test_no_child_outlives_a_launcher_that_is_killed(spawn, tmp_path, command, ready, signum):
     words = command.format(port=free_port(count=3), folder=compiled(5, tmp_path)).split()
-    # A suite that a shell has started in the background would pass on that it ignores SIGQUIT.
-    inherited = signal.signal(signal.SIGQUIT, signal.SIG_DFL)
     process = spawn(sys.executable, "-m", "labtools", *words, interpreter=(), cwd=ROOT)
-    signal.signal(signal.SIGQUIT, inherited)
     process.expect(ready)
     family = psutil.Process(process.pid).children(recursive=True)
     resource.prlimit(process.pid, resource.RLIMIT_CORE, (0, 0))

@@ -1,0 +1,96 @@
+"""What a command line of pytest means: which tests run, and in how many processes.
+
+This is here and not in tests/, so that pytest also reads it in a lab's folder.
+"""
+
+import gc
+import os
+import sys
+from pathlib import Path
+
+import pytest
+
+from labtools.catalog import LABS, ROOT
+
+pytest_plugins = ["tests.support.failures"]
+WORKERS = 6  # Most tests wait for a timer of some lab, so six run at once even on two cores.
+MANY_FILES = 3
+MANY_TESTS = 50
+
+# The suite starts the same scripts hundreds of times: let Python keep them compiled, also in a
+# container that switches this off.
+os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+sys.dont_write_bytecode = False
+
+
+def pytest_addoption(parser):
+    text = "grade the folders lab01_udp to lab06_raft in DIR, instead of testing this project"
+    parser.addoption("--labs", metavar="DIR", type=os.path.expanduser, help=text)
+
+
+@pytest.hookimpl(tryfirst=True)  # before xdist reads its options; each worker calls this too
+def pytest_cmdline_main(config):
+    option, here = config.option, config.invocation_params.dir
+    config.args = [tests_for(here / each) or each for each in config.args]
+    if option.labs:
+        config.args = own_labs(option.labs, config.args)
+    paths = {(here / each).resolve() for each in config.args}
+    by_name = option.keyword or config.getoption("lf", None)
+    if paths <= {ROOT, ROOT / "tests"} and not (by_name or option.markexpr):
+        option.markexpr = "not slow"
+    # Workers start before any test is collected, so only the command line can tell how many come.
+    files = sum(map(os.path.isfile, paths))
+    is_large = any(map(os.path.isdir, paths)) or files >= MANY_FILES
+    if may_add_workers(config) and not by_name and (is_large or option.labs and len(paths) > 1):
+        option.numprocesses = WORKERS
+    if config.getoption("numprocesses", None) and option.dist == "no":
+        option.dist = "worksteal"
+
+
+def tests_for(path: Path) -> str | None:
+    """Return the folder with the tests of the lab that has this file or folder, if one has it."""
+    for lab in LABS:
+        if os.path.exists(path) and path.resolve().is_relative_to(ROOT / lab):
+            return str(ROOT / "tests" / lab[:5])
+    return None
+
+
+def own_labs(folder: str, paths: list[str]) -> list[str]:
+    """Return the tests that grade a user's labs; `--labs=DIR tests/lab03` means lab 3 alone."""
+    if not any(Path(folder, lab).is_dir() for lab in LABS):
+        raise pytest.UsageError(f"--labs: {folder} has none of {', '.join(LABS)}")
+    chosen = [lab for lab in LABS if any(lab[:5] in path for path in paths)] or LABS
+    return [f"{ROOT}/tests/own_labs.py::test_the_lab_gets_all_points[{lab}]" for lab in chosen]
+
+
+def may_add_workers(config) -> bool:
+    """Tell whether xdist is there, was given no number, and would hide no print or prompt."""
+    return (
+        config.getoption("numprocesses", 0) is None
+        and not hasattr(config, "workerinput")
+        and config.getoption("capture", None) in ("fd", "sys")
+        and not any(config.getoption(name, None) for name in ("tx", "usepdb", "trace", "stepwise"))
+    )
+
+
+def pytest_report_header(config):
+    if config.option.markexpr == "not slow":
+        return "The slow tests are left out; `make test-all` has them too."
+    return None
+
+
+def pytest_report_collectionfinish(config, items):
+    if may_add_workers(config) and len(items) >= MANY_TESTS and not config.option.collectonly:
+        return f"These run one by one; `-n {WORKERS}` is faster."
+    return None
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
+    """Keep the garbage collector away from the collected tests, which stay to the end."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()

@@ -1,0 +1,82 @@
+"""What a command line of pytest means: its tests, its workers, its debugger, and under nohup."""
+
+import shlex
+import shutil
+import sys
+
+import pytest
+
+from labtools.catalog import ROOT
+from labtools.common.waiting import pass_time
+from tests.tools.commands import python
+
+pytestmark = [pytest.mark.slow, pytest.mark.ci]
+# For each command line, print what conftest.py has made of it, and end before the collection.
+DECIDE = """
+import os, shlex, sys, pytest
+class Show:
+    def pytest_cmdline_main(self, config):
+        workers = len(config.getoption("tx", []))
+        print(workers, repr(config.option.markexpr), *map(os.path.basename, config.args))
+        return 0
+for line in sys.argv[2:]:
+    folder, *arguments = shlex.split(line)
+    os.chdir(os.path.join(sys.argv[1], folder))
+    pytest.main(arguments, [Show()])
+"""
+CORES = [f"tests/lab0{lab}/test_core.py" for lab in (1, 3, 4)]
+DECISIONS = {  # the folder and the arguments: workers, marks and paths
+    ".": "6 'not slow' tests",
+    ". -n 2": "2 'not slow' tests",
+    ". -n 0": "0 'not slow' tests",
+    ". -p no:xdist": "0 'not slow' tests",
+    ". -s": "0 'not slow' tests",
+    ". --pdb": "0 'not slow' tests",
+    ". --trace": "0 'not slow' tests",
+    ". -k name": "0 '' tests",
+    ". --lf": "0 '' tests",
+    ". -m slow": "6 'slow' tests",
+    f". {CORES[0]}": "0 '' test_core.py",
+    f". {shlex.join(CORES)}": "6 '' test_core.py test_core.py test_core.py",
+    ". lab04_grpc/ lab01_udp": "6 '' lab04 lab01",
+    "docs ../lab04_grpc": "6 '' lab04",
+    "lab04_grpc": "6 '' lab04",
+    "lab04_grpc/cli -s": "0 '' lab04",
+    ". --labs=. lab03_zmq": "0 '' own_labs.py::test_the_lab_gets_all_points[lab03_zmq]",
+}
+
+
+@pytest.fixture(autouse=True)
+def no_options(monkeypatch):
+    monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)
+
+
+def test_a_command_line_chooses_the_tests_and_the_workers():
+    pytest.importorskip("xdist")
+    done = python("-c", DECIDE, ROOT, *DECISIONS)
+    assert dict(zip(DECISIONS, done.stdout.splitlines(), strict=False)) == DECISIONS, done.stderr
+
+
+@pytest.mark.parametrize(
+    "statement, options", [("assert False", ["--pdb"]), ("breakpoint()", []), ("pass", ["--trace"])]
+)
+def test_no_time_limit_ends_a_debugger(spawn, tmp_path, statement, options):
+    pytest.importorskip("pytest_timeout")
+    shutil.copy(ROOT / "conftest.py", tmp_path)
+    (tmp_path / "test_it.py").write_text(f"def test_it():\n    {statement}\n")
+    words = "-m", "pytest", "--timeout=2", "test_it.py", *options
+    where = {"cwd": tmp_path, "env": {"PYTHONPATH": str(ROOT)}}
+    run = spawn(sys.executable, *words, interpreter=(), tty=True, **where)
+    run.expect(r"\(Pdb\)")
+    pass_time(3)
+    run.send("continue")
+    assert run.wait() == ("--pdb" in options) and "Timeout" not in run.out
+
+
+def test_a_script_gets_the_signals_that_pytest_ignores(tmp_path):
+    """The test that runs here sends SIGHUP, among others, to a server."""
+    test = "test_sigterm_and_a_closed_window_stop_a_server_as_ctrl_c_does"
+    ignoring = ["sh", "-c", 'trap "" HUP INT QUIT; exec "$@"', "sh"]
+    words = f"--basetemp={tmp_path}", f"tests/all_labs/test_signals.py::{test}"
+    done = python("-m", "pytest", "-p", "no:cacheprovider", *words, before=ignoring)
+    assert "= 2 passed in " in done.stdout, done.stdout
