@@ -1,4 +1,5 @@
 # Every target first makes .venv, if it is missing, or older than the requirements, or of another Python.
+# `make help` shows the comments that begin with ##.
 PYTHON ?= python3
 VENV := .venv
 REQUIREMENTS := requirements-dev.txt
@@ -8,33 +9,35 @@ INSTALL := $(RUN) -m pip install --quiet --disable-pip-version-check
 # Most targets start the same scripts hundreds of times: let Python keep them compiled.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: venv demo ring cluster watch browser test test-ci test-release test-slow test-install test-all test-short test-lossy test-windows copies lint sim sim-chord sim-picture mutants soak bench bench-grader bench-peers grade zoo pictures clean
+.PHONY: venv demo ring cluster watch browser test test-ci test-release test-slow test-install test-all test-short test-bare test-lossy test-windows copies lint sim sim-chord sim-picture mutants soak bench bench-grader bench-peers grade zoo pictures clean help
 
-# Install all packages. In a terminal, `. .venv/bin/activate` then gives them and `labs`.
+# In a terminal, `. .venv/bin/activate` then gives the packages and `labs`.
+## Install all packages into .venv; plain `make` does this
 venv: $(VENV)/ready
 
+## Show each lab at work
 demo: $(VENV)/demo
 	$(RUN) -m labtools demo
 
-# Start lab 5's ring, lab 6's cluster, or both with live pages, until Ctrl-C:
-# make ring N=6 M=5, make cluster N=3, make watch
+## Start lab 5 (N=6 M=5), lab 6 (N=3), or both with pages
 ring cluster watch: $(VENV)/ready
 	@$(RUN) -m labtools $@$(if $(N), -n $(N))$(if $(M), -m $(M))
 
-# All but the slow tests, as plain `pytest` does.
+## All but the slow tests, as plain `pytest`
 test: $(VENV)/ready
 	$(RUN) -m pytest
 
-# The slow tests that .ci/run runs for every commit.
+## The slow tests that .ci/run runs for every commit
 test-ci: $(VENV)/ready
 	$(RUN) -m pytest -m "slow and ci" -n 3
 
-# Before a release: all tests that .ci/run leaves out.
+## Before a release: all that .ci/run leaves out
 test-release:
 	@bash .ci/run release
 
-# What `make test` leaves out. Many of these compute, so six at once would starve the labs' timers.
+# Many of these tests compute, so six at once would starve the labs' timers.
 MARKS := slow
+## What `make test` leaves out
 test-slow: $(VENV)/dask
 	$(RUN) -m pytest -m "$(MARKS)" -n 3
 
@@ -42,18 +45,18 @@ $(VENV)/dask: $(VENV)/ready tests/grading/requirements.txt
 	$(INSTALL) -r tests/grading/requirements.txt
 	touch $@
 
-# Build the package, and try it in a new environment: make test-install FROM="wheel sdist git"
 FROM ?= wheel
+## Build the package and try it: FROM="wheel sdist git"
 test-install: $(VENV)/ready
 	bash .ci/install $(RUN) $(FROM)
 
-# The whole suite, with as few workers as test-slow.
+## The whole suite
 test-all: $(VENV)/dask
 	$(RUN) -m pytest -m "slow or not slow" -n 3
 
-# The cores and one script of each lab: a short suite for each further version of Python.
+# A short suite for each further version of Python.
 SHORT := tests/lab0*/test_core.py \
-	$(addprefix tests/lab01/test_,messages.py sessions.py) \
+	$(addprefix tests/lab01/test_,messages.py fuzz.py sessions.py) \
 	$(addprefix tests/lab05/test_,registry.py registry_restarts.py place.py rules.py node.py) \
 	$(addprefix tests/lab06/test_,replication.py storage.py) \
 	tests/all_labs/test_folders.py::test_a_copy_of_the_folder_elsewhere_runs_from_anywhere \
@@ -63,59 +66,70 @@ SHORT := tests/lab0*/test_core.py \
 	tests/lab04/test_assignment.py::test_the_client_runs_commands_until_exit \
 	tests/lab05/test_assignment.py \
 	tests/lab06/test_assignment.py::test_every_server_names_the_same_leader_to_a_client
+## The core and one script of each lab
 test-short: $(VENV)/ready
 	$(RUN) -m pytest -q $(SHORT)
 
-# The labs with timers of their own, while loopback loses LOSS % of all packets (Linux).
+# A new environment each time, with pytest and the labs' packages. The whole suite must load there.
+BARE ?= $(SHORT)
+LAB_PACKAGES := pyzmq grpcio grpcio-tools protobuf
+## The same, or BARE=tests, with only five packages
+test-bare:
+	$(PYTHON) -m venv --clear .venv-bare
+	.venv-bare/bin/python -m pip install --quiet --disable-pip-version-check --no-compile \
+		--constraint requirements.txt $(LAB_PACKAGES) pytest
+	.venv-bare/bin/python -m pytest -qq --collect-only -W error::pytest.PytestWarning
+	.venv-bare/bin/python -m pytest -q $(BARE)
+
 LOSS ?= 2
 LOSSY ?= tests/lab01 tests/lab05 tests/lab06
 OWN_NETWORK := unshare --net $(if $(filter-out 0,$(shell id -u)),--map-root-user)
+## Labs 1, 5 and 6 with LOSS=2 % of packets lost (Linux)
 test-lossy: $(VENV)/ready
 	$(OWN_NETWORK) $(RUN) -m tests.support.namespaces $(LOSS) $(RUN) -m pytest $(LOSSY)
 
-# Simulate lab 6 in virtual time: its core, then whole servers. A failure names its seed.
 SEEDS ?= 10000
 SERVER_SEEDS ?= 1000
+## Simulate lab 6 in virtual time: SEEDS=100 SERVER_SEEDS=10
 sim: $(VENV)/ready
 	$(RUN) -m tests.lab06.sim_core $(SEEDS)
 	$(RUN) -m tests.lab06.sim_servers $(SERVER_SEEDS)
 
-# Draw one simulated run as a page: make sim-picture SEED=7, make sim-picture LAB=5 SCENARIO=storm
 # SEED=elections and SEED=log draw a sequence of events that breaks lab 6's rules, if there is one.
 SEED ?= 0
+## Draw one simulated run: SEED=7, or LAB=5 SCENARIO=storm
 sim-picture: $(VENV)/ready
 	$(RUN) -m tests.sim_picture $(or $(LAB),6) $(SEED)$(if $(SCENARIO), --only "$(SCENARIO)")
 
-# Simulate lab 5 in virtual time: CHORD_SEEDS seeds of every scenario.
 CHORD_SEEDS ?= 100
+## Simulate each scenario of lab 5: CHORD_SEEDS=100
 sim-chord: $(VENV)/ready
 	$(RUN) -m tests.lab05.sim $(CHORD_SEEDS)
 
-# Make random changes to a lab with cosmic-ray, and print those that no test finds:
-# make mutants LAB=1 SAMPLE=100 SEED=0
 SAMPLE ?= 100
+MUTANTS = --sample $(SAMPLE) --seed $(SEED)$(if $(ONLY), --only "$(ONLY)")
+## Random faults that tests must find: LAB=1 SAMPLE=100 SEED=0
 mutants: $(VENV)/mutants
-	$(RUN) -m tests.mutants $(word $(or $(LAB),1),udp tcp zeromq grpc_service chord raft) \
-		--sample $(SAMPLE) --seed $(SEED)
+	$(RUN) -m tests.mutants $(word $(or $(LAB),1),udp tcp zeromq grpc_service chord raft) $(MUTANTS)
+
+## The same for udp, tcp, zeromq, grpc_service, chord or raft
+mutants-%: $(VENV)/mutants
+	$(RUN) -m tests.mutants $* $(MUTANTS)
 
 $(VENV)/mutants: $(VENV)/ready tests/mutants/requirements.txt
 	$(INSTALL) -r tests/mutants/requirements.txt
 	touch $@
 
-# Plant the listed faults in a lab, one at a time; a test must find each: make mutants-raft
-mutants-%: $(VENV)/ready
-	$(RUN) -m tests.mutants $* $(if $(ONLY),--only "$(ONLY)")
-
-# Attack the labs, minutes for each attack: make soak, or make soak ATTACKS="lab05 lab06.chaos" SCALE=0.1
 SCALE ?= 1
+## Hours of stress: ATTACKS="lab05 lab06.chaos" SCALE=0.1
 soak: $(VENV)/ready
 	$(RUN) -m tests.soak $(ATTACKS) --scale $(SCALE)
 
-# Measure the labs beside other programs, into bench-results/: make bench, or make bench BENCH="1 3"
+## Measure the labs, into bench-results/: BENCH="1 3"
 bench: $(VENV)/bench
 	$(RUN) -m tests.benchmarks $(BENCH)
 
-# Only the grader, beside that of the latest release: make bench-grader, or make bench-grader BENCH=class CLASS=6
+## Measure only the grader: BENCH=class CLASS=6
 bench-grader: $(VENV)/ready
 	$(RUN) -m tests.benchmarks grader --only "$(BENCH)"
 
@@ -126,34 +140,34 @@ $(SUDO) apt-get update --quiet
 $(SUDO) apt-get install --yes --no-install-recommends $(1)
 endef
 
-# Install the programs to compare with that are not on PyPI.
 DEBIAN_PEERS := tftpd-hpa atftp curl etcd-server
+## Install the programs to compare with that are not on PyPI
 bench-peers: $(VENV)/bench
 	$(call apt_install,$(DEBIAN_PEERS))
 
-# Install the browser for the tests of the pages.
+## Install the browser for the tests of the pages
 browser:
 	$(call apt_install,chromium chromium-driver)
 
-# Grade a folder of submissions: make grade SUBS=submissions OUT=grades, or with JOBS=4
 JOBS ?=
 LABS ?= 1,2,3,4,5,6
+## Grade a class: SUBS=submissions OUT=grades JOBS=4 LABS=1,2
 grade: $(VENV)/ready
 	$(RUN) -m labtools grade $(if $(SUBS),"$(SUBS)") $(if $(OUT),"$(OUT)")$(if $(JOBS), --jobs $(JOBS)) --labs $(LABS)
 
-# Test the grader with right and wrong programs: make zoo, or make zoo ZOO="1 6"
+## Test the grader with right and wrong programs: ZOO="1 6"
 zoo: $(VENV)/ready
 	$(RUN) -m tests.grading.zoo $(ZOO)$(if $(JOBS), --jobs $(JOBS))
 
-# Draw the pictures of the READMEs; needs chromium and chromedriver.
+## Draw the pictures of the docs; needs the browser
 pictures: $(VENV)/ready
 	$(RUN) -m tests.pictures
 
-# Refresh the files that several labs share from their sources.
+## Refresh the files that several labs share
 copies: $(VENV)/ready
 	$(RUN) -m tests.copies
 
-# Set up Windows Python under Wine, and run the labs and tools with it (Debian, Ubuntu).
+## Labs and tools with Windows Python under Wine (Debian)
 test-windows: $(VENV)/ready
 	$(RUN) -m tests.windows
 
@@ -163,6 +177,7 @@ define mypy
 $(if $(1),$(RUN) -m mypy $(sort $(1)))
 
 endef
+## Check the code with ruff and mypy
 lint: $(VENV)/ready
 	$(RUN) -m ruff check .
 	$(RUN) -m ruff format --check .
@@ -170,8 +185,12 @@ lint: $(VENV)/ready
 	@$(foreach folder,$(wildcard lab0*),$(call mypy,$(filter-out $(folder)/plain%,$(filter $(folder)/%,$(TYPED)))))
 	@$(foreach folder,$(wildcard lab0*/plain* labtools/course/examples/*),$(call mypy,$(filter $(folder)/%,$(TYPED))))
 
+## Remove .venv
 clean:
 	rm -rf $(VENV)
+
+help:
+	@awk -F: 'text { printf "%-18s  %s\n", $$1, text; text = "" } /^## / { text = substr($$0, 4) }' $(MAKEFILE_LIST)
 
 # Make .venv again when its Python no longer finds the packages: Python upgraded, folder moved.
 ifneq ($(shell test -x $(RUN) && $(RUN) -c 'import psutil' 2>&1 || echo no),)
@@ -187,7 +206,7 @@ endif
 endif
 
 # A new .venv has only what the demo needs, so that the demo starts soon.
-DEMO_PACKAGES := pyzmq grpcio grpcio-tools protobuf psutil
+DEMO_PACKAGES := $(LAB_PACKAGES) psutil
 $(VENV)/demo: requirements.txt $(wildcard labtools/requirements.txt)
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 10))' || \
 		{ echo "Needs Python 3.10 or later, not $$($(PYTHON) --version 2>&1): make PYTHON=python3.12" >&2; exit 1; }

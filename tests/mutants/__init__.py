@@ -1,13 +1,10 @@
-"""Planted faults: small edits to a lab that its tests must notice."""
+"""Small random changes of a lab that its tests must notice."""
 
 from typing import NamedTuple
 
 
 class Mutant(NamedTuple):
-    """One edit: in `file`, relative to the repository, `old` becomes `new`.
-
-    The text `old` occurs there exactly once. The name says what the edited program does.
-    """
+    """One change: the text of `file`, relative to the repository, is `old` and becomes `new`."""
 
     name: str
     file: str

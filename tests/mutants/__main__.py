@@ -1,21 +1,18 @@
-"""Plant faults in a lab, one at a time, and name the test that finds each.
+"""Change random places of a lab, one at a time, and name the test that finds each change.
 
-    python -m tests.mutants raft                   every mutant of tests/mutants/raft/
-    python -m tests.mutants raft --only NAME       one of them
-    python -m tests.mutants raft --sample 100      random changes of lab 6, as cosmic-ray makes them
-    python -m tests.mutants raft --sample 100 --only log.py:12    those of them in this line
+    python -m tests.mutants raft                        100 changes of lab 6, made by cosmic-ray
+    python -m tests.mutants raft --sample 20 --seed 1   fewer, and others
+    python -m tests.mutants raft --only log.py:12       those of the sample in this line
 
-A list is a module or package with MUTANTS and TESTS, the files that judge, the quickest first. Each
-mutant is judged in a copy of the repository, in a network of its own where the system gives one, up
-to the first test that fails. That test must pass without the edit, and a mutant that no test finds
-is an error, as is one whose text is not there exactly once. A random change counts as found, too,
-if tests/mutants/explained.txt says why no test can notice it.
+Each mutant is judged in a copy of the repository, in a network of its own where the system gives
+one, up to the first test of judges.py that fails. That test must pass without the change. A mutant
+that no test finds is an error, unless explained.txt says why no test can notice it.
 """
 
 import argparse
 import collections
 import contextlib
-import importlib
+import importlib.util
 import itertools
 import os
 import queue
@@ -31,9 +28,8 @@ from pathlib import Path
 import pytest
 
 from labtools.catalog import ROOT
-from tests.mutants import Mutant, changes
+from tests.mutants import Mutant, changes, judges
 
-LISTS = ("udp", "tcp", "zeromq", "grpc_service", "chord", "raft")  # by lab
 JUDGE_TIMEOUT = 900  # s for all tests
 TEST_TIMEOUT = 180  # s for one test; a mutant that hangs is found by then
 RANKED = 10  # tests that have found other mutants of the same file, and so come first
@@ -42,17 +38,6 @@ OWN_NETWORK = ("unshare", "--net", *(() if os.geteuid() == 0 else ("--map-root-u
 # A test, or a file that cannot be imported; then the reason, if there is one.
 FAILED = re.compile(r"^(?:FAILED|ERROR) (tests/.+?)(?: - (.*))?$", re.MULTILINE)
 LOOPBACK = ("sh", "-c", 'ip link set lo up && exec "$@"', "sh")
-
-
-def stale(mutants: list[Mutant]) -> list[str]:
-    """Return what is wrong with a list: texts not there exactly once, names used twice."""
-    names = [mutant.name for mutant in mutants]
-    found = [f"{name}: there are two of this name" for name in set(names) if names.count(name) > 1]
-    for mutant in mutants:
-        count = (ROOT / mutant.file).read_text().count(mutant.old)
-        if count != 1:
-            found.append(f"{mutant.name}: {count} places in {mutant.file} have {mutant.old!r}")
-    return found
 
 
 def own_network() -> tuple[str, ...]:
@@ -79,13 +64,12 @@ class Copy:
         `runs`: the arguments of each run of pytest, which orders the tests of one run itself.
         """
         path = self.root / mutant.file
-        text = path.read_text()
-        self.write(path, text.replace(mutant.old, mutant.new))
+        self.write(path, mutant.new)
         try:
             failures = (self.first_failure(tests) for tests in runs)
             return next(filter(any, failures), ("", ""))
         finally:
-            self.write(path, text)
+            self.write(path, mutant.old)
 
     def write(self, path: Path, text: str) -> None:
         """Change a file; each change has a second of its own, by which Python compiles it anew."""
@@ -124,7 +108,7 @@ class Copy:
 class Judges:
     """Copies of the repository, as many as may judge at the same time."""
 
-    def __init__(self, folder: Path, count: int, tests: list[str], total: int = 1):
+    def __init__(self, folder: Path, count: int, tests: list[str], total: int):
         self.tests = tests
         self.copies: queue.SimpleQueue[Copy] = queue.SimpleQueue()
         for number in range(count):
@@ -166,8 +150,8 @@ def judge_all(mutants: list[Mutant], tests: list[str], jobs: int) -> int:
     """Judge mutants; return how many are found."""
     jobs = max(1, min(jobs, len(mutants)))
     with tempfile.TemporaryDirectory() as folder, ThreadPoolExecutor(jobs) as pool:
-        judges = Judges(Path(folder), jobs, tests, len(mutants))
-        return sum(pool.map(judges.verdict, mutants))
+        verdict = Judges(Path(folder), jobs, tests, len(mutants)).verdict
+        return sum(pool.map(verdict, mutants))
 
 
 def judge_changes(sampled: list[Mutant], tests: list[str], jobs: int) -> int:
@@ -187,32 +171,23 @@ def judge_changes(sampled: list[Mutant], tests: list[str], jobs: int) -> int:
 
 def main(argv: list[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="mutants", description=__doc__.splitlines()[0])
-    parser.add_argument("list", choices=LISTS)
-    parser.add_argument(
-        "--only",
-        metavar="NAME",
-        help="judge this mutant alone, or random changes with this in their names",
-    )
-    parser.add_argument("--sample", metavar="N", type=int, help="so many random changes instead")
-    parser.add_argument("--seed", metavar="N", type=int, default=0, help="of these (default: 0)")
+    parser.add_argument("lab", choices=judges.JUDGES)
+    parser.add_argument("--only", metavar="TEXT", default="", help="changes with this in the name")
+    parser.add_argument("--sample", metavar="N", type=int, default=100, help="(default: 100)")
+    parser.add_argument("--seed", metavar="N", type=int, default=0, help="(default: 0)")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="how many at a time")
     args = parser.parse_args(argv)
-    module = importlib.import_module(f"tests.mutants.{args.list}")
-    if args.sample:
-        if wrong := changes.stale():
-            parser.error("\n".join(wrong))
-        files = changes.own_files(LISTS.index(args.list) + 1)
-        sampled = changes.sample(files, args.sample, args.seed)
-        sampled = [mutant for mutant in sampled if (args.only or "") in mutant.name]
-        return judge_changes(sampled, module.TESTS, args.jobs)
-    if wrong := stale(module.MUTANTS):
+    if args.sample < 1:
+        parser.error("--sample must be at least 1")
+    if not importlib.util.find_spec("cosmic_ray"):
+        parser.error("needs cosmic-ray: pip install -r tests/mutants/requirements.txt")
+    if wrong := changes.stale():
         parser.error("\n".join(wrong))
-    mutants = [mutant for mutant in module.MUTANTS if args.only in (None, mutant.name)]
-    if not mutants:
-        parser.error(f"there is no mutant {args.only!r}")
-    found = judge_all(mutants, module.TESTS, args.jobs)
-    print(f"{found} of {len(mutants)} mutants are found")
-    return 0 if found == len(mutants) else 1
+    sampled = changes.sample(changes.own_files(judges.number_of(args.lab)), args.sample, args.seed)
+    sampled = [mutant for mutant in sampled if args.only in mutant.name]
+    if not sampled:
+        parser.error(f"no change of this sample has {args.only!r} in its FILE:LINE OPERATOR")
+    return judge_changes(sampled, judges.tests_of(args.lab), args.jobs)
 
 
 if __name__ == "__main__":

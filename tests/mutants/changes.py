@@ -89,9 +89,9 @@ def _meaning(source: str) -> str:
 
 
 def own_files(lab: int) -> list[str]:
-    """Return the programs of a lab, without those that stand in other labs as well."""
+    """Return the files of a lab's full solution, without stubs and what other labs have as well."""
     copies = Counter(path.read_text() for path in ROOT.glob("lab0*/*.py"))
-    paths = sorted(ROOT.glob(f"lab0{lab}_*/*.py"))
+    paths = sorted(path for path in ROOT.glob(f"lab0{lab}_*/*.py") if "_pb2" not in path.name)
     return [str(path.relative_to(ROOT)) for path in paths if copies[path.read_text()] == 1]
 
 

@@ -130,3 +130,11 @@ def test_make_installs_little_for_the_demo_and_starts_over_after_a_broken_instal
     (tmp_path / "offline").unlink()
     assert make("test") == ["venv", "few", "all"]
     assert make("demo") == make("venv") == []
+
+
+def test_make_help_describes_every_target_and_installs_nothing(tmp_path):
+    command = ["make", "-s", "-f", ROOT / "Makefile", "help"]
+    shown = subprocess.check_output(command, cwd=tmp_path, text=True, timeout=20)
+    targets = re.findall(r"(?m)^([a-z][a-z %-]*):", (ROOT / "Makefile").read_text())
+    assert [*re.findall(r"(?m)^(\S.*?)  +\w", shown), "help"] == targets
+    assert not list(tmp_path.iterdir())
