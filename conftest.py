@@ -21,6 +21,8 @@ MANY_TESTS = 50
 # container that switches this off.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 sys.dont_write_bytecode = False
+# Hypothesis would put its cache into the current folder, which may be a lab's.
+os.environ.setdefault("HYPOTHESIS_STORAGE_DIRECTORY", str(ROOT / ".hypothesis"))
 
 
 def pytest_addoption(parser):
@@ -31,7 +33,7 @@ def pytest_addoption(parser):
 @pytest.hookimpl(tryfirst=True)  # before xdist reads its options; each worker calls this too
 def pytest_cmdline_main(config):
     option, here = config.option, config.invocation_params.dir
-    config.args = [tests_for(here / each) or each for each in config.args]
+    config.args = [path for each in config.args for path in tests_for(here / each) or [each]]
     if option.labs:
         config.args = own_labs(option.labs, config.args)
     paths = {(here / each).resolve() for each in config.args}
@@ -47,12 +49,13 @@ def pytest_cmdline_main(config):
         option.dist = "worksteal"
 
 
-def tests_for(path: Path) -> str | None:
-    """Return the folder with the tests of the lab that has this file or folder, if one has it."""
+def tests_for(folder: Path) -> list[str]:
+    """Return the tests of the lab that has this folder, and those that a user has put into it."""
     for lab in LABS:
-        if os.path.exists(path) and path.resolve().is_relative_to(ROOT / lab):
-            return str(ROOT / "tests" / lab[:5])
-    return None
+        if os.path.isdir(folder) and folder.resolve().is_relative_to(ROOT / lab):
+            own = sorted({*folder.rglob("test_*.py"), *folder.rglob("*_test.py")})
+            return [str(path.resolve()) for path in (ROOT / "tests" / lab[:5], *own)]
+    return []
 
 
 def own_labs(folder: str, paths: list[str]) -> list[str]:

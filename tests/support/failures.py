@@ -77,7 +77,8 @@ def pytest_terminal_summary(terminalreporter, config):
     """Name the failed tests after pytest's own summary, which in CI has their whole messages."""
     yield
     reports = terminalreporter.getreports("failed") + terminalreporter.getreports("error")
-    failed = sorted({config.cwd_relative_nodeid(report.nodeid) for report in reports})
+    root = os.path.relpath(config.rootpath, config.invocation_params.dir)
+    failed = sorted({f"{root}/{report.nodeid}".removeprefix("./") for report in reports})
     if not failed or config.getoption("--labs", None):
         return
     python = sys.executable.removeprefix(f"{config.invocation_params.dir}{os.sep}")

@@ -5,7 +5,8 @@ from importlib.util import find_spec
 import pytest
 
 TOOLS = {"jinja2", "psutil", "tqdm", "yaml"}  # of the `labs` command
-MISSING = {name for name in (*TOOLS, "hypothesis") if not find_spec(name)}
+# `pip uninstall` may leave a folder of compiled files, which is found but has no origin.
+MISSING = {name for name in (*TOOLS, "hypothesis") if not getattr(find_spec(name), "origin", None)}
 
 
 def need(*names: str) -> None:

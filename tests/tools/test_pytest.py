@@ -40,6 +40,7 @@ DECISIONS = {  # the folder and the arguments: workers, marks and paths
     f". {shlex.join(CORES)}": "6 '' test_core.py test_core.py test_core.py",
     ". lab04_grpc/ lab01_udp": "6 '' lab04 lab01",
     "docs ../lab04_grpc": "6 '' lab04",
+    "lab04_grpc server.py": "0 '' server.py",
     "lab04_grpc": "6 '' lab04",
     "lab04_grpc/cli -s": "0 '' lab04",
     ". --labs=. lab03_zmq": "0 '' own_labs.py::test_the_lab_gets_all_points[lab03_zmq]",
@@ -49,6 +50,7 @@ DECISIONS = {  # the folder and the arguments: workers, marks and paths
 @pytest.fixture(autouse=True)
 def no_options(monkeypatch):
     monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)
+    monkeypatch.delenv("HYPOTHESIS_STORAGE_DIRECTORY")
 
 
 def test_a_command_line_chooses_the_tests_and_the_workers():
@@ -71,6 +73,14 @@ def test_no_time_limit_ends_a_debugger(spawn, tmp_path, statement, options):
     pass_time(3)
     run.send("continue")
     assert run.wait() == ("--pdb" in options) and "Timeout" not in run.out
+
+
+def test_pytest_in_a_lab_s_folder_runs_its_tests_and_leaves_nothing_there(tmp_path):
+    pytest.importorskip("hypothesis")
+    folder = ROOT / "lab04_grpc"
+    words = f"--basetemp={tmp_path}", "-k", "read_back_by_protobuf"
+    done = python("-m", "pytest", "-p", "no:cacheprovider", *words, cwd=folder)
+    assert "= 2 passed, " in done.stdout and not (folder / ".hypothesis").exists(), done.stdout
 
 
 def test_a_script_gets_the_signals_that_pytest_ignores(tmp_path):
