@@ -99,14 +99,18 @@ def test_a_renamed_copy_of_each_solution_is_found_but_no_renamed_starter(teacher
     works = {"ann": (plain, 9), "bob": (full, 9), "cy": (plain, 0)}
     sources = {}
     for name, (folder, upto) in works.items():
-        texts = {path.name: path.read_text("utf-8") for path in folder.glob("*.py")}
+        texts = {it.name: it.read_text("utf-8") for it in folder.glob("*.py") if is_own(it)}
         sources[name] = {file: renamed(gaps.solved(texts[file], upto)) for file in texts}
     found = compared(teacher, lab, **sources)
     assert found.keys() == {("ann", "the plain solution"), ("bob", "the full solution")}
 
 
+def is_own(path):
+    return "_pb2" not in path.name
+
+
 def plain(lab):
-    paths = plain_folder(lab).glob("*.py")
+    paths = filter(is_own, plain_folder(lab).glob("*.py"))
     return {path.name: gaps.solved(path.read_text("utf-8")) for path in paths}
 
 
