@@ -14,13 +14,13 @@ from collections.abc import Callable, Iterator
 from contextlib import closing
 
 import cli
+import proto_stubs
 import rpc
 import shell
-import stubs
 from google.protobuf import text_format
 from rpc import grpc
 
-with stubs.up_to_date("service.proto"):
+with proto_stubs.up_to_date("service.proto"):
     import service_pb2 as messages
     import service_pb2_grpc as services
 

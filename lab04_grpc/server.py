@@ -10,12 +10,12 @@ from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import cli
+import proto_stubs
 import rpc
-import stubs
 from primes import is_prime
 from rpc import grpc
 
-with stubs.up_to_date("service.proto"):
+with proto_stubs.up_to_date("service.proto"):
     import service_pb2 as messages
     import service_pb2_grpc as services
 

@@ -14,12 +14,12 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 import messages
+import proto_stubs
 import rpc  # noqa: F401  (it must come before anything that imports gRPC)
-import stubs
 from chord import Node, View
 from messages import LARGEST_VERSION, Kind, Record, RequestId, Status
 
-with stubs.up_to_date("chord.proto"):
+with proto_stubs.up_to_date("chord.proto"):
     import chord_pb2 as protobuf
     import chord_pb2_grpc as services  # noqa: F401  (for the other modules)
 

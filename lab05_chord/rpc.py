@@ -16,7 +16,7 @@ os.environ.setdefault("GRPC_VERBOSITY", "NONE")
 os.environ.setdefault("GRPC_DNS_RESOLVER", "native")
 
 import grpc  # noqa: E402
-import stubs  # noqa: E402
+import proto_stubs  # noqa: E402
 from cli import cannot_listen, join_address  # noqa: E402
 from google.protobuf.message import DecodeError  # noqa: E402
 
@@ -66,7 +66,7 @@ PATIENT = ("grpc.min_reconnect_backoff_ms", 1500)
 def compile_proto(filename: str) -> tuple:
     """Return (messages, services): the two stubs of a .proto in the folder of this file."""
     module = filename.removesuffix(".proto").replace("/", ".") + "_pb2"
-    with stubs.up_to_date(filename):
+    with proto_stubs.up_to_date(filename):
         return importlib.import_module(module), importlib.import_module(f"{module}_grpc")
 
 
@@ -169,4 +169,4 @@ def bind_address(server: grpc.Server | grpc.aio.Server, address: tuple, port: in
 
 # Not used here: programs written against earlier versions import these names from this module.
 from cli import parse_address, parse_port  # noqa: E402, F401
-from stubs import well_known_protos, working_directory  # noqa: E402, F401
+from proto_stubs import well_known_protos, working_directory  # noqa: E402, F401

@@ -17,10 +17,10 @@ from contextlib import closing, suppress
 
 import cli
 import pipeline
+import proto_stubs
 import raft_client
 import rpc
 import shell
-import stubs
 from config import find_config, read_config
 from raft_client import AsyncClient, OutcomeUnknown
 from raft_client._process import Background
@@ -28,7 +28,7 @@ from raft_client._session import TOO_OLD
 from raft_client._status import ServerStatus
 from rpc import grpc
 
-with stubs.up_to_date("raft.proto"):
+with proto_stubs.up_to_date("raft.proto"):
     import raft_pb2 as messages
     import raft_pb2_grpc as services
 

@@ -7,17 +7,18 @@ import itertools
 import logging
 from typing import Any
 
+import proto_stubs
 import protocol
 import rpc
-import stubs
 from parts import APPEND_TIMEOUT, SLOWEST_LINK, Pace
 from raft import ELECTION_TIMEOUT_RANGE
 from rpc import grpc  # not `import grpc`: rpc first silences its log
 
-logger = logging.getLogger(__name__)
-with stubs.up_to_date("raft.proto"):
+with proto_stubs.up_to_date("raft.proto"):
     import raft_pb2 as messages
     import raft_pb2_grpc as services
+
+logger = logging.getLogger(__name__)
 
 VOTE_TIMEOUT = ELECTION_TIMEOUT_RANGE[1]  # s: a later vote does not count any more
 

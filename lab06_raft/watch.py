@@ -13,14 +13,14 @@ import threading
 import time
 
 import cli
+import proto_stubs
 import rpc
-import stubs
 import web
 from config import add_config, members_of
 from rpc import grpc
 from timeline import Timeline
 
-with stubs.up_to_date("raft.proto"):
+with proto_stubs.up_to_date("raft.proto"):
     import raft_pb2 as messages
     import raft_pb2_grpc as services
 

@@ -16,7 +16,7 @@ SHARED = {
     "editing.py": (5, 3, 4, 6),
     "process.py": (5, 3, 4, 6),
     "rpc.py": (5, 4, 6),
-    "stubs.py": (5, 4, 6),
+    "proto_stubs.py": (5, 4, 6),
     "{topic}_client/_batches.py": (5, 6),
     "{topic}_client/_calls.py": (5, 6),
     "{topic}_client/_process.py": (5, 6),

@@ -1,4 +1,4 @@
-"""stubs.py, in labs 4 to 6: a script compiles its .proto in place, and only when it has to."""
+"""Labs 4 to 6: a script compiles its .proto in place, and only when it has to."""
 
 import os
 import shutil
@@ -125,6 +125,17 @@ def test_in_a_read_only_folder_stale_stubs_give_way_to_temporary_ones(folder, tm
     assert output(folder, code, before=before, TMPDIR=str(temporary)) == "number words"
     assert (folder / STUBS[0]).read_bytes() == old and stubs_in(folder) == STUBS
     assert not list(temporary.iterdir())
+
+
+def test_threads_that_compile_at_once_keep_the_working_directory(folder):
+    (temporary := folder / "a:b").mkdir()
+    code = """if True:
+        import concurrent.futures, os, rpc
+        os.chdir("cli")
+        list(concurrent.futures.ThreadPoolExecutor(6).map(rpc.compile_proto, ["service.proto"] * 6))
+        print(os.getcwd())
+    """
+    assert output(folder, code, TMPDIR=str(temporary)) == str(folder / "cli")
 
 
 def test_the_working_directory_may_be_one_that_cannot_be_read(folder):

@@ -1,4 +1,4 @@
-# Shared, so that each lab runs alone: edit lab05_chord/stubs.py, then run `make copies`.
+# Shared, so that each lab runs alone: edit lab05_chord/proto_stubs.py, then run `make copies`.
 """Compile the .proto of this folder in place, when its stubs are missing or stale.
 
 For service.proto that does the same as this command, and then adds a last line to each stub. The
@@ -14,6 +14,7 @@ import os
 import re
 import sys
 import tempfile
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -25,6 +26,7 @@ _ENDINGS = "_pb2.py", "_pb2_grpc.py", "_pb2.pyi"
 _OUTPUTS = "--python_out", "--grpc_python_out", "--pyi_out"
 _IMPORT = re.compile(rb"""\bimport[\w\s]*["'](.+?)["']""")
 _FIRST_WITH_PYI = [1, 49]  # of grpcio-tools; an older one cannot work at all
+_LOCK = threading.RLock()  # The working directory and sys.path belong to all threads.
 _UPGRADE = "in a virtual environment, run `python3 -m pip install --upgrade grpcio-tools`"
 
 
@@ -37,7 +39,7 @@ def up_to_date(filename: str) -> Iterator[None]:
     Raises:
         ImportError: there are no stubs, or they cannot be imported. Its `path` is the .proto.
     """
-    with contextlib.ExitStack() as cleanup:
+    with _LOCK, contextlib.ExitStack() as cleanup:
         try:
             sys.path.insert(0, folder := str(_folder_with_stubs(filename, cleanup)))
             cleanup.callback(sys.path.remove, folder)
@@ -100,10 +102,11 @@ def _ends_with(path: Path, stamp: str) -> bool:
 def _compile(names: list[str], target: Path) -> None:
     from grpc_tools import protoc  # only now: it takes much time and memory
 
-    # With relative paths, since the compiler reads a ":" or "=" in a folder's name as a separator.
+    # The compiler would read a ":" or "=" in a folder's name as a separator. So the sources have
+    # relative paths, and a ":" before the target ends the list of options, which is empty.
     with working_directory(_FOLDER):
         includes = [f"-I{folder}" for folder in (".", *well_known_protos())]
-        if protoc.main(["protoc", *includes, *(f"{out}={target}" for out in _OUTPUTS), *names]):
+        if protoc.main(["protoc", *includes, *(f"{out}=:{target}" for out in _OUTPUTS), *names]):
             raise ValueError("see the compiler's message above")
 
 
