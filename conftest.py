@@ -76,6 +76,12 @@ def may_add_workers(config) -> bool:
     )
 
 
+def pytest_pycollect_makemodule(module_path):
+    """Let a user's test in a lab's folder import the files beside it, as pytest usually does."""
+    if any(module_path.is_relative_to(ROOT / lab) for lab in LABS):
+        sys.path.insert(0, str(module_path.parent))
+
+
 def pytest_report_header(config):
     if config.option.markexpr == "not slow":
         return "The slow tests are left out; `make test-all` has them too."

@@ -83,6 +83,17 @@ def test_pytest_in_a_lab_s_folder_runs_its_tests_and_leaves_nothing_there(tmp_pa
     assert "= 2 passed, " in done.stdout and not (folder / ".hypothesis").exists(), done.stdout
 
 
+def test_a_user_s_test_in_a_lab_s_folder_can_import_the_lab(tmp_path):
+    for name in ("labtools", "tests", "lab04_grpc"):
+        shutil.copytree(ROOT / name, tmp_path / name, symlinks=True)
+    for name in ("conftest.py", "pyproject.toml"):
+        shutil.copy(ROOT / name, tmp_path)
+    text = "import primes\ndef test_it():\n    assert primes.is_prime(7)\n"
+    (tmp_path / "lab04_grpc/test_mine.py").write_text(text)
+    done = python("-m", "pytest", "lab04_grpc/test_mine.py", cwd=tmp_path)
+    assert "= 1 passed in " in done.stdout, done.stdout
+
+
 def test_a_script_gets_the_signals_that_pytest_ignores(tmp_path):
     """The test that runs here sends SIGHUP, among others, to a server."""
     test = "test_sigterm_and_a_closed_window_stop_a_server_as_ctrl_c_does"
