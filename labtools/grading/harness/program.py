@@ -158,9 +158,10 @@ class Program:
         return is_reading
 
     def is_occupied(self) -> bool:
-        """Tell whether it computes, or waits for a processor, and so reads nothing yet."""
+        """Tell whether it computes, or waits for a processor or the disk, and reads nothing yet."""
         with contextlib.suppress(psutil.Error):
-            return sys.platform != "win32" and psutil.Process(self.pid).status() == "running"
+            status = psutil.Process(self.pid).status()
+            return sys.platform != "win32" and status in ("running", "disk-sleep")
         return False
 
     def _system_call(self) -> str:
