@@ -36,10 +36,15 @@ def slug(lab: LabId) -> str:
     return lab if isinstance(lab, str) else f"lab{label(lab)}"
 
 
+def full_folder(lab: LabId) -> Path:
+    """Return the folder of one of our labs, by its number or label; 6b and 6c have that of 6."""
+    return ROOT / LABS[int(label(lab)[0]) - 1]
+
+
 def plain_folder(lab: LabId) -> Path:
     """Return the folder with the plain solution of one of our labs, by its number or label."""
     name = label(lab)
-    return ROOT / LABS[int(name[0]) - 1] / ("plain" if name.isdigit() else f"plain{name}")
+    return full_folder(lab) / ("plain" if name.isdigit() else f"plain{name}")
 
 
 def order(lab: LabId) -> tuple[bool, str]:

@@ -5,14 +5,13 @@ import runpy
 import sys
 from pathlib import Path
 
-from labtools.catalog import LABS, OPTIONAL, ROOT, label, parse_lab
+from labtools.catalog import full_folder, label, parse_lab
 from labtools.common.arguments import Parser
 
 
 def scripts(lab: int) -> dict[str, Path]:
     """Return the scripts of a lab, by their names in lower case."""
-    folder = ROOT / LABS[-1 if lab in OPTIONAL else lab - 1]
-    files = sorted(folder.glob("*.py"))
+    files = sorted(full_folder(lab).glob("*.py"))
     return {f.stem.lower(): f for f in files if b'__name__ == "__main__"' in f.read_bytes()}
 
 

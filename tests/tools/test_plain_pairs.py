@@ -8,7 +8,7 @@ import pytest
 from google.protobuf.descriptor_pb2 import FileDescriptorSet
 from grpc_tools import protoc
 
-from labtools.catalog import LABS, ROOT, plain_folder
+from labtools.catalog import full_folder, plain_folder
 from labtools.common.ports import free_port, listens
 from labtools.common.relay import UdpRelay
 from labtools.common.waiting import wait_until
@@ -30,13 +30,10 @@ def declarations(folder, tmp_path):
     return found | {"file": proto.name}
 
 
-def full(lab):
-    return ROOT / LABS[int(lab[0]) - 1]
-
-
 @pytest.mark.parametrize("lab", ["4", "5", "6", "6b", "6c"])
 def test_a_plain_proto_is_a_subset_of_the_full_one(lab, tmp_path):
-    plain, whole = declarations(plain_folder(lab), tmp_path), declarations(full(lab), tmp_path)
+    plain = declarations(plain_folder(lab), tmp_path)
+    whole = declarations(full_folder(lab), tmp_path)
     shared = {name: part for name, part in plain.items() if not HANDOFF.fullmatch(name)}
     assert shared == {name: whole.get(name) for name in shared}
 
@@ -57,7 +54,7 @@ def pair(request, spawn, tmp_path):
         return lambda script, *args: spawn(folder / script, *args, cwd=tmp_path)
 
     def of(lab):
-        both = starter(full(lab)), starter(compiled(lab, tmp_path))
+        both = starter(full_folder(lab)), starter(compiled(lab, tmp_path))
         return both if request.param == "plain client" else both[::-1]
 
     return of

@@ -110,13 +110,12 @@ def _solutions(lab: LabId, others: Path) -> tuple[dict[str, Sources], Sources]:
     Args:
         others: the folder in which the teacher may keep more solutions, each in a folder.
     """
-    name = catalog.label(lab)
     own = known.get(lab).folder
     marked = _sources_in(own / "solution" if own else catalog.plain_folder(lab), lab)
     title = "your solution" if own else "the plain solution"
     ours = {title: {file: gaps.solved(text, name=file) for file, text in marked.items()}}
-    for folder in () if own else catalog.ROOT.glob(f"lab0{name[0]}_*"):
-        ours["the full solution"] = _sources_in(folder, lab)
+    if not own and catalog.HAS_SOLUTIONS:
+        ours["the full solution"] = _sources_in(catalog.full_folder(lab), lab)
     for folder in sorted(others.glob("*")):
         ours[f"the solution {folder.name}"] = _sources_in(folder, lab)
     starter = {file: gaps.solved(text, 0, file) for file, text in marked.items()}

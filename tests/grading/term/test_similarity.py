@@ -7,9 +7,10 @@ import shutil
 
 import pytest
 
-from labtools.catalog import OPTIONAL, REQUIRED, ROOT, label, plain_folder
+from labtools.catalog import OPTIONAL, REQUIRED, ROOT, full_folder, plain_folder
 from labtools.course import gaps
 from labtools.course.starter import starter
+from labtools.grading.common import files
 from labtools.grading.common.results import LabResult
 from labtools.grading.loader import known
 from labtools.grading.submissions import Student
@@ -95,22 +96,20 @@ def renamed(source):
 
 @pytest.mark.parametrize("lab", [*REQUIRED, *OPTIONAL])
 def test_a_renamed_copy_of_each_solution_is_found_but_no_renamed_starter(teacher, lab):
-    plain, [full] = plain_folder(lab), ROOT.glob(f"lab0{label(lab)[0]}_*")
+    plain, full = plain_folder(lab), full_folder(lab)
     works = {"ann": (plain, 9), "bob": (full, 9), "cy": (plain, 0)}
     sources = {}
     for name, (folder, upto) in works.items():
-        texts = {it.name: it.read_text("utf-8") for it in folder.glob("*.py") if is_own(it)}
+        texts = {
+            it.name: it.read_text("utf-8") for it in files.sources(folder) if it.parent == folder
+        }
         sources[name] = {file: renamed(gaps.solved(texts[file], upto)) for file in texts}
     found = compared(teacher, lab, **sources)
     assert found.keys() == {("ann", "the plain solution"), ("bob", "the full solution")}
 
 
-def is_own(path):
-    return "_pb2" not in path.name
-
-
 def plain(lab):
-    paths = filter(is_own, plain_folder(lab).glob("*.py"))
+    paths = files.sources(plain_folder(lab))
     return {path.name: gaps.solved(path.read_text("utf-8")) for path in paths}
 
 

@@ -26,7 +26,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from labtools.catalog import DURABILITY, LABS, ROOT, label, plain_folder
+from labtools.catalog import DURABILITY, full_folder, label, plain_folder
 from labtools.course import gaps
 from labtools.grading.common.results import LOST, PASSED
 from labtools.grading.reports.words import by_urgency
@@ -147,7 +147,7 @@ def solutions(labs: list[int]) -> list[Specimen]:
     found = []
     for lab in labs:
         row = {"lab": lab, "expect": "all points"}
-        full = row | {"path": ROOT / LABS[min(lab, len(LABS)) - 1]}
+        full = row | {"path": full_folder(lab)}
         found += [
             Specimen("plain solution", row | {"base": "today"}),
             Specimen("full solution", full),
