@@ -5,8 +5,10 @@ slow or hidden page costs nothing. It gets HTML from the templates of the report
 """
 
 import contextlib
+import filecmp
 import functools
 import os
+import shutil
 import sys
 import threading
 import time
@@ -20,9 +22,11 @@ import jinja2
 from google.protobuf.descriptor import MethodDescriptor
 
 from labtools.author import HOST, Unsafe
+from labtools.catalog import HAS_SOLUTIONS, full_folder, plain_folder
 from labtools.common import system
 from labtools.grading.common.jobs import Findings
 from labtools.grading.harness.pictures import as_json
+from labtools.grading.harness.protos import Services
 from labtools.grading.reports import pages, words
 from labtools.grading.reports.diagram import Row
 from labtools.grading.runner.judge import compile_protos
@@ -78,7 +82,7 @@ class _Session:
         self.programs = self.subject.programs
         self.faults = Faults(trial.scene, self.programs)
         self.form = RequestForm(self.subject.requests)
-        self.timeline = Timeline(self.programs.lanes, self.programs.public)
+        self.timeline = Timeline(self.programs.lanes, self.programs.public, _task_rpcs(trial))
         self.findings: dict[str, _Finding] = {}  # the first violation of each requirement
         self.error = ""  # the exception that has ended the judging
         self._renewed = 0.0
@@ -223,6 +227,15 @@ def _ports(kind: str, trial: Trial) -> str:
     if kind == "chord":
         return f"registry {ports[0]}, nodes {', '.join(ports[1:])}"
     return ", ".join(ports)
+
+
+def _task_rpcs(trial: Trial) -> list[MethodDescriptor]:
+    """Return the task's RPCs if the .proto is a full solution's. In any other, all fields count."""
+    lab, name = ("5", "chord.proto") if trial.found.lab == 5 else ("6c", "raft.proto")
+    if not (HAS_SOLUTIONS and filecmp.cmpfiles(trial.found.folder, full_folder(lab), [name])[0]):
+        return []
+    copy = shutil.copyfile(plain_folder(lab) / name, trial.scene.new_folder() / name)
+    return Services(copy.parent).methods
 
 
 def _refuse_batches(methods: list[MethodDescriptor]) -> None:

@@ -8,12 +8,15 @@ many rows of its kind in that second. So is a message if several were equal but 
 import bisect
 import itertools
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from typing import Any
 from weakref import WeakSet
 
-from labtools.author import Call, Failed, unfold
+from google.protobuf.descriptor import MethodDescriptor
+from google.protobuf.message_factory import GetMessageClass
+
+from labtools.author import Call, Failed, show, unfold
 from labtools.grading.common.trace import Event
 from labtools.grading.harness.output import TRACEBACK
 from labtools.grading.reports.diagram import Row, Tally, shape_of
@@ -40,7 +43,8 @@ class _Item:
 class _Repeats:
     """Tells which rows say nothing new."""
 
-    def __init__(self) -> None:
+    def __init__(self, text: Callable[[Event, Call], str]) -> None:
+        self._text = text
         self._seen: dict[tuple[str, object], tuple[int, float]] = {}  # how often, and when last
         self._rates: dict[tuple[int, str], list[float]] = {}  # the times of the last new rows
         self._shown: WeakSet[Call] = WeakSet()
@@ -66,7 +70,8 @@ class _Repeats:
         row = replace(row, text=_FRACTION.sub("", row.text))
         count = self._count("equal", (row.start, row.end, row.lost, row.text), row.time)
         if call and len(call.events) == 2:
-            row = replace(row, text=_FRACTION.sub("", str([(e.text, e.lost) for e in call.events])))
+            both = [(self._text(event, call), event.lost) for event in call.events]
+            row = replace(row, text=_FRACTION.sub("", str(both)))
             count = self._count("equal", (row.start, row.end, row.text), row.time)
         return count > 1 or self._count("alike", shape_of(row), row.time) > _MAX_ALIKE
 
@@ -89,14 +94,18 @@ class Timeline:
 
     Args:
         lanes: the columns; the list may grow. public: rewrites a text for the user.
+        task: unary RPCs. A row of a call with the same name shows only their fields.
     """
 
-    def __init__(self, lanes: list[str], public: Callable[[str], str]) -> None:
+    def __init__(
+        self, lanes: list[str], public: Callable[[str], str], task: Iterable[MethodDescriptor] = ()
+    ) -> None:
         self.version = 0  # rises with each change
         self.dropped = 0  # old rows
         self._lanes, self._public = lanes, public
+        self._task = {method.name: method for method in task}
         self._items: list[_Item] = []
-        self._repeats = _Repeats()
+        self._repeats = _Repeats(self._text)
         self._tally: Tally | None = None  # of the last row, while that is a fold which still grows
 
     @property
@@ -156,8 +165,16 @@ class Timeline:
         if event.lane in self._lanes:
             start, end = map(self._lanes.index, (event.lane, event.receiver or event.lane))
         kind = "exception" if event.kind == "printed" and TRACEBACK in event.text else event.kind
-        text = self._public(event.text)
+        text = self._public(self._text(event, call) if call else event.text)
         return Row(kind, event.time, text, start, end, event.lost, loss=_loss(call))
+
+    def _text(self, event: Event, call: Call) -> str:
+        method, is_request = self._task.get(call.method.name), event in call.events[:1]
+        if not method or (call.error and not is_request):
+            return event.text
+        kind = GetMessageClass(method.input_type if is_request else method.output_type)
+        data = (call.requests if is_request else call.replies)[0].SerializeToString()
+        return f"{method.name} {'' if is_request else 'reply '}{show(kind.FromString(data))}"
 
     def _fields(self, call: Call | None) -> str:
         if not call:
