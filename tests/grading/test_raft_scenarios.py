@@ -20,7 +20,10 @@ from tests.support.marks import seeds
 
 RIGHT = core()
 NO_EMPTY_ENTRY = "        self.log.append([Entry(term)])\n", ""
-NEED_A_PROCESS = "Cluster(", "Cluster.", "Server(", "client", ".program", "lone_leader"
+NEED_A_PROCESS = (
+    *("Cluster(", "Cluster.", "Server(", "client", ".program"),
+    *("lone_leader", "new_leader_after_a_death"),
+)
 
 
 @functools.cache

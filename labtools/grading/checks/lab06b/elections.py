@@ -10,7 +10,6 @@ from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.sharing import in_turn, rows, table
 from labtools.grading.checks.lab06.driver.subject import Subject
 from labtools.grading.checks.lab06.driver.wire import Command
-from labtools.grading.checks.lab06.programs.cluster import Cluster
 from labtools.grading.checks.lab06.programs.invariants import OLD_TERM, TWO_LEADERS
 from labtools.grading.checks.lab06.spec import (
     CANDIDATE,
@@ -178,7 +177,4 @@ def _sleeps(server: LogSubject) -> None:
 )
 def leader_is_elected_and_replaced(scene: Scene) -> None:
     """Elections work as in lab 6."""
-    cluster = Cluster(scene)
-    first, term = cluster.settled_leader()
-    cluster.kill(first)
-    cluster.leader(above=term)
+    elections.new_leader_after_a_death(scene)
