@@ -27,15 +27,11 @@ class _Step:
     answer: Answer | None = None
 
 
-def _drivers(scene: Scene) -> list[Driver]:
-    return []
-
-
 class Ring:
     """A settled ring of so many nodes. In a batch, that of the check before serves if it fits."""
 
     def __init__(self, scene: Scene, nodes: int, m: int = M) -> None:
-        drivers, span = scene.once(_drivers), None
+        drivers, span = scene.known(list[Driver]), None
         if not drivers or not drivers[-1].fits(m, nodes):
             scene.stop_programs()
             with scene.steps.unlisted() as span, unless_dead(scene, m, nodes):
