@@ -59,7 +59,8 @@ def free_port(kind: socket.SocketKind = socket.SOCK_STREAM, count: int = 1) -> i
     return _ports().take(kind, count)
 
 
-def listens(port: int, ip: str = "127.0.0.1") -> bool:
+def listens(port: int, ip: str = "127.0.0.1", timeout: float | None = None) -> bool:
     """Tell whether something accepts TCP connections on this port."""
     with socket.socket(socket.AF_INET6 if ":" in ip else socket.AF_INET) as probe:
+        probe.settimeout(timeout)
         return probe.connect_ex((ip, port)) == 0

@@ -2,7 +2,6 @@
 
 import contextlib
 import functools
-import socket
 import sys
 import threading
 import time
@@ -15,6 +14,7 @@ from google.protobuf import empty_pb2, message_factory
 from google.protobuf.descriptor import Descriptor, MethodDescriptor
 from google.protobuf.message import DecodeError, Message
 
+from labtools.common.ports import listens
 from labtools.grading.common.trace import GRADER
 from labtools.grading.harness.calls import Call
 from labtools.grading.harness.patience import wait
@@ -57,14 +57,9 @@ def serve(
 
 def await_server(program: Program, port: int, expected: str) -> set[int]:
     """Wait until a gRPC server listens on this port, or else on others; return the ports."""
-
-    def accepts() -> bool:
-        with socket.socket() as probe:
-            probe.settimeout(0.1)
-            return probe.connect_ex(("127.0.0.1", port)) == 0
-
     scene = cast(Scene, program.scene)
     if sys.platform == "win32":  # under Wine, polling the table of sockets stalls all programs
+        accepts = functools.partial(listens, port, timeout=0.1)
         with contextlib.suppress(Failed):
             wait(accepts, program, timeout=START_TIME, every=0.02, expected=expected)
             return {port}
