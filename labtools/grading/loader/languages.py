@@ -3,7 +3,7 @@
 import codecs
 from pathlib import Path
 
-__all__ = ["C_FAMILY", "OPEN_GAP", "is_compiled", "is_text", "is_untouched"]
+__all__ = ["C_FAMILY", "OPEN_GAP", "head", "is_compiled", "is_text", "is_untouched"]
 
 C_FAMILY = ".c", ".cc", ".cpp", ".cxx", ".h", ".hpp"
 _SAYS = '"NotImplementedError: milestone {}'  # as Python does, so that results.GAP finds each
@@ -26,15 +26,16 @@ def is_untouched(source: str) -> bool:
 
 def is_compiled(path: Path) -> bool:
     """Tell whether a compiler or a linker has made a file."""
-    return path.suffix.lower() in _COMPILED or _head(path).startswith(_MAGIC)
+    return path.suffix.lower() in _COMPILED or head(path).startswith(_MAGIC)
 
 
 def is_text(path: Path) -> bool:
     """Tell whether a file is text, by git's rule: it has no zero byte near its beginning."""
-    head = _head(path)
-    return b"\0" not in head or head.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    data = head(path)
+    return b"\0" not in data or data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
 
 
-def _head(path: Path) -> bytes:
+def head(path: Path, size: int = 8000) -> bytes:
+    """Return the first bytes of a file."""
     with path.open("rb") as file:
-        return file.read(8000)
+        return file.read(size)

@@ -230,18 +230,13 @@ def _wrong_encodings(found: Found) -> list[str]:
     return [
         f"{path.name} is saved as {encoding[:6].upper()} and cannot be run: save it as UTF-8"
         for path in sources
-        if not (encoding := encoding_of(_head(path))).startswith("utf-8")
+        if not (encoding := encoding_of(languages.head(path))).startswith("utf-8")
     ]
 
 
 def _is_source(path: Path) -> bool:
     generated = "_pb2" in path.name or path.name.startswith("._")  # by protoc, or by macOS
     return path.suffix in (".py", ".proto") and not generated and path.is_file()
-
-
-def _head(path: Path) -> bytes:
-    with path.open("rb") as file:
-        return file.read(MAX_SOURCE)
 
 
 def _labs_with_signs(text: str) -> set[LabId]:
@@ -312,7 +307,7 @@ class _Folder:
         self.files.add(path.name)
         if not _is_source(path) and path.name != "TASK.md":
             return
-        data = _head(path)
+        data = languages.head(path, MAX_SOURCE)
         text = data.decode(encoding_of(data), "replace")
         if _is_source(path):
             self.sources[path.name] = text
@@ -405,7 +400,8 @@ class _Folder:
         places = self, *self.parts(scripts)
         texts = [source for place in places for source in place.sources.values()]
         others = (self.folder / name for name in scripts.values() if not name.endswith(".py"))
-        return "\n".join([*texts, *(_head(path).decode(errors="replace") for path in others)])
+        texts += (languages.head(path, MAX_SOURCE).decode(errors="replace") for path in others)
+        return "\n".join(texts)
 
     def as_lab(self, number: LabId) -> Found | None:
         """Return this folder as a lab, if there are enough reasons."""
