@@ -5,6 +5,7 @@ new was written for the submission that the teacher could see: the one that coun
 run. The column `work` names another.
 """
 
+import contextlib
 from collections import defaultdict
 from collections.abc import Container
 from dataclasses import dataclass, replace
@@ -175,10 +176,8 @@ def _essence(cells: tables.Row) -> dict[str, object]:
     """Return what a row says, whatever Excel makes of its numbers or the teacher of its comment."""
     said: dict[str, object] = {key: cell for key, cell in cells.items() if key != "comment"}
     for column in cells.keys() & {"points", "adjust"}:
-        try:
+        with contextlib.suppress(ValueError):  # `_override` reports it, with the place
             said[column] = tables.parse_number(cells[column], column)
-        except ValueError:  # `_override` reports it, with the place
-            continue
     return said if said.keys() - {"test"} else dict(cells)
 
 
