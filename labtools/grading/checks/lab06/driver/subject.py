@@ -350,12 +350,12 @@ class Subject:
             self.saw(f"it sends {self.words(call.request)}")
         return bool(call)
 
-    def judge_defeat(self, term: int, harm: str = TWO_LEADERS) -> None:
+    def judge_defeat(self, term: int) -> None:
         """Judge that the answers to its calls of this term make no leader."""
         if self.leads(term) and (state := self.state).role != LEADER:
             why = f"it has {len(state.votes)} of {state.size} votes"
             why = why if state.term == term else f"the votes are for term {term}, which is over"
-            raise self.wrong(f"it does not lead: {why}", "it sends heartbeats", harm)
+            raise self.wrong(f"it does not lead: {why}", "it sends heartbeats", TWO_LEADERS)
         self.scene.is_in_doubt |= self.peers.was_late
 
     def judge_victory(

@@ -357,11 +357,11 @@ class LogSubject(Subject):
                 seen = "neither its store nor its commit index shows that"
                 raise self.missed(f"{text_of(write)} is committed: {why}", seen)
 
-    def write(self, key: str = "") -> Entry:
+    def write(self) -> Entry:
         """Make an ordinary write, without which a check earns nothing."""
         self.pause(0.01)  # No reply is in flight when the entry is appended.
         with setting_up():
-            self.judge_commit(write := self.begin_write(key))
+            self.judge_commit(write := self.begin_write())
         if not any(Entry(write.term) in request.entries for request in self.sent()):
             # It would have sent an empty entry by now, so only a wrong index has suggested one.
             log = tuple(entry for entry in self.state.log if entry != Entry(write.term))
