@@ -123,6 +123,8 @@ _MOVED = {
     "grading.checks.protos": "grading.harness.protos grading.harness.calls",
     "grading.checks.wire": "grading.harness.wire show=grading.common.trace:show_bytes",
     "grading.command": "grading.commands.cli",
+    "grading.common.results": "GAP=grading.common.failures:GAP"
+    " gaps_due=grading.common.failures:gaps_due",
     "grading.delays": "grading.harness.delays",
     "grading.earlier": "grading.term.basis grading.term.migration compat.single_names",
     "grading.engine.grade": "is_final=grading.engine.tries:is_final",

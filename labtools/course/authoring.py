@@ -23,7 +23,7 @@ from labtools.course.starter import starter
 from labtools.grading import reports, submissions
 from labtools.grading.commands import cli
 from labtools.grading.common.files import Unusable, work_files
-from labtools.grading.common.results import LOST, NO_BUILD, UNOBSERVED, LabResult, Result, gaps_due
+from labtools.grading.common.results import LOST, NO_BUILD, UNOBSERVED, LabResult, Result
 from labtools.grading.engine.grade import Grader, Options
 from labtools.grading.loader import known
 from labtools.grading.runner.machine import Machine
@@ -78,9 +78,7 @@ def _check(args: argparse.Namespace) -> int:
             print(indent(reports.terminal(shown), "     "), end="\n\n")
             if shown.fault.startswith(NO_BUILD) and shown is not results[_WHOLE]:
                 print("     End that gap with code that compiles: `// End. Starter: int n = 0;`.\n")
-            elif any(
-                gap > r.test.milestone > 0 for r in shown.results for gap in gaps_due(r.seen, 0)
-            ):
+            elif any(r.failure.gap > r.test.milestone > 0 for r in shown.results):
                 print("     A later gap is in the way: end it with `# End. Starter: pass`.\n")
         is_sound = is_sound and holds
     for cause, points in _excusable(lab).items():

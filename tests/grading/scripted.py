@@ -3,6 +3,7 @@
 import json
 import shutil
 from collections import defaultdict
+from copy import deepcopy
 from dataclasses import replace
 from types import SimpleNamespace
 
@@ -38,7 +39,7 @@ class ScriptedMachine:
         self.jobs[job.test].append(job)
         self.alone[job.test].append(alone)
         left = self.outcomes[job.test]
-        return replace(left.pop(0)) if left else Outcome("passed")
+        return deepcopy(left.pop(0)) if left else Outcome("passed")
 
 
 def write_rubric(path, lab=1, **points):

@@ -13,7 +13,7 @@ from labtools.catalog import ROOT, plain_folder
 from labtools.grading.commands import check_lab
 from tests.grading import test_own_lines
 from tests.grading.samples import put
-from tests.grading.test_own_lines import FAILED, THREADS, planted
+from tests.grading.test_own_lines import THREADS, failed, planted
 
 folders = test_own_lines.folders
 pytestmark = pytest.mark.usefixtures("folders")  # It keeps the check's directory out of ~/.cache.
@@ -144,7 +144,7 @@ def test_a_server_with_a_fixed_port_runs_from_the_checks_copy(spawn, tmp_path):
 
 
 def test_attach_needs_one_check_of_one_server(folders, machine, capsys):
-    machine.outcomes["overwrites"] = [replace(FAILED, servers=3)] * 2
+    machine.outcomes["overwrites"] = [replace(failed(), servers=3)] * 2
     assert check_lab.main([*folders, "--attach"]) == 2
     assert "one server, but overwrites starts 3" in capsys.readouterr().err
     assert check_lab.main(["4", str(plain_folder(4)), "--attach"]) == 2

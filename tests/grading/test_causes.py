@@ -10,6 +10,7 @@ from xml.etree import ElementTree
 import pytest
 
 from labtools.grading import reports
+from labtools.grading.common.failures import Failure
 from labtools.grading.common.results import as_json, from_json
 from labtools.grading.common.trace import Event
 from labtools.grading.reports import console, words
@@ -23,7 +24,7 @@ def every_form(graded):
 
 
 def test_a_text_has_the_route_and_only_the_marked_events():
-    assert reports.line(routing_loop()).endswith("Seen: it came back to node 24")
+    assert "Seen:     it came back to node 24\n" in reports.explain(routing_loop(), brief=True)
     for text in every_form(lab(routing_loop()))[:2]:
         assert "key 25, route 24 -> 16 -> 2 -> 24" in text
         assert "3.50 s  node 16 -> node 2: find key='Kazan'" in text
@@ -32,33 +33,37 @@ def test_a_text_has_the_route_and_only_the_marked_events():
 
 def test_a_page_has_the_picture_then_the_evidence_then_the_folded_run():
     page = reports.html("a", [lab(routing_loop())]).partition("<body>")[2]
-    first, _, rest = page.partition('<details class="whole">')
+    first, _, rest = page.partition("The whole run")
     assert first.index("<svg") < first.index("Kazan")
     assert "populate_finger_table" in rest and "registry" not in first
 
 
-def test_of_much_evidence_a_text_has_both_ends():
+def test_of_much_evidence_a_text_has_the_end():
     trace = [Event(0, "fact", "server", f"step {n}.", marked=True) for n in range(100)]
     text = reports.explain(result("acks", "failed", trace=trace))
-    assert "step 0." in text and "(88 more)" in text and text.endswith("step 99.")
+    assert text.count("step ") == 12 and text.endswith("step 99.")
 
 
 def test_many_steps_do_not_hide_the_cause():
     steps = [f"call {n}." for n in range(80)]
     shown, bare = replace(routing_loop(), tried=steps), result("acks", "failed", tried=steps)
-    assert "call 0." not in reports.terminal(lab(shown), 3)
-    assert re.search(r"(?s)24 -> 16.*RpcError.*call 40\.", reports.terminal(lab(shown)))
-    assert re.search(r"call 5\.\s+\(68 more.*\s+75\. call", reports.terminal(lab(bare), 3))
+    assert "call" not in reports.explain(shown, brief=True)
+    assert re.search(r"(?s)call 40\..*RpcError.*24 -> 16", reports.terminal(lab(shown)))
+    assert re.findall(r"(.)\d+\. call (\d+)", reports.terminal(lab(bare), 1)) == [
+        (" ", "77"),
+        (" ", "78"),
+        (">", "79"),
+    ]
 
 
-def test_a_stored_result_without_marks_is_drawn_unfolded():
+def test_a_stored_result_without_marks_shows_the_end_of_its_run():
     stored = as_json([lab(routing_loop())])
     [row] = stored["labs"][0]["results"]
     del row["picture"], row["witness"], row["excused_by"]
     for event in row["trace"]:
         del event["marked"]
     page = reports.html("a", from_json(stored)).partition("<body>")[2]
-    assert "Kazan" in page and "The whole run" not in page
+    assert "The end of the run" in page and "Kazan" in page
 
 
 def test_the_rounds_of_a_loop_share_their_arrows():
@@ -116,7 +121,6 @@ def test_text_of_programs_stays_text_in_the_evidence():
     assert all(line.startswith("    ") for line in markdown.splitlines() if "<" in line)
 
 
-PASSES = [result(name, "passed", milestone=3) for name in "xyz"]
 SMALL = worth(result("small", "failed", milestone=1), 2)
 LARGE = result("large", "failed", milestone=2)
 ROOT = worth(result("root", "failed", milestone=3), 3)
@@ -125,18 +129,22 @@ CAP = worth(result("cap", "unsafe", milestone=3), 1, cap=70)
 GAP = result("gap", "failed", milestone=3, seen="NotImplementedError: milestone 3")
 
 
+def failed(name, kind="wrong", requirement="R1", steps=1, **fields):
+    failure = Failure(kind, steps=["step"] * steps, **fields)
+    return worth(result(name, "failed", milestone=2, failure=failure), 9, requirement=requirement)
+
+
 @pytest.mark.parametrize(
     "rows, first",
     [
-        ([SMALL, LARGE, *PASSES], "large"),
-        ([SMALL, LARGE, ROOT, EXCUSED, *PASSES], "root"),
-        ([SMALL, LARGE, ROOT, EXCUSED, CAP, *PASSES], "cap"),
-        ([SMALL, CAP, GAP], "cap"),
-        ([LARGE, SMALL, GAP, *PASSES], "small"),
-        ([LARGE, SMALL, ROOT], "small"),
+        ([LARGE, ROOT, EXCUSED, CAP, GAP, SMALL], "small"),
+        ([failed("early", set_up_by=[]), failed("own", requirement="R8")], "own"),
+        ([failed("late", "timeout"), failed("wrong"), failed("crash", "crash")], "crash"),
+        ([failed("ten", requirement="R10"), failed("nine", requirement="R9", steps=5)], "nine"),
+        ([failed("long", steps=5), failed("short")], "short"),
     ],
 )
-def test_the_largest_cause_comes_first_unless_the_work_is_unfinished(rows, first):
+def test_the_earliest_milestone_and_the_simplest_failure_come_first(rows, first):
     for text in every_form(lab(*rows)):
         assert re.search(rf"First thing to do:\S* make \S+It {first}", text)
         assert re.findall(r"--only(?: |</span> <span>)(\w+)", text)[0] == first
@@ -174,8 +182,7 @@ def test_a_hidden_test_that_caps_and_excuses_is_not_named(tmp_path):
 @pytest.mark.parametrize("width", [50, 80])
 def test_lines_are_broken_only_at_blanks(width):
     seen = "a well-known follower_commits_only_confirmed_entries " * 4
-    text = reports.line(result("acks", "failed", seen=seen))
-    text += reports.terminal(lab(routing_loop(), result("acks", "failed", seen=seen)))
+    text = reports.terminal(lab(routing_loop(), result("acks", "failed", seen=seen)))
     wrapped = console.wrap(text, width)
     assert max(map(len, wrapped.splitlines())) <= width and wrapped.split() == text.split()
 

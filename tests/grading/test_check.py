@@ -76,14 +76,14 @@ def test_a_mistake_is_one_line(machine, arguments, capsys, more, complaint):
     assert complaint in line and not machine.jobs
 
 
-def test_a_failure_is_shown_at_its_first_try_and_drawn(machine, arguments, tmp_path, capsys):
+def test_a_pipe_gets_one_row_for_each_check_and_the_reports_are_written(
+    machine, arguments, tmp_path, capsys
+):
     machine.outcomes["file_is_saved"] = [FAILURE] * 3
-    assert (
-        check_lab.main([*arguments, f"--report={tmp_path}/a.html", f"--report={tmp_path}/a.md"])
-        == 1
-    )
-    out = capsys.readouterr().out
-    assert out.index("retry") < out.index("FAIL") < out.index("13 of 25 points")
+    assert check_lab.main([*arguments, *(f"--report={tmp_path}/a.{it}" for it in ("html", "md"))])
+    rows, _, rest = capsys.readouterr().out.partition("\n\n")
+    assert sorted(row.split()[0] for row in rows.splitlines()) == ["FAIL", "ok", "ok"]
+    assert rest.count("Expected: an ack") == 1 and "13 of 25 points" in rest
     assert "hello" in (tmp_path / "a.html").read_text("utf-8")
     assert "Expected: an ack" in (tmp_path / "a.md").read_text("utf-8")
 
@@ -115,18 +115,13 @@ def test_the_older_option_lab_does_the_same(machine, arguments, status, code):
 
 @pytest.mark.parametrize("more, explained", [([], 1), (["-v"], 3)])
 def test_of_many_failures_the_earliest_milestone_is_explained(
-    machine, arguments, monkeypatch, capsys, more, explained
+    machine, arguments, capsys, more, explained
 ):
-    monkeypatch.setattr(check_lab, "EXPLAINED", 2)
     for test in ("start_is_acked", "client_sends_start", "file_is_saved"):
         machine.outcomes[test] = [FAILURE] * 3
     check_lab.main([*arguments, *more])
-    out = capsys.readouterr().out
-    first, second, last = out.split("\nFAIL")[1:]
-    assert "Repeat it" in first and "Repeat it" not in second
-    assert out.count("--only start_is_acked") == 1
-    assert last.count("Repeat it") + last.count("is explained above") == explained
-    assert ("details of 2 more" in out) == (not more)
+    named = re.findall(r"--only (\w+)", out := capsys.readouterr().out)
+    assert named[0] == "start_is_acked" and len(named) == out.count("Expected:") == explained
 
 
 @pytest.mark.slow
@@ -137,33 +132,19 @@ def test_an_exception_in_an_rpc_handler_is_shown_with_its_line(tmp_path):
     assert 'File "server.py", line' in out and ".backwards()" in out and "_server.py" not in out
 
 
-@pytest.mark.parametrize(
-    "last, cause",
-    [
-        ("no answer", "the client printed: no answer"),
-        ("struct.error: too short", "struct.error: too short"),
-        ('\tdetails = "Exception iterating requests!"\n    >', "Exception iterating requests!"),
-    ],
-)
-def test_the_line_of_a_failure_does_not_mix_two_programs(machine, arguments, capsys, last, cause):
-    seen = f"the client printed:\n    {last}\nthe server printed:\n    nothing"
-    machine.outcomes["file_is_saved"] = [Outcome("failed", seen=seen, certain=True)]
-    check_lab.main(arguments)
-    assert f"Seen: {cause}\n" in capsys.readouterr().out
-
-
 @pytest.mark.slow
 def test_x_stops_at_the_first_failure(subs, rubric):
     write_rubric(rubric, client_sends_start=1, client_sends_file=1)  # Either may begin; both fail.
     result = python("labtools", "check", 1, subs / "bob", "--rubric", rubric, "-x", "--jobs", 1)
-    assert (result.returncode, result.stdout.count("FAIL")) == (1, 1)
+    assert (result.returncode, result.stdout.count("FAIL    0/")) == (1, 1)
     assert "1 of 2 checks have not run" in result.stdout
 
 
 @pytest.mark.slow
 def test_a_program_that_does_not_start_is_reported_with_its_last_output(tmp_path):
     result = python("labtools", "check", 1, lab1(tmp_path, "import packagethatisnotthere"))
-    assert (result.returncode, result.stdout.count("No check was run")) == (1, 1)
+    assert (result.returncode, result.stdout.count("no check was run")) == (1, 1)
+    assert "> server.py:1 in <module>  import packagethatisnotthere" in result.stdout
     assert "No module named 'packagethatisnotthere'" in result.stdout
 
 
@@ -175,9 +156,7 @@ def test_a_rubric_without_a_row_for_duplicate_fingers_charges_them_with_the_tabl
     older = python(*command, "--rubric", "tests/grading/rubric.json")
     assert "each once" in " ".join(older.stdout.split())
     today = python(*command, "--only", "fingers_are_listed_once")
-    assert older.returncode == 1 and "the cause of 1 excused check" in " ".join(
-        today.stdout.split()
-    )
+    assert older.returncode == 1 and "(excused by" in today.stdout
 
 
 @pytest.mark.slow
@@ -192,4 +171,11 @@ def test_programs_find_the_stubs_of_a_proto_in_another_folder(tmp_path):
 def test_missing_stubs_are_explained_by_the_mistake_in_the_proto(tmp_path):
     edit = {"file": "raft.proto", "old": "bool yes", "new": "boolean yes"}
     out = python("labtools", "check", 6, plant({"lab": 6, "edits": [edit]}, tmp_path)).stdout
-    assert 'protoc says: raft.proto:22:3: "boolean" is not defined' in out
+    assert 'raft.proto:22:3: "boolean" is not defined' in out and "the missing" not in out
+
+
+@pytest.mark.slow
+def test_a_missing_proto_is_asked_for_and_not_its_stubs(tmp_path):
+    (plant({"lab": 4}, tmp_path) / "tools.proto").unlink()
+    out = python("labtools", "check", 4, tmp_path / "lab4").stdout
+    assert "put the missing tools.proto beside" in out

@@ -9,6 +9,7 @@ import pytest
 from labtools.catalog import DURABILITY, REPLICATION, plain_folder
 from labtools.grading import reports, submissions
 from labtools.grading.common import results
+from labtools.grading.common.failures import Failure
 from labtools.grading.common.jobs import WALK, Outcome
 from labtools.grading.engine import grade
 from labtools.grading.loader import known
@@ -16,7 +17,8 @@ from tests.grading.scripted import ScriptedMachine
 from tests.support.marks import seeds
 
 FAILED = Outcome("failed", "a line", "none", certain=True)
-UNSAFE = Outcome("unsafe", "one vote", "two", certain=True, harm="two leaders", steps=["Vote(2)"])
+HARM = Failure(harm="two leaders", steps=["Vote(2)"])
+UNSAFE = Outcome("unsafe", "one vote", "two", certain=True, failure=HARM)
 PRINTS, VOTES = "server_prints_the_required_lines", "one_vote_in_a_term"
 
 
@@ -37,10 +39,12 @@ def to_review(lab):
 def test_a_further_bug_never_raises_the_mark(lab, seed):
     """A bug shows in the walk, or fails a check and some set-ups that take the same step."""
     rng, names = random.Random(seed), list(known.get(lab).checks)
-    found = replace(UNSAFE, causes=[rng.choice(names)])
+    found = replace(UNSAFE, failure=replace(HARM, causes=[rng.choice(names)]))
     bugs = [{WALK: found}]
     for name in rng.sample(names, 5):
-        stopped = dict.fromkeys(rng.sample(names, 2), replace(FAILED, set_up_by=[name]))
+        stopped = dict.fromkeys(
+            rng.sample(names, 2), replace(FAILED, failure=Failure(set_up_by=[name]))
+        )
         bugs.append(stopped | {name: rng.choice([FAILED, FAILED, UNSAFE])})
     marks, outcomes = [], {}
     for bug in bugs:
@@ -50,14 +54,14 @@ def test_a_further_bug_never_raises_the_mark(lab, seed):
 
 
 def test_an_excuse_that_can_have_raised_the_mark_is_listed_for_review():
-    cheap = graded(6, {PRINTS: FAILED, VOTES: replace(FAILED, set_up_by=[PRINTS])})
-    dear = graded(6, {VOTES: FAILED, PRINTS: replace(FAILED, set_up_by=[VOTES])})
+    cheap = graded(6, {PRINTS: FAILED, VOTES: replace(FAILED, failure=Failure(set_up_by=[PRINTS]))})
+    dear = graded(6, {VOTES: FAILED, PRINTS: replace(FAILED, failure=Failure(set_up_by=[VOTES]))})
     assert (cheap.score, dear.score) == (97, 93)
     assert "may hide other bugs" in to_review(cheap) and not to_review(dear)
 
 
 def test_of_two_checks_whose_set_ups_name_each_other_one_pays():
-    both = replace(FAILED, set_up_by=[PRINTS, VOTES])
+    both = replace(FAILED, failure=Failure(set_up_by=[PRINTS, VOTES]))
     assert graded(6, {PRINTS: both, VOTES: both}).score == 97
 
 

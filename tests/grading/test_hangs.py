@@ -1,4 +1,4 @@
-"""When a wait runs out, the report shows where the programs stand, and does not wait again."""
+"""After a timeout or a crash, the report has the stack traces, and does not wait again."""
 
 import re
 import sys
@@ -8,6 +8,7 @@ import pytest
 
 from labtools.grading.checks.habits import unless_dead
 from labtools.grading.commands import check_lab
+from labtools.grading.common.failures import Failure
 from labtools.grading.common.jobs import Job, Outcome
 from labtools.grading.engine.grade import Grader, Options
 from labtools.grading.harness.verdicts import Failed
@@ -49,10 +50,10 @@ print("ready")
 signal.pause()
 """
 STACKS = """
-      server
-        120 threads server.py:3 in take  jobs.get()
-          from     server.py:5 in work  take()
-        1 thread   server.py:10 in <module>  signal.pause()
+  Stack trace of server:
+    120 threads server.py:3 in take  jobs.get()
+      from     server.py:5 in work  take()
+    1 thread   server.py:10 in <module>  signal.pause()
 """
 GATE = """
 from labtools.author import *
@@ -70,19 +71,68 @@ def nothing(scene):
 
 
 @with_signals
-def test_stacks_are_folded_come_early_and_do_not_disturb_the_next_row(folders, tmp_path, unhurried):
+def test_stacks_are_folded_and_do_not_disturb_the_next_row(folders, tmp_path, unhurried):
     put(tmp_path, {"lab/checks.py": TABLE, "work/server.py": POOL})
-    early, _, late = unhurried(*folders, "--report", page := tmp_path / "a.html").partition("FAIL")
-    assert STACKS in early and STACKS in late and "1 of 2 scenarios pass" in late
+    out = unhurried(*folders, "--report", page := tmp_path / "a.html")
+    assert STACKS in out and "1 of 2 test cases pass" in out
     assert "server.py:10 in &lt;module&gt;" in page.read_text()
 
 
 @with_signals
 def test_a_task_that_hangs_in_the_gate_is_shown_with_its_call(folders, tmp_path, unhurried):
     put(tmp_path, {"lab/checks.py": GATE, "work/server.py": ASYNCIO.replace("(0.1)", "(999)")})
-    early, late = unhurried(*folders).split("No check was run")
-    assert re.search(r"1 task +server.py:10 in Get +await asyncio.sleep\(999\)", early)
-    assert "server has not answered Get from grader" in late
+    out = unhurried(*folders)
+    assert re.search(r"1 task +server.py:20 in main +await", out) and "asyncio.sleep(999)" in out
+    assert "server, which has not answered Get from grader" in out and "--only nothing" in out
+
+
+ROWS = """
+from labtools.author import *
+
+lab = Lab("rows", programs={"server": "server.py"})
+
+@check(points=POINTS)
+def doubles(scene):
+    server = scene.run("server")
+    each_row(scene, ORDER, lambda n: require("wrong" not in server.answer(n), "right", n, n == "1"))
+
+@check(points=1)
+def other(scene):
+    require(False, "this", "that", certain=True)
+"""
+RAISES = """import threading
+def divide(n):
+    return 1 / n
+while n := input():
+    (thread := threading.Thread(target=lambda: divide(int(n)))).start()
+    thread.join()
+    print("wrong", flush=True)
+"""
+
+
+def rows_of(tmp_path, order, points="1"):
+    checks = ROWS.replace("ORDER", repr(order)).replace("POINTS", points)
+    put(tmp_path, {"lab/checks.py": checks, "work/server.py": RAISES})
+
+
+def test_a_crash_shows_the_student_s_frames_without_a_trace(folders, tmp_path, unhurried):
+    rows_of(tmp_path, "0")
+    out = unhurried(*folders)
+    assert "> server.py:3 in divide  return 1 / n\n      ZeroDivisionError" in out
+    assert "threading.py" not in out and "What server.py ran" not in out
+
+
+@pytest.mark.parametrize("order", ["10", "01"])
+def test_a_row_is_not_blamed_for_the_exception_of_another(folders, tmp_path, unhurried, order):
+    rows_of(tmp_path, order)
+    out = unhurried(*folders, "-x", "--only", "doubles")
+    assert "Seen:     1\n" in out and "What server.py ran" in out
+    assert "Stack trace" not in out and ("ZeroDivisionError" in out) == (order == "01")
+
+
+def test_a_remark_has_no_traceback(folders, tmp_path, unhurried):
+    rows_of(tmp_path, "0", points="0")
+    assert "Expected: right. Seen: 0\n" in (out := unhurried(*folders, "-v")) and "File" not in out
 
 
 @pytest.mark.slow
@@ -95,16 +145,16 @@ def test_a_task_that_its_deadline_has_cancelled_is_traced(folders, tmp_path, unh
 def test_a_program_that_ignores_the_request_fails_without_stacks(folders, tmp_path, unhurried):
     deaf = POOL.replace("jobs = ", "signal.signal(signal.SIGURG, signal.SIG_IGN)\njobs = ")
     put(tmp_path, {"lab/checks.py": TABLE, "work/server.py": deaf})
-    assert "Where your programs" not in (out := unhurried(*folders)) and "0 of 1 points" in out
+    assert "Stack trace" not in (out := unhurried(*folders)) and "0 of 1 points" in out
 
 
-def test_a_narrow_terminal_breaks_a_frame_before_its_code():
-    code = "item = connections.get(timeout=1 + 2 + 3)"
-    lines = console.wrap(f"  1 thread   a.py:5 in f  {code}", 40).split("\n")
-    assert list(map(str.strip, lines)) == ["1 thread   a.py:5 in f", code]
+def test_a_narrow_terminal_keeps_a_wrapped_frame_clear_of_its_label():
+    lines = console.wrap("  1 thread   a.py:5 in f  item = connections.get(timeout=1)", 44)
+    assert lines.split("\n")[1] == " " * 13 + "connections.get(timeout=1)"
 
 
 DEAD = Outcome("failed", "port 5001 answers", "no", ["start on 5001"])
+HUNG = Failure(hung="Get")
 
 
 @pytest.mark.parametrize(
@@ -112,7 +162,7 @@ DEAD = Outcome("failed", "port 5001 answers", "no", ["start on 5001"])
     [
         ([DEAD] * 3, replace(DEAD, tried=["start on 5002"]), 1),
         ([DEAD] * 3, replace(DEAD, tried=["start on 5001", "ask"]), 3),
-        ([replace(DEAD, hung="Get")] * 3, replace(DEAD, tried=["ask"], hung="Get"), 1),
+        ([replace(DEAD, failure=HUNG)] * 3, replace(DEAD, tried=["ask"], failure=HUNG), 1),
         ([DEAD] * 2, DEAD, 3),
         ([replace(DEAD, delayed=True)] * 3, DEAD, 3),
     ],
@@ -153,7 +203,7 @@ def test_a_registry_that_hangs_is_blamed_and_not_its_node(folders, tmp_path, unh
     work = planted(tmp_path, 5, "Registry.py", "if self.nodes:", "if self.lock.acquire():")
     out = unhurried(5, work, "--only", "finger_tables_are_right", "--only", "registry_lists_all")
     assert "Expected: the registry answers" in out and "6 of 13 points" in out
-    assert re.search(r"registry has not answered populate.*\n.*\s+if self.lock.acquire", out)
+    assert re.search(r"registry, which has not answered populate.*\n.*\s+if self.lock.acquire", out)
 
 
 @pytest.mark.slow

@@ -4,18 +4,19 @@ import json
 import re
 import shutil
 from dataclasses import replace
+from textwrap import indent
 
 import pytest
 
 from labtools.catalog import plain_folder
 from labtools.grading import reports
 from labtools.grading.commands import check_lab
+from labtools.grading.common.failures import Excerpt, Failure
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.common.results import as_json, from_json
 from labtools.grading.engine import grade
 from labtools.grading.harness.steps import Steps
 from labtools.grading.loader import known
-from labtools.grading.reports import own_lines
 from labtools.grading.runner import source
 from tests.grading.samples import put
 from tests.grading.scripted import ScriptedMachine, python
@@ -68,24 +69,27 @@ async def main():
 asyncio.run(main())
 """
 THREADS = re.sub(r"async |await |\.aio|asyncio.run", "", ASYNCIO).replace("asyncio.", "time.")
-LINES = """
-    Your lines that ran for Get in step 4:
-      server.py:9 in Get
-          9  breakpoint()
-         10  {}.sleep(0.1)
-         11  if not values:
-         13  return store_pb2.Text(text=values["<k>"])
-    Earlier lines that may have led to it:
-      server.py:2 in <module>, step 1
-          2  values = {{}}
-      server.py:6 in Put, step 3
-          6  values.setdefault("<k>", request.text)
+LINES = """\
+What server.py ran for step 4:
+    8  {0}def Get(self, request, context):
+    9      breakpoint()
+   10      {1}.sleep(0.1)
+   11      if not values:
+   13      return store_pb2.Text(text=values["<k>"])
+`values` comes from Put(), in step 3:
+    5  print("got", request.text)
+    6  values.setdefault("<k>", request.text)
 """
-RAN = {"file": "a.py", "function": "f", "number": 1, "text": "secret", "weight": 0}
-FAILED = Outcome(
-    "failed", "new", "old", ["Get"], certain=True, is_traceable=True, printed=[["secret"]]
-)
-TRACED = replace(FAILED, lines=dict(rpc="Get", step=1, ran=[RAN], origins=[], functions=[]))
+CODE = Excerpt("a.py", 1, ["secret"], step=1, lines=[1], few=[1])
+
+
+def failed(expected="new", steps=("Get",), **fields):
+    failure = Failure("wrong", steps=[*steps], printed=[["secret"]], untraced="no time")
+    return Outcome("failed", expected, "old", certain=True, failure=replace(failure, **fields))
+
+
+def traced(**fields):
+    return failed(code=[CODE], **fields)
 
 
 @pytest.fixture
@@ -112,60 +116,59 @@ def graded(folders, tmp_path):
 
 
 @pytest.mark.parametrize(
-    "server, sleeper",
-    [(ASYNCIO, "await asyncio"), pytest.param(THREADS, "time", marks=pytest.mark.slow)],
+    "server, words",
+    [
+        (ASYNCIO, ("async ", "await asyncio")),
+        pytest.param(THREADS, ("", "time"), marks=pytest.mark.slow),
+    ],
     ids=["asyncio", "threads"],
 )
-def test_a_wrong_reply_shows_prints_and_lines_in_a_teachers_lab(folders, tmp_path, server, sleeper):
+def test_a_wrong_reply_shows_prints_and_lines_in_a_teachers_lab(folders, tmp_path, server, words):
     put(tmp_path, {"work/server.py": server})
     text, page = tmp_path / "report.md", tmp_path / "report.html"
     options = "-x", "--only", "overwrites", "--report", text, "--report", page
     out = python("labtools", "check", *folders, *options).stdout
-    for report in out, text.read_text():
-        assert re.search(r"2\. .*\n +\| got old\n +3\. .*\n +\| got new\n +4\. ", report)
-        assert LINES.format(sleeper) in report and report.count("| got old") == 1
+    for report, margin in (out, "  "), (text.read_text(), "    "):
+        assert re.search(r"2\. .*\n +\| got old\n +3\. .*\n +\| got new\n +> 4\. ", report)
+        assert indent(LINES.format(*words), margin) in report and report.count("| got old") == 1
         assert "The breakpoint() at server.py:9 was ignored" in report
-    html = page.read_text()
-    assert re.findall(r'<mark class="ran">&gt; +(\d+)', html) == ["9", "10", "11", "13"]
-    assert "\n   12             return request\n" in html and "<k>" not in html
+    shown, _, folded = page.read_text().partition("More of your code")
+    assert re.findall(r"<span> +(\d+)  ", shown) == ["8", "9", "10", "11", "13"]
+    assert shown.index('class="diagram') < shown.index("def Get") and "def Put" in folded
+    assert "  12              return request<" in shown and "<k>" not in shown + folded
 
 
 @pytest.mark.parametrize(
-    "second, has_lines",
+    "second, step",
     [
-        (TRACED, True),
-        (Outcome("passed"), False),
-        (replace(TRACED, seen="none", status="unsafe"), False),
-        (replace(TRACED, tried=["Put"]), False),
+        (traced(), 1),
+        (traced(steps=["poll", "Get"]), 0),
+        (Outcome("passed"), None),
+        (replace(traced(), status="unsafe"), None),
+        (traced(expected="another thing"), None),
     ],
 )
-def test_the_second_run_changes_only_the_lines_and_only_if_it_is_alike(graded, second, has_lines):
-    lab, traced = graded(FAILED, second)
-    assert traced == [False, True] and bool(lab.results[0].lines) == has_lines
-    assert [replace(lab.results[0], lines={})] == graded(FAILED, hurried=True)[0].results
+def test_the_second_run_changes_only_the_lines_and_only_if_it_is_alike(graded, second, step):
+    lab, runs = graded(failed(), second)
+    (own,), (plain,) = lab.results, graded(failed(), hurried=True)[0].results
+    assert runs == [False, True] and replace(own, failure=plain.failure) == plain
+    assert [it.step for it in own.failure.code] == ([] if step is None else [step])
+    assert ("did not come again" in reports.markdown("", [lab])) == (step is None)
 
 
-def test_other_keys_and_further_polls_do_not_make_the_second_run_another(graded):
-    first = replace(FAILED, tried=["Put a", "Get a -> old"])
-    second = replace(TRACED, tried=["Put b", "poll", "Get b -> old"])
-    second.lines = TRACED.lines | {"step": 3, "origins": [RAN | {"step": 1}]}
-    lines = graded(first, second)[0].results[0].lines
-    assert (lines["step"], lines["origins"][0]["step"]) == (2, 0)
+def test_other_keys_do_not_make_the_second_run_another(graded):
+    first, second = (f"get of the key {key} returns the saved text" for key in ("abcde", "vwxyz"))
+    assert graded(failed(first), traced(expected=second))[0].results[0].failure.code
 
 
-def test_a_line_of_an_unlisted_step_gets_no_number(graded):
-    second = replace(TRACED, lines=TRACED.lines | {"origins": [RAN | {"step": 0}]})
-    assert graded(FAILED, second)[0].results[0].lines["origins"][0]["step"] == 0
-
-
-def test_there_is_no_second_run_if_time_is_short_or_without_python(graded):
-    assert graded(FAILED, hurried=True)[1] == [False]
-    assert graded(replace(FAILED, seconds=20))[1] == [False]
-    assert graded(replace(FAILED, is_traceable=False))[1] == [False]
+@pytest.mark.parametrize("seconds, hurried", [(0, True), (20, False)])
+def test_a_report_says_so_if_there_was_no_time_for_a_second_run(graded, seconds, hurried):
+    lab, runs = graded(replace(failed(), seconds=seconds), hurried=hurried)
+    assert runs == [False] and "no time to trace" in reports.terminal(lab, 1)
 
 
 def test_what_a_hidden_check_has_seen_is_in_no_report(graded):
-    lab, _ = graded(FAILED, TRACED)
+    lab, _ = graded(failed(), traced())
     (own,) = lab.results
     assert reports.markdown("ann", [lab]).count("secret") == 2
     hidden = replace(own, test=replace(own.test, test="other", visibility="hidden"))
@@ -174,13 +177,20 @@ def test_what_a_hidden_check_has_seen_is_in_no_report(graded):
     assert "secret" not in f"{shown}{reports.markdown('ann', [lab])}{reports.html('ann', [lab])}"
 
 
-def test_results_open_with_and_without_the_lines(graded):
-    lab, _ = graded(FAILED, TRACED)
+def test_results_open_with_their_lines_also_from_format_6(graded):
+    lab, _ = graded(failed(), traced())
     stored = json.loads(json.dumps(as_json([lab])))
     assert from_json(stored) == [lab]
     (row,) = stored["labs"][0]["results"]
-    del row["lines"], row["printed"]
-    assert "1. Get" in reports.markdown("ann", from_json(stored))
+    del row["failure"]
+    function = {"file": "a.py", "name": "f", "first": 7, "text": ["one = 1", "two = 2", "unused"]}
+    ran, origin = ({"file": "a.py", "number": number} for number in (8, 7))
+    row["lines"] = {"ran": [ran], "origins": [origin], "functions": [function]}
+    row.update(steps=["Put"], printed=[["said"]], stacks=["a frame"], harm="a loss")
+    (older,) = from_json(stored)
+    kept = "1. Put", "| said", "a frame", "8  two = 2", "7  one = 1"
+    assert all(it in reports.markdown("ann", [older]) for it in kept)
+    assert older.results[0].failure.harm == "a loss" and "unused" in reports.html("ann", [older])
 
 
 def test_prints_stay_with_a_step_that_is_reworded_and_a_flood_is_cut():
@@ -195,18 +205,10 @@ def test_prints_stay_with_a_step_that_is_reworded_and_a_flood_is_cut():
     assert (spans[2].count, len(spans[2].printed)) == (1000, 20)
 
 
-def test_the_terminal_has_the_weightiest_lines_and_fewer_beside_stacks():
-    ran = [RAN | {"number": number, "weight": -number} for number in range(1, 31)]
-    for stacks, last in ([], 20), (["  frame"] * 30, 8):
-        text = "\n".join(own_lines.as_text(stacks, TRACED.lines | {"ran": ran}, brief=True))
-        assert list(map(int, re.findall(r"(\d+)  secret", text))) == [*range(1, last + 1)]
-        assert f"({len(stacks) + 10} more" in text
-
-
 def test_gradescope_gets_the_lines_in_spite_of_its_deadline(graded):
-    lab, _ = graded(replace(FAILED, stacks=["it stands"]), TRACED, hurried=True, is_only_one=True)
+    lab, _ = graded(failed(stacks=["a frame"]), traced(), hurried=True, is_only_one=True)
     (entry,) = reports.gradescope([lab], "")["tests"]
-    assert "it stands" in entry["output"] and "a.py:1 in f" in entry["output"]
+    assert "a frame" in entry["output"] and "1  secret" in entry["output"]
 
 
 @pytest.mark.parametrize(
@@ -255,7 +257,7 @@ class Store:
 
 def test_lines_come_from_decorators_and_other_threads(folders, tmp_path, unhurried):
     put(tmp_path, {"work/server.py": re.sub("(?s)values = .*(?=def main)", INDIRECT, THREADS)})
-    ran, _, earlier = unhurried(*folders, "-x").rpartition("Your lines")[2].partition("Earlier")
+    ran, _, earlier = unhurried(*folders, "-x").rpartition("What server")[2].partition("comes")
     assert "reply.text[:9]" in ran and 'if "k" not in values' in earlier
     assert "beats" not in earlier
 
@@ -270,7 +272,7 @@ def planted(folder, lab, name, right, wrong):
 @pytest.fixture
 def unhurried(monkeypatch, capsys):
     """Return the output of `labs check`, whose traced run gets all the time that it needs."""
-    monkeypatch.setattr(check_lab, "_ONLY_TIME", 600.0)
+    monkeypatch.setattr(check_lab, "_LAST_TIME", 600.0)
 
     def check(*words):
         assert check_lab.main([*map(str, words)]) == 1
@@ -299,11 +301,27 @@ def test_a_fault_far_from_the_reply_is_shown(unhurried, tmp_path, lab, name, che
 
 
 @pytest.mark.slow
+def test_a_write_that_is_applied_twice_is_marked_at_its_retry(unhurried, tmp_path):
+    work = planted(tmp_path, "6c", "server.py", "if entry.client_id:", "if False:")
+    out = " ".join(unhurried("6c", work, "--only", "retry_gets_the_first").split())
+    first, marked = re.findall(r"(>? ?)\d+\. client calls SetVal", out)[:2]
+    assert ">" in marked and ">" not in first and "the retry was applied again" in out
+
+
+@pytest.mark.slow
+def test_a_stored_duplicate_is_marked_and_shown_in_the_file(unhurried, tmp_path):
+    work = planted(tmp_path, 1, "server.py", "int(seqno) == session", "int(seqno) <= session")
+    out = " ".join(unhurried(1, work, "--only", "duplicate_data_is").split())
+    assert re.search(r"> \d\. client 1 sends `d \| 1 \| <\d+ bytes>` again", out)
+    assert "a duplicate was stored" in out and "seen a corrupt file" in out
+
+
+@pytest.mark.slow
 def test_a_ring_has_prints_and_leads_from_a_read_to_the_faulty_write(unhurried, tmp_path):
     wrong = "self.texts[key] = print('emptied') or ''"
     work = planted(tmp_path, 5, "Node.py", "del self.texts[key]", wrong)
     out = unhurried(5, work, "--only", "removed_key_is_gone")
-    assert re.search(r"\| node \d+: emptied", out) and wrong in out.partition("Earlier lines")[2]
+    assert re.search(r"\| node \d+: emptied", out) and wrong in out.partition("comes from")[2]
 
 
 @pytest.mark.slow
@@ -312,7 +330,7 @@ def test_the_start_and_a_leave_of_a_ring_have_their_prints_and_lines(unhurried, 
     out = unhurried(5, work, "--only", "keys_move_from_a_node_that")
     assert re.search(r"1\. start a registry.*\n( +\|.*\n)* +\| node \d+: assigned", out)
     leave = re.search(r"(\d+)\. press Ctrl-C in (node \d+)\n +\| \2: forgot", out)
-    assert f"in take_over, step {leave[1]}" in out
+    assert f"take_over(), in step {leave[1]}" in out
 
 
 @pytest.mark.slow

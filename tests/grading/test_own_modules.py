@@ -74,7 +74,7 @@ def test_the_grader_looks_for_the_file(tmp_path):
 
 
 def test_a_missing_proto_is_named(tmp_path):
-    assert_is_named(tmp_path, "raft_pb2", "raft_pb2.py (made from raft.proto)")
+    assert_is_named(tmp_path, "raft_pb2", "raft.proto")
     graded = lab(fault="there is no RPC RequestVote")
     assert own_modules.notes(graded, put(tmp_path, lab_files(6)), tmp_path) == []
     (tmp_path / "raft.proto").unlink()

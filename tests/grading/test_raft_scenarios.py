@@ -232,7 +232,7 @@ def test_a_used_server_s_failure_counts_only_in_a_deciding_step(is_set_up):
     assert (
         not failed
         if is_set_up
-        else failed.steps[1:] == ["other scenarios pass, and leave it as a follower of term 2"]
+        else failed.steps[1:] == ["other test cases pass, and leave it as a follower of term 2"]
     )
 
 

@@ -56,15 +56,16 @@ def test_arrows_join_their_lanes_and_a_fold_opens(browser, tmp_path, width):
     assert not any(word in page for word in ("<script", "<link", "src=", "url("))
     look(browser, width)
     browser.get((tmp_path / "bob/report.html").as_uri())
-    heads = [head.rect for head in browser.find_elements("css selector", ".lanes b")]
+    heads = [head.rect for head in browser.find_elements("css selector", ".evidence .lanes b")]
     arrow = element(browser, ".lost.back i").rect
     middles = [head["x"] + head["width"] / 2 for head in heads]
     assert [arrow["x"], arrow["x"] + arrow["width"]] == pytest.approx(middles, abs=2)
     assert element(browser, ".diagram").rect["height"] < 700
     assert fits_the_window(browser)
-    assert not element(browser, ".fold .message").is_displayed()
-    element(browser, ".fold summary").click()
-    assert element(browser, ".fold .message").is_displayed()
+    element(browser, ".more:has(.diagram) > summary").click()
+    assert not element(browser, ".more .fold .message").is_displayed()
+    element(browser, ".more .fold summary").click()
+    assert element(browser, ".more .fold .message").is_displayed()
 
 
 def test_many_lanes_and_long_lines_do_not_widen_the_page(browser, tmp_path):
@@ -84,8 +85,8 @@ def test_on_a_phone_the_cause_is_in_view_and_the_whole_run_opens(browser, tmp_pa
     assert texts(browser, ".evidence .lanes b") == ["node 2", "node 16", "node 24"]
     assert texts(browser, ".hop text") == ["1", "2", "3"]
     assert element(browser, ".ring svg").rect["y"] < element(browser, ".evidence").rect["y"]
-    assert not element(browser, ".whole .blamed").is_displayed()
-    element(browser, ".whole summary").click()
-    assert element(browser, ".whole .blamed").is_displayed()
+    assert not element(browser, ".more .blamed").is_displayed()
+    element(browser, ".more:has(.diagram) > summary").click()
+    assert element(browser, ".more .blamed").is_displayed()
     element(browser, ".test:not([open]) > summary").click()
     assert 0 < element(browser, ".box.marked").rect["x"] < 300 and fits_the_window(browser)

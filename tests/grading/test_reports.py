@@ -7,7 +7,7 @@ from xml.etree import ElementTree
 import pytest
 
 from labtools.grading import reports
-from labtools.grading.common.results import BUSY, from_json
+from labtools.grading.common.results import BUSY, as_json, from_json
 from labtools.grading.common.trace import Event
 from labtools.grading.submissions import Student, Submission
 from tests.grading.samples import a_class, lab, result, write_reports
@@ -56,8 +56,9 @@ def test_nothing_of_a_hidden_test_reaches_the_student(tmp_path, visibility):
 
 @pytest.mark.parametrize("busy", [BUSY, BUSY_OF_OLDER_RELEASES])
 def test_a_failure_on_a_busy_machine_needs_review(tmp_path, busy):
-    graded = lab(result("acks", "failed", seen=f"none\n{busy}"), result("saves", "passed"))
-    assert "failed on a busy machine" in review_list(write_reports(tmp_path, {"ann": [graded]}))
+    stored = as_json([lab(result("acks", "failed", seen=f"none\n{busy}"), result("b", "passed"))])
+    del stored["labs"][0]["results"][0]["failure"]  # as in format 6
+    assert "on a busy machine" in review_list(write_reports(tmp_path, {"ann": from_json(stored)}))
 
 
 def test_overrides_change_every_mark_but_not_the_stored_results(tmp_path):
@@ -147,13 +148,7 @@ def test_control_characters_are_escaped_and_tabs_are_not():
 @pytest.mark.parametrize("empty", ["", "''", "b''", "[]", " \n"])
 def test_an_empty_observation_is_called_nothing(empty):
     failed = result("acks", "failed", seen=empty)
-    assert reports.line(failed).endswith("Seen: nothing")
-    assert reports.explain(failed).endswith("Seen: nothing")
-
-
-def test_the_line_of_a_failed_test_has_the_server_s_exception():
-    seen = "UNKNOWN\nthe server printed:\n    KeyError: 3\n    grpc._channel._InactiveRpcError: <x"
-    assert reports.line(result("acks", "failed", seen=seen)).endswith("Seen: KeyError: 3")
+    assert all(reports.explain(failed, it).endswith("Seen:     nothing") for it in (True, False))
 
 
 def test_a_gap_of_a_starter_is_explained_once():

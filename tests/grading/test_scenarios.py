@@ -7,6 +7,7 @@ import pytest
 
 from labtools.author import Failed, Unsafe, check, each_row, expect, scenario_of, setting_up
 from labtools.grading import submissions
+from labtools.grading.common.failures import Failure
 from labtools.grading.common.jobs import WALK, Outcome
 from labtools.grading.engine import grade
 from labtools.grading.harness.scenarios import RowCount
@@ -46,9 +47,9 @@ def third(scene):
 """
 LATE = Outcome("failed", "late", delayed=True)
 OWN = Outcome("failed", "own", certain=True, excusable=False)
-SET_UP = Outcome("failed", "set-up", certain=True, causes=["basic"])
+SET_UP = Outcome("failed", "set-up", certain=True, failure=Failure(causes=["basic"]))
 UNSAFE = Outcome("unsafe", "harm", certain=True, excusable=False)
-FOUND = replace(UNSAFE, causes=["rule"])
+FOUND = replace(UNSAFE, failure=Failure(causes=["rule"]))
 
 
 class ByScenario(ScriptedMachine):
@@ -117,7 +118,7 @@ def test_each_result_comes_while_a_batch_still_runs_and_a_spoiled_scenario_begin
     assert (basic.status, endless.status) == ("passed", "unjudged")
     assert rule.expected == "the third" and rule.remarks == ["from the second"]
     assert rule.counts == {"starts": 3}
-    assert progress(rule) == "2 of 3 scenarios pass"
+    assert progress(rule) == "2 of 3 test cases pass"
 
 
 def test_a_set_up_does_no_harm_and_the_innermost_names_its_excuses():

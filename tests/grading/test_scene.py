@@ -61,7 +61,7 @@ def test_a_wait_ends_when_the_server_has_died_and_the_report_says_why(scene):
     with pytest.raises(Failed) as failure:
         client.expect("an answer", timeout=NEVER)
     seen = scene.with_exceptions(failure.value.seen)
-    assert "the server, server.py had an exception" in seen and "ZeroDivisionError" in seen
+    assert "server.py had an exception" in seen and "ZeroDivisionError" in seen
     assert scene.with_exceptions(seen) == seen
 
 

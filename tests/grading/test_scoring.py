@@ -9,6 +9,7 @@ import pytest
 from labtools.author import check
 from labtools.catalog import ROOT
 from labtools.grading.common import results
+from labtools.grading.common.failures import Failure
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.engine import grade
 from labtools.grading.engine.walk_scoring import WalkTally
@@ -73,7 +74,7 @@ def test_a_failure_is_excused_only_by_a_check_that_has_paid(outcomes, status):
     "harm, cap, status", [("a loss", 70, "excused"), ("a loss", None, "unsafe"), ("", 70, "unsafe")]
 )
 def test_a_violation_is_excused_only_with_a_harm_and_by_one_that_has_capped(harm, cap, status):
-    unsafe = Outcome("unsafe", harm=harm)
+    unsafe = Outcome("unsafe", failure=Failure(harm=harm))
     lab = tallied(dict.fromkeys(["save", "find"], unsafe), save=row("save", cap=cap))
     assert lab.results[1].status == status
 
@@ -156,12 +157,16 @@ def test_the_points_before_the_cap_stand_beside_the_mark():
 
 @pytest.mark.parametrize("causes, status", [([], "excused"), (["save"], "failed")])
 def test_a_failure_that_names_its_causes_is_excused_by_no_other(causes, status):
-    lab = tallied({"save": OK, "find": FAILED, "list": replace(FAILED, causes=causes)})
+    lab = tallied(
+        {"save": OK, "find": FAILED, "list": replace(FAILED, failure=Failure(causes=causes))}
+    )
     assert lab.results[-1].status == status
 
 
 def crash(place="server.py, line 7", has_held=True):
-    return Outcome("failed", "an answer", "KeyError", fault=place, has_held=has_held)
+    return Outcome(
+        "failed", "an answer", "KeyError", failure=Failure(fault=place, has_held=has_held)
+    )
 
 
 @pytest.mark.parametrize(
@@ -170,7 +175,7 @@ def crash(place="server.py, line 7", has_held=True):
         (crash(), crash(), ["find"]),
         (crash(has_held=False), crash(), ["save"]),
         (crash(has_held=False), crash(has_held=False), ["save", "find"]),
-        (replace(crash(), fault="elsewhere"), crash(), ["save", "find"]),
+        (crash("elsewhere"), crash(), ["save", "find"]),
     ],
 )
 def test_one_crash_costs_the_dearest_check_and_those_whose_rules_never_held(save, find, lost):
@@ -186,7 +191,8 @@ def test_a_crash_that_an_earlier_milestone_shows_is_paid_there():
 
 
 @pytest.mark.parametrize(
-    "save, points", [(crash(), 0), (replace(IN_A_GAP, faults=[crash().fault]), 25)]
+    "save, points",
+    [(crash(), 0), (replace(IN_A_GAP, failure=Failure(faults=[crash().failure.fault])), 25)],
 )
 def test_a_crash_costs_once_also_if_the_earliest_check_cannot_pay(save, points):
     own = replace(crash(), excusable=False)
@@ -196,14 +202,15 @@ def test_a_crash_costs_once_also_if_the_earliest_check_cannot_pay(save, points):
 
 def test_another_bug_in_the_check_that_pays_for_a_crash_moves_the_crash_to_no_other():
     rows = {"save": row("save", milestone=1), "find": row("find", milestone=2)}
-    both = replace(FAILED, faults=[crash().fault])
+    both = replace(FAILED, failure=Failure(faults=[crash().failure.fault]))
     lab = tallied({"save": both, "find": replace(crash(), excusable=False)}, **rows)
     assert [result.status for result in lab.results] == ["failed", "excused"]
 
 
 @pytest.mark.parametrize("second, status", [("line 9", "excused"), ("line 11", "failed")])
 def test_a_check_that_meets_two_crashes_is_excused_only_if_both_are_paid_for(second, status):
-    both = replace(crash(), faults=[second], excusable=False)
+    both = replace(crash(), excusable=False)
+    both.failure.faults = [second]
     lab = tallied(
         {"save": crash(), "find": replace(crash("line 9"), excusable=False), "list": both}
     )

@@ -49,4 +49,4 @@ def test_a_failure_may_have_spans_of_its_own_kind(tmp_path, own):
 
     job = Job(1, "check", "", {}, home=str(tmp_path))
     with Scene(Sandbox(job), job) as scene:
-        assert judge._outcome_of(scene, Overlap("a", "b", steps=["c"])).steps == ["c"]
+        assert judge._outcome_of(scene, Overlap("a", "b", steps=["c"])).failure.steps == ["c"]

@@ -13,7 +13,7 @@ from labtools.grading.common import results, trace
 from labtools.grading.common.jobs import Findings, Job, Outcome
 from labtools.grading.engine import grade
 from labtools.grading.harness import delays
-from labtools.grading.reports.words import first_step
+from labtools.grading.reports.words import explain, first_step
 from labtools.grading.runner import budget
 from labtools.grading.runner.budget import Budget, Turn
 from labtools.grading.runner.machine import Machine
@@ -83,7 +83,7 @@ def test_the_first_step_is_not_the_gap_of_a_later_milestone(milestone, step):
 def test_a_failure_says_so_if_the_machine_was_busy_in_every_try():
     machine = ScriptedMachine(a=[DELAYED] * 3, b=[DELAYED, CALM, DELAYED])
     a, b = graded(machine, row("a"), row("b")).results
-    assert (a.seen, b.seen) == (f"none\n{results.BUSY}", "none")
+    assert results.BUSY in explain(a, brief=True) and results.BUSY not in explain(b)
 
 
 @pytest.mark.slow
@@ -212,16 +212,6 @@ def test_more_tests_start_only_while_a_processor_is_idle_and_the_lowest_rank_fir
     turns.idle = 5
     wait_until(tests[3].granted.is_set)
     assert started(*tests) == [True, True, False, True]
-
-
-def test_an_urgent_run_starts_at_once_and_keeps_later_tests_waiting(turns):
-    one, other, later, urgent = turns(), turns(), turns(), turns(is_urgent=True)
-    assert started(later, urgent) == [False, True]
-    one.end()
-    other.end()
-    assert started(later) == [False]
-    urgent.end()
-    assert started(later) == [True]
 
 
 @pytest.mark.parametrize(

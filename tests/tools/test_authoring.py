@@ -84,7 +84,7 @@ def test_the_table_of_the_guide_counts_the_rows_that_pass(counter, tmp_path):
     add_to_the_checks(counter, re.search(r"(?s)from itertools.*?\n(?=```)", PAGE)[0])
     mine = solved(counter, tmp_path / "mine")
     change(mine / "server.py", "self.file))", "self.file)); open(self.file.name, 'w')")
-    assert "4 of 8 scenarios pass" in labs("check", counter, mine, "--only", "any_total").stdout
+    assert "4 of 8 test cases pass" in labs("check", counter, mine, "--only", "any_total").stdout
 
 
 @pytest.mark.slow

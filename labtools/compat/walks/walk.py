@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 from labtools.compat.walks.models import Case, Driver, Model, Rule, Wording, World, Wrong
 from labtools.compat.walks.shrinking import shrink
-from labtools.grading.common.results import BLOCKED, GAP
+from labtools.grading.common.failures import GAP
 from labtools.grading.common.trace import GRADER
 from labtools.grading.harness.delays import Delays
 from labtools.grading.harness.scene import Scene
@@ -27,6 +27,7 @@ _MOST_RESTARTS = 80
 _MOST_REPEATS = 4  # of a miss, while the machine is busy
 _MOST_SCENARIOS = 4  # tries of one scenario
 _DYING = 0.03  # s between the end of a program's connections and its own
+_BLOCKED = "This fault stopped the check before it reached its own steps."
 _SHOWN = 12  # steps of a failure that could not be shrunk
 
 
@@ -490,5 +491,5 @@ def _as_obstacle(failure: Failed) -> Failed:
     copy = Failed(failure.expected, failure.seen)
     vars(copy).update(vars(failure), harm="", fault="", faults=(), excusable=False)
     first, _, rest = failure.seen.partition("\n")
-    copy.seen = "\n".join(filter(None, [first, BLOCKED, rest]))
+    copy.seen = "\n".join(filter(None, [first, _BLOCKED, rest]))
     return copy

@@ -40,8 +40,9 @@ def attach(
     if usual.servers != 1:
         raise Unusable(f"--attach needs a check of one server, but {name} starts {usual.servers}")
     usual = usual.violations.get(name, usual)
-    if usual.status in LOST and (steps := usual.steps or usual.tried):
-        say(plain(f"It fails at step {len(steps)}: {steps[-1]}\nExpected: {usual.expected}"))
+    if usual.status in LOST and (steps := usual.failure.steps):
+        number = usual.failure.wrong_step or len(steps)
+        say(plain(f"It fails at step {number}: {steps[number - 1]}\nExpected: {usual.expected}"))
     say(_ADVICE)
     # The folder keeps its name from run to run, for the settings of a debugger.
     home = last_failures.cache_path(top, found.lab, "attach")

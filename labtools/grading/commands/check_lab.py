@@ -6,9 +6,6 @@ Exit status: 0 if every check passes, 1 if one fails, 2 if one could not be judg
 import argparse
 import random
 import sys
-import threading
-import time
-from dataclasses import replace
 from pathlib import Path
 from textwrap import indent
 
@@ -17,81 +14,22 @@ from labtools.common.arguments import Parser
 from labtools.grading import reports, submissions
 from labtools.grading.commands import cli, last_failures
 from labtools.grading.commands.attach import attach
-from labtools.grading.common.jobs import Outcome
-from labtools.grading.common.results import LOST, LabResult, Result, Test
+from labtools.grading.commands.progress import STOPPED, Lines
+from labtools.grading.common.results import LOST, LabResult, Test
 from labtools.grading.engine import second_run
-from labtools.grading.engine.grade import Grader, Listener
+from labtools.grading.engine.grade import Grader
 from labtools.grading.loader import known
-from labtools.grading.reports import console, own_lines, words
-from labtools.grading.runner.machine import Machine
+from labtools.grading.reports import console, words
 from labtools.grading.submissions import Found, Unusable
 from labtools.grading.submissions.rubrics import lost_caps
 
-EXPLAINED = 3  # failures that are shown in full, so that the first one stays on the screen
-STOPPED = "stopped at the first failure"
-_RUN_TIME = 55.0  # s of a run, beyond which second runs do not prolong it
-_ONLY_TIME = second_run.LONG_TIME  # for the second run with --only, -x or --repeat
+EXPLAINED = 1  # failures of a plain run; the others get a row each
+_EARLY_TIME = 15.0  # s for a traced run beside the checks
+_LAST_TIME = second_run.LONG_TIME  # and for one after them
 
 
 def _say(text: str) -> None:
     print(console.wrap(text), flush=True)
-
-
-class Lines(Listener):
-    """Prints a line for each check as it ends, and explains the first failure at once.
-
-    Args:
-        brief, command: as in `console.explanation`.
-    """
-
-    def __init__(
-        self, machine: Machine, stop_at_failure: bool, brief: bool = True, command: str = ""
-    ) -> None:
-        self._machine, self._stop_at_failure = machine, stop_at_failure
-        self._brief, self._command = brief, command
-        self.explained: Result | None = None  # the first failure
-        self._lock = threading.Lock()
-        self._has_failed = self._has_stalled = False
-
-    def repeating(self, name: str, failure: Outcome) -> None:
-        if self._has_failed:  # only the first failure is worth showing before it is certain
-            return
-        self._has_failed = True
-        expected = reports.plain(words.shorten(failure.expected))
-        self._print(f"{'retry':13}{name}\n{'':15}Expected: {expected}")
-
-    def stalled(self, name: str, failure: Outcome) -> None:
-        has_frames = any(line.startswith(" ") for line in failure.stacks)
-        if not self._has_stalled and (has_frames or sys.platform == "win32"):
-            self._has_failed = self._has_stalled = True
-            head = f"{'timeout':13}{name}\n{'':15}Expected: {words.shorten(failure.expected)}"
-            stacks = "\n".join(own_lines.as_text(failure.stacks, {}, self._brief))
-            self._print(reports.plain(f"{head}\n{indent(stacks, '    ')}\n"))
-
-    def traced(self, result: Result) -> None:
-        lines = words.lines_of(replace(result, stacks=[]), self._brief)
-        is_explained = bool(self.explained and self.explained.seen == result.seen)
-        self._print(f"\n{console.lead_in(result, is_explained)}\n{indent(lines, '    ')}\n")
-
-    def judged(self, result: Result) -> None:
-        if result.status != "unjudged" or not self._machine.stopped:
-            self._print(reports.line(result))
-        self._has_failed |= result.status in LOST
-        if self._stop_at_failure and result.status in LOST:
-            self._machine.stop(STOPPED)
-
-    def changed(self, lab: LabResult) -> None:
-        lost = [result for result in lab.results if result.status in LOST]
-        if lost and not self.explained:
-            self.explained = lost[0]
-            self._print(f"\n{console.explanation(lab, lost[:1], self._brief, self._command)}\n")
-
-    def _print(self, line: str) -> None:
-        with self._lock:
-            try:
-                _say(line)
-            except BrokenPipeError:  # as after `| head`
-                self._machine.stop("the output is closed")
 
 
 def select(tests: list[Test], milestone: int | None, names: list[str]) -> list[Test]:
@@ -167,27 +105,37 @@ def check(args: argparse.Namespace) -> int:
     with cli.installed(args.packages) as options.site, cli.this_machine(args) as machine:
         if args.attach:
             return attach(Grader(machine, options), found, top, chosen, _say)
-        options.tells_early = not (args.repeat or args.deadline)
-        lines = Lines(machine, args.exitfirst, not args.verbose, _command(args))
-        grader = Grader(machine, options, None if args.repeat else lines)
-        end = time.monotonic() + _RUN_TIME
+        if found.folder.resolve() != top:
+            _say(reports.plain(f"Taken for this lab: {submissions.describe(found, top)}"))
+        lines = Lines(machine, args.exitfirst)
         if args.repeat:
-            result = _repeat(args, grader, found, chosen)
+            grader = Grader(machine, options)
+            _add_lines(args, grader, result := _repeat(args, grader, found, chosen))
         else:
-            result = grader.grade_lab(args.lab, found, top, chosen)
-        if machine.stopped == STOPPED and not args.deadline:
-            machine.stopped = ""  # All checks have ended, and the failure needs its second run.
-        spare = min(second_run.TIME, end - time.monotonic())
-        is_debugging = args.only or args.exitfirst or args.repeat
-        grader.add_lines(words.by_urgency(result), _ONLY_TIME if is_debugging else spare)
+            grader = Grader(machine, options, lines)
+            with lines.showing(lambda failure: grader.add_lines([failure], _EARLY_TIME)):
+                _add_lines(args, grader, result := grader.grade_lab(args.lab, found, top, chosen))
     result.results = [row for row in result.results if not row.seen.startswith(STOPPED)]
     last_failures.remember(top, result)
-    most = None if args.verbose else EXPLAINED
-    _say(reports.terminal(result, most, _command(args), lines.explained))
+    are_listed = not (lines.is_live or args.repeat)
+    report = reports.terminal(result, _most(args), _command(args), are_listed=are_listed)
+    _say(f"\n{report}" if are_listed else report)
     if left := len(chosen) - len(result.results):
         _say(f"{STOPPED.capitalize()}: {left} of {len(chosen)} checks have not run.")
     _write_reports(args, top.name, result)
     return _status(result, args)
+
+
+def _most(args: argparse.Namespace) -> int | None:
+    """Return how many failures to explain briefly; None for all of them in full."""
+    return None if args.verbose or args.only else EXPLAINED
+
+
+def _add_lines(args: argparse.Namespace, grader: Grader, lab: LabResult) -> None:
+    if grader.machine.stopped == STOPPED and not args.deadline:
+        grader.machine.stopped = ""  # All checks have ended, and the failure needs its second run.
+    failures = [lab.gate] if lab.gate else words.by_urgency(lab)
+    grader.add_lines(failures if args.report else failures[: _most(args)], _LAST_TIME)
 
 
 def _write_reports(args: argparse.Namespace, name: str, result: LabResult) -> None:
@@ -196,7 +144,8 @@ def _write_reports(args: argparse.Namespace, name: str, result: LabResult) -> No
         paths = [Path(f"report-seed-{result.seed}.html")]
     for path in paths:
         write_report(path, name, result)
-    if not paths and (result.trace or any(row.trace for row in result.results)):
+    has_diagram = result.trace or any(row.trace for row in result.results)
+    if has_diagram and not (paths or _most(args)):
         _say("For a diagram of each failed run, add: --report report.html")
 
 
@@ -242,7 +191,13 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("lab", type=known.parse_lab, help=known.HELP)
     add("path", nargs="?", default=".", type=cli.parse_path, help="its folder (default: here)")
     add("--milestone", type=cli.parse_count, metavar="K", help="the checks up to this one")
-    add("--only", action="append", default=[], metavar="NAME", help="this check; may be repeated")
+    add(
+        "--only",
+        action="append",
+        default=[],
+        metavar="NAME",
+        help="this check, in full; may be repeated",
+    )
     add(
         "-x",
         "--exitfirst",
@@ -255,7 +210,7 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
         metavar="N",
         help="repeat with new seeds, until a run fails",
     )
-    add("-v", "--verbose", action="store_true", help="explain every failure, with all steps")
+    add("-v", "--verbose", action="store_true", help="explain every failure in full")
     add("--attach", action="store_true", help="with --only: use a server in your own debugger")
     add("--list", action="store_true", help="list the checks, and run none")
     forms = "write a report: FILE ends in .html (with diagrams) or .md; may be repeated"

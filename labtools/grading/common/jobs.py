@@ -7,6 +7,8 @@ from typing import Any
 
 from labtools.catalog import LabId
 from labtools.grading.common.editions import Task
+from labtools.grading.common.failures import Failure
+from labtools.grading.common.results import LOST
 from labtools.grading.common.trace import Event
 
 GATE = "gate"
@@ -59,7 +61,6 @@ class Job:
     task: Task = field(default_factory=Task, kw_only=True)
     is_traced: bool = field(default=False, kw_only=True)  # see engine/second_run.py
     sought: str = field(default="", kw_only=True)  # the outline of what a traced failure expects
-    tells_early: bool = field(default=False, kw_only=True)  # of a failure, while the job goes on
 
 
 @dataclass
@@ -84,26 +85,18 @@ class Outcome:
     notes: list[str] = field(default_factory=list)  # for the teacher
     # The invariants that its history breaks, by the name of the check that states each.
     violations: dict[str, "Outcome"] = field(default_factory=dict)
-    steps: list[str] = field(default_factory=list)
-    harm: str = ""
+    failure: Failure = field(default_factory=Failure)
     # How often each rule or invariant had something to judge, by the check that states it.
     counts: dict[str, dict[str, int]] = field(default_factory=dict)
-    batch: dict[str, "Outcome"] = field(default_factory=dict)  # of a batch: that of each check
-    causes: list[str] = field(default_factory=list)  # if any: only these checks may excuse it
-    fault: str = ""  # see Failed
-    faults: list[str] = field(default_factory=list)
-    has_held: bool = False
-    lacked_port: bool = False  # of a failure: a fixed port of the lab had no listener
     decided: list[str] = field(default_factory=list)  # invariants that have given a verdict
-    printed: list[list[str]] = field(default_factory=list)  # as in a Result
-    lines: dict[str, Any] = field(default_factory=dict)
-    scenario: int = 0  # of its job
-    is_traceable: bool = False  # It has run Python, so a second run may find `lines`.
-    servers: int = 0  # its programs without clients; one that replaces another does not count
-    set_up_by: list[str] | None = None  # of a failure in the set-up: the checks about that step
+    batch: dict[str, "Outcome"] = field(default_factory=dict)  # of a batch: that of each check
     scenarios: dict[str, int] = field(default_factory=dict)  # as in a Result
-    stacks: list[str] = field(default_factory=list)
-    hung: str = ""  # of a failure: the first RPC that has gone unanswered for long
+    servers: int = 0  # its programs without clients; one that replaces another does not count
+    lacked_port: bool = False  # of a failure: a fixed port of the lab had no listener
+
+    def __post_init__(self) -> None:
+        if self.status in LOST and not self.failure.kind:  # It does not come from a judge.
+            self.failure = self.failure.with_gaps(self.seen)
 
 
 def outline(text: str) -> str:
@@ -128,6 +121,7 @@ def decode_outcome(line: bytes) -> Outcome:
 def _outcome(fields: dict[str, Any]) -> Outcome:
     nested: dict[str, Any] = {
         "findings": Findings(**fields["findings"]),
+        "failure": Failure.from_json(fields["failure"]),
         "trace": [Event(**event) for event in fields["trace"]],
         "violations": {name: _outcome(each) for name, each in fields["violations"].items()},
         "batch": {name: _outcome(each) for name, each in fields["batch"].items()},

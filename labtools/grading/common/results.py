@@ -1,33 +1,24 @@
 """What grading yields: a result for each row of the rubric, and their form in results.json."""
 
+import math
 import re
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
 from labtools import __version__
 from labtools.catalog import LabId
+from labtools.grading.common.failures import Excerpt, Failure, Kind
 from labtools.grading.common.trace import Event
 
-VERSION = 6  # the format of OUT; the results of version 1 name none
+VERSION = 7  # the format of OUT; the results of version 1 name none
 UNNAMED_RELEASES = {1: "1.0.1", 2: "1.1.0", 3: "1.5.0 or earlier"}  # by version
 PASSED = "passed", "unsteady", "excused", "remarked"  # statuses that bring all points
 LOST = "failed", "unsafe"
-# Stored results are recognised by the first part; older releases went on in other words.
-WAS_BUSY = "The machine was busy during each try"
-BUSY = f"{WAS_BUSY}: repeat this check on an idle machine."
-BLOCKED = "This fault stopped the check before it reached its own steps."
-AN_EFFECT = "Fix any other failure first"  # in a failure that says little of its cause
+BUSY = "The machine was busy during each try: repeat this check on an idle machine."
 UNOBSERVED = "cannot be observed"  # begins the reason of an unjudged check that had no error
-STACKS = "Where your programs stand:"
 NO_BUILD = "The build fails:"
 NOT_FOUND = "not found"  # begins `LabResult.found` of a lab that is absent
 IN_CHECK = " (in the check: {})"  # ends `Result.seen` of a violation that another check has seen
-GAP = re.compile(r"NotImplementedError: milestone (\d)")  # of a starter; see course/gaps.py
-
-
-def gaps_due(seen: str, milestone: int) -> list[int]:
-    """Return the gaps named in a failure that must be filled by this milestone; with 0, all."""
-    return [gap for gap in map(int, GAP.findall(seen)) if not milestone or gap <= milestone]
 
 
 @dataclass
@@ -79,13 +70,13 @@ class Result:
     excused_by: str = ""
     witness: str = ""
     picture: dict[str, Any] = field(default_factory=dict)  # see harness/pictures.py
-    steps: list[str] = field(default_factory=list)  # the few that lead to the failure
-    harm: str = ""  # that a violation does, if it is not the check's `outcome`
+    failure: Failure = field(default_factory=Failure)
     counts: dict[str, int] = field(default_factory=dict)  # how often each of its rules was tried
-    printed: list[list[str]] = field(default_factory=list)  # in each of `steps`, or else of `tried`
-    lines: dict[str, Any] = field(default_factory=dict)  # the student's own; see runner/lines.py
     scenarios: dict[str, int] = field(default_factory=dict)  # how many: all, passed and failed
-    stacks: list[str] = field(default_factory=list)  # where its programs stood; see runner/hangs.py
+
+    def __post_init__(self) -> None:
+        if self.status in LOST and not self.failure.kind:  # It comes from an earlier release.
+            self.failure = self.failure.with_gaps(self.seen)
 
 
 @dataclass
@@ -104,6 +95,7 @@ class LabResult:
     python: str = ""  # the version that ran the programs, such as "3.12.1"
     release: str = __version__  # of the grader that gave these results
     finding: Result | None = None  # of its walk, which gives and takes no points
+    gate: Result | None = None  # if that has failed; `fault` tells all that it has tried
 
     @property
     def score(self) -> float:
@@ -123,8 +115,8 @@ class LabResult:
         """The violation with the lowest cap; none for which the teacher has given points."""
         unsafe = [r for r in self.results if r.status == "unsafe" and not r.score]
         capping = [result for result in unsafe if result.test.cap is not None]
-        # Of two, the one with steps is the wrong step itself, and the other its late effect.
-        return min(capping, key=lambda it: (it.test.cap or 0, not it.steps), default=None)
+        # Of two, the one without `tried` names its own steps, and the other is a late effect.
+        return min(capping, key=lambda it: (it.test.cap or 0, bool(it.tried)), default=None)
 
     @property
     def most(self) -> float:
@@ -134,6 +126,22 @@ class LabResult:
     @property
     def judged(self) -> bool:
         return all(result.status != "unjudged" for result in self.results)
+
+
+def simplest_first(results: list[Result]) -> list[Result]:
+    """Return failed checks in the order in which to mend them: a cause before its effects.
+
+    A later milestone or requirement builds on the earlier ones, and a short way to a failure
+    leaves little room for other causes.
+    """
+
+    def rank(result: Result) -> tuple[float, ...]:
+        test, failure = result.test, result.failure
+        place = not failure.kind, test.milestone or math.inf, failure.set_up_by is not None
+        rule = int(re.sub(r"\D", "", test.requirement) or 0)
+        return *place, [*Kind, ""].index(failure.kind), rule, len(failure.steps)
+
+    return sorted(results, key=rank)
 
 
 def _rounded(points: float) -> float:
@@ -153,11 +161,29 @@ def from_json(data: dict[str, Any]) -> list[LabResult]:
         lab.release = stored.get("release") or UNNAMED_RELEASES[lab.version]
         lab.results = list(map(_result, stored["results"]))
         lab.finding = _result(stored["finding"]) if lab.finding else None
+        lab.gate = _result(stored["gate"]) if lab.gate else None
     return labs
 
 
 def _result(row: dict[str, Any]) -> Result:
-    return Result(**{**_with_events(row), "test": Test(**row["test"])})
+    row = _with_events(row) | {"test": Test(**row["test"])}
+    row["failure"] = Failure.from_json(row["failure"]) if "failure" in row else _older_failure(row)
+    return Result(**row)
+
+
+def _older_failure(row: dict[str, Any]) -> Failure:
+    """Take out of a row what formats up to 6 have stored beside its other fields."""
+    own = {key: row.pop(key) for key in ("harm", "steps", "printed", "stacks") if key in row}
+    row["seen"], busy, _ = row.get("seen", "").partition(f"\n{BUSY.partition(':')[0]}")
+    failure, lines = Failure(was_busy=bool(busy), **own), row.pop("lines", {})
+    for why, key in (("", "ran"), ("Earlier lines", "origins")) if lines else ():
+        for it in lines["functions"]:
+            span = range(it["first"], it["first"] + len(it["text"]))
+            ran = [line["number"] for line in lines[key] if line["file"] == it["file"]]
+            if numbers := [number for number in span if number in ran]:
+                function = it["file"], it["first"], it["text"]
+                failure.code.append(Excerpt(*function, why, lines=numbers, few=numbers))
+    return failure
 
 
 def _with_events(fields: dict[str, Any]) -> dict[str, Any]:

@@ -9,6 +9,7 @@ import time
 import zlib
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TypeVar
@@ -18,17 +19,19 @@ from labtools.grading import submissions
 from labtools.grading.common.editions import Task
 from labtools.grading.common.jobs import BUILD, GATE, WALK, Job, Outcome
 from labtools.grading.common.results import (
+    BUSY,
+    LOST,
     NO_BUILD,
     NOT_FOUND,
     PASSED,
-    STACKS,
     LabResult,
     Result,
     Test,
+    simplest_first,
 )
 from labtools.grading.engine import second_run
 from labtools.grading.engine.scenarios import Scenarios
-from labtools.grading.engine.scoring import Tally, without_unsafe_parts
+from labtools.grading.engine.scoring import Tally, scored, without_unsafe_parts
 from labtools.grading.engine.tries import TRIES, DeadEnds, Tries, concluded
 from labtools.grading.engine.walk_scoring import WalkTally
 from labtools.grading.loader import known
@@ -39,7 +42,7 @@ _WALK_SEED = 0  # The same work gets the same report, unless its author hunts wi
 _GATE_TITLE = "The programs start and answer"
 T = TypeVar("T")
 R = TypeVar("R")
-_Conclude = Callable[[Test, Outcome], None]
+_Conclude = Callable[[Test, Job, Outcome], None]  # takes the job that has decided the check
 
 
 @dataclass
@@ -58,7 +61,6 @@ class Options:
     milestone: int = 0  # the last that the submission is to have built; 0 for all
     tasks: dict[LabId, Task] = field(default_factory=dict)  # that the class had
     hunts: bool = False  # a lab's walk takes its steps from the seed
-    tells_early: bool = False  # Somebody watches the run; see `Listener.stalled` and `traced`.
 
     def tests(self, lab: LabId) -> list[Test]:
         return [test for test in self.rubric if test.lab == lab]
@@ -73,11 +75,8 @@ class Listener:
     def repeating(self, name: str, failure: Outcome) -> None:
         """A check, or the gate, has failed for the first time."""
 
-    def stalled(self, name: str, failure: Outcome) -> None:
-        """A wait has run out. The failure has `stacks`, and its try may still go on."""
-
-    def traced(self, result: Result) -> None:
-        """A second run has found the lines of a failed try."""
+    def tried(self, result: Result, scenario: int) -> None:
+        """One try of a scenario has this result. A later try or another check may overrule it."""
 
     def judged(self, result: Result) -> None:
         """A check has its result. If that is a pass, a teacher's walk may yet replace it."""
@@ -96,9 +95,7 @@ class Grader:
         # By lab and check: the job of the scenario that has decided it, and the outcome.
         self.decided: dict[tuple[LabId, str], tuple[Job, Outcome]] = {}
         self._dead_ends = DeadEnds()
-        self._second_runs = second_run.SecondRuns(
-            machine, str(id(self)), lambda result: self.listener.traced(result)
-        )
+        self._second_runs = second_run.SecondRuns(machine, str(id(self)))
 
     def grade(self, path: Path, is_only_one: bool = False) -> list[LabResult]:
         """Return a result for each lab; a submission that cannot be read is unjudged.
@@ -118,15 +115,16 @@ class Grader:
             labs = self._each(lambda n: self.grade_lab(n, found.get(n), top), self.options.labs)
             for lab in labs if is_only_one or not self.options.hurried else ():
                 shown = [result for result in lab.results if result.test.visibility == "visible"]
-                shown.sort(key=lambda result: (result.status != "unsafe", -result.test.points))
-                self.add_lines(shown, second_run.LONG_TIME if is_only_one else second_run.TIME)
+                seconds = second_run.LONG_TIME if is_only_one else second_run.TIME
+                self.add_lines(simplest_first(shown), seconds)
         for lab in labs:
             lab.notes += unpacked.notes
         return labs
 
-    def add_lines(self, results: list[Result], seconds: float = second_run.TIME) -> None:
-        """Add the student's own lines to the first few failures among these final results."""
-        self._each(lambda task: task(), self._second_runs.tasks(results, seconds))
+    def add_lines(self, results: list[Result], seconds: float) -> None:
+        """Trace the first few of these results that lack the student's own lines."""
+        due = [it for it in results if it.status in LOST and it.failure.untraced]
+        self._each(lambda it: self._second_runs.trace(it, seconds), due[: second_run.MOST])
 
     def _find(self, top: Path) -> dict[LabId, Found]:
         mapped = self.options.mapped
@@ -176,7 +174,7 @@ class Grader:
         job = Job(
             found.lab, GATE, folder, scripts, arguments, seed, site=options.site, rubric=rubric
         )
-        job.milestone, job.tells_early = options.milestone, options.tells_early
+        job.milestone = options.milestone
         job.task = tasks.of_student(options.task(found.lab), found.folder)
         # Programs see no teacher's lab, since each has a solution.
         job.hidden = [*options.hidden, *(str(lab.folder) for lab in known.every() if lab.folder)]
@@ -206,6 +204,8 @@ class Grader:
         lab.notes += gate.notes
         if gate.status not in PASSED:
             lab.trace = gate.trace
+            if gate.status in LOST and gate.failure.steps:  # A build takes no steps.
+                lab.gate = scored(_gate_of(job), replace(gate, tried=[], trace=[]))
             status, why = ("unjudged", gate.seen) if gate.status == "unjudged" else ("blocked", "")
             lab.results = [Result(test, 0, status, seen=why, tried=gate.tried) for test in tests]
             return
@@ -223,22 +223,20 @@ class Grader:
             lab.results = without_unsafe_parts(results)
             self.listener.changed(replace(lab))
 
-        def conclude(test: Test, outcome: Outcome) -> None:
-            own = replace(job, test=test.test, scenario=outcome.scenario)
-            if word := _batch_of(test):
-                own.test, own.batch = word, [test.test]
+        def conclude(test: Test, own: Job, outcome: Outcome) -> None:
             with lock:
                 self.decided[test.lab, test.test] = own, outcome
                 lab.notes += [note for note in outcome.notes if note not in lab.notes]
                 publish(tally.add(test, outcome))
 
         def place(batch: list[Test]) -> int:
-            return 0 if any(map(_starts_early, batch)) else tests.index(batch[0])
+            return tests.index(batch[0]) - (len(tests) if any(map(_starts_early, batch)) else 0)
 
         def judge(batch: list[Test]) -> None:
             run = self._run_batch if _batch_of(batch[0]) else self._run_scenarios
             run(job, batch, place(batch), tally, conclude)
 
+        publish([])
         # What has failed before runs by itself, so that nothing else takes its processor.
         self._each(judge, _batches([test for test in tests if test.test in self.options.first]))
         others = _batches([test for test in tests if test.test not in self.options.first])
@@ -265,24 +263,26 @@ class Grader:
         self, job: Job, batch: list[Test], place: int, tally: Tally, conclude: _Conclude
     ) -> None:
         """Run checks that share a scene; conclude each when it needs no further try."""
+        job = replace(job, test=_batch_of(batch[0]))
         tries = {
             test.test: Tries(
                 test.name,
                 test.milestone,
                 functools.partial(self._is_moot, tally, test),
-                functools.partial(conclude, test),
+                functools.partial(conclude, test, replace(job, batch=[test.test])),
             )
             for test in batch
         }
-        self._try(replace(job, test=_batch_of(batch[0]), batch=[*tries]), tries, place)
+        self._try(replace(job, batch=[*tries]), tries, place)
 
     def _run_scenarios(
         self, job: Job, batch: list[Test], place: int, tally: Tally, conclude: _Conclude
     ) -> None:
         """Run the scenarios of one check side by side; conclude it when all have ended."""
         (test,) = batch
+        job = replace(job, test=test.test)
         if _is_the_teachers(test):
-            return conclude(test, Outcome("teacher", tries=0))
+            return conclude(test, job, Outcome("teacher", tries=0))
         check = known.get(test.lab).checks.get(test.test)
         scenarios = Scenarios(check, job.milestone)
 
@@ -292,10 +292,10 @@ class Grader:
         def run(number: int) -> None:
             add = functools.partial(scenarios.add, number)
             tries = {test.test: Tries(test.name, test.milestone, is_moot, add)}
-            self._try(replace(job, test=test.test, scenario=number), tries, place)
+            self._try(replace(job, scenario=number), tries, place)
 
         self._each(run, scenarios.numbers)
-        conclude(test, scenarios.joined())
+        conclude(test, replace(job, scenario=scenarios.deciding()), scenarios.joined())
 
     def _is_moot(self, tally: Tally, test: Test, failure: Outcome) -> bool:
         """Tell whether another try would tell nothing new."""
@@ -347,7 +347,7 @@ class Grader:
             whole = self.machine.run(
                 job, (*rank, job.scenario), alone, str(id(self)), is_needed=is_due, tell=tell
             )
-            tell(replace(whole, batch={it: whole.batch.get(it) or replace(whole) for it in tests}))
+            tell(replace(whole, batch={it: whole.batch.get(it) or deepcopy(whole) for it in tests}))
             if not tests:
                 return
 
@@ -356,11 +356,11 @@ class Grader:
         if tests and not some.batch:
             # A row has failed, in the first check that has not ended this try.
             running = next(name for name in tests if len(tests[name].earlier) <= done)
-            self._explain(job, running, some)
+            self._tell_try(job, running, some)
         for name, outcome in some.batch.items():
             if len((tries := tests[name]).earlier) > done:  # The batch has told of it already.
                 continue
-            self._explain(job, name, outcome)
+            self._tell_try(job, name, outcome)
             has_passed = outcome.status == "passed" and not outcome.delayed
             is_decided = has_passed or name in outcome.violations
             self._dead_ends.note(job, [*tries.earlier, outcome])
@@ -371,11 +371,13 @@ class Grader:
                 self.listener.repeating(tries.title, outcome)
             tries.earlier.append(outcome)
 
-    def _explain(self, job: Job, name: str, outcome: Outcome) -> None:
-        tests = [Test(job.lab, GATE, 1, _GATE_TITLE, ""), *self.options.tests(job.lab)]
-        self._second_runs.note(job, name, outcome, tests)
-        for test in (it for it in tests if it.test == name and it.points and outcome.stacks):
-            self.listener.stalled(test.name, outcome)
+    def _tell_try(self, job: Job, name: str, outcome: Outcome) -> None:
+        """Pass on a try of the check with this name, and the violations that it has seen."""
+        found, alone = {name: outcome} | outcome.violations, job.batch and [name]
+        for test in _gate_of(job), *self.options.tests(job.lab):
+            if own := found.get(test.test):
+                self._second_runs.note(test, replace(job, batch=alone), own)
+                self.listener.tried(scored(test, own), job.scenario)
 
     def _each(self, function: Callable[[T], R], items: list[T]) -> list[R]:
         """Call a function for all items at once; the machine's budget makes them take turns."""
@@ -385,6 +387,10 @@ class Grader:
             except KeyboardInterrupt:
                 self.machine.stop("the run was interrupted")
                 raise
+
+
+def _gate_of(job: Job) -> Test:
+    return Test(job.lab, GATE, 1, _GATE_TITLE, "")
 
 
 def _is_the_teachers(test: Test) -> bool:
@@ -442,6 +448,6 @@ def reason(gate: Outcome) -> str:
             *steps,
             f"Expected: {gate.expected}",
             f"Seen: {gate.seen}",
-            *(["\n  ".join([STACKS, *gate.stacks])] if gate.stacks else []),
+            *([BUSY] if gate.failure.was_busy else []),
         ]
     )

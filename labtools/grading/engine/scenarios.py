@@ -34,6 +34,10 @@ class Scenarios:
         is_excusable = outcome.status == "failed" and excuses(self._check, outcome)
         return _GRAVITY.index("excusable" if is_excusable else outcome.status)
 
+    def deciding(self) -> int:
+        """Return the number of the scenario that counts, once all have ended."""
+        return max(self.numbers, key=lambda number: self._gravity(self._outcomes[number]))
+
     def joined(self) -> Outcome:
         """Return the outcome of the check, once all have ended."""
         outcomes = [self._outcomes[number] for number in self.numbers]
@@ -44,7 +48,7 @@ class Scenarios:
             for owner, tried in outcome.counts.items():
                 counts[owner].update(tried)
         return replace(
-            max(outcomes, key=self._gravity),
+            self._outcomes[self.deciding()],
             remarks=list(dict.fromkeys(text for it in outcomes for text in it.remarks)),
             notes=list(dict.fromkeys(text for it in outcomes for text in it.notes)),
             decided=[rule for it in outcomes for rule in it.decided],

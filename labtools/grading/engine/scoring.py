@@ -4,11 +4,14 @@ from collections import Counter, defaultdict
 from collections.abc import Mapping
 from dataclasses import replace
 
+from labtools.grading.common.failures import Kind, in_short
 from labtools.grading.common.jobs import WALK, Outcome, outline
-from labtools.grading.common.results import GAP, IN_CHECK, LOST, PASSED, UNOBSERVED, Result, Test
+from labtools.grading.common.results import IN_CHECK, LOST, PASSED, UNOBSERVED, Result, Test
 from labtools.grading.harness.lab import Check
 
 _FINDING = "Random steps, which cost no points"
+# The fields that a result takes over from its outcome.
+_SHARED = "status expected seen tried seconds remarks trace tries picture witness failure scenarios"
 
 
 class Tally:
@@ -52,13 +55,13 @@ class Tally:
 
     def needs_a_walk(self) -> bool:
         """Tell whether it is worth hunting for a further bug: not in unsafe or unfinished work."""
-        return not any(it.status == "unsafe" or GAP.search(it.seen) for it in self.failures)
+        return not any(it.status == "unsafe" or _is_gap(it) for it in self.failures)
 
     def add_walk(self, outcome: Outcome) -> list[Result]:
         """Take the walk's outcome, after all others; return the results that it changes."""
         # Beside failed checks, a walk is tried only once, and mostly meets one of their bugs.
         own, *others = (outline(it.expected) for it in (outcome, *self.failures))
-        is_new = outcome.certain and outcome.set_up_by is None and own not in others
+        is_new = outcome.certain and outcome.failure.set_up_by is None and own not in others
         if outcome.status in LOST and self.needs_a_walk() and (is_new or not others):
             lab = next(iter(self._tests.values())).lab
             test = Test(lab, WALK, 0, _FINDING, "The task's rules hold in any order of steps.")
@@ -73,7 +76,7 @@ class Tally:
     def _excuses(self, cause: Result, outcome: Outcome) -> bool:
         """Tell whether a fault has been paid for: by this check, or by the one that excuses it."""
         root = self.results[cause.excused_by] if cause.excused_by else cause
-        has_paid = root.status in LOST and root.test.points > 0 and not GAP.search(root.seen)
+        has_paid = root.status in LOST and root.test.points > 0 and not _is_gap(root)
         # Only what has capped the lab can excuse a violation, so that the cap stays.
         has_capped = root.status == "unsafe" and root.test.cap is not None
         return has_paid and cause.test.points > 0 and (has_capped or outcome.status != "unsafe")
@@ -118,16 +121,23 @@ class Tally:
 
 def excuses(check: Check | None, outcome: Outcome) -> list[str]:
     """Return the checks that could excuse an outcome. An open gap of the starter has none."""
-    is_effect = outcome.status == "failed" or (outcome.status == "unsafe" and outcome.harm)
-    if not (check and is_effect and outcome.excusable) or GAP.search(outcome.seen):
+    is_effect = outcome.status == "failed" or (outcome.status == "unsafe" and outcome.failure.harm)
+    if not (check and is_effect and outcome.excusable) or _is_gap(outcome):
         return []
-    if outcome.set_up_by is not None:
-        return [name for name in outcome.set_up_by if name != check.test]
-    return [name for name in check.excused_by if name in (outcome.causes or check.excused_by)]
+    if outcome.failure.set_up_by is not None:
+        return [name for name in outcome.failure.set_up_by if name != check.test]
+    return [
+        name for name in check.excused_by if name in (outcome.failure.causes or check.excused_by)
+    ]
+
+
+def _is_gap(run: Outcome | Result) -> bool:
+    return run.failure.kind == Kind.GAP
 
 
 def _in_words(outcome: Outcome) -> str:
-    return f"Expected: {outcome.expected}. Seen: {outcome.seen}"
+    seen = " ".join(in_short(outcome.seen, outcome.failure).split())
+    return f"Expected: {outcome.expected}. Seen: {seen}"
 
 
 def scored(test: Test, outcome: Outcome) -> Result:
@@ -135,31 +145,14 @@ def scored(test: Test, outcome: Outcome) -> Result:
     is_free = outcome.status == "failed" or (outcome.status == "unsafe" and test.cap is None)
     if not test.points and is_free:
         later = f'"{test.name}" can be tried when the gaps are filled.'
-        remark = later if GAP.search(outcome.seen) else _in_words(outcome)
+        remark = later if _is_gap(outcome) else _in_words(outcome)
         outcome = Outcome("remarked", tried=outcome.tried, remarks=[*outcome.remarks, remark])
     return _result(test, outcome)
 
 
 def _result(test: Test, outcome: Outcome) -> Result:
-    return Result(
-        test,
-        test.points if outcome.status in PASSED else 0,
-        outcome.status,
-        outcome.expected,
-        outcome.seen,
-        outcome.tried,
-        outcome.seconds,
-        outcome.remarks,
-        outcome.trace,
-        outcome.tries,
-        picture=outcome.picture,
-        witness=outcome.witness,
-        steps=outcome.steps,
-        harm=outcome.harm,
-        printed=outcome.printed,
-        scenarios=outcome.scenarios,
-        stacks=outcome.stacks,
-    )
+    shared = {name: getattr(outcome, name) for name in _SHARED.split()}
+    return Result(test, test.points if outcome.status in PASSED else 0, **shared)
 
 
 def without_unsafe_parts(results: list[Result]) -> list[Result]:

@@ -4,8 +4,9 @@ import sys
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
+from labtools.grading.common.failures import Kind
 from labtools.grading.common.jobs import Job, Outcome, outline
-from labtools.grading.common.results import BUSY, GAP, LOST, gaps_due
+from labtools.grading.common.results import LOST
 
 TRIES = 3  # a check fails only if it fails each time
 
@@ -45,15 +46,16 @@ class DeadEnds:
 
 def _way(job: Job, outcome: Outcome) -> tuple[object, ...]:
     """Return what two tries share if one RPC hangs in both, or if they fail by the same steps."""
-    texts = outcome.expected, outcome.seen.partition("\n")[0], *(outcome.steps or outcome.tried)
-    return job.lab, job.seed, outcome.status, outcome.hung or tuple(map(outline, texts))
+    steps = outcome.tried or outcome.failure.steps
+    texts = outcome.expected, outcome.seen.partition("\n")[0], *steps
+    return job.lab, job.seed, outcome.status, outcome.failure.hung or tuple(map(outline, texts))
 
 
 def is_final(outcome: Outcome, milestone: int) -> bool:
     """Tell whether another try of a check of this milestone would end the same way."""
-    if outcome.status == "failed" and GAP.search(outcome.seen):
+    if outcome.status == "failed" and outcome.failure.kind == Kind.GAP:
         # Chance can lead into the gap of a later milestone, as when Raft elects a new leader.
-        return bool(gaps_due(outcome.seen, milestone))
+        return not 0 < milestone < outcome.failure.gap
     return outcome.certain
 
 
@@ -70,7 +72,7 @@ def concluded(last: Outcome, earlier: list[Outcome]) -> Outcome:
     if last.status == "passed" and not all(failure.delayed for failure in failures):
         last.status, last.expected = "unsteady", failures[0].expected
     if last.status == "failed" and failures and all(each.delayed for each in [*failures, last]):
-        last.seen += f"\n{BUSY}"
+        last.failure.was_busy = True
     if last.status == "unjudged" and failures:
         last.seen += f"\nA try had failed. Expected: {failures[0].expected}\n{failures[0].seen}"
     if last.error:

@@ -44,6 +44,7 @@ class Output:
     ) -> None:
         self.text = self.errors = ""
         self.traceback: list[str] = []  # the lines of the last one
+        self._raised_at = 0.0  # by time.perf_counter: when that began
         self.broke_at = 0.0  # by time.monotonic: when a thread has died, or a gap was reached
         self.cursor = 0  # expect() searches from here
         self.changed = threading.Condition()
@@ -164,6 +165,7 @@ class Output:
             self.broke_at = time.monotonic()
         if TRACEBACK in line:
             self._in_traceback, self.traceback = True, [line]
+            self._raised_at = time.perf_counter()
             return False
         if self._in_traceback:
             self._in_traceback = line.startswith((" ", "\t")) or line.endswith(RPC_ERROR)

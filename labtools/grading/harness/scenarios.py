@@ -59,7 +59,7 @@ def each_row(
     since no later row could change the verdict, and so does an Unobservable.
 
     Args:
-        most_failures: leave the other rows out after so many that may each have waited in vain.
+        most_failures: leave the other rows out after so many that may each have timed out.
             A wrong answer does not count, so that it hides no row with a graver failure.
     """
     table, count, before = list(rows), scene.known(RowCount), list(scene.tried)
@@ -98,7 +98,7 @@ def _with_its_report(scene: Scene, failed: Failed) -> Failed:
 
 def steps_of(scene: Scene, failed: Failed) -> tuple[list[str], dict[int, Span]]:
     """Return the steps of a failure, and their spans by their numbers."""
-    steps = failed.steps or list(scene.tried)
+    steps = failed.steps or failed._tried or list(scene.tried)
     # A teacher's subclass may be older than `spans`, and mean something else by it.
     given = failed.spans.items() if isinstance(failed.spans, dict) else ()
     return steps, {k: it for k, it in given if isinstance(it, Span)} or scene.steps.spans(steps)

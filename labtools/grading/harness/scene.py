@@ -278,7 +278,9 @@ class Scene(contextlib.ExitStack):
                 process = self.sandbox.start([str(cwd / launcher[0]), *words], cwd)
             else:
                 process = self.sandbox.start_command([*launcher, *words], cwd, unbuffered=True)
-        self.programs.append(Program(self, role, f"the {role}, {launcher[-1]}", lane, process))
+        name = launcher[-1]
+        title = name if Path(name).stem.lower() == role else f"the {role} ({name})"
+        self.programs.append(Program(self, role, title, lane, process))
         servers = [it for it in self.programs if it.role != "client"]
         lanes, roles = {it.lane for it in servers if not it.stopped}, {it.role for it in servers}
         self._most_servers = max(self._most_servers, len(lanes), len(roles))

@@ -24,6 +24,11 @@ class Span:
     count: int = 0  # of all printed lines; `printed` has the lane and the text of some
 
 
+def step_at(time: float, spans: dict[int, Span]) -> int:
+    """Return the number of the step at a time; 0 if the spans lack that step."""
+    return max((number for number, it in spans.items() if it.began <= time < it.ended), default=0)
+
+
 class Steps(list[str]):
     """A list that notes when each step is appended. A check may reword or remove the last ones.
 

@@ -1,8 +1,8 @@
 """The ways in which a check ends without passing."""
 
 from collections.abc import Iterable
-from typing import Any
 
+from labtools.grading.common.failures import Failure
 from labtools.grading.common.trace import Event
 from labtools.grading.harness.history import Record
 from labtools.grading.harness.pictures import Picture
@@ -21,8 +21,10 @@ class Failed(Exception):
     """
 
     _set_up_by: list[str] | None = None  # see setting_up; None in the deciding steps
-    _leads: tuple[list[str], dict[str, Any]] | None = None  # its `stacks` and `lines` in a Result
-    _hung = ""  # as in an Outcome
+    _data: Failure | None = None  # taken while its programs still ran; see runner/leads.py
+    _tried: list[str] | None = None  # the scene's steps at that time
+    _wrong_step, _hung = 0, ""  # as in a Failure
+    _has_a_reply = False  # The check has waited for a better one, so nothing hangs.
     excusable = True  # see Scene.essential
     causes: tuple[str, ...] = ()  # if any: only these checks of `excused_by` explain what was seen
     fault = ""  # names its cause; of the checks that fail by the same one, only one pays

@@ -1,22 +1,23 @@
-"""The report on a terminal: a line for each check as it ends, and then the details."""
+"""The report on a terminal: one failure on one screen, or all of them in full."""
 
 import re
 import shutil
 import sys
 import textwrap
+from collections import Counter
+from dataclasses import replace
 from textwrap import indent
 
+from labtools.grading.common.failures import Kind
+from labtools.grading.common.jobs import GATE, WALK
 from labtools.grading.common.results import LOST, LabResult, Result
 from labtools.grading.reports import words
-from labtools.grading.reports.words import number, plain
+from labtools.grading.reports.words import counted, number, plain
 
 TAGS = {"good": "ok", "bad": "FAIL", "odd": "--"}
-_ENOUGH = 20  # lines of details; one more failure would push the first one off the screen
-_COMMAND = "labs check ", "python -m labtools check "
-# What the rest of a wrapped line stays clear of: indentation, short columns, a step's number.
-_MARGIN = re.compile(r"(.{0,13}  (?=\S))?(\d+\. )?")
-_FRAME = re.compile(r"(.* (?=\S+\.py:\d+ in \S+  ))(.*?)  (.*)")  # of a stack: label, place, code
-_CODE = re.compile(r" {7,}\d+  ")
+_COMMAND = re.compile(r"(\S[\w ]*: )?(labs|python -m labtools) check ")
+# What the rest of a wrapped line stays clear of: indentation, a label, a step's number.
+_MARGIN = re.compile(r"(.{0,13}  (?=\S))?(> )?(\d+\. |Expected: |Seen: +|Rule: )?")
 
 
 def columns() -> int:
@@ -30,107 +31,142 @@ def wrap(text: str, width: int | None = None) -> str:
 
 
 def _wrapped(line: str, width: int) -> str:
-    if len(line) <= width or _CODE.match(line):  # A line of code is never broken.
+    if len(line) <= width:
         return line
-    if frame := _FRAME.match(line):
-        return f"{frame[1]}{frame[2]}\n{' ' * (len(frame[1]) + 2)}{frame[3]}"
-    is_command = line.lstrip().startswith(_COMMAND)
+    command = _COMMAND.match(line.lstrip())
+    if command and command[1]:  # A command is easier to copy from a line of its own.
+        return f"{command[1].rstrip()}\n{_wrapped('  ' + line.partition(': ')[2], width)}"
     margin = match[0] if (match := _MARGIN.match(line)) else ""
     hang = len(margin) + (0 if margin.strip() else 2)
-    unbroken = r"--\w+ |'.*?'|\".*?\"" if is_command else r"--only "
+    unbroken = r"--\w+ |'.*?'|\".*?\"" if command else r"--only "
     lines = textwrap.wrap(
         re.sub(unbroken, lambda match: match[0].replace(" ", "\0"), line),
-        width - len(" \\") if is_command else width,
+        width - len(" \\") if command else width,
         subsequent_indent=" " * hang,
         break_long_words=False,
         break_on_hyphens=False,
     )
     # A long word gives up its indentation before the terminal has to break it.
     lines = [part[-width:] if part[:-width].isspace() else part for part in lines]
-    if is_command and sys.platform == "win32":
+    if command and sys.platform == "win32":
         # Its two shells continue a line in different ways, so the terminal breaks it, at blanks.
         return "".join(part.ljust(width) for part in lines).rstrip().replace("\0", " ")
-    return (" \\\n" if is_command else "\n").join(lines).replace("\0", " ")
+    return (" \\\n" if command else "\n").join(lines).replace("\0", " ")
 
 
 def line(result: Result) -> str:
-    """Return the line of a check, and for a failure the reason in short."""
+    """Return the row of a check in a list of all."""
     score = "-" if result.status in ("teacher", "unjudged") else number(result.score)
     points = f"{score}/{number(result.test.points)}"
     tag = "ok" if result.status == "unsteady" else TAGS[words.tone(result)]
     note = words.progress(result) if result.status in ("passed", "failed") else words.status(result)
-    lines = [f"{tag:<4} {points:>6}  {result.test.name}" + (note and f" ({note})")]
-    if result.status in LOST:
-        lines.append(f"Expected: {words.shorten(result.expected)}")
-        lines.append(f"Seen: {words.gist(result)}")
-    return plain(f"\n{'':15}".join(lines))
+    return plain(f"{tag:<4} {points:>6}  {result.test.name}" + (note and f" ({note})"))
 
 
 def terminal(
-    lab: LabResult, most: int | None = None, command: str = "", above: Result | None = None
+    lab: LabResult, most: int | None = None, command: str = "", *, are_listed: bool = False
 ) -> str:
-    """Return the closing report of one lab. The points and the next step come last.
+    """Return the closing report of one lab. The mark and one command come last.
 
     Args:
-        most: explain at most so many failures, and briefly, the largest cause first.
+        most: explain only so many failures, and briefly; the others get a row each.
         command: how the commands that repeat a failure begin, if with more than the lab.
-        above: a failure whose `explanation` has been printed already, and is only referred to.
+        are_listed: each check has had its `line`.
     """
-    fault = f"No check was run:\n{indent(lab.fault, '    ')}"
-    blocks = [fault] if lab.fault else _details(lab, most, command, above)
-    if most is None and (rules := words.tried_rules(lab)):
-        blocks.insert(0, rules)
+    brief, groups = bool(most), [[lab.gate]] if lab.gate else words.to_explain(lab)
+    shown = [alike[0] for alike in groups[:most]]
+    if lab.fault and not (brief and lab.gate):
+        code = (words.lines_of(result) for result in shown)
+        blocks = [f"No check was run:\n{indent(lab.fault, '    ')}", *code]
+    elif brief:
+        blocks = [_explanation(result, brief) for result in shown]
+    else:
+        blocks = [words.tried_rules(lab), *(_in_full(lab, alike, command) for alike in groups)]
+    remarks = words.remarks(lab, with_finding=not any(it is lab.finding for it in shown))
+    rest = [] if are_listed or not brief or lab.fault else _others(lab, shown)
+    rest += [f"Note: {note}" for note in lab.notes]
+    rest += [f"Remark (costs no points): {words.shorten(it) if brief else it}" for it in remarks]
+    closing = _closing(lab, shown if brief else [], command)
+    text = _joined(*blocks, "\n".join(rest), closing)
+    # A long list goes first, or it would push the explanation off the screen.
+    if brief and not are_listed and wrap(text).count("\n") + 2 > shutil.get_terminal_size().lines:
+        text = _joined("\n".join(rest), *blocks, closing)
+    return text
+
+
+def so_far(lab: LabResult | None, first: Result | None, is_final: bool) -> list[str]:
+    """Return the rows that show a run, at most a screen: its first failure, and its progress."""
+    rows, progress = [], "Starting your programs ..."
+    if first:
+        failure = replace(first.failure, untraced=first.failure.untraced and "running")
+        rows = [_explanation(replace(first, failure=failure), True, is_final), ""]
+    if lab:
+        ended = replace(lab, results=[it for it in lab.results if it.status != "unjudged"])
+        rows += _others(ended, [first] if first else [])
+        progress = f"{_tally(ended)}, {len(lab.results) - len(ended.results)} to go ..."
+    height = max(shutil.get_terminal_size().lines - 2, 0)
+    return [*[part for row in rows for part in wrap(row).split("\n")][:height], progress]
+
+
+def _joined(*blocks: str) -> str:
+    return plain("\n\n".join(filter(None, blocks)))
+
+
+def _explanation(result: Result, brief: bool, is_final: bool = True) -> str:
+    """Return all about one failure: its rule, its steps, and the student's code."""
+    heading = _heading(result, "FAIL" if is_final else "FAIL?")
+    told = indent(words.explain(result, brief), " " * 2)
+    return _joined(f"{heading}\n{told}", indent(words.lines_of(result, brief), " " * 2))
+
+
+def _in_full(lab: LabResult, alike: list[Result], command: str) -> str:
+    text, again = _explanation(alike[0], False), words.to_repeat(lab, alike[0], command)
+    return text + words.same_gap(alike) + (again and f"\nRepeat it: {again}")
+
+
+def _heading(result: Result, tag: str = "FAIL") -> str:
+    test = result.test
+    points = "" if test.test in (GATE, WALK) else counted(test.points, "point")
+    facts = ", ".join(filter(None, [test.requirement, points]))
+    return f"{tag if result.status in LOST else '--':<5} {test.name}{facts and f' ({facts})'}"
+
+
+def _others(lab: LabResult, shown: list[Result]) -> list[str]:
+    """Return a row for each further failure. Checks that end for one reason share a row."""
+    rest = [it for it in words.by_urgency(lab) if not any(it is each for each in shown)]
+    lost = [it for it in rest if it.status in LOST]
+    rows = [_heading(it) for it in lost if it.failure.kind != Kind.GAP]
+    if gaps := len(lost) - len(rows):
+        rows.append(f"FAIL  {counted(gaps, 'more check')}, at a TODO of the starter")
+    reasons = Counter(words.shorten(it.seen) for it in rest if it.status == "unjudged")
+    return rows + [f"--    {counted(n, 'check')} not judged: {why}" for why, n in reasons.items()]
+
+
+def _tally(lab: LabResult) -> str:
+    """Return how many checks have each kind of result."""
+    count = Counter(result.status for result in lab.results)
+    passed, failed = count["passed"] + count["unsteady"], count["failed"] + count["unsafe"]
+    parts = {
+        "1 check passes" if passed == 1 else f"{passed} checks pass": True,
+        f"{count['unsteady']} of them only on a retry": count["unsteady"],
+        "1 fails" if failed == 1 else f"{failed} fail": failed,
+        f"{count['excused']} more as a result": count["excused"],
+    }
+    return ", ".join(part for part, holds in parts.items() if holds)
+
+
+def _closing(lab: LabResult, shown: list[Result], command: str) -> str:
+    """Return the mark, with the command that tells more of a failure that is `shown` briefly."""
+    again = next((words.to_repeat(lab, result, command) for result in shown), "")
     taken = re.sub(r" \(by [^()]*\)", "", lab.found)  # the user has named the folder
-    lines = [f"Taken for this lab: {taken}", *(f"Note: {note}" for note in lab.notes)]
-    lines += [f"Remark (costs no points): {remark}" for remark in words.remarks(lab)]
+    seed = "" if lab.seed is None else f"; seed {lab.seed}"
+    python = lab.python and f"; Python {lab.python}"
+    lines = [f"Checked: {taken}{seed}{python}"] if lab.fault or not again else []
     if later := [result.test.points for result in lab.results if result.status == "teacher"]:
-        tests = words.counted(len(later), "more check")
+        tests = counted(len(later), "more check")
         lines.append(f"Run by the teacher: {tests}, for {number(sum(later))} points")
-    python = lab.python and f", Python {lab.python}"
-    lines += filter(None, [words.capped(lab)])
-    seed = "" if lab.seed is None else f" (seed {lab.seed}{python})"
-    lines.append(words.headline(lab, lab.score, lab.judged) + seed)
-    if step := words.first_step(lab):
+    checks = "no check was run" if lab.fault else _tally(lab)
+    lines += [words.capped(lab), f"{words.headline(lab, lab.score, lab.judged)}; {checks}."]
+    if step := words.advice(lab) if again else words.first_step(lab):
         lines.append(f"First thing to do: {step}.")
-    return plain("\n" + "\n\n".join([*blocks, "\n".join(lines)]))
-
-
-def explanation(lab: LabResult, alike: list[Result], brief: bool, command: str) -> str:
-    """Return all about one failure, down to the command that repeats it."""
-    test, text = alike[0].test, words.explain_once(alike, brief)
-    if again := words.to_repeat(lab, alike[0], command):
-        text += f"\nRepeat it:\n  {again}"
-    return plain(f"{test.name} ({test.test})\n{indent(text, '    ')}")
-
-
-def lead_in(result: Result, is_explained: bool) -> str:
-    """Return enough of a failure to read its lines by: they come some seconds after its steps."""
-    steps = result.steps or result.tried
-    lines = [f"{'traced':13}{result.test.name}"]
-    lines.append(f"Expected: {words.shorten(result.expected)}")
-    if not is_explained:
-        lines.append(f"Seen: {words.gist(result)}")
-        lines += [f"Step {len(steps)} was: {words.shorten(step)}" for step in steps[-1:]]
-    return plain(f"\n{'':15}".join(lines))
-
-
-def _details(lab: LabResult, most: int | None, command: str, above: Result | None) -> list[str]:
-    """Return a block for each failure; checks that end in the same gap of a starter share one."""
-    due = groups = words.to_explain(lab)
-    if most and sum(map(len, groups)) > most and words.is_unfinished(lab):
-        due = [group for group in groups if group[0].test.milestone == groups[0][0].test.milestone]
-    blocks: list[str] = []
-    shown = []
-    for alike in due[:most]:
-        if most and "\n".join(blocks).count("\n") > _ENOUGH:
-            break
-        if above and above in alike:
-            blocks.append(f'"{above.test.name}" is explained above.{words.same_gap(alike)}')
-        else:
-            blocks.append(explanation(lab, alike, bool(most), command))
-        if own := words.lines_of(alike[0], bool(most)):
-            blocks.append(indent(own, "    "))
-        shown.append(alike)
-    if left := sum(map(len, groups)) - sum(map(len, shown)):
-        blocks.append(f"For the details of {left} more, add --verbose, or --only NAME for one.")
-    return blocks
+    return "\n".join(filter(None, [*lines, again and f"All steps and lines: {again}"]))

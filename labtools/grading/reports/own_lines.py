@@ -1,57 +1,46 @@
-"""The student's own lines behind a failure, as runner/leads.py has found them."""
+"""The student's own code behind a failure, as runner/leads.py has found it."""
 
+import textwrap
 from collections.abc import Iterator
-from typing import Any
 
-from labtools.grading.common.results import STACKS
+from labtools.grading.common.failures import Excerpt, Failure
 
-_LINES, _FRAMES = 20, 12  # of a brief text; with stacks, it has fewer lines
-_WIDTH = 200  # characters of a statement
-ORIGINS = "Earlier lines that may have led to it"
-
-
-def title(lines: dict[str, Any]) -> str:
-    step = f" in step {lines['step']}" if lines["step"] else ""
-    ran = f"ran for {lines['rpc']}" if lines["rpc"] else "ran"
-    return f"Your lines that {ran}{step}"
+_FRAMES, _FRAMES_BESIDE_CODE = 12, 4  # rows of stack traces in a brief text
+_WIDTH = 200  # characters of a line
+UNTRACED = {
+    "no time": "Your lines are not shown: there was no time to trace this failure.",
+    "not repeated": "Your lines are not shown: the failure did not come again in a traced run.",
+    "running": "Running it again, to trace your lines ...",
+}
 
 
-def as_text(stacks: list[str], lines: dict[str, Any], brief: bool) -> Iterator[str]:
-    """Yield the stacks, then the lines function by function; if `brief`, only the weightiest."""
-    frames = stacks[: _FRAMES if brief else None]
-    if frames != stacks and not frames[-1].startswith(" "):  # Only the name of a program would fit.
-        frames.pop()
-    if frames:
-        yield STACKS
-        yield from (f"  {line}" for line in frames)
-    every = [*lines["origins"], *lines["ran"]] if lines else []
-    most = _LINES - len(frames) if brief else len(every)
-    kept = sorted(every, key=lambda line: line["weight"])[-most:]
-    for kind in ("ran", "origins") if lines else ():
-        if shown := [line for line in lines[kind] if line in kept]:
-            yield f"{title(lines) if kind == 'ran' else ORIGINS}:"
-            yield from _by_function(shown)
-    if left := len(stacks) - len(frames) + len(every) - len(kept):
-        yield f"({left} more; --verbose lists them)"
+def title(excerpt: Excerpt) -> str:
+    """Return what a function had to do with the wrong step."""
+    if not excerpt.step:
+        return excerpt.why or f"What {excerpt.file} ran"
+    words = f"{excerpt.why}, in" if excerpt.why else f"What {excerpt.file} ran for"
+    return f"{words} step {excerpt.step}"
 
 
-def _by_function(lines: list[dict[str, Any]]) -> Iterator[str]:
-    groups: dict[tuple[str, str], list[dict[str, Any]]] = {}
-    for line in lines:
-        groups.setdefault((line["file"], line["function"]), []).append(line)
-    for (file, function), own in groups.items():
-        own.sort(key=lambda line: line["number"])
-        steps = sorted({line["step"] for line in own if line.get("step")})
-        step = "".join(f", step {number}" for number in steps)
-        yield f"  {file}:{own[0]['number']} in {function}{step}"
-        columns = [line.get("column", 0) for line in own]  # Older results have none.
-        for line, column in zip(own, columns, strict=True):
-            margin = "  " * sorted(set(columns)).index(column)
-            yield f"  {line['number']:5}  {margin}{line['text'][:_WIDTH]}"
+def stacks(failure: Failure, most: int | None = None) -> list[str]:
+    """Return the rows of the stack traces; those of a crash end with its exception."""
+    rows = failure.stacks[:most]
+    if rows != failure.stacks and not rows[-1].startswith(" "):  # Only a heading would fit.
+        rows.pop()
+    return [*rows, f"    {failure.error}"] if rows and failure.error else rows
 
 
-def marked(lines: dict[str, Any], function: dict[str, Any]) -> Iterator[tuple[int, str, str]]:
-    """Yield the number and the text of each line of a function, with "ran", "origins" or ""."""
-    kinds = {(it["file"], it["number"]): kind for kind in ("origins", "ran") for it in lines[kind]}
-    for number, text in enumerate(function["text"], function["first"]):
-        yield number, text, kinds.get((function["file"], number), "")
+def as_text(failure: Failure, brief: bool) -> Iterator[str]:
+    """Yield the stack traces, and then the lines that ran, function by function."""
+    if brief:
+        yield from stacks(failure, _FRAMES_BESIDE_CODE if failure.code else _FRAMES)
+    elif not failure.error:  # In full, what was seen has the traceback.
+        yield from failure.stacks
+    for excerpt in failure.code:
+        if numbers := excerpt.few if brief else excerpt.lines:
+            yield f"{title(excerpt)}:"
+            code = "\n".join(excerpt.text[number - excerpt.first] for number in numbers)
+            for number, line in zip(numbers, textwrap.dedent(code).split("\n"), strict=True):
+                yield f"{number:5}  {line[:_WIDTH]}"
+    if failure.untraced:
+        yield UNTRACED[failure.untraced]

@@ -2,6 +2,7 @@
 
 import re
 
+from labtools.grading.common.failures import Kind
 from labtools.grading.common.results import LabResult
 from labtools.grading.submissions.own_modules import not_imported, noted
 
@@ -43,7 +44,8 @@ def missing_files(lab: LabResult) -> dict[str, str]:
         if module in known:
             files[module] = known[module]
         elif "_pb2" in module:
-            files[module] = f"{module}.py (made from {module.partition('_pb2')[0]}.proto)"
+            if not any(it and it.failure.kind == Kind.PROTO for it in (lab.gate, *lab.results)):
+                files[module] = f"{module.partition('_pb2')[0]}.proto"  # The grader compiles it.
         elif OWN_MODULE.fullmatch(module.lower()) or module.lower() in _OF_STARTERS:
             files[module] = f"{module}/" if _FOLDER.fullmatch(module) else f"{module}.py"
     return files

@@ -6,7 +6,7 @@ import time
 from typing import TYPE_CHECKING
 
 from labtools.catalog import label
-from labtools.grading.common.results import LOST
+from labtools.grading.common.results import BUSY, LOST
 from labtools.grading.reports import own_lines, words
 from labtools.grading.reports.diagram import Diagram
 from labtools.grading.reports.pictures import layout
@@ -44,5 +44,6 @@ def environment() -> "jinja2.Environment":
     made.filters.update(
         number=words.number, label=label, plain=words.plain, text=markdown_text, date=_date
     )
-    made.globals.update(words=words, own_lines=own_lines, Diagram=Diagram, layout=layout, LOST=LOST)
+    made.globals.update(words=words, own_lines=own_lines, Diagram=Diagram, layout=layout)
+    made.globals.update(LOST=LOST, BUSY=BUSY)
     return made

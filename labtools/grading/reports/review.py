@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from labtools.catalog import LabId, label, order
-from labtools.grading.common.results import LOST, PASSED, WAS_BUSY, LabResult, Test
+from labtools.grading.common.results import LOST, PASSED, LabResult, Test
 from labtools.grading.reports import words
 from labtools.grading.reports.marks import Entry, Mark, Sheet
 from labtools.grading.reports.packages import installable, missing_files
@@ -100,19 +100,20 @@ def _reasons(mark: Mark) -> list[str]:
     if mark.is_reviewed:
         return excess
     unsteady = "; ".join(result.test.name for result in lab.results if result.status == "unsteady")
-    busy = "; ".join(result.test.name for result in lab.results if WAS_BUSY in result.seen)
+    busy = "; ".join(result.test.name for result in lab.results if result.failure.was_busy)
     modules = {m for r in lab.results for m in NO_MODULE.findall(r.seen)} - files.keys()
     has_nothing = mark.state == "graded" and lab.score == 0 and lab.most > 0
-    first_loss = next((words.seen(r) for r in lab.results if r.status in LOST), "")
+    first_loss = next((words.gist(r) for r in lab.results if r.status in LOST), "")
     shared = _shared_cause(lab)
     lenient = (r for r in lab.results if words.excused_points(lab, r) > r.test.points)
     cheap = "; ".join(result.test.name for result in lenient)
     passed = [result for result in lab.results if result.status in ("passed", "unsteady")]
     blind = "; ".join(rule for r in passed for rule, count in r.counts.items() if not count)
+    fault = words.gist(lab.gate) if lab.gate else words.cause(lab.fault)
     reasons = {
         "not found; if it is there, name its folder with --map": mark.state == "absent",
-        f"the programs do not start or answer: {words.cause(lab.fault)}": mark.state == "blocked",
-        f"no points; first seen: {words.cause(first_loss)}": has_nothing,
+        f"the programs do not start or answer: {fault}": mark.state == "blocked",
+        f"no points; first seen: {first_loss}": has_nothing,
         shared: bool(shared) and not (has_nothing or modules or files),
         no_file: bool(files),
         f"not charged. {words.finding(lab)}": bool(lab.finding),
@@ -130,11 +131,11 @@ def _shared_cause(lab: LabResult) -> str:
     """Return a line on the checks that fail in one way, if they cost a large part of the points."""
     alike = defaultdict(list)
     for result in (result for result in lab.results if result.status == "failed"):
-        alike[re.sub(r"\d+", "", words.cause(words.seen(result)))].append(result)
+        alike[re.sub(r"\d+", "", words.gist(result))].append(result)
     most = max(alike.values(), key=len, default=[])
     if len(most) < MANY or sum(result.test.points for result in most) < lab.most / 4:
         return ""
-    return f"{len(most)} checks fail in the same way: {words.cause(words.seen(most[0]))}"
+    return f"{len(most)} checks fail in the same way: {words.gist(most[0])}"
 
 
 def missing_packages(graded: dict[str, list[LabResult]]) -> dict[str, int]:

@@ -1,22 +1,21 @@
 """The wording that all reports share."""
 
-import itertools
 import re
 from collections.abc import Iterator
+from textwrap import indent
 
 from labtools.catalog import label
+from labtools.grading.common.failures import Failure, Kind, apart, gaps_due, in_short
 from labtools.grading.common.jobs import WALK
 from labtools.grading.common.results import (
-    AN_EFFECT,
-    BLOCKED,
-    GAP,
+    BUSY,
     LOST,
     NO_BUILD,
     NOT_FOUND,
     PASSED,
     LabResult,
     Result,
-    gaps_due,
+    simplest_first,
 )
 from labtools.grading.common.trace import Event
 from labtools.grading.reports import own_lines
@@ -35,8 +34,8 @@ STATUS = {
     "unjudged": "could not be judged",
     "teacher": "run by the teacher",
 }
-_END = 6  # lines that a text has from each end of a long list
-_PRINTED = 4  # lines that a brief text has of what was printed in a step: the last ones
+_EVENTS = 12  # in a full text: the last ones of the evidence
+_FEW, _WIDTH = 3, 240  # in a brief text: steps or lines, and the characters of one
 # Control characters but tab and newline, marks that reorder text, and what XML forbids.
 UNPRINTABLE = re.compile(
     r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]"
@@ -50,12 +49,12 @@ def status(result: Result) -> str:
 
 
 def progress(result: Result) -> str:
-    """Return how many scenarios of a failed check pass, if it has several."""
+    """Return how many test cases of a failed check pass, if it has several."""
     total, passed, failed = (result.scenarios.get(key, 0) for key in ("all", "passed", "failed"))
     if result.status not in LOST or total < 2:
         return ""
     left = total - passed - failed
-    return f"{passed} of {total} scenarios pass" + (f", {left} not reached" if left else "")
+    return f"{passed} of {total} test cases pass" + (f", {left} not reached" if left else "")
 
 
 def excuse(result: Result) -> str:
@@ -67,7 +66,7 @@ def capped(lab: LabResult, is_whole: bool = True) -> str:
     """Return why a lab cannot have more points, if it has a cap. A part of it tells no points."""
     if not (cause := lab.capped_by):
         return ""
-    harm = cause.harm or cause.test.outcome or "a violation of safety"
+    harm = cause.failure.harm or cause.test.outcome or "a violation of safety"
     most = number(lab.most * (cause.test.cap or 0) / 100)
     where = cause.test.test if cause.test.visibility == "visible" else "in a hidden check"
     share = f" ({number(cause.test.cap or 0)}%)" if lab.most != 100 else ""
@@ -80,8 +79,8 @@ def number(value: float) -> str:
     return f"{value:g}"
 
 
-def counted(count: int, noun: str) -> str:
-    return f"{count} {noun}" if count == 1 else f"{count} {noun}s"
+def counted(count: float, noun: str) -> str:
+    return f"{count:g} {noun}" if count == 1 else f"{count:g} {noun}s"
 
 
 def submissions(count: int) -> str:
@@ -116,33 +115,17 @@ def seen(result: Result) -> str:
 
 def seen_apart(result: Result) -> tuple[str, str]:
     """Return what was seen in the check's own words, and the output of programs that follows."""
-    parts = re.split(r"\n(?=.*:\n\s)", seen(result), maxsplit=1)
-    return parts[0], "".join(parts[1:])
+    return apart(seen(result))
 
 
 def cause(text: str) -> str:
-    """Return one line for a long observation: its last exception, or else its two ends."""
-    if errors := re.findall(
-        r"(?m)^\s*((?:\w+\.)*\w*(?:Error|Exception|\.error|\.Again)(?: \[\w+\])?(?::.*)?)$", text
-    ):
-        # A client's RpcError only echoes what went wrong in the server.
-        return shorten(next((e for e in reversed(errors) if "RpcError" not in e), errors[-1]))
-    if errors := re.findall(r'(?m)^\s*details = "(.+)"$', text):  # of a failed gRPC call
-        return shorten(errors[0])
-    first, *rest = text.rpartition("\nSeen: ")[2].strip().split("\n")
-    if rest and rest[0].startswith(" "):  # one program's lines; those of the next may follow
-        rest = list(itertools.takewhile(lambda line: line.startswith(" "), rest))
-    if rest and first.endswith(":"):
-        gap = " ... " if len(rest) > 1 else " "
-        first += gap + rest[-1].strip()
-    return shorten(first)
+    """Return one line on what was seen in a failure of which there is only the text."""
+    return shorten(" ".join(in_short(text.rpartition("\nSeen: ")[2], Failure()).split()), _WIDTH)
 
 
 def gist(result: Result) -> str:
-    """Return one line on what was seen. A check with evidence names the cause first."""
-    has_evidence = result.picture or any(event.marked for event in result.trace)
-    is_told = has_evidence or result.steps and not seen_apart(result)[1]
-    return shorten(seen(result), 240) if is_told else cause(seen(result))
+    """Return one line on what was seen."""
+    return result.failure.error or cause(seen(result))
 
 
 def requirement(result: Result) -> str:
@@ -152,75 +135,75 @@ def requirement(result: Result) -> str:
 
 
 def explain(result: Result, brief: bool = False) -> str:
-    """Return what was tried, expected and seen in a check. Evidence stands before the details.
+    """Return the rule of a check, its steps with the wrong one marked, and what came of them.
 
     Args:
-        brief: list only the first and the last steps, and none beside evidence.
+        brief: list only the deciding steps, and leave out what the programs have printed.
     """
-    lines = [f"Assignment: {requirement(result)}"]
+    rule = result.test.sentence if brief else requirement(result)
+    lines = [f"Rule: {rule}"] if rule.rstrip(".") not in ("", result.test.name) else []
     if result.status not in LOST:
         why = f": {result.seen}" if result.status == "unjudged" else ""
         return plain("\n".join([*lines, f"Result: {status(result)}{why}"]))
-    steps = _numbered(result, result.tried, brief)
-    steps = _ends(steps, "  ({} more; --verbose lists them)") if brief else steps
-    steps = ["What the check did:", *steps] if steps else []
-    expected = f"Expected: {result.expected}"
-    if evidence := list(_evidence(result, brief)):
-        finding, output = seen_apart(result)
-        lines += [expected, "Seen: " + finding.replace("\n", "\n  "), *evidence]
-        if output:
-            lines.append(output)
-        if not brief:
-            lines += steps
-    else:
-        lines += [*steps, expected, f"Seen: {seen(result)}"]
-    if progress(result):
-        lines.append(f"{progress(result)}.")
-    if result.tries > 1:
-        lines.append(f"It was tried {result.tries} times.")
-    return plain("\n".join(lines))
+    events = [_event(event) for event in result.trace if event.marked]
+    # The steps of a run with random faults say little; its evidence has the few that matter.
+    shown = events[-_FEW - 1 :] if brief and events and result.tried else _numbered(result, brief)
+    found = (told(result) if brief else seen(result)).replace("\n", "\n" + " " * 10)
+    verdict = f"Expected: {result.expected}\nSeen:     {found}"
+    lines += ["", *shown, indent(verdict, " " * 5)]
+    if (picture := layout(result.picture)) and (not brief or len(picture.lines()) < _FEW):
+        lines += [*([] if brief else [picture.caption]), *(f"     {it}" for it in picture.lines())]
+    if not brief:
+        lines += ["The events that show it:", *events[-_EVENTS:]] if events else []
+        lines += [f"{progress(result)}."] if progress(result) else []
+        lines += [f"It was tried {result.tries} times."] if result.tries > 1 else []
+    return plain("\n".join([*lines, BUSY] if result.failure.was_busy else lines))
 
 
-def with_printed(result: Result, steps: list[str]) -> list[tuple[str, list[str]]]:
-    """Return a result's `steps` or `tried`, each with what the programs have printed during it."""
-    is_theirs = steps == (result.steps or result.tried) and len(steps) == len(result.printed)
-    return [(step, result.printed[k] if is_theirs else []) for k, step in enumerate(steps)]
+def told(result: Result) -> str:
+    """Return what was seen, in a few lines."""
+    failure, own = result.failure, seen_apart(result)[0]
+    lines = in_short(seen(result), failure).split("\n")[: _FEW + 1]
+    text = "\n".join(line[:_WIDTH] for line in lines)
+    if own and not failure.stacks and failure.error.rpartition(": ")[2] not in text:
+        return f"{text}\n{failure.error}"
+    if failure.error and failure.stacks and not own:  # The stack trace ends with the exception.
+        return "an exception"
+    if failure.kind == Kind.TIMEOUT:
+        return f"{text} (timed out)" if own else f"timed out; {text}"
+    return text
 
 
-def _numbered(result: Result, steps: list[str], brief: bool) -> list[str]:
-    texts = []
-    for i, (step, printed) in enumerate(with_printed(result, steps), 1):
-        if brief and len(printed) > _PRINTED + 1:
-            printed = ["(--verbose lists earlier lines)", *printed[-_PRINTED:]]
-        texts.append("\n       | ".join([f"  {i}. {step}", *printed]))
-    return texts
+def wrong_step(result: Result) -> int:
+    last = len(result.failure.steps or result.tried)
+    return min(result.failure.wrong_step or last, last)
+
+
+def steps(result: Result, brief: bool = False) -> list[tuple[int, str, list[str]]]:
+    """Return the steps of a check, each with its number and what was printed during it.
+
+    Args:
+        brief: only the wrong one, the few before it and the last one, and nothing that was printed.
+    """
+    every, wrong = result.failure.steps or result.tried, wrong_step(result)
+    printed = dict(enumerate(result.failure.printed, 1))
+    if not brief:
+        return [(k, step, printed.get(k, [])) for k, step in enumerate(every, 1)]
+    before = [k for k in range(max(wrong - _FEW, 0) + 1, wrong) if every[k - 1][:6] != "start:"]
+    return [(k, every[k - 1], []) for k in sorted({*before, wrong, len(every)} - {0})]
+
+
+def _numbered(result: Result, brief: bool) -> Iterator[str]:
+    for number, step, printed in steps(result, brief):
+        yield f"{'>' if number == wrong_step(result) else ' '}{number:2}. {step}"
+        yield from (f"     | {line}" for line in printed)
 
 
 def lines_of(result: Result, brief: bool = False) -> str:
-    """Return the student's own code behind a failure: where it stands, and what it has run."""
+    """Return the student's own code behind a failure: its stack traces, and the lines that ran."""
     if result.status not in LOST:
         return ""
-    return plain("\n".join(own_lines.as_text(result.stacks, result.lines, brief)))
-
-
-def _ends(lines: list[str], between: str) -> list[str]:
-    """Return a list, or the ends of a long one. `between` is a format for the number left out."""
-    left = len(lines) - 2 * _END
-    return [*lines[:_END], between.format(left), *lines[-_END:]] if left > 1 else lines
-
-
-def _evidence(result: Result, brief: bool) -> Iterator[str]:
-    """Yield the steps, the picture and the marked events of a failure as lines."""
-    if result.steps:
-        yield "The steps that show it:"
-        yield from _numbered(result, result.steps, brief)
-    if picture := layout(result.picture):
-        yield picture.caption
-        yield from (f"  {line}" for line in picture.lines())
-    lines = [_event(event) for event in result.trace if event.marked]
-    if lines and not (brief and result.steps):  # The steps have the same calls.
-        yield "The events that show it:"
-        yield from _ends(lines, " " * 10 + "({} more)")
+    return plain("\n".join(own_lines.as_text(result.failure, brief)))
 
 
 def _event(event: Event) -> str:
@@ -239,46 +222,29 @@ def tried_rules(lab: LabResult) -> str:
     return "\n".join(["How often each rule was tried:", *lines]) if lines else ""
 
 
-def remarks(lab: LabResult) -> list[str]:
+def remarks(lab: LabResult, with_finding: bool = True) -> list[str]:
     """Return the remarks on a lab and its checks, each once."""
     of_tests = (text for result in lab.results for text in result.remarks)
-    return list(dict.fromkeys(filter(None, [*lab.remarks, *of_tests, finding(lab)])))
+    found = finding(lab) if with_finding else ""
+    return list(dict.fromkeys(filter(None, [*lab.remarks, *of_tests, found])))
 
 
 def finding(lab: LabResult) -> str:
     """Return one line on what the lab's walk has found, if anything."""
     if not (found := lab.finding):
         return ""
-    bug = f"a bug that permits {found.harm}" if found.harm else "a bug"
+    bug = f"a bug that permits {found.failure.harm}" if found.failure.harm else "a bug"
     return f"A random walk has found {bug}. Expected: {found.expected}. Seen: {gist(found)}"
 
 
 def is_unfinished(lab: LabResult) -> bool:
-    """Tell whether the submission is unfinished, so that the task's order is the best one."""
-    tried = [result for result in lab.results if result.status in (*PASSED, *LOST)]
-    if lab.fault or any(GAP.search(result.seen) for result in tried):
-        return True
-    last = max((result.test.milestone for result in tried), default=0)
-    passed = [r.test.milestone for r in tried if r.status in ("passed", "unsteady")]
-    return last not in passed and len(passed) < len(tried) / 2
+    """Tell whether the programs do not start, or have reached a gap of the starter."""
+    return bool(lab.fault) or any(result.failure.gap for result in lab.results)
 
 
 def by_urgency(lab: LabResult) -> list[Result]:
-    """Return the checks that lost points or were not judged, the largest cause first.
-
-    That is the cause of a cap, or else the failure that costs most with all that it excuses.
-    An unfinished submission goes by milestones. A failure that points to the others comes last.
-    """
-    cap, in_order = lab.capped_by, is_unfinished(lab)
-
-    def rank(result: Result) -> tuple[float, ...]:
-        test, milestone = result.test, result.test.milestone or float("inf")
-        cost = test.points - result.score + excused_points(lab, result)
-        place, is_blocked = milestone if in_order else 0, BLOCKED in result.seen
-        is_last = result.status == "unjudged" or AN_EFFECT in result.seen
-        return is_last, result is not cap, place, is_blocked, -cost, milestone
-
-    return sorted((r for r in lab.results if r.status in (*LOST, "blocked", "unjudged")), key=rank)
+    """Return the checks that lost points, the first to mend first; then those not judged."""
+    return simplest_first([r for r in lab.results if r.status in (*LOST, "blocked", "unjudged")])
 
 
 def _excused(lab: LabResult, cause: Result) -> list[Result]:
@@ -291,11 +257,10 @@ def excused_points(lab: LabResult, cause: Result) -> float:
 
 def to_explain(lab: LabResult) -> list[list[Result]]:
     """Return the lost and unjudged checks; those that end in the same gap of a starter together."""
-    alike: dict[str, list[Result]] = {}
+    alike: dict[object, list[Result]] = {}
     for result in by_urgency(lab):
         if result.status in (*LOST, "unjudged"):
-            gap = GAP.search(result.seen)
-            alike.setdefault(gap[0] if gap else result.test.test, []).append(result)
+            alike.setdefault(result.failure.gap or result.test.test, []).append(result)
     return [*alike.values(), *([[lab.finding]] if lab.finding else [])]
 
 
@@ -310,20 +275,25 @@ def same_gap(alike: list[Result]) -> str:
     return others if len(alike) > 1 else ""
 
 
-def first_step(lab: LabResult) -> str:
-    """Return what the student should do first; nothing if no check failed."""
+def advice(lab: LabResult) -> str:
+    """Return what the student should do first, if that is not to mend the first failure."""
     failed = [result for result in by_urgency(lab) if result.status != "unjudged"]
     if not failed:
         return ""
     if lab.fault.startswith(NO_BUILD):
         return "fix the first error of the build"
     if files := missing_files(lab):
-        return f"put the missing {' and '.join(files.values())} beside your programs"
-    first = failed[0]
-    peers = [first] if lab.capped_by else failed
-    due = (result.seen for result in peers if result.test.milestone == first.test.milestone)
-    if gaps := gaps_due(lab.fault, 0) or gaps_due("\n".join(due), first.test.milestone):
-        return f'fill in the gaps marked "TODO milestone {min(gaps)}"'
+        return f"put the missing {' and '.join(dict.fromkeys(files.values()))} beside your programs"
+    gap, due = failed[0].failure.gap, failed[0].test.milestone
+    gap = min(gaps_due(lab.fault, 0), default=0 if 0 < due < gap else gap)
+    return f'fill in the gaps marked "TODO milestone {gap}"' if gap else ""
+
+
+def first_step(lab: LabResult) -> str:
+    """Return what the student should do first; nothing if no check failed."""
+    first = next((result for result in by_urgency(lab) if result.status != "unjudged"), None)
+    if not first or advice(lab):
+        return advice(lab)
     test = first.test
     places = [f"milestone {test.milestone}" if test.milestone else "", test.requirement]
     where = f" ({', '.join(filter(None, places))} in the task)" if any(places) else ""
@@ -343,6 +313,8 @@ def to_repeat(lab: LabResult, result: Result, command: str = "") -> str:
     if result.status not in LOST:
         return ""
     command = command or f"labs check {label(lab.lab)}"
+    if result is lab.gate:  # It runs before any check.
+        result = lab.results[0]
     if result.witness.startswith(WALK):
         return plain(f"{command} --repeat 1 --seed {result.witness.split()[-1]}")
     # A violation is charged to the check of its rule, and to the rest of that check's part.

@@ -3,9 +3,9 @@
 machine     takes jobs from the engine; budget and fixed_ports decide when each starts
 supervisor  a process that forks a judge for each job, and ends what that leaves
 judge       runs the check in a sandbox; stray_imports and building prepare its copy
-leads       takes a failure to the student's code, by hangs or lines; source reads that code
-hangs       asks the programs where they stand
-lines       ranks the lines of a traced run; line_log reads them, and slices follows them back
+leads       takes a failure to the student's code, by stacks or lines; source reads that code
+stacks      gets the stack traces of a crash or a timeout
+lines       chooses the lines of a traced run; line_log reads them
 attached    runs a check with a server that the student has started
 crashes     explains why a program in another language has ended
 """

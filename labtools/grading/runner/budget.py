@@ -63,7 +63,6 @@ class Turn:
     party: str = ""  # only checks of the same party may run together
     fixed_port: bool = False  # no other check with a fixed port may run
     granted: threading.Event = field(default_factory=threading.Event)
-    is_urgent: bool = False  # It starts at once, and later checks leave it a processor.
 
     def fits(self, other: "Turn") -> bool:
         """Tell whether two checks may run at the same time."""
@@ -109,12 +108,9 @@ class Budget:
     def _admit(self, extra: int = 0) -> None:
         """Start what fits. Checks that run alone wait until the machine is empty, then go first."""
         with self._lock:
-            usual = max(self._least, len(self._running) + extra)
-            if any(turn.is_urgent for turn in (*self._running, *self._waiting)):
-                usual = len(self._running) + extra - 1
+            limit = min(self.most, max(self._least, len(self._running) + extra))
             self._waiting.sort(key=lambda turn: (not turn.alone, turn.rank))
             for turn in list(self._waiting):
-                limit = self.most if turn.is_urgent else min(self.most, usual)
                 if len(self._running) < limit and all(map(turn.fits, self._running)):
                     self._waiting.remove(turn)
                     self._running.append(turn)

@@ -1,7 +1,8 @@
 """Why a program has ended that is no Python script, and so has left no traceback that we read."""
 
+from labtools.grading.common.failures import GAP, Kind
 from labtools.grading.common.jobs import Outcome
-from labtools.grading.common.results import GAP, UNOBSERVED
+from labtools.grading.common.results import UNOBSERVED
 from labtools.grading.harness.patience import wait
 from labtools.grading.harness.program import Program
 from labtools.grading.runner.building import NOT_RUNNABLE
@@ -25,6 +26,7 @@ def explain(failure: Outcome, programs: list[Program]) -> None:
             continue
         if not program.crashed:
             continue
+        failure.failure.kind, failure.failure.error = Kind.CRASH, program.out_stream._error
         if tail not in failure.seen and program.out_stream.last_lines():
             failure.seen += f"\n{tail}"
         if signal := program.fatal_signal:

@@ -13,9 +13,10 @@ from pathlib import Path
 from typing import TypeVar
 
 from labtools.grading import sandbox
+from labtools.grading.common.failures import Failure, Kind
 from labtools.grading.common.files import sources
 from labtools.grading.common.jobs import BUILD, GATE, PROBE, WALK, Findings, Job, Outcome
-from labtools.grading.common.results import GAP, LOST, UNOBSERVED
+from labtools.grading.common.results import LOST, UNOBSERVED
 from labtools.grading.harness import pictures, protos
 from labtools.grading.harness.delays import Delays
 from labtools.grading.harness.history import History, Record
@@ -26,8 +27,8 @@ from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import Span
 from labtools.grading.harness.verdicts import Failed, NothingToJudge, Spoiled, Unobservable, Unsafe
 from labtools.grading.loader import known
-from labtools.grading.runner import building, crashes, hangs, stray_imports
-from labtools.grading.runner.leads import Found, Leads
+from labtools.grading.runner import building, crashes, stacks, stray_imports
+from labtools.grading.runner.leads import Found, Leads, with_leads
 from labtools.grading.runner.source import breakpoints
 from labtools.grading.sandbox.plain import Sandbox
 
@@ -87,15 +88,14 @@ def observe(scene: Scene, job: Job, tell: _Tell | None = None) -> Outcome:
     lab = lab_of(job)
     scene.exceptions_are_final = lab.lab.exceptions_are_final
     _lay_out(scene, job, lab)
-    leads = Leads(scene, job, lab.given_with_libraries, lambda it: tell and tell(_early(scene, it)))
+    leads = Leads(scene, job, lab, lambda it: tell and tell(with_leads(_outcome_of(scene, it), it)))
     scene.sandbox.seal()
     delays = Delays()
     if job.test == BUILD and (recipe := lab.recipe):
         outcome = _observed(scene, job, lambda _: building.build(scene, recipe, job), delays)
         return replace(outcome, findings=job.findings, trace=[])
     if job.test == GATE:
-        with leads.watching():
-            outcome = _observed(scene, job, lab.lab.gate, delays, leads)
+        outcome = _observed(scene, job, lab.lab.gate, delays, leads)
         leads.add()
         return replace(outcome, findings=replace(job.findings, known=scene.pack_known()))
     if job.test == WALK:
@@ -110,11 +110,9 @@ def observe(scene: Scene, job: Job, tell: _Tell | None = None) -> Outcome:
         outcome = outcomes[name] = _observed(scene, job, steps, delays, leads)
         outcome.delayed |= outcome.status == "passed" and scene.is_in_doubt
         outcome.counts = {name: dict(scene.counts)}
-        outcome.scenario = job.scenario
         outcome.scenarios = scene.known(RowCount).with_verdict(outcome.status)
-        outcome.is_traceable = ".py" in lab.suffixes and bool(scene.programs)
         outcome.servers = scene._most_servers
-        unknown = set(outcome.set_up_by or ()) - lab.checks.keys()
+        unknown = set(outcome.failure.set_up_by or ()) - lab.checks.keys()
         if unknown and lab.folder and not lab.lab.varies:  # A variation may leave checks out.
             raise ValueError(f"the set-up of {name} names {min(unknown)}, which is no check")
         _judge_history(scene, lab, name, outcome, leads)
@@ -137,7 +135,8 @@ def _observed(
     begun = time.monotonic()
     outcome = verdict(scene, function, leads)
     outcome.seconds = round(time.monotonic() - begun, 1)
-    outcome.tried = [] if outcome.steps else [without_folders(scene, it) for it in scene.tried]
+    if outcome.status not in LOST:
+        outcome.tried = [without_folders(scene, it) for it in scene.tried]
     outcome.remarks, outcome.notes = list(scene.remarks), list(scene.notes)
     if scene.sandbox.overrun and outcome.status != "unsafe":
         outcome.status, outcome.certain, outcome.excusable = "failed", True, False
@@ -152,12 +151,16 @@ def _observed(
         if lab_of(job).recipe:
             crashes.explain(outcome, scene.programs)
         seen = scene.with_exceptions(outcome.seen)
-        if job.ports and not GAP.search(seen):
+        outcome.failure = outcome.failure.with_gaps(seen)
+        if scene.known(RowCount)["failed"] and outcome.failure.kind != Kind.GAP:
+            seen = outcome.seen  # A row has its own exceptions, and the later ones are not its.
+        if job.ports and outcome.failure.kind != Kind.GAP:
             outcome.lacked_port = bool(
                 set(job.ports).difference(*map(Program.ports, scene.programs))
             )
         if "_pb2" in seen and (complaint := job.findings.protos.get("complaint")):
-            seen += f"\nprotoc says: {complaint.strip()}"
+            seen = f"protoc says: {complaint.strip()}\n{seen}"
+            outcome.failure.kind = Kind.GAP if outcome.failure.gap else Kind.PROTO
         outcome.seen = _OUTER_FRAMES.sub(r"\1", without_folders(scene, seen))
     return outcome
 
@@ -214,7 +217,7 @@ def _judge_history(
                 found.may_be_late = False
                 outcome = _outcome_of(scene, found, leads)
                 outcome.status, outcome.certain = "unsafe", True
-                outcome.tried, outcome.seconds, outcome.witness = own.tried, own.seconds, test
+                outcome.seconds, outcome.witness = own.seconds, test
                 own.violations[name] = outcome
 
 
@@ -256,40 +259,35 @@ def _outcome_of(scene: Scene, failure: Failed, leads: Leads | None = None) -> Ou
     for event in trace:
         event.text = without_folders(scene, event.text)
     # The checks of a batch may share a failure, whose programs are gone for the later ones.
-    failure._hung = failure._hung or "".join(it.method.name for it in hangs.unanswered(scene)[:1])
+    failure._hung = failure._hung or "".join(it.method.name for it in stacks.unanswered(scene)[:1])
     is_unsafe, (steps, spans) = isinstance(failure, Unsafe), steps_of(scene, failure)
-    outcome = Outcome(
-        "unsafe" if is_unsafe else "failed",
-        failure.expected,
-        failure.seen,
-        trace=trace,
-        certain=is_unsafe or failure.certain,
-        delayed=failure.may_be_late,  # `observe` then asks whether the machine was busy
-        excusable=failure.excusable,
-        causes=list(failure.causes),
-        set_up_by=failure._set_up_by,
-        picture=pictures.as_json(failure.picture),
-        steps=[without_folders(scene, step) for step in failure.steps],
-        printed=[_printed(scene, spans.get(k + 1, Span())) for k in range(len(steps))],
+    data = Failure(
         harm=failure.harm,
+        steps=[without_folders(scene, step) for step in steps],
+        wrong_step=failure._wrong_step,
+        printed=[_printed(scene, spans.get(k + 1, Span())) for k in range(len(steps))],
+        set_up_by=failure._set_up_by,
+        causes=list(failure.causes),
+        hung=failure._hung,
         # With a name for its fault, a failure has no result until all other checks have ended.
         fault="" if scene.expects_failure else failure.fault,
         faults=list(failure.faults),
         has_held=failure.has_held,
-        hung=failure._hung,
+    )
+    outcome = Outcome(
+        "unsafe" if is_unsafe else "failed",
+        failure.expected,
+        failure.seen,
+        [] if failure.steps else [without_folders(scene, step) for step in scene.tried],
+        trace=trace,
+        certain=is_unsafe or failure.certain,
+        delayed=failure.may_be_late,  # `observe` then asks whether the machine was busy
+        excusable=failure.excusable,
+        picture=pictures.as_json(failure.picture),
+        failure=data.with_gaps(failure.seen),
     )
     if leads:
         leads.failures.append((failure, outcome))
-    return outcome
-
-
-def _early(scene: Scene, failure: Failed) -> Outcome:
-    """Return a failure after which the job goes on."""
-    outcome = _outcome_of(scene, failure)
-    outcome.steps = outcome.steps or [without_folders(scene, it) for it in scene.tried]
-    outcome.seen = without_folders(scene, outcome.seen)
-    outcome.stacks = failure._leads[0] if failure._leads else []
-    outcome.is_traceable = ".py" in lab_of(scene._job).suffixes
     return outcome
 
 

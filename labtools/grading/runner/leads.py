@@ -2,38 +2,53 @@
 
 import contextlib
 import threading
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable
 
+from labtools.grading.common.failures import Failure, Kind
 from labtools.grading.common.jobs import GATE, Job, Outcome, outline
 from labtools.grading.harness.scenarios import steps_of
 from labtools.grading.harness.scene import Scene
-from labtools.grading.harness.verdicts import Failed
+from labtools.grading.harness.steps import step_at
+from labtools.grading.harness.verdicts import Failed, Unsafe
+from labtools.grading.loader.known import KnownLab
 from labtools.grading.runner import lines
-from labtools.grading.runner.hangs import Stacks, unanswered
 from labtools.grading.runner.line_log import LineLog
 from labtools.grading.runner.source import Sources
+from labtools.grading.runner.stacks import Stacks, unanswered
 from labtools.grading.sandbox import python
 
-_WAIT = 0.9  # s; a step or a call that fails sooner has not waited in vain
+_WAIT = 0.9  # s; a step or a call that fails sooner has not timed out
 
 
 class Found(BaseException):
     """Ends a second run at the failure that it looks for, although a table would go on."""
 
 
+def with_leads(outcome: Outcome, failure: Failed) -> Outcome:
+    """Add to an outcome what the examination of its failure has found."""
+    own, found = outcome.failure, failure._data or Failure()
+    if own.kind in (Kind.WRONG, Kind.GAP):  # Otherwise the judge knows the cause already.
+        own.error, own.stacks, own.code = found.error, found.stacks, found.code
+        own.wrong_step = own.wrong_step or found.wrong_step
+    if own.kind == Kind.WRONG:
+        own.kind, own.untraced = found.kind or own.kind, found.untraced
+    return outcome
+
+
 class Leads:
-    """Examines the failures of a scene. The files in `given` are not the student's.
+    """Examines the failures of a scene.
 
     Args:
-        tell: hears of a failure after which the job goes on, if the job asks for that.
+        tell: hears of a failure after which the job goes on.
     """
 
     def __init__(
-        self, scene: Scene, job: Job, given: Collection[str], tell: Callable[[Failed], object]
+        self, scene: Scene, job: Job, lab: KnownLab, tell: Callable[[Failed], object]
     ) -> None:
         self._scene, self._job, self._tell = scene, job, tell
-        sources, self._lock = Sources(scene.folder, given), threading.Lock()
+        sources, self._lock = Sources(scene.folder, lab.given_with_libraries), threading.Lock()
         self._stacks, self._log = Stacks(scene, sources), None
+        self._is_python = ".py" in lab.suffixes
         self.failures: list[tuple[Failed, Outcome]] = []  # that `add` has yet to examine
         if job.is_traced:
             file = scene.enter_context(python.add_probe("tracer", scene.sandbox.environment))
@@ -45,47 +60,40 @@ class Leads:
         while self.failures:
             failure, outcome = self.failures.pop()
             self._examine(failure)
-            outcome.stacks, outcome.lines = failure._leads or ([], {})
+            with_leads(outcome, failure)
 
     def _go_on_after(self, failure: Failed) -> None:
-        if not self._log:
-            # The gate tries out habits, so right programs fail there too. But they do not hang.
-            if (self._examine(failure) or self._job.test != GATE) and self._job.tells_early:
-                self._tell(failure)
-            return
-        self._examine(failure)
-        if outline(failure.expected) == self._job.sought:
+        failure._tried = failure._tried or list(self._scene.tried)
+        found = self._examine(failure)
+        if self._log and outline(failure.expected) == self._job.sought:
             raise Found(failure)
+        # The gate tries out habits, so right programs fail there too. But they do not hang.
+        hangs = found.kind == Kind.TIMEOUT and found.stacks
+        if not self._log and (hangs or self._job.test != GATE):
+            self._tell(failure)
 
-    def _examine(self, failure: Failed) -> bool:
-        """Give a failure its leads, unless it has them; tell whether it has got stacks."""
-        scene, stacks, found = self._scene, [], {}
-        if failure._leads or scene.is_attached:
-            return False
+    def _examine(self, failure: Failed) -> Failure:
+        """Look at the programs, unless that was done at the time of the failure."""
+        scene = self._scene
+        if failure._data or scene.is_attached:
+            return failure._data or Failure()
+        found = failure._data = Failure(Kind.WRONG)
+        is_wrong = failure._has_a_reply or isinstance(failure, Unsafe) or not failure.may_be_late
+        has_waited = scene.steps.duration() > _WAIT and not is_wrong
+        has_the_place = False
         # Without its leads a failure is still judged, as when the student's code recurses deeply.
         with self._lock, contextlib.suppress(RecursionError, OSError):
-            has_waited = failure.may_be_late and scene.steps.duration() > _WAIT
-            has_raised = any(program.has_own_error for program in scene.programs)
             if self._log:
-                found = lines.behind(failure, *steps_of(scene, failure), scene, self._log)
-            elif (owed := unanswered(scene, _WAIT)) or (has_waited and not has_raised):
-                stacks = self._stacks.describe(owed, failure.lane)
-        failure._leads = stacks, found
-        return bool(stacks)
-
-    @contextlib.contextmanager
-    def watching(self) -> Iterator[None]:
-        """Tell of the first call that hangs. A gate goes on after one, and can then take long."""
-        has_ended = threading.Event()
-
-        def watch() -> None:
-            while self._job.tells_early and not self._log and not has_ended.wait(0.1):
-                if owed := unanswered(self._scene):
-                    return self._go_on_after(Failed(f"an answer to {owed[0].method.name}", ""))
-
-        (thread := threading.Thread(target=watch)).start()
-        try:
-            yield
-        finally:
-            has_ended.set()
-            thread.join()
+                found.code = lines.behind(failure, scene, self._log, has_waited)
+            elif crash := self._stacks.of_crash(failure.lane):
+                found.kind, (found.error, found.stacks, time) = Kind.CRASH, crash
+                found.wrong_step = step_at(time, steps_of(scene, failure)[1])
+                has_the_place = bool(found.stacks)
+            elif (owed := unanswered(scene, _WAIT)) or has_waited:
+                # With asyncio, gRPC cancels a handler at its deadline, so the stacks may lack it.
+                found.stacks, has_the_place = self._stacks.of_threads(owed, failure.lane)
+                has_the_place |= any(it.interrupted and it.running for it in scene.programs)
+                found.kind = Kind.TIMEOUT
+            if self._is_python and scene.programs and not has_the_place:
+                found.untraced = "no time"  # until the engine has traced it
+        return found

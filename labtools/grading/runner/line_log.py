@@ -2,36 +2,21 @@
 
 import bisect
 import contextlib
-import itertools
-import math
+import operator
 from collections import defaultdict
-from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import IO
 
 from labtools.grading.runner.source import Sources, Statement
 
 _MAX_LOG = 32 << 20  # bytes
+_TIME = operator.attrgetter("time")
 _MOMENT = 0.04  # s
 _RESULT = "return ", "yield "
-_WRAPPER = 20  # lines that decorators may run before a handler begins
+_WRAPPER = 10  # lines that a decorator may run before it calls the handler
 
 
-class Runs(defaultdict[Statement, list["Row"]]):
-    """The rows of each statement, in one frame or in one program."""
-
-    def __init__(self) -> None:
-        super().__init__(list)
-
-    def before(self, time: float = math.inf, names: set[str] | None = None) -> list["Row"]:
-        """Return the last row of each statement before a time, the latest first.
-
-        Args:
-            names: only of the statements that have one of these.
-        """
-        every = (rows for it, rows in self.items() if names is None or names & it.names)
-        places = ((it, bisect.bisect_left(it, time, key=_time)) for it in every)
-        return sorted((it[place - 1] for it, place in places if place), key=_time, reverse=True)
+Runs = dict[Statement, list["Row"]]  # the rows of each statement, in one frame or in one program
 
 
 @dataclass(eq=False, repr=False)
@@ -41,16 +26,12 @@ class Frame:
     lane: str
     caller: "Row | None"
     rows: list["Row"] = field(default_factory=list)
-    runs: Runs = field(default_factory=Runs)
+    runs: Runs = field(default_factory=lambda: defaultdict(list))
 
-    def result(self) -> list["Row"]:
-        """Return the row that gave its value, if any. A `with` or a `finally` runs after that."""
-        return [it for it in self.runs.before() if it.statement.text.startswith(_RESULT)][:1]
-
-    def tree(self) -> Iterator["Row"]:
-        """Yield its rows, and those of all that it has called."""
-        for row in self.rows:
-            yield from row.tree()
+    def result(self) -> "Row":
+        """Return the row that gave its value, or else the last one. A `with` ends after that."""
+        results = (it for it in reversed(self.rows) if it.statement.text.startswith(_RESULT))
+        return next(results, self.rows[-1])
 
 
 @dataclass(eq=False, repr=False)
@@ -62,18 +43,15 @@ class Row:
     frame: Frame
     callees: list[Frame] = field(default_factory=list)
 
-    def tree(self) -> Iterator["Row"]:
-        yield self
-        for frame in self.callees:
-            yield from frame.tree()
-
     @property
     def root(self) -> Frame:
         return self.frame.caller.root if self.frame.caller else self.frame
 
 
-def _time(row: Row) -> float:
-    return row.time
+def before(runs: Runs, time: float) -> list[Row]:
+    """Return the last row of each statement before a time, the latest first."""
+    places = ((rows, bisect.bisect_left(rows, time, key=_TIME)) for rows in runs.values())
+    return sorted((rows[place - 1] for rows, place in places if place), key=_TIME, reverse=True)
 
 
 class LineLog:
@@ -81,7 +59,7 @@ class LineLog:
 
     def __init__(self, file: IO[bytes], sources: Sources, rpcs: set[str]) -> None:
         self.sources, self.rpcs, self._file = sources, rpcs, file
-        self.lanes = defaultdict[str, Runs](Runs)
+        self.lanes = defaultdict[str, Runs](lambda: defaultdict(list))
         self.roots: list[Frame] = []
         self._frames: dict[str, Frame] = {}
 
@@ -107,35 +85,24 @@ class LineLog:
             (row.callees if row else self.roots).append(self._frames[name])
         return self._frames[name]
 
-    def handler_of(self, row: Row) -> Frame | None:
+    def handler_of(self, row: Row) -> list[Frame]:
         """Return the frame in another program that has answered the RPC in a row, if it has one."""
-        if not (names := row.statement.names & self.rpcs):
-            return None
-        ended = next((it.time for it in row.frame.rows if it.time > row.time), row.time + _MOMENT)
-        during = (it for it in self.roots if row.time < it.rows[0].time < ended)
-        return next(
-            (it for it in during if it.lane != row.frame.lane and self.rpc_of(it) in names), None
-        )
-
-    def sender_of(self, handler: Frame) -> Row | None:
-        """Return the row in another program that has called a handler."""
-        rpc, began = self.rpc_of(handler), handler.rows[0].time
-        others = (lane for lane in self.lanes if lane != handler.lane)
-        rows = (row for lane in others for row in self.requests(lane, rpc, began))
-        # The grader calls handlers too, so the row must have just run, or still wait for this one.
-        rows = (it for it in rows if began < it.time + _MOMENT or self.handler_of(it) is handler)
-        return max(rows, key=_time, default=None)
+        names, lane = row.statement.names & self.rpcs, row.frame.lane
+        later = (it for it in self.roots if names and row.time < it.rows[0].time)
+        return next(([it] for it in later if it.lane != lane and self.rpc_of(it) in names), [])
 
     def requests(self, lane: str, rpc: str, time: float) -> list[Row]:
         """Return the row in which a lane has last named an RPC before a time, if any."""
-        return self.lanes.get(lane, Runs()).before(time, {rpc})[:1]
+        latest = before(self.lanes.get(lane, {}), time)
+        return [row for row in latest if rpc in row.statement.names][:1]
 
     def times_run(self, statement: Statement) -> int:
         """Return how often a program has run a statement. A short loop counts once."""
         every = (runs.get(statement, ()) for runs in self.lanes.values())
-        return max(len({(it.frame, it.time // _MOMENT) for it in rows}) for rows in every)
+        return max(len({it.time // _MOMENT for it in rows}) for rows in every)
 
     def rpc_of(self, root: Frame) -> str:
         """Return the RPC that a frame handles, perhaps as a decorator's wrapper."""
-        names = (row.statement.function.name for row in itertools.islice(root.tree(), _WRAPPER))
-        return next((name for name in names if name in self.rpcs), "")
+        name = root.rows[0].statement.function.name
+        inner = (self.rpc_of(it) for row in root.rows[:_WRAPPER] for it in row.callees[:1])
+        return name if name in self.rpcs else next(filter(None, inner), "")

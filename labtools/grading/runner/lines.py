@@ -1,131 +1,168 @@
-"""The second run of a failed check: find the student's lines behind the wrong step.
+"""The second run of a failed check: choose the student's lines behind the wrong step.
 
-The search starts at the lines that made the wrong reply or message. Those often only show what an
-earlier step has stored, so slices.py follows them back. That finds more lines than a screen has,
-so they are ranked: a line is suspect if it computes something, ran lately, and runs seldom.
+They are the function that made the wrong reply or message, and then what lies on the way back from
+there: the functions that it called, its caller, and those that last wrote the state that it read.
 """
 
-import functools
+import heapq
+import itertools
 import math
 import re
 import time
-from collections.abc import Callable
-from dataclasses import asdict, dataclass, field
-from typing import Any
+from collections.abc import Callable, Iterator
+from typing import NamedTuple
 
+from labtools.grading.common.failures import Excerpt, apart
 from labtools.grading.harness.calls import Call
+from labtools.grading.harness.scenarios import steps_of
 from labtools.grading.harness.scene import Scene
-from labtools.grading.harness.steps import Span
+from labtools.grading.harness.steps import Span, step_at
 from labtools.grading.harness.verdicts import Failed
-from labtools.grading.runner import slices
-from labtools.grading.runner.line_log import Frame, LineLog, Row
+from labtools.grading.runner.line_log import Frame, LineLog, Row, before
+from labtools.grading.runner.source import Function, Statement
 
-_MOST = 40  # lines
-_SENDS = re.compile(r"send.*|write.*|print")
-_WAIT = 0.5  # s; a longer step has waited for something that did not come
-_OLD = 6  # steps, from which on all lines are equally old
-# What counts against a line. docs/performance.md tells how often these ranks find a bug.
-_HOP, _STEP = 0.25, 0.5  # for each dependence on the way to it, and for each step since it ran
-_BEFORE = 0.5  # for each line between it and a message
-_THIN = 2.0  # in place of the hops and of running often, if the wrong value comes from it
-_IDLE = 2.0  # if it only ran while the check waited
-_DULL = 2.0  # if it computes nothing, again if it only passes something on, and if it only sets up
-_SPREAD = 8.0  # by which it may fall behind the first line
+_MOST, _FEW = 40, 12  # statements in all, and lines on one screen
+_FUNCTIONS = 4  # on one screen
+_SENDS = re.compile(r"send.*|write.*")
+# Distances from the wrong step. docs/performance.md tells how often they lead to the bug.
+_HOP, _LEAP = 0.25, 1.0  # to a line before; to one that ran _LONG_AGO and shares no name
+_OTHER = 2.0  # to another program, thread or call that bears on the step
+_STEP, _OLD = 0.5, 4  # for each step since a write, up to so many
+_LONG_AGO = 0.3  # s
 
 
-@dataclass
-class _Focus:
-    """The time of the wrong step, and the lines at which the search starts."""
-
-    began: float
-    ended: float
-    rpc: str = ""
-    results: list[Row] = field(default_factory=list)  # that gave the wrong value
-    stuck: list[Row] = field(default_factory=list)  # at which a handler without a reply has ended
-    near: dict[Row, float] = field(default_factory=dict)  # that led to them, with their distance
+class _Lead(NamedTuple):
+    distance: float
+    row: Row
+    why: str = ""  # ties its function to the one before, and has `{}` for its name
 
 
-def behind(
-    failure: Failed, steps: list[str], spans: dict[int, Span], scene: Scene, log: LineLog
-) -> dict[str, Any]:
-    """Return `Result.lines` for a failure."""
-    if not log.read() or not (last := spans.get(len(steps))):
-        return {}
-    focus = _Focus(last.began, min(last.ended, time.perf_counter()))
+def behind(failure: Failed, scene: Scene, log: LineLog, has_timed_out: bool) -> list[Excerpt]:
+    """Return `Failure.code`."""
+    steps, spans = steps_of(scene, failure)
+    number = failure._wrong_step or len(steps)
+    if not log.read() or not (span := spans.get(number)):
+        return []
+    span = Span(span.began, min(span.ended, time.perf_counter()))
     if scene.history.of(Call):
-        _find_calls(focus, failure, steps[-1], scene, log)
+        starts = _of_calls(failure, steps[number - 1], span, scene, log)
     else:
-        _find_messages(focus, failure, scene, log)
-    if not focus.results or focus.ended > focus.began + _WAIT:
-        latest = (row for runs in log.lanes.values() for row in runs.before(focus.ended))
-        focus.near = {row: _IDLE for row in latest if row.time > focus.began} | focus.near
+        starts = _of_messages(failure, span, scene, log)
+        if has_timed_out and not any(row.time > span.began for row in starts):
+            starts = _last_rows(failure.lane, span, log) + starts
+    starts.sort(key=lambda row: row.frame.lane != failure.lane)
+    if not (starts := starts or _last_rows(failure.lane, span, log)):
+        return []
 
-    def step(at: float) -> int:
-        """Return 0 for a time in a step which the report leaves out."""
-        return max((k for k, it in spans.items() if it.began <= at < it.ended), default=0)
-
-    @functools.cache
     def age(row: Row) -> float:
-        back = len(steps) - step(row.time) if step(row.time) else _OLD
-        return _STEP * min(back, _OLD) if row.time < focus.began else 0
+        step = step_at(row.time, spans)
+        return _STEP * (min(abs(number - step), _OLD) if step else _OLD)
 
-    if not (weights := _ranked(focus, log, age)):
-        return {}
-    lines = {row: _line(row, weights[row]) for row in sorted(weights, key=lambda row: row.time)}
-    earlier = [row for row in lines if row.time < focus.began]
-    return {
-        "rpc": focus.rpc,
-        "step": step(focus.began) if failure.evidence else len(steps),
-        "ran": [lines[row] for row in lines if row not in earlier],
-        "origins": [lines[row] | {"step": step(row.time)} for row in earlier],
-        "functions": list(map(asdict, dict.fromkeys(row.statement.function for row in weights))),
-    }
+    first, *others = starts
+    seeds = [_Lead(0, first), *(_Lead(_OTHER, row, "It also ran {}") for row in others)]
+    own = before(first.frame.runs, span.ended)
+    leads = _nearest([*seeds, *(_Lead(_LEAP, it) for it in own if it.time > span.began)], log, age)
+    few, handler, excerpts = _few(leads, log), first.statement.function, dict[Function, Excerpt]()
+    for _, row, why in leads:
+        if (it := row.statement.function) not in excerpts:
+            why = why.format(it if it.file == handler.file else f"{it} in {it.file}")
+            step = step_at(row.time, spans)
+            step = 0 if why and step == number else step
+            head = [it.first] if it is handler and it.name != "<module>" else []
+            excerpts[it] = Excerpt(it.file, it.first, [*it.text], why, step, head, head)
+        excerpt, numbers = excerpts[it], row.statement.numbers
+        excerpt.lines = sorted({*excerpt.lines, *numbers})
+        excerpt.few = sorted({*excerpt.few, *(numbers if row in few else ())})
+    return list(excerpts.values())
 
 
-def _ranked(focus: _Focus, log: LineLog, age: Callable[[Row], float]) -> dict[Row, float]:
-    """Return the most suspect rows with their weights, one for each statement."""
-    seeds, times = focus.near | dict.fromkeys(focus.results, 0.0), functools.cache(log.times_run)
-    wide = slices.wide(log, seeds, lambda row: _HOP + age(row) / 2)
-    far = {row: wide[row] + age(row) + math.log(times(row.statement)) for row in wide}
-    for row in slices.thin(log, focus.results):
-        far[row] = min(far.get(row, math.inf), _THIN + age(row))
-    for row in far:
+def _nearest(seeds: list[_Lead], log: LineLog, age: Callable[[Row], float]) -> list[_Lead]:
+    """Search back from the seeds (Dijkstra); keep the rows of one call of each function."""
+    ties, seen = itertools.count(), set[Statement]()
+    heap = sorted((seed.distance, next(ties), seed) for seed in seeds)
+    frames, leads = dict[Function, Frame](), list[_Lead]()
+    while heap and len(leads) < _MOST:
+        distance, row, why = lead = heapq.heappop(heap)[2]
         own = row.statement
-        passes_on = own.weight < 2 and bool(row.callees or not own.names)
-        far[row] += _DULL * (2 - own.weight + passes_on + own.is_start)
-    far |= dict.fromkeys(focus.stuck, 0)
-    nearest = {row.statement: row for row in sorted(far, key=lambda row: (-far[row], row.time))}
-    telling = (row for own, row in nearest.items() if not own.text.startswith("if __name__"))
-    rows = sorted(telling, key=far.__getitem__)[:_MOST]
-    return {row: -round(far[row], 2) for row in rows if far[row] < far[rows[0]] + _SPREAD}
+        if own in seen or frames.setdefault(own.function, row.frame) is not row.frame:
+            continue
+        seen.add(own)
+        # Of other functions, constants and plumbing tell nothing, and main() leads everywhere.
+        is_telling = own.weight > own.is_start and "__name__" not in own.names
+        if not why or (is_telling and not (row.frame is seeds[0].row.frame and age(row))):
+            leads.append(lead)
+        for it in () if why and own.is_start else _causes(row, why, log, age):
+            cause = _Lead(distance + it.distance, it.row, it.why or why)
+            heapq.heappush(heap, (cause.distance, next(ties), cause))
+    return leads
 
 
-def _find_calls(focus: _Focus, failure: Failed, step: str, scene: Scene, log: LineLog) -> None:
+def _causes(row: Row, why: str, log: LineLog, age: Callable[[Row], float]) -> Iterator[_Lead]:
+    """Yield what a row depends on: in its function, its caller, its callees, or any thread."""
+    own, caller = row.statement, row.frame.caller
+    for it in filter(None, [*before(row.frame.runs, row.time), caller]):
+        is_earlier_round = it is not caller and it.statement.loop and age(it) > age(row)
+        is_long_ago = it.time < row.time - _LONG_AGO
+        if not (is_earlier_round or (is_long_ago and why)):
+            called = f"{own.function} is called by {{}}" if it is caller else ""
+            is_related = own.names & it.statement.names - {"self"}
+            yield _Lead(_LEAP if is_long_ago and not is_related else _HOP, it, called)
+    for frame in *row.callees[-1:], *row.callees[:1], *log.handler_of(row):
+        yield _Lead(_HOP, frame.result(), f"{own.function} calls {{}}")
+    unwritten = set(own.reads)
+    for it in before(log.lanes[row.frame.lane], row.time):
+        if names := unwritten & it.statement.writes:
+            unwritten -= names
+            yield _Lead(age(it), it, f"`{min(names)}` comes from {{}}")
+
+
+def _few(leads: list[_Lead], log: LineLog) -> list[Row]:
+    """Choose for one screen the rows that are near, compute something, and run seldom."""
+
+    def rank(lead: _Lead) -> float:
+        own = lead.row.statement
+        return lead.distance - own.weight + own.is_start + math.log(log.times_run(own)) / 2
+
+    few = [leads[0].row]
+    for lead in sorted(leads[1:], key=rank):
+        more = [it.statement for it in (*few, lead.row)]
+        size, functions = sum(len(it.numbers) for it in more), {it.function for it in more}
+        if size <= _FEW and len(functions) <= _FUNCTIONS:
+            few.append(lead.row)
+    return few
+
+
+def _last_rows(suspect: str, span: Span, log: LineLog) -> list[Row]:
+    """Return the last row of each kind of thread, the latest first."""
+    last: dict[Function, Row] = {}
+    for lane in [suspect] if suspect in log.lanes else log.lanes:
+        for row in before(log.lanes[lane], span.ended):
+            last.setdefault(row.root.rows[0].statement.function, row)
+    return sorted(last.values(), key=lambda row: -row.time)
+
+
+def _of_calls(failure: Failed, step: str, span: Span, scene: Scene, log: LineLog) -> list[Row]:
     """Start at both ends of the calls that show the failure, or else at a request that it names."""
-    calls = [it for it in failure.evidence if isinstance(it, Call)][-2:]
-    for call in calls or _deciding(scene, failure.expected, step, focus):
-        focus.results += log.requests(call.sender, call.method.name, call.began)
-        for frame in _handlers(log, call):
-            focus.results += frame.result() or frame.rows[-1:]
-            focus.stuck += [] if call.replies else list(frame.tree())[-1:]
-            focus.near |= dict.fromkeys({it.statement: it for it in frame.tree()}.values(), 0)
-        if focus.results:
-            focus.rpc, focus.began = call.method.name, call.began
-    if not focus.results:
+    calls, seeds = [it for it in failure.evidence if isinstance(it, Call)][-2:], list[Row]()
+    for call in reversed(calls or _deciding(scene, failure.expected, step, span)):
+        seeds += map(Frame.result, _handlers(log, call))
+        seeds += log.requests(call.sender, call.method.name, call.began)
+    if not seeds:
         named = re.findall(r"\w+", f"{failure.seen} {failure.expected} {step}")
         calls = [it for it in scene.history.of(Call) if it.sender in log.lanes]
-        for call in [it for it in calls if it.method.name in named and it.began < focus.ended][-1:]:
-            focus.results += log.requests(call.sender, call.method.name, call.began)
+        for call in [it for it in calls if it.method.name in named and it.began < span.ended][-1:]:
+            seeds += log.requests(call.sender, call.method.name, call.began)
+    return seeds
 
 
-def _deciding(scene: Scene, expected: str, step: str, focus: _Focus) -> list[Call]:
-    """Return the call that a failure is about, if any, given the text of its last step."""
+def _deciding(scene: Scene, expected: str, step: str, span: Span) -> list[Call]:
+    """Return the call that a failure is about, if any, given the text of its wrong step."""
     history = scene.history.of(Call)
     servers = {call.receiver for call in history}
     servers |= {it.lane for it in scene.programs if it.ports()}  # Some get no call.
-    calls = [call for call in history if call.sender not in servers and call.began < focus.ended]
+    calls = [call for call in history if call.sender not in servers and call.began < span.ended]
     # A step can also be about an earlier call, as in "SetVal(x, 1) returns True".
-    calls = [it for it in calls if it.began > focus.began or it.method.name in step]
+    calls = [it for it in calls if it.began > span.began or it.method.name in step]
     named = [it for it in calls if it.method.name in re.findall(r"\w+", expected)]
     return (named or calls)[-1:]
 
@@ -138,29 +175,15 @@ def _handlers(log: LineLog, call: Call) -> list[Frame]:
     return named or [it for it in during if it.lane == call.receiver and not log.rpc_of(it)][:1]
 
 
-def _find_messages(focus: _Focus, failure: Failed, scene: Scene, log: LineLog) -> None:
-    """Start at the lines with which the programs last sent, wrote or printed, and those before."""
+def _of_messages(failure: Failed, span: Span, scene: Scene, log: LineLog) -> list[Row]:
+    """Start where each program last sent or wrote something, or a client has printed."""
     events = (event for record in failure.evidence for event in record.events)
-    focus.ended = max((scene.trace._begun + it.time for it in events), default=focus.ended)
-    in_use = {it.lane for it in scene.programs if not it.stopped} or log.lanes.keys()
-    for runs in (runs for lane, runs in log.lanes.items() if lane in in_use):
-        latest = runs.before(focus.ended)
-        # An earlier message or file can show its effect late, but a printed line cannot.
-        latest = [it for it in latest if it.time > focus.began or "print" not in it.statement.names]
-        sends = [it for it in latest if any(map(_SENDS.fullmatch, it.statement.names))]
-        focus.results += sends[:1]
-        for send in sends:  # In `send(answer())`, the lines of `answer` run after that line began.
-            sent = math.nextafter(max(it.time for it in send.tree()), math.inf)
-            for k, row in enumerate(it for it in runs.before(sent) if it.root is send.root):
-                focus.near[row] = min(focus.near.get(row, math.inf), k * _BEFORE)
-
-
-def _line(row: Row, weight: float) -> dict[str, Any]:
-    return {
-        "file": row.statement.function.file,
-        "function": row.statement.function.name,
-        "number": row.statement.number,
-        "text": row.statement.text,
-        "column": row.statement.column,
-        "weight": weight,
-    }
+    ended = max((scene.trace._begun + it.time for it in events), default=span.ended)
+    roles, starts = {it.lane: it.role for it in scene.programs if not it.stopped}, list[Row]()
+    for lane in roles or list(log.lanes):
+        latest = before(log.lanes[lane], ended)
+        if roles.get(lane) == "client" and apart(failure.seen)[1]:  # What it prints may be wrong.
+            prints = [it for it in latest if "print" in it.statement.names]
+            starts += [it for it in prints[:1] if it.time > span.began]
+        starts += [it for it in latest if any(map(_SENDS.fullmatch, it.statement.names))][:1]
+    return starts

@@ -150,7 +150,7 @@ class Machine(contextlib.ExitStack):
             owner: stands for the submission.
             tell: may get the checks of a batch one by one, before the batch has ended.
         """
-        turn = Turn(rank, alone, is_urgent=job.is_traced and job.tells_early)
+        turn = Turn(rank, alone)
         if shares_network := self.isolation != sandbox.NAMESPACES:
             turn.party = owner
             turn.fixed_port = job.test == GATE or job.findings.fixed_port or bool(job.ports)

@@ -1,4 +1,4 @@
-"""What a student's source tells of each line: its function, and what it reads, writes and governs.
+"""What a student's source tells of each line: its function, and the state that it reads and writes.
 
 State is known only by its name: `self.log`, a global `log` and `state["log"]` are all "log".
 """
@@ -15,24 +15,27 @@ from pathlib import Path
 from labtools.grading.common.files import sources
 
 _Function = ast.FunctionDef | ast.AsyncFunctionDef
-_Branch = ast.If | ast.While | ast.For | ast.AsyncFor | ast.ExceptHandler | ast.Match
-_Jump = ast.Return | ast.Raise | ast.Break | ast.Continue
-_Operator = ast.Compare | ast.BinOp | ast.BoolOp | ast.UnaryOp | ast.IfExp
+_Operator = ast.Compare | ast.BinOp | ast.BoolOp | ast.UnaryOp | ast.IfExp | ast.Slice
+_Decides = _Operator | ast.JoinedStr | ast.Break | ast.Continue
 _Node = ast.stmt | ast.ExceptHandler
 _COMMENT = re.compile(r"""\s#[^"']*$""")  # One with a quote could be the end of a string.
-# The methods that change a collection, a message, an event or a lock.
+# The methods that change a collection, a message, an event, a lock or a socket.
 _CHANGES = {"append", "extend", "insert", "add", "update", "setdefault", "sort", "CopyFrom"}
 _CHANGES |= {"pop", "popitem", "remove", "discard", "clear", "put", "set", "acquire", "release"}
+_CHANGES |= {"bind", "connect", "settimeout", "setsockopt", "setsockopt_string", "subscribe"}
 
 
 @dataclass(frozen=True, eq=False)
 class Function:
-    """A function, or a statement outside of all functions."""
+    """A function, or all that a file has outside of its functions."""
 
     file: str
     name: str
     first: int  # the number of its first line
     text: tuple[str, ...]
+
+    def __str__(self) -> str:
+        return "the script" if self.name == "<module>" else f"{self.name}()"
 
 
 @dataclass(eq=False)
@@ -40,15 +43,11 @@ class Statement:
     """A simple statement, or the head of a compound one."""
 
     function: Function
-    number: int
-    column: int
+    numbers: range  # of its lines
     text: str  # in one line
     names: set[str]  # of all its variables, attributes and functions
     reads: set[str]  # state
     writes: set[str]
-    uses: set[str]  # local variables
-    sets: set[str]
-    governs: range  # of a branch: the lines that it may keep from running
     loop: "Statement | None"  # the innermost `while` around it
     weight: int  # 0 to 2: how much in it can be wrong
 
@@ -70,12 +69,6 @@ class Sources:
     def at(self, file: str, number: int) -> Statement | None:
         return self._of_file(file).get(number)
 
-    @functools.cached_property
-    def state(self) -> set[str]:
-        """The names of all state that can change once a program has started."""
-        every = (it for file in self.files for it in self._of_file(file).values())
-        return {name for it in every if not it.is_start for name in it.writes}
-
 
 def _parse(code: bytes) -> tuple[ast.Module, list[str]]:
     with contextlib.suppress(SyntaxError, ValueError, LookupError, RecursionError, MemoryError):
@@ -93,40 +86,35 @@ def breakpoints(path: Path) -> list[int]:
 
 
 def statements(code: bytes, file: str) -> dict[int, Statement]:
-    """Return the statement of each line, apart from imports and the heads of definitions."""
+    """Return the statement of each line, apart from the heads of definitions."""
     tree, lines = _parse(code)
     found: dict[int, Statement] = {}
     # An inner function comes after the outer one, and takes its own lines over.
     functions = [it for it in ast.walk(tree) if isinstance(it, _Function)]
+    module = Function(file, "<module>", 1, tuple(lines))
     for outer in *(it for it in tree.body if it not in functions), *functions:
         nodes, last = list(ast.walk(outer)), outer.end_lineno or 0
-        name, local = "<module>", set[str]()
+        function, local = module, set[str]()
         if isinstance(outer, _Function):
-            name, local = outer.name, _locals(nodes)
-        function = Function(file, name, outer.lineno, tuple(lines[outer.lineno - 1 : last]))
+            text = tuple(lines[outer.lineno - 1 : last])
+            function, local = Function(file, outer.name, outer.lineno, text), _locals(nodes)
         loops: dict[int, Statement] = {}
         for node in (it for it in nodes if isinstance(it, _Node)):
-            if isinstance(node, _Function | ast.ClassDef | ast.Import | ast.ImportFrom):
+            if isinstance(node, _Function | ast.ClassDef):
                 continue
             parts, block = list(_expressions(node)), range(node.lineno, (node.end_lineno or 0) + 1)
             is_compound = hasattr(node, "body") or isinstance(node, ast.Match)
             ends = [it.end_lineno or 0 for it in (parts if is_compound else [node])]
             numbers = range(node.lineno, max(ends, default=node.lineno) + 1)
-            jumps = any(isinstance(it, _Jump) for it in ast.walk(node))
-            stop = (last + 1 if jumps else block.stop) if isinstance(node, _Branch) else 0
             changed = [it for it in map(_changed, parts) if it]
             read = [it for it in parts if isinstance(node, ast.AugAssign) or _changed(it) is not it]
             statement = Statement(
                 function,
-                node.lineno,
-                node.col_offset,
+                numbers,
                 " ".join(_COMMENT.sub("", lines[number - 1]).strip() for number in numbers),
                 names={_state(it, ()) for it in parts} - {""},
                 reads={_state(it, local) for it in read} - {""},
                 writes={_state(it, local) for it in changed} - {""},
-                uses={it.id for it in read if isinstance(it, ast.Name)} & local - {"self"},
-                sets=set(map(_owner, changed)) & local,
-                governs=range(numbers.stop, stop),
                 loop=loops.get(node.lineno),
                 weight=_weight(node, parts),
             )
@@ -142,9 +130,10 @@ def statements(code: bytes, file: str) -> dict[int, Statement]:
 
 
 def _weight(node: _Node, parts: list[ast.expr]) -> int:
-    if isinstance(node, ast.With | ast.AsyncWith | ast.Try | ast.Pass):
+    is_endless = isinstance(node, ast.While) and isinstance(node.test, ast.Constant)
+    if is_endless or isinstance(node, ast.With | ast.AsyncWith | ast.Try | ast.Pass):
         return 0
-    return 1 + any(isinstance(it, _Operator | ast.Slice | ast.JoinedStr) for it in parts)
+    return 1 + any(isinstance(it, _Decides) for it in (node, *parts))
 
 
 def _locals(nodes: list[ast.AST]) -> set[str]:
@@ -160,18 +149,13 @@ def _expressions(node: ast.AST) -> Iterator[ast.expr]:
             yield from (it for it in ast.walk(child) if isinstance(it, ast.expr))
 
 
-def _changed(node: ast.expr) -> ast.expr | None:
+def _changed(node: ast.AST) -> ast.expr | None:
     match node:
         case ast.Call(func=ast.Attribute(value=owner, attr=method)) if method in _CHANGES:
             return owner
-    return node if isinstance(getattr(node, "ctx", None), ast.Store | ast.Del) else None
-
-
-def _owner(node: ast.expr) -> str:
-    """Return the variable with which an expression such as `a.b[c]` begins."""
-    while isinstance(node, ast.Attribute | ast.Subscript):
-        node = node.value
-    return node.id if isinstance(node, ast.Name) else ""
+        case ast.Name() | ast.Attribute() | ast.Subscript() if not isinstance(node.ctx, ast.Load):
+            return node
+    return None
 
 
 def _state(node: ast.expr, local: Collection[str]) -> str:

@@ -1,7 +1,7 @@
-"""Runs inside a program that may hang: it logs where its threads and its tasks stand.
+"""Runs inside a program that may hang: it logs the stacks of its threads and its tasks.
 
 A row of the log has the program's lane, "thread" or "task", and each frame as FILE:LINE from the
-innermost on. An empty row ends the answer of a process. runner/hangs.py reads them.
+innermost on. An empty row ends the answer of a process. runner/stacks.py reads them.
 
 `faulthandler` would see no tasks, and only the newest 100 threads. A Raft server that hangs soon
 has more, and the one that holds the lock is the oldest.

@@ -11,6 +11,7 @@ from labtools.grading.checks.lab01.peers import SOURCE_DATE, has_caught_up, wron
 from labtools.grading.checks.lab01.protocol import CORRUPT, OWN_NAME, SAVE_TIME, Habits
 
 _MOST_READ = 2_000_000  # bytes of a wrong file; more than any check sends
+_PROOF = 16  # bytes that are not equal by chance
 
 
 class Target:
@@ -20,6 +21,7 @@ class Target:
         self._scene, self._server, self._habits = scene, server, scene.known(Habits)
         self.name, self.data, self._stem = name, data, Path(name).stem
         self._older = _read(self._path())
+        self.odd_step = 0  # the first that has sent some of its data again, or too early
 
     def saved(self) -> list[str]:
         """Return the names of all files that have the data."""
@@ -59,7 +61,12 @@ class Target:
         # A file that is being written is a beginning of the data, perhaps in reserved space.
         if is_final or (self._older is None and same < len(found.rstrip(b"\0"))):
             seen = f"the file has {len(found)} bytes, of which the first {same} are right"
-            raise wrong(self._server, self._expected(), seen, harm=CORRUPT)
+            again = self.data.find(found[same : same + _PROOF], 0, same)
+            if self.odd_step and again >= 0 and len(found) > same + _PROOF:
+                seen += f"; then those from {again} on come again: a duplicate was stored"
+            corrupt = wrong(self._server, self._expected(), seen, harm=CORRUPT)
+            corrupt._wrong_step = self.odd_step
+            raise corrupt
 
     def expect_nothing_left(self) -> None:
         self._scene.tried.append(f"look for {self.name}")

@@ -209,7 +209,8 @@ class FakeClient:
         expected = f"an ack with next_seqno {self._seqno0 + number + 1} to {self._shown(number)}"
         seen = self._answer() + ("; 5 retries get no such ack either" if harm else "")
         failed = self._server.wrong(expected, seen, certain or not self._habits.acks_a_file, harm)
-        if number and not harm:  # It may have taken the file for complete, and saved it.
+        failed._has_a_reply = bool(self.reply)
+        if number:  # It may have taken the file for complete, and saved it.
             self.file.expect_no_damage(is_due=False)
         raise failed
 
@@ -241,6 +242,8 @@ class FakeClient:
     def _begin(self, number: int, how: str = "") -> Callable[[int], None]:
         step = f"{self.udp.lane.removeprefix(f'{GRADER} as ')} sends {self._shown(number)}{how}"
         reword = self._scene.steps.begin(step)
+        if number not in (START, self.awaited):
+            self.file.odd_step = self.file.odd_step or len(self._scene.tried)
         return lambda _: reword(f"{step} -> {self._answer()}")
 
     def _tell_run(self, number: int) -> None:

@@ -70,6 +70,7 @@ def next_datagram(peer: UdpPeer, program: Program, idle: float = 2.0) -> bytes:
 
 def has_caught_up(scene: Scene, server: Program, idle: float = 2.0) -> bool:
     """Tell whether a server has ended, or answers a new client, and so has read all before."""
+    scene.steps.end_last()  # What it runs for this client is no part of that step.
     other = UdpPeer(scene, server, f"{GRADER} as another client", show=show)
     other.post(scene.known(Habits).dialect.join("s", 0, new_name(scene), 1000))
     return bool(next_datagram(other, server, idle)) or not server.running

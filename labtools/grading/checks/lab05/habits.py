@@ -39,7 +39,7 @@ def _learn_all(scene: Scene) -> None:
     if wait(lambda: not overdue(), timeout=ANSWER_TIME - 1):
         _learn_lists(ring)
         _learn_keys(ring)
-    else:  # The registry hangs, so each further command would wait in vain.
+    else:  # The registry hangs, so each further command would time out.
         ring = Cluster(scene, 0)
     is_calling = any(call.sender == "registry" for call in scene.history.of(Call))
     habits.wants_nodes = is_calling or not _takes_any_address(ring)

@@ -11,7 +11,7 @@ from labtools.grading.checks.lab06.spec import ME, RequestVote
 
 _CLOCK = 0.02  # s by which a timeout may seem too short: some clocks tick only every 16 ms
 _DRAWS = 9  # a right server draws as many that are not different in 1 run of 15,000
-_check = partial(check, milestone=2)
+_check = partial(check, milestone=2, starts_early=True)  # They need only one server.
 
 
 def _running(scene: Scene) -> Subject:

@@ -15,7 +15,7 @@ from labtools.grading.checks.lab06.programs.invariants import OLD_TERM, TWO_LEAD
 from labtools.grading.checks.lab06.programs.server import VOTE, Server, choose_ports
 from labtools.grading.checks.lab06.spec import CANDIDATE, LEADER, ME
 
-_check = partial(check, milestone=1)
+_check = partial(check, milestone=1, starts_early=True)  # They need only one server.
 
 
 @_check(points=7, requirement="R4", name="A server votes once in a term", outcome=TWO_LEADERS)

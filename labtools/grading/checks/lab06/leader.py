@@ -14,7 +14,7 @@ from labtools.grading.checks.lab06.programs.invariants import TWO_LEADERS
 from labtools.grading.checks.lab06.spec import LEADER, ME, AppendEntries, RequestVote
 
 _SILENCE = 2.5  # s in which two silent peers take 100 threads of a leader
-_check = partial(check, milestone=3)
+_check = partial(check, milestone=3, starts_early=True)  # They need only one server.
 
 
 @_check(

@@ -10,7 +10,7 @@ from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER, ME, 
 from labtools.grading.checks.lab06b.driver.store import DIVERGENCE, LOSS
 from labtools.grading.checks.lab06b.driver.subject import APPLIES, LogSubject
 
-_check = partial(check, milestone=3)
+_check = partial(check, milestone=3, starts_early=True)  # They need only one server.
 
 
 def _follower(scene: Scene, entries: int = 0) -> LogSubject:

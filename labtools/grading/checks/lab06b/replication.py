@@ -15,7 +15,7 @@ from labtools.grading.checks.lab06b.driver.subject import OUTAGE, LogSubject
 from labtools.grading.checks.lab06b.driver.wire import LogHabits
 
 _NO_TRUE = "SetVal does not return True: no peer has its entry"
-_check = partial(check, milestone=2)
+_check = partial(check, milestone=2, starts_early=True)  # Most need only one server.
 
 
 def _leader(scene: Scene, size: int = 3) -> LogSubject:
@@ -75,7 +75,6 @@ def a_follower_waits_for_the_commit_index(scene: Scene) -> None:
     points=3,
     requirement="R2",
     name="SetVal does not return True early",
-    starts_early=True,
     outcome=LOSS,
 )
 def true_means_committed(scene: Scene) -> None:
@@ -112,7 +111,6 @@ def _while_another_write_is_committed(server: LogSubject) -> None:
     points=7,
     requirement="R3",
     name="A value that is set at the leader is sent on and can be read",
-    starts_early=True,
     outcome=LOSS,
 )
 def value_is_set_and_read(scene: Scene) -> None:
@@ -310,7 +308,6 @@ def waiting_entries_are_committed_later(scene: Scene) -> None:
     points=1,
     requirement="R3",
     name="A reply confirms only the entries of its request",
-    starts_early=True,
     outcome=LOSS,
 )
 def reply_counts_only_for_what_was_sent(scene: Scene) -> None:

@@ -18,7 +18,7 @@ from labtools.grading.checks.lab06b.driver.subject import (
 from labtools.grading.checks.lab06b.repair import replace_entries
 
 _MOST_WAITS = 3  # for a leader that repairs a log slowly, but gets on
-_check = partial(check, milestone=3)
+_check = partial(check, milestone=3, starts_early=True)  # Most need only one server.
 
 
 @_check(

@@ -124,7 +124,7 @@ def new_leader_commits_before_it_confirms(scene: Scene) -> None:
     blocked.lift()
     read = client.begin_read(new, key)
     refusals.lift()
-    read.result()  # This read waits in vain, and the next one sees the commit.
+    read.result()  # This read times out, and the next one sees the commit.
     read = client.begin_read(new, key)
     store.doubt_after(store.term)
     network.heal()

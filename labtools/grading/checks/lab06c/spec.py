@@ -58,6 +58,14 @@ def first_wrong(operations: list[Any]) -> tuple[Any, str] | None:
     return None
 
 
+def applied_again(operations: list[Any]) -> Any:
+    """Return the first retry of a write, if all answers fit a store that applies retries."""
+    writes = [it for it in operations if getattr(it.request, "client_id", 0)]
+    retries = (it for k, it in enumerate(writes) if it.request in [w.request for w in writes[:k]])
+    fits = can_be_ordered(operations, lambda it, state: apply(it, state and State(state.values)))
+    return next(retries, None) if fits else None
+
+
 def _last_writes(operations: list[Any], wrong: Any) -> str:
     """Name the write whose value an operation must find; several, if the order is open."""
     writers: dict[Any, None] = {}

@@ -46,7 +46,7 @@ def _swaps(store: Store, kind: Kind) -> None:
 
 
 def _sent_to_a_deposed_leader(store: Store) -> list[Row]:
-    """Return writes that have waited in vain, and later ones whose entries were replaced."""
+    """Return writes that have timed out, and later ones whose entries were replaced."""
     store.isolate(old := store.leader())
     first, later = ([Row(store, SET), Row(store, CHANGE)] for _ in range(2))
     store.scene.concurrently(*(partial(row.write.send_once, old) for row in first))

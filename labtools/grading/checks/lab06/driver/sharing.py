@@ -38,7 +38,7 @@ def table(scene: Scene, new: Callable[[Scene], _Server], *parts: Iterable[Row[_S
         elif passed:
             scene.tried[:] = opening
             scene.trace.clear()
-            server.note(f"other scenarios pass, and leave it as {server.summary()}")
+            server.note(f"other test cases pass, and leave it as {server.summary()}")
         try:
             row(server)
             passed += 1

@@ -86,11 +86,13 @@ def judge_no_reset(server: Subject, request: Request, what: str) -> None:
     """Judge that a follower's timer runs out, however often a request comes."""
     if _repeat(server, request, seconds := 3 * longest(server))[1]:
         return
-    ended = server.link.now()
+    ended, step = server.link.now(), len(server.scene.tried)
     server.stand()
     if server.link.now() - ended < seconds / 2:  # Otherwise its timer is just slow.
         seen = f"no election in {seconds:.1f} s of such requests, but one soon after the last"
-        raise server.missed(f"{what} does not reset the timer", seen)
+        failed = server.missed(f"{what} does not reset the timer", seen)
+        failed._wrong_step = step
+        raise failed
 
 
 def judge_delay(server: Subject, waited: float, what: str) -> None:

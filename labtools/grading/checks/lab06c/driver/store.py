@@ -238,8 +238,14 @@ class Store(Servers):
             raise Spoiled(expected, seen, steps=steps)
         # A wrong answer may only show what the write before it has done.
         writes = [it for it in operations if it.name != "GetVal" and it.called < wrong.called]
-        calls = [it.last_try for it in (*writes[-1:], wrong) if it.last_try]
-        raise Unsafe(expected, seen, wrong.receiver, evidence=calls, steps=steps, harm=harm)
+        shown, step = [*writes[-1:], wrong], 0
+        if (retry := spec.applied_again(operations)) and retry.called <= wrong.called:
+            shown, step = [wrong, retry], len(self.steps(key, retry))
+            seen = f"the retry was applied again, as the answer in step {len(steps)} shows"
+        calls = [it.last_try for it in shown if it.last_try]
+        unsafe = Unsafe(expected, seen, wrong.receiver, evidence=calls, steps=steps, harm=harm)
+        unsafe._wrong_step = step
+        raise unsafe
 
     def require_kept(self, values: Mapping[str, str | None], expected: str) -> None:
         """Check that the leader has these values, without the confirmed reads of milestone 3."""

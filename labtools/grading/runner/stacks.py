@@ -1,13 +1,14 @@
-"""Where the programs stand when a wait has run out, and which of them owes an answer."""
+"""The student's frames in the stack trace of a crash, or of all threads after a timeout."""
 
 import contextlib
 import itertools
 import os
+import re
 import signal
 import sys
 import time
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import psutil
@@ -23,6 +24,7 @@ _ANSWER_TIME = 1.0  # s for the stacks; a process that is paused, or is no Pytho
 _HANG = 2.5  # s without an answer; a write of Raft may wait for 2, and many checks give up at 3
 _MAX_LOG = 4 << 20  # bytes
 _FRAMES, _STACKS, _WIDTH = 3, 8, 200  # that are shown: of a stack, of a program, and of a line
+_FRAME = re.compile(r'  File "(.*)", line (\d+)')  # of a traceback
 _Stack = tuple[str, tuple[Statement, ...]]  # "thread" or "task", and its frames from the innermost
 
 
@@ -41,28 +43,52 @@ def unanswered(scene: Scene, seconds: float = _HANG) -> list[Call]:
 
 
 class Stacks:
-    """Asks the programs of a scene where they stand; see sandbox/stacks.py."""
+    """Gives `Failure.stacks`: for each program a heading, and its frames indented below that."""
 
     def __init__(self, scene: Scene, sources: Sources) -> None:
         self._scene, self._sources, sandbox = scene, sources, scene.sandbox
         self._log = scene.enter_context(python.add_probe("stacks", sandbox.environment))
+        self._told: list[list[str]] = []  # tracebacks that belong to earlier failures
 
-    def describe(self, owed: list[Call], suspect: str) -> list[str]:
-        """Return `Result.stacks`. A program that others wait for comes before the suspect lane."""
+    def of_crash(self, suspect: str) -> tuple[str, list[str], float] | None:
+        """Return the exception behind a failure, if there is one, with its frames and its time."""
+        raised = [it for it in self._scene.programs if not it.stopped and self._has_raised(it)]
+        self._told += [it.out_stream.traceback for it in raised]
+        # A client's exception often only echoes that of its server.
+        raised.sort(key=lambda it: (not it.has_own_error, it.role == "client", it.lane != suspect))
+        for program in raised[:1]:
+            output, name = program.out_stream, self._scene.trace.name(program.lane)
+            places = (":".join(it.groups()) for it in map(_FRAME.match, output.traceback) if it)
+            frames = self._frames(reversed([*places]))[: _FRAMES + 1]
+            rows = [f"  {' ' if k else '>'} {_frame(it)}" for k, it in enumerate(frames)]
+            rows += [f"Stack trace of {name}:"] if frames else []
+            return _error(output.traceback), rows[::-1], output._raised_at
+        return None
+
+    def _has_raised(self, program: Program) -> bool:
+        """Tell whether its last exception is news. Most Raft servers print failed calls."""
+        program.out_stream.catch_up()
+        traceback = program.out_stream.traceback
+        error, is_told = _error(traceback), any(it is traceback for it in self._told)
+        is_harmless = program.running and (is_told or "RpcError" in error or "Rendezvous" in error)
+        return bool(error) and not is_harmless and not error.startswith("KeyboardInterrupt")
+
+    def of_threads(self, owed: list[Call], suspect: str) -> tuple[list[str], bool]:
+        """Ask the programs for their stacks; also tell whether one is in an unanswered RPC.
+
+        A program that others wait for comes before the suspect lane.
+        """
         name, running = self._scene.trace.name, [it for it in self._scene.programs if it.running]
         debts, waiting = {it.receiver: it for it in reversed(owed)}, {it.sender for it in owed}
-        stacks, alike = self._take(running), defaultdict(list)
+        stacks, rows, is_inside = self._take(running), list[str](), False
         lanes = dict.fromkeys(it.lane for it in reversed(running))
         for lane in sorted(lanes, key=lambda it: (it not in debts, it in waiting, it != suspect)):
-            debt = debts.get(lane)
-            owes = f" has not answered {debt.method.name} from {name(debt.sender)}" if debt else ""
-            if (lines := tuple(_in_words(stacks[lane], debt.method.name if debt else ""))) or owes:
-                alike[owes, lines].append(name(lane))
-        return [
-            line
-            for (owes, lines), names in alike.items()
-            for line in (f"{'each of ' * (len(names) > 1)}{', '.join(names)}{owes}", *lines)
-        ]
+            rpc = debts[lane].method.name if lane in debts else ""
+            owes = rpc and f", which has not answered {rpc} from {name(debts[lane].sender)}"
+            if stacks[lane] or owes:
+                rows += [f"Stack trace of {name(lane)}{owes}:", *_in_words(stacks[lane], rpc)]
+            is_inside |= any(it.function.name == rpc for _, frames in stacks[lane] for it in frames)
+        return rows, is_inside
 
     def _take(self, programs: list[Program]) -> dict[str, Counter[_Stack]]:
         found, answers, asked = defaultdict[str, Counter[_Stack]](Counter), bytearray(), 0
@@ -82,10 +108,15 @@ class Stacks:
         for row in answers.splitlines():
             with contextlib.suppress(ValueError):
                 lane, kind, *places = row.decode().split("\t")
-                # A recursion or a comprehension has one line in several frames.
-                if frames := tuple(dict.fromkeys(filter(None, map(self._statement, places)))):
+                if frames := self._frames(places):
                     found[lane]["task" if kind == "task" else "thread", frames] += 1
         return found
+
+    def _frames(self, places: Iterable[str]) -> tuple[Statement, ...]:
+        """Keep the student's frames, from the innermost on, without the call of `main`."""
+        # A recursion or a comprehension has one line in several frames.
+        own = enumerate(dict.fromkeys(filter(None, map(self._statement, places))))
+        return tuple(it for k, it in own if not k or it.function.name != "<module>" or it.loop)
 
     def _statement(self, place: str) -> Statement | None:
         path, _, number = place.rpartition(":")
@@ -95,22 +126,27 @@ class Stacks:
         return None
 
 
+def _error(traceback: list[str]) -> str:
+    return next((line[:_WIDTH] for line in traceback[1:] if not line[:1].isspace()), "")
+
+
+def _frame(it: Statement) -> str:
+    return f"{it.function.file}:{it.numbers[0]} in {it.function.name}  {it.text[:_WIDTH]}"
+
+
 def _in_words(stacks: Counter[_Stack], rpc: str) -> Iterator[str]:
     folded = Counter[_Stack]()
-    for (kind, (inner, *callers)), count in stacks.items():
-        # That the script has called `main` is no news.
-        telling = (it for it in callers if it.function.name != "<module>" or it.loop)
-        folded[kind, (inner, *telling)[:_FRAMES]] += count
+    for (kind, frames), count in stacks.items():
+        folded[kind, frames[:_FRAMES]] += count
 
     def rank(stack: _Stack) -> tuple[int, ...]:
         """Of the threads at a lock, the one that holds it has come furthest, and has no equal."""
         frames = stack[1]
-        return -len(frames), frames[-1].function.name != rpc, folded[stack], frames[0].number
+        return -len(frames), frames[-1].function.name != rpc, folded[stack], frames[0].numbers[0]
 
     for kind, (inner, *callers) in sorted(folded, key=rank)[:_STACKS]:
         count = folded[kind, (inner, *callers)]
         rows = [(f"{count} {kind}{'s' * (count > 1)}", inner)]
         rows += [("  in loop", inner.loop)] if inner.loop and inner.loop.names else []
         for label, it in *rows, *zip(itertools.repeat("  from"), callers):
-            place = f"{it.function.file}:{it.number} in {it.function.name}"
-            yield f"  {label:10} {place}  {it.text[:_WIDTH]}"
+            yield f"  {label:10} {_frame(it)}"

@@ -1,0 +1,97 @@
+"""What `labs check` shows while the checks run."""
+
+import contextlib
+import io
+import os
+import sys
+import threading
+from collections.abc import Callable, Iterator
+
+from labtools.grading.common.jobs import GATE
+from labtools.grading.common.results import LOST, LabResult, Result, simplest_first
+from labtools.grading.engine.grade import Listener
+from labtools.grading.reports import console
+from labtools.grading.runner.machine import Machine
+
+STOPPED = "stopped at the first failure"
+_INTERVAL = 0.2  # s between two looks at the results
+_ERASE_ROW_ABOVE, _CUT_LONG_ROWS, _WRAP_LONG_ROWS = "\x1b[F\x1b[2K", "\x1b[?7l", "\x1b[?7h"
+
+
+class Lines(Listener):
+    """Follows a run. A pipe gets a row for each check, and a terminal a view that is overwritten.
+
+    That view has the first failure as soon as one try has shown it. It makes way for a simpler one,
+    and goes if a retry passes.
+    """
+
+    def __init__(self, machine: Machine, stop_at_failure: bool) -> None:
+        self._machine, self._stop_at_failure = machine, stop_at_failure
+        self.is_live = sys.stdout.isatty() and os.environ.get("TERM") != "dumb"
+        self._ended = threading.Event()
+        self._lab: LabResult | None = None  # once its gate has ended
+        self._suspects: dict[tuple[str, int], Result] = {}  # by check and scenario
+        self._drawn: list[str] = []
+
+    def tried(self, result: Result, scenario: int) -> None:
+        if result.status in LOST:
+            self._suspects.setdefault((result.test.test, scenario), result)
+        else:
+            self._suspects.pop((result.test.test, scenario), None)
+
+    def judged(self, result: Result) -> None:
+        if not self.is_live and (result.status != "unjudged" or not self._machine.stopped):
+            self._write(f"{console.line(result)}\n")
+        if self._stop_at_failure and result.status in LOST:
+            self._machine.stop(STOPPED)
+
+    def changed(self, lab: LabResult) -> None:
+        self._lab = lab
+
+    @contextlib.contextmanager
+    def showing(self, trace: Callable[[Result], None]) -> Iterator[None]:
+        """Keep the view up to date, and `trace` its failure. After Ctrl-C the view stays."""
+        if self.is_live and sys.platform == "win32":
+            os.system("")  # This lets an older console take escape sequences.
+        (follower := threading.Thread(target=self._follow, args=[trace])).start()
+        errors = io.StringIO()  # The view would overwrite them.
+        try:
+            with contextlib.redirect_stderr(errors if self.is_live else sys.stderr):
+                yield
+        finally:
+            self._ended.set()
+            follower.join()
+        self._draw([])
+        sys.stderr.write(errors.getvalue())
+
+    def _first(self) -> tuple[Result | None, bool]:
+        """Return the failure to explain, and whether it is final."""
+        lab = self._lab
+        final = [it for it in (lab.gate, *lab.results) if it and it.status in LOST] if lab else []
+        running = [it.test.test for it in lab.results if it.status == "unjudged"] if lab else [GATE]
+        suspects = [it for it in self._suspects.copy().values() if it.test.test in running]
+        first = next(iter(simplest_first([*final, *suspects])), None)
+        return first, any(first is it for it in final)
+
+    def _follow(self, trace: Callable[[Result], None]) -> None:
+        tracer, traced = threading.Thread(), None
+        while not self._ended.wait(_INTERVAL):
+            first, is_final = self._first()
+            is_running = not (self._lab and self._lab.judged)
+            if first and first is not traced and is_running and not tracer.is_alive():
+                (tracer := threading.Thread(target=trace, args=[traced := first])).start()
+            if self.is_live:
+                self._draw(console.so_far(self._lab, first, is_final))
+
+    def _draw(self, rows: list[str]) -> None:
+        """Replace the view row by row, since a terminal may keep what is cleared all at once."""
+        if rows != self._drawn:
+            text = _ERASE_ROW_ABOVE * len(self._drawn) + "".join(f"{row}\n" for row in rows)
+            self._write(f"{_CUT_LONG_ROWS}{text}{_WRAP_LONG_ROWS}")
+            self._drawn = rows
+
+    def _write(self, text: str) -> None:
+        try:
+            print(text, end="", flush=True)
+        except BrokenPipeError:  # as after `| head`
+            self._machine.stop("the output is closed")

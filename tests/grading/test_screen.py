@@ -1,0 +1,90 @@
+"""What `labs check` leaves in a terminal: one failure, on one screen, and nothing twice."""
+
+import re
+import sys
+from dataclasses import replace
+
+import pytest
+
+from labtools.catalog import ROOT
+from labtools.common.waiting import wait_until
+from labtools.grading import reports
+from labtools.grading.commands.progress import Lines
+from labtools.grading.common.failures import Failure
+from tests.grading.samples import lab, result
+from tests.grading.scripted import ScriptedMachine
+from tests.grading.test_own_lines import planted
+
+WAITING = lab(result("acks", "unjudged"), result("saves", "unjudged"))
+LATE = result("saves", "failed", milestone=2, failure=Failure("timeout", stacks=["a stack"]))
+WRONG = result("acks", "failed", milestone=1, expected="an ack")
+
+
+def replayed(text):
+    """Return the rows that a terminal holds after this output."""
+    rows = [""]
+    for part in re.split(r"(\n|\x1b\[F\x1b\[2K)", re.sub(r"\r|\x1b\[\?7[lh]", "", text)):
+        if part == "\n":
+            rows.append("")
+        elif part.startswith("\x1b"):
+            rows[-2:] = [""]
+        else:
+            rows[-1] += part
+    return "\n".join(rows)
+
+
+@pytest.mark.linux
+def test_one_bug_leaves_its_step_its_function_the_mark_and_one_command(spawn, tmp_path):
+    work = planted(tmp_path, 4, "server.py", "request.text[::-1]", "request.text[:0:-1]")
+    command = sys.executable, "-m", "labtools", "check", 4, work, "--milestone", 1
+    env = {"TERM": "xterm", "COLUMNS": "200", "LINES": "40", "XDG_CACHE_HOME": str(tmp_path)}
+    check = spawn(*command, interpreter=(), cwd=ROOT, tty=True, env=env)
+    assert check.wait(100) == 1
+    screen = replayed(check.out)
+    parts = r"\AFAIL  .*\n  > ?\d+\. .*Expected: .*Seen: .*def reverse.*\[:0:-1\].* pass.* --only "
+    assert re.search(parts, screen, re.S) and screen.count("\n") < 30
+    assert screen.count("Expected:") == screen.count("--only") == 1 and "to go" not in screen
+
+
+def test_a_failure_shows_at_once_makes_way_for_a_simpler_one_and_goes_if_a_retry_passes(capsys):
+    lines, printed = Lines(ScriptedMachine(), False), []
+    lines.is_live = True
+
+    def screen():
+        printed.append(capsys.readouterr().out)
+        return replayed("".join(printed))
+
+    with lines.showing(lambda failure: None):
+        lines.changed(WAITING)
+        lines.tried(LATE, 0)
+        wait_until(lambda: "FAIL? It saves" in screen() and "a stack" in screen())
+        lines.tried(WRONG, 0)
+        wait_until(lambda: "an ack" in screen() and "a stack" not in screen())
+        for failure in WRONG, LATE:
+            lines.tried(replace(failure, status="passed"), 0)
+        wait_until(lambda: screen() == "0 checks pass, 2 to go ...\n")
+    assert screen() == ""
+
+
+@pytest.mark.parametrize("count, is_first", [(3, True), (40, False)])
+def test_other_failures_get_a_row_each_and_leave_the_first_on_the_screen(
+    monkeypatch, count, is_first
+):
+    monkeypatch.setenv("LINES", "40")
+    others = [result(f"t{k}", "failed", milestone=2) for k in range(count)]
+    rows = reports.terminal(lab(*others, WRONG), 1).splitlines()
+    assert sum(row.startswith("FAIL") for row in rows) == count + 1
+    assert "Expected: an ack" in "".join(rows[-39:]) and ("It acks" in rows[0]) == is_first
+
+
+def test_checks_that_end_for_one_reason_share_a_row():
+    gaps = [result(it, "failed", seen="NotImplementedError: milestone 1") for it in "abc"]
+    late = [result(it, "unjudged", seen="the deadline has passed") for it in "de"]
+    text = reports.terminal(lab(*gaps, *late), 1)
+    assert "2 more checks, at a TODO" in text and "2 checks not judged: the deadline" in text
+
+
+def test_the_output_of_two_programs_is_not_mixed():
+    seen = "client.py printed:\n    a\n    b\n    c\n    d\nserver.py printed:\n    nothing"
+    text = reports.explain(result("acks", "failed", seen=seen), brief=True)
+    assert text.split()[-6:] == ["Seen:", "client.py", "printed:", "b", "c", "d"]
