@@ -191,25 +191,12 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("lab", type=known.parse_lab, help=known.HELP)
     add("path", nargs="?", default=".", type=cli.parse_path, help="its folder (default: here)")
     add("--milestone", type=cli.parse_count, metavar="K", help="the checks up to this one")
-    add(
-        "--only",
-        action="append",
-        default=[],
-        metavar="NAME",
-        help="this check, in full; may be repeated",
-    )
-    add(
-        "-x",
-        "--exitfirst",
-        action="store_true",
-        help="stop at a failure; last run's failures go first",
-    )
-    add(
-        "--repeat",
-        type=cli.parse_count,
-        metavar="N",
-        help="repeat with new seeds, until a run fails",
-    )
+    only = "this check, explained in full; may be repeated"
+    add("--only", action="append", default=[], metavar="NAME", help=only)
+    first = "stop at a failure; last run's failures go first"
+    add("-x", "--exitfirst", action="store_true", help=first)
+    repeat = "repeat with new seeds, until a run fails"
+    add("--repeat", type=cli.parse_count, metavar="N", help=repeat)
     add("-v", "--verbose", action="store_true", help="explain every failure in full")
     add("--attach", action="store_true", help="with --only: use a server in your own debugger")
     add("--list", action="store_true", help="list the checks, and run none")

@@ -58,31 +58,14 @@ def task_edition(args: argparse.Namespace) -> str:
 def add_options(parser: argparse.ArgumentParser) -> None:
     """Add the options that every command of the grader has."""
     add = parser.add_argument
-    add(
-        "--rubric",
-        type=parse_path,
-        default=DEFAULT_RUBRIC,
-        metavar="FILE",
-        help="checks and points",
-    )
-    add(
-        "--jobs",
-        type=parse_count,
-        metavar="N",
-        help="most checks at a time (default: by the cores)",
-    )
-    add(
-        "--seed",
-        type=int,
-        metavar="N",
-        help="seed of ports, numbers and keys; each report names its seed",
-    )
-    add(
-        "--deadline",
-        type=parse_count,
-        metavar="SECONDS",
-        help="after this time, leave the remaining checks unjudged",
-    )
+    rubric = "checks and points"
+    add("--rubric", type=parse_path, default=DEFAULT_RUBRIC, metavar="FILE", help=rubric)
+    jobs = "most checks at a time (default: by the cores)"
+    add("--jobs", type=parse_count, metavar="N", help=jobs)
+    seed = "seed of ports, numbers and keys; each report names its seed"
+    add("--seed", type=int, metavar="N", help=seed)
+    deadline = "after this time, leave the remaining checks unjudged"
+    add("--deadline", type=parse_count, metavar="SECONDS", help=deadline)
     more = "packages that the programs may use as well"
     add("--with", dest="packages", nargs="+", default=[], metavar="PACKAGE", help=more)
     add_task_edition(parser)

@@ -50,10 +50,7 @@ def grade(args: argparse.Namespace) -> int:
         options = cli.read_options(args, args.labs, args.root)
         for lab in unjudged(options, "the autograder has ended before it came to this lab"):
             results.changed(lab)
-        with (
-            cli.installed(args.packages) as options.site,
-            cli.this_machine(args) as machine,
-        ):
+        with cli.installed(args.packages) as options.site, cli.this_machine(args) as machine:
             grader = Grader(machine, options, results)
             for lab in grader.grade(args.root / "submission", is_only_one=True):
                 results.changed(lab)

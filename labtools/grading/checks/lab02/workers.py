@@ -19,12 +19,7 @@ from labtools.author import (
 from labtools.grading.checks import primes
 from labtools.grading.checks.lab02 import invariants
 from labtools.grading.checks.lab02.habits import used_names
-from labtools.grading.checks.lab02.peers import (
-    STOP_TIME,
-    LearnedClient,
-    Run,
-    Server,
-)
+from labtools.grading.checks.lab02.peers import STOP_TIME, LearnedClient, Run, Server
 
 _SILENCE = 2.2  # s; longer than the timeouts with which workers usually look for Ctrl-C
 _MOST_VISITS = 33  # clients of one kind, which are enough for any usual pool

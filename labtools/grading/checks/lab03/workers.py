@@ -5,10 +5,7 @@ import re
 from labtools.author import Scene, check, require
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import attempt
-from labtools.grading.checks.lab03.habits import (
-    check_alone,
-    insist_on_who_binds,
-)
+from labtools.grading.checks.lab03.habits import check_alone, insist_on_who_binds
 from labtools.grading.checks.lab03.peers import GCD, PRIME
 from labtools.grading.checks.lab03.systems import (
     Bench,

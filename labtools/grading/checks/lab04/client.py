@@ -95,10 +95,7 @@ def _isprime(client: Client, numbers: list[int]) -> None:
 
 
 @check(
-    points=8,
-    requirement="R6",
-    milestone=1,
-    name="The client calls reverse and prints the reply",
+    points=8, requirement="R6", milestone=1, name="The client calls reverse and prints the reply"
 )
 def client_reverses(scene: Scene) -> None:
     """For reverse TEXT, the client calls reverse with the rest of the line, unchanged, and
@@ -120,12 +117,7 @@ def client_sends_the_whole_text(scene: Scene) -> None:
     _reverse(Client(scene, "reverse"), "See  reverse split isprime exit 12 reverse")
 
 
-@check(
-    points=8,
-    requirement="R7",
-    milestone=2,
-    name="The client calls split and prints the parts",
-)
+@check(points=8, requirement="R7", milestone=2, name="The client calls split and prints the parts")
 def client_splits(scene: Scene) -> None:
     """For split TEXT, the client calls split with a blank as the delimiter, and prints the
     number of parts and the parts.

@@ -6,12 +6,7 @@ import socket
 
 from labtools.author import GRADER, HOST, Failed, Scene, require, wait
 from labtools.grading.checks.habits import note_broken
-from labtools.grading.checks.lab04.messages import (
-    NAMES,
-    Habits,
-    texts,
-    verdicts,
-)
+from labtools.grading.checks.lab04.messages import NAMES, Habits, texts, verdicts
 from labtools.grading.checks.lab04.peers import CLIENT, SERVER, Server
 from labtools.grading.checks.lab04.watched_client import Client
 

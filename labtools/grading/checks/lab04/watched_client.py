@@ -10,17 +10,7 @@ from google.protobuf import message_factory
 from google.protobuf.descriptor import MethodDescriptor
 from google.protobuf.message import Message
 
-from labtools.author import (
-    GRADER,
-    Call,
-    Failed,
-    GrpcRelay,
-    Scene,
-    failure,
-    serve_rpcs,
-    show,
-    wait,
-)
+from labtools.author import GRADER, Call, Failed, GrpcRelay, Scene, failure, serve_rpcs, show, wait
 from labtools.grading.checks import primes
 from labtools.grading.checks.lab04.messages import (
     NAMES,

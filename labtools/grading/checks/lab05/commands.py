@@ -109,10 +109,7 @@ def client_lists_nodes_and_quits(scene: Scene) -> None:
     require(program.ends(5), "quit ends the client", program.tail(), certain=True)
 
 
-@_of_client(
-    points=3,
-    name="The client prints the results of save, find and remove",
-)
+@_of_client(points=3, name="The client prints the results of save, find and remove")
 def client_prints_the_results(scene: Scene) -> None:
     """Each command calls the connected node, and prints the owner's id or the failure."""
     ring = _ring(scene)

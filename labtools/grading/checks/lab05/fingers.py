@@ -56,13 +56,7 @@ def nodes_ask_the_registry_every_second(scene: Scene) -> None:
         require(max(counts, default=0) >= 2, f"{expected}, also while requests come", seen)
 
 
-@check(
-    points=3,
-    requirement="R10",
-    milestone=3,
-    name="A lookup jumps over nodes",
-    batch="fingers",
-)
+@check(points=3, requirement="R10", milestone=3, name="A lookup jumps over nodes", batch="fingers")
 def lookup_takes_the_farthest_finger(scene: Scene) -> None:
     """A request goes to the farthest finger that does not pass the key's id."""
     ring = Ring(scene, nodes=6)

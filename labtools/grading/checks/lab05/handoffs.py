@@ -50,9 +50,7 @@ def keys_move_to_a_node_that_joins(scene: Scene) -> None:
 
 
 @_of_joins(
-    points=1,
-    name="A key that was moved and removed does not come back",
-    outcome=model.CAME_BACK,
+    points=1, name="A key that was moved and removed does not come back", outcome=model.CAME_BACK
 )
 def moved_key_leaves_no_copy(scene: Scene) -> None:
     """The successor deletes the keys that it gives to a new node."""
@@ -101,10 +99,7 @@ def neighbours_are_told_of_a_leave(scene: Scene) -> None:
 
 
 @_of_leaves(
-    points=3,
-    requirement="R15",
-    name="A node that has left is in no table",
-    batch="three nodes",
+    points=3, requirement="R15", name="A node that has left is in no table", batch="three nodes"
 )
 def finger_tables_follow_a_leave(scene: Scene) -> None:
     """On Ctrl-C a node deregisters and ends."""

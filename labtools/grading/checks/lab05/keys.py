@@ -58,12 +58,7 @@ def concurrent_clients_see_one_dictionary(scene: Scene) -> None:
         ring.judge_together(fault, [[Ask(command, key, node)] for command, node in script])
 
 
-@check(
-    points=2,
-    requirement="R9",
-    milestone=3,
-    name="A large ring and a full ring work",
-)
+@check(points=2, requirement="R9", milestone=3, name="A large ring and a full ring work")
 def larger_ring_works(scene: Scene) -> None:
     """Nodes and keys have ids below 2^m, for the m that the registry was given."""
     _judge_whole_ring(Ring(scene, nodes=4, m=7))
@@ -106,11 +101,7 @@ def find_is_the_same_everywhere(scene: Scene) -> None:
             ring.judge_owner(ring.judge("find", key, node))
 
 
-@_of_six(
-    points=5,
-    name="A removed key is gone and can be saved again",
-    outcome=model.CAME_BACK,
-)
+@_of_six(points=5, name="A removed key is gone and can be saved again", outcome=model.CAME_BACK)
 def removed_key_is_gone(scene: Scene) -> None:
     """remove deletes the key, and returns True and the id of its owner."""
     ring = Ring(scene, nodes=6)
@@ -154,11 +145,7 @@ def missing_key_is_not_found(scene: Scene) -> None:
         ring.judge(command, key, node)
 
 
-@_of_three(
-    points=2,
-    requirement="R9",
-    name="Keys with the same id are all kept",
-)
+@_of_three(points=2, requirement="R9", name="Keys with the same id are all kept")
 def keys_of_one_id_do_not_collide(scene: Scene) -> None:
     """Different keys may have the same id."""
     ring = Ring(scene, nodes=3)

@@ -71,12 +71,7 @@ def a_follower_waits_for_the_commit_index(scene: Scene) -> None:
     table(scene, LogSubject, rows(steps, then=("nothing", CANDIDATE), commit=(0, 1)))
 
 
-@_check(
-    points=3,
-    requirement="R2",
-    name="SetVal does not return True early",
-    outcome=LOSS,
-)
+@_check(points=3, requirement="R2", name="SetVal does not return True early", outcome=LOSS)
 def true_means_committed(scene: Scene) -> None:
     """SetVal returns True when its entry is committed, and not before."""
     table(scene, LogSubject, [_while_another_write_is_committed, _while_no_peer_answers])
