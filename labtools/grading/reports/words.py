@@ -147,7 +147,8 @@ def explain(result: Result, brief: bool = False) -> str:
         return plain("\n".join([*lines, f"Result: {status(result)}{why}"]))
     events = [_event(event) for event in result.trace if event.marked]
     # The steps of a run with random faults say little; its evidence has the few that matter.
-    shown = events[-_FEW - 1 :] if brief and events and result.tried else _numbered(result, brief)
+    shown = list(_numbered(result, brief))
+    shown = [*shown[-1:], *events[-_FEW:]] if brief and events and result.tried else shown
     found = (told(result) if brief else seen(result)).replace("\n", "\n" + " " * 10)
     verdict = f"Expected: {result.expected}\nSeen:     {found}"
     lines += ["", *shown, indent(verdict, " " * 5)]
@@ -169,7 +170,7 @@ def told(result: Result) -> str:
         return f"{text}\n{failure.error}"
     if failure.error and failure.stacks and not own:  # The stack trace ends with the exception.
         return "an exception"
-    if failure.kind == Kind.TIMEOUT:
+    if failure.kind == Kind.TIMEOUT and "DEADLINE" not in own:
         return f"{text} (timed out)" if own else f"timed out; {text}"
     return text
 

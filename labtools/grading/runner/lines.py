@@ -25,7 +25,7 @@ _MOST, _FEW = 40, 12  # statements in all, and lines on one screen
 _FUNCTIONS = 4  # on one screen
 _SENDS = re.compile(r"send.*|write.*")
 # Distances from the wrong step. docs/performance.md tells how often they lead to the bug.
-_HOP, _LEAP = 0.25, 1.0  # to a line before; to one that ran _LONG_AGO and shares no name
+_HOP, _OWN = 0.25, 1.0  # to a line before; to any line that the handler ran in the step
 _OTHER = 2.0  # to another program, thread or call that bears on the step
 _STEP, _OLD = 0.5, 4  # for each step since a write, up to so many
 _LONG_AGO = 0.3  # s
@@ -44,14 +44,17 @@ def behind(failure: Failed, scene: Scene, log: LineLog, has_timed_out: bool) -> 
     if not log.read() or not (span := spans.get(number)):
         return []
     span = Span(span.began, min(span.ended, time.perf_counter()))
+    since = round(span.began - scene.trace._begun, 3)  # as the times of events are
+    during = (it for it in scene.trace.events() if it.time >= since)
+    suspect = failure.lane or next((it.lane for it in during if it.kind == "typed"), "")
     if scene.history.of(Call):
         starts = _of_calls(failure, steps[number - 1], span, scene, log)
     else:
         starts = _of_messages(failure, span, scene, log)
         if has_timed_out and not any(row.time > span.began for row in starts):
-            starts = _last_rows(failure.lane, span, log) + starts
-    starts.sort(key=lambda row: row.frame.lane != failure.lane)
-    if not (starts := starts or _last_rows(failure.lane, span, log)):
+            starts = _last_rows(suspect, span, log) + starts
+    starts.sort(key=lambda row: row.frame.lane != suspect)
+    if not (starts := starts or _last_rows(suspect, span, log)):
         return []
 
     def age(row: Row) -> float:
@@ -61,7 +64,7 @@ def behind(failure: Failed, scene: Scene, log: LineLog, has_timed_out: bool) -> 
     first, *others = starts
     seeds = [_Lead(0, first), *(_Lead(_OTHER, row, "It also ran {}") for row in others)]
     own = before(first.frame.runs, span.ended)
-    leads = _nearest([*seeds, *(_Lead(_LEAP, it) for it in own if it.time > span.began)], log, age)
+    leads = _nearest([*seeds, *(_Lead(_OWN, it) for it in own if it.time > span.began)], log, age)
     few, handler, excerpts = _few(leads, log), first.statement.function, dict[Function, Excerpt]()
     for _, row, why in leads:
         if (it := row.statement.function) not in excerpts:
@@ -102,12 +105,13 @@ def _causes(row: Row, why: str, log: LineLog, age: Callable[[Row], float]) -> It
     own, caller = row.statement, row.frame.caller
     for it in filter(None, [*before(row.frame.runs, row.time), caller]):
         is_earlier_round = it is not caller and it.statement.loop and age(it) > age(row)
-        is_long_ago = it.time < row.time - _LONG_AGO
-        if not (is_earlier_round or (is_long_ago and why)):
-            called = f"{own.function} is called by {{}}" if it is caller else ""
-            is_related = own.names & it.statement.names - {"self"}
-            yield _Lead(_LEAP if is_long_ago and not is_related else _HOP, it, called)
-    for frame in *row.callees[-1:], *row.callees[:1], *log.handler_of(row):
+        # Of what has set a loop up, keep what the handler's own lines use, such as a socket.
+        is_used = not why and own.names & it.statement.names - {"self"}
+        if not is_earlier_round and (it.time > row.time - _LONG_AGO or is_used):
+            yield _Lead(_HOP, it, f"{own.function} is called by {{}}" if it is caller else "")
+    is_idle_guard = why and len(row.frame.rows) == 1 and not own.text.startswith("return")
+    callees = *row.callees[-1:], *row.callees[:1], *log.handler_of(row)
+    for frame in () if is_idle_guard else callees:
         yield _Lead(_HOP, frame.result(), f"{own.function} calls {{}}")
     unwritten = set(own.reads)
     for it in before(log.lanes[row.frame.lane], row.time):
@@ -133,12 +137,13 @@ def _few(leads: list[_Lead], log: LineLog) -> list[Row]:
 
 
 def _last_rows(suspect: str, span: Span, log: LineLog) -> list[Row]:
-    """Return the last row of each kind of thread, the latest first."""
+    """Return the last row of each kind of thread."""
     last: dict[Function, Row] = {}
     for lane in [suspect] if suspect in log.lanes else log.lanes:
         for row in before(log.lanes[lane], span.ended):
             last.setdefault(row.root.rows[0].statement.function, row)
-    return sorted(last.values(), key=lambda row: -row.time)
+    # A main thread beside others mostly waits for the next client.
+    return sorted(last.values(), key=lambda row: (row.root.rows[0].statement.is_start, -row.time))
 
 
 def _of_calls(failure: Failed, step: str, span: Span, scene: Scene, log: LineLog) -> list[Row]:

@@ -77,7 +77,7 @@ class Driver:
         ids = [it if ports.get(it, port) == port else None for it, port in peers]
         shown = [f"{it}" if it in ids else f"{it} with the wrong port {port}" for it, port in peers]
         words = f"[{', '.join(shown)}]" if peers else str(result)
-        return Table(node_id, ids, cluster.told_predecessors(node), words)
+        return Table(node_id, ids, cluster.told_predecessors(node), words, node.polls(0)[-1:])
 
     def join(self, keys: list[Key]) -> Change:
         before, began = self.topology, time.perf_counter()

@@ -120,7 +120,8 @@ def judge_fingers(ring: Topology, table: Table) -> None:
     """R6: the fingers of p are the successors of p+1, p+2, p+4, and so on."""
     wanted = ring.fingers(table.node)
     expected = f"node {table.node} lists the fingers {wanted}, each with its address"
-    require(set(table.ids) == set(wanted), expected, table.words, certain=True)
+    if set(table.ids) != set(wanted):
+        raise Failed(expected, table.words, certain=True, evidence=table.source)
 
 
 def judge_duplicates(ring: Topology, table: Table) -> None:

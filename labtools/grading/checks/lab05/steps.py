@@ -3,6 +3,8 @@
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from labtools.author import Call
+
 CROSSING, MEETING, LATE = "crossing calls", "overlapping calls", "late calls"
 LOSSES = LOST_CALL, LOST_REPLY = "a lost call", "a lost reply"
 
@@ -59,6 +61,7 @@ class Table:
     # The nodes that the registry has last named to it as its predecessor, if a field says so.
     predecessors: set[int] | None = None
     words: str = ""  # for a report
+    source: list[Call] = field(default_factory=list)  # its last call to the registry
 
 
 @dataclass

@@ -232,7 +232,7 @@ class Store(Servers):
         if not (found := spec.first_wrong(operations)):
             return
         wrong, right = found
-        seen, steps = f"{wrong}, but must be {right}", self.steps(key, wrong)
+        seen, steps = f"{wrong.answer}, but must be {right}", self.steps(key, wrong)
         # A busy machine causes retries. A bug about them must cost only in its own checks.
         if any(it.tries > 1 and it.name != "GetVal" for it in operations):
             raise Spoiled(expected, seen, steps=steps)
