@@ -144,7 +144,7 @@ def test_a_wrong_reply_shows_prints_and_lines_in_a_teachers_lab(folders, tmp_pat
         (traced(), 1),
         (traced(steps=["poll", "Get"]), 0),
         (Outcome("passed"), None),
-        (replace(traced(), status="unsafe"), None),
+        (replace(traced(), status="unsafe"), 1),
         (traced(expected="another thing"), None),
     ],
 )
@@ -273,6 +273,7 @@ def planted(folder, lab, name, right, wrong):
 def unhurried(monkeypatch, capsys):
     """Return the output of `labs check`, whose traced run gets all the time that it needs."""
     monkeypatch.setattr(check_lab, "_LAST_TIME", 600.0)
+    monkeypatch.setenv("COLUMNS", "300")
 
     def check(*words):
         assert check_lab.main([*map(str, words)]) == 1

@@ -11,7 +11,7 @@ from dataclasses import replace
 from difflib import SequenceMatcher
 
 from labtools.grading.common.jobs import Job, Outcome, outline
-from labtools.grading.common.results import Result, Test
+from labtools.grading.common.results import LOST, Result, Test
 from labtools.grading.runner.machine import Machine
 
 MOST = 3  # failures of a lab that get one
@@ -57,7 +57,7 @@ def _takes_code(first: Outcome, second: Outcome) -> bool:
     """Give the first run the code of the second, if that has failed in the same way."""
     ours, theirs = first.failure.steps, second.failure.steps
     texts = SequenceMatcher(None, outline(first.expected), outline(second.expected), False)
-    if first.status != second.status or texts.ratio() < _ALIKE:
+    if second.status not in LOST or texts.ratio() < _ALIKE:
         return False
     # A run may have polled more often, and then its steps have other numbers.
     code = second.failure.code

@@ -63,31 +63,39 @@ def behind(failure: Failed, scene: Scene, log: LineLog, has_timed_out: bool) -> 
 
     first, *others = starts
     seeds = [_Lead(0, first), *(_Lead(_OTHER, row, "It also ran {}") for row in others)]
-    own = before(first.frame.runs, span.ended)
-    leads = _nearest([*seeds, *(_Lead(_OWN, it) for it in own if it.time > span.began)], log, age)
-    few, handler, excerpts = _few(leads, log), first.statement.function, dict[Function, Excerpt]()
+    seeds += [
+        _Lead(_OWN, it) for it in before(first.frame.runs, span.ended) if it.time > span.began
+    ]
+    leads = _nearest(seeds, log, age)
+    if not any(age(it.row) for it in leads):  # No line leads to a write that was never made.
+        earlier = before(log.lanes[first.frame.lane], span.began)
+        earlier = [it for it in earlier if not it.statement.is_start]
+        seeds += [_Lead(_OTHER + age(it), it, "Before that, it ran {}") for it in earlier]
+        leads = _nearest(seeds, log, age)
+    few, handler, excerpts = _few(leads, log), first.statement.function, dict[Frame, Excerpt]()
     for _, row, why in leads:
-        if (it := row.statement.function) not in excerpts:
+        if row.frame not in excerpts:
+            it = row.statement.function
             why = why.format(it if it.file == handler.file else f"{it} in {it.file}")
             step = step_at(row.time, spans)
             step = 0 if why and step == number else step
-            head = [it.first] if it is handler and it.name != "<module>" else []
-            excerpts[it] = Excerpt(it.file, it.first, [*it.text], why, step, head, head)
-        excerpt, numbers = excerpts[it], row.statement.numbers
+            head = [it.first] if not why and it.name != "<module>" else []
+            excerpts[row.frame] = Excerpt(it.file, it.first, [*it.text], why, step, head, head)
+        excerpt, numbers = excerpts[row.frame], row.statement.numbers
         excerpt.lines = sorted({*excerpt.lines, *numbers})
         excerpt.few = sorted({*excerpt.few, *(numbers if row in few else ())})
     return list(excerpts.values())
 
 
 def _nearest(seeds: list[_Lead], log: LineLog, age: Callable[[Row], float]) -> list[_Lead]:
-    """Search back from the seeds (Dijkstra); keep the rows of one call of each function."""
+    """Search back from the seeds. Of each function, keep one call, and one earlier write."""
     ties, seen = itertools.count(), set[Statement]()
     heap = sorted((seed.distance, next(ties), seed) for seed in seeds)
-    frames, leads = dict[Function, Frame](), list[_Lead]()
+    frames, leads = dict[object, Frame](), list[_Lead]()
     while heap and len(leads) < _MOST:
         distance, row, why = lead = heapq.heappop(heap)[2]
-        own = row.statement
-        if own in seen or frames.setdefault(own.function, row.frame) is not row.frame:
+        own, is_writer = row.statement, why.startswith("`") and age(row) > 0
+        if own in seen or frames.setdefault((own.function, is_writer), row.frame) != row.frame:
             continue
         seen.add(own)
         # Of other functions, constants and plumbing tell nothing, and main() leads everywhere.
@@ -129,10 +137,10 @@ def _few(leads: list[_Lead], log: LineLog) -> list[Row]:
 
     few = [leads[0].row]
     for lead in sorted(leads[1:], key=rank):
-        more = [it.statement for it in (*few, lead.row)]
-        size, functions = sum(len(it.numbers) for it in more), {it.function for it in more}
-        if size <= _FEW and len(functions) <= _FUNCTIONS:
-            few.append(lead.row)
+        more = [*few, lead.row]
+        size = sum(len(it.statement.numbers) for it in more)
+        if size <= _FEW and len({it.frame for it in more}) <= _FUNCTIONS:
+            few = more
     return few
 
 
