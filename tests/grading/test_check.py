@@ -129,7 +129,7 @@ def test_an_exception_in_an_rpc_handler_is_shown_with_its_line(tmp_path):
     edit = {"file": "server.py", "old": "reversed(request.value)", "new": "request.backwards()"}
     folder = plant({"lab": 4, "edits": [edit]}, tmp_path)
     out = python("labtools", "check", 4, folder, "--only", "server_reverses_any_text").stdout
-    assert 'File "server.py", line' in out and ".backwards()" in out and "_server.py" not in out
+    assert "> server.py:" in out and ".backwards()" in out and "_server.py" not in out
 
 
 @pytest.mark.slow

@@ -1,11 +1,13 @@
 """After a timeout or a crash, the report has the stack traces, and does not wait again."""
 
 import re
+import shutil
 import sys
 from dataclasses import replace
 
 import pytest
 
+from labtools.catalog import plain_folder
 from labtools.grading.checks.habits import unless_dead
 from labtools.grading.commands import check_lab
 from labtools.grading.common.failures import Failure
@@ -128,6 +130,22 @@ def test_a_row_is_not_blamed_for_the_exception_of_another(folders, tmp_path, unh
     out = unhurried(*folders, "-x", "--only", "doubles")
     assert "Seen:     1\n" in out and "What server.py ran" in out
     assert "Stack trace" not in out and ("ZeroDivisionError" in out) == (order == "01")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "source, parts",
+    [
+        ("x = 1\ndef f()\n    pass", ["> server.py:2  def f()\n      SyntaxError: expected ':'"]),
+        ("import broken", ["> broken.py:1  x = (", "SyntaxError"]),
+        ("import sys; sys.exit('no port given')", ["ended with status 1", "no port given"]),
+    ],
+)
+def test_a_server_that_does_not_start_says_why(folders, tmp_path, unhurried, source, parts):
+    work = shutil.copytree(plain_folder(2), tmp_path / "lab2")
+    put(work, {"server.py": source, "broken.py": "x = ("})
+    out = unhurried(2, work, "--milestone", 2, "-x")
+    assert all(part in out for part in parts)
 
 
 def test_a_remark_has_no_traceback(folders, tmp_path, unhurried):

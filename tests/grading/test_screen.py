@@ -85,6 +85,6 @@ def test_checks_that_end_for_one_reason_share_a_row():
 
 
 def test_the_output_of_two_programs_is_not_mixed():
-    seen = "client.py printed:\n    a\n    b\n    c\n    d\nserver.py printed:\n    nothing"
+    seen = "client.py printed:\n    0\n    a\n    b\n    c\n    d\nserver.py printed:\n    nothing"
     text = reports.explain(result("acks", "failed", seen=seen), brief=True)
-    assert text.split()[-6:] == ["Seen:", "client.py", "printed:", "b", "c", "d"]
+    assert text.split()[-7:] == ["Seen:", "client.py", "printed:", *"abcd"]

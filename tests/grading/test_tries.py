@@ -117,7 +117,7 @@ def test_a_violation_of_safety_costs_its_part_and_no_more():
 @pytest.mark.parametrize(
     "failure, remark",
     [
-        (CALM, "Expected: an ack. Seen: none"),
+        (CALM, 'Not met: "a". Expected: an ack. Seen: none'),
         (IN_A_GAP, '"a" can be tried when the gaps are filled.'),
     ],
 )

@@ -117,11 +117,11 @@ def check(args: argparse.Namespace) -> int:
                 _add_lines(args, grader, result := grader.grade_lab(args.lab, found, top, chosen))
     result.results = [row for row in result.results if not row.seen.startswith(STOPPED)]
     last_failures.remember(top, result)
+    if left := len(chosen) - len(result.results):
+        _say(f"{STOPPED.capitalize()}: {left} of {len(chosen)} checks have not run.")
     are_listed = not (lines.is_live or args.repeat)
     report = reports.terminal(result, _most(args), _command(args), are_listed=are_listed)
     _say(f"\n{report}" if are_listed else report)
-    if left := len(chosen) - len(result.results):
-        _say(f"{STOPPED.capitalize()}: {left} of {len(chosen)} checks have not run.")
     _write_reports(args, top.name, result)
     return _status(result, args)
 

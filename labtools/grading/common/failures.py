@@ -8,7 +8,7 @@ from typing import Any
 
 GAP = re.compile(r"NotImplementedError: milestone (\d)")  # a starter prints it; see course/gaps.py
 _OUTPUT = re.compile(r"(?m)^(?=.*:\n\s)")  # where a text begins to quote a program
-_LAST_LINES = 3  # of a program's output, in a short account
+_LAST_LINES = 4  # of a program's output, in a short account; a SyntaxError has so many
 
 
 class Kind(str, Enum):
@@ -85,4 +85,4 @@ def in_short(seen: str, failure: Failure) -> str:
         return own
     title, *rest = output.split("\n")
     lines = list(itertools.takewhile(lambda line: line[:1].isspace(), rest))[-_LAST_LINES:]
-    return failure.error or "\n".join([title, *(f"  {line.strip()}" for line in lines)])
+    return failure.error or "\n".join([title, *lines])

@@ -145,7 +145,7 @@ def scored(test: Test, outcome: Outcome) -> Result:
     is_free = outcome.status == "failed" or (outcome.status == "unsafe" and test.cap is None)
     if not test.points and is_free:
         later = f'"{test.name}" can be tried when the gaps are filled.'
-        remark = later if _is_gap(outcome) else _in_words(outcome)
+        remark = later if _is_gap(outcome) else f'Not met: "{test.name}". {_in_words(outcome)}'
         outcome = Outcome("remarked", tried=outcome.tried, remarks=[*outcome.remarks, remark])
     return _result(test, outcome)
 

@@ -24,6 +24,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from labtools.common.ports import free_port
+from labtools.grading.common.failures import Failure
 from labtools.grading.common.jobs import GATE, Job
 from labtools.grading.common.trace import GRADER, Trace
 from labtools.grading.harness import commands, ports
@@ -298,7 +299,11 @@ class Scene(contextlib.ExitStack):
                 return folder, words[:1], words[1:]
             return folder, self._launchers[role], words
         if role not in self.scripts:
-            raise Failed(f"a program for the {role}", "there is none in the folder", certain=True)
+            name = self.command_lines.get(role, "").partition(" ")[0]
+            expected = f"a program for the {role}" + (name and f": {name}")
+            failed = Failed(expected, "there is none in the folder", certain=True)
+            failed._data = Failure()  # No code of the other programs bears on it.
+            raise failed
         script = folder / self.scripts[role]
         return script.parent, [script.name], words
 

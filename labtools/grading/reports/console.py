@@ -150,7 +150,7 @@ def _tally(lab: LabResult) -> str:
         "1 check passes" if passed == 1 else f"{passed} checks pass": True,
         f"{count['unsteady']} of them only on a retry": count["unsteady"],
         "1 fails" if failed == 1 else f"{failed} fail": failed,
-        f"{count['excused']} more as a result": count["excused"],
+        f"{count['excused']} more only because of these": count["excused"],
     }
     return ", ".join(part for part, holds in parts.items() if holds)
 

@@ -32,10 +32,8 @@ def stacks(failure: Failure, most: int | None = None) -> list[str]:
 
 def as_text(failure: Failure, brief: bool) -> Iterator[str]:
     """Yield the stack traces, and then the lines that ran, function by function."""
-    if brief:
-        yield from stacks(failure, _FRAMES_BESIDE_CODE if failure.code else _FRAMES)
-    elif not failure.error:  # In full, what was seen has the traceback.
-        yield from failure.stacks
+    most = _FRAMES_BESIDE_CODE if failure.code else _FRAMES
+    yield from stacks(failure, most if brief else None)
     for excerpt in failure.code:
         if numbers := excerpt.few if brief else excerpt.lines:
             yield f"{title(excerpt)}:"

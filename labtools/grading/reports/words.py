@@ -35,7 +35,7 @@ STATUS = {
     "teacher": "run by the teacher",
 }
 _EVENTS = 12  # in a full text: the last ones of the evidence
-_FEW, _WIDTH = 3, 240  # in a brief text: steps or lines, and the characters of one
+_FEW, _LINES, _WIDTH = 3, 5, 240  # in a brief text: steps, lines of what was seen, and characters
 # Control characters but tab and newline, marks that reorder text, and what XML forbids.
 UNPRINTABLE = re.compile(
     r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]"
@@ -149,7 +149,8 @@ def explain(result: Result, brief: bool = False) -> str:
     # The steps of a run with random faults say little; its evidence has the few that matter.
     shown = list(_numbered(result, brief))
     shown = [*shown[-1:], *events[-_FEW:]] if brief and events and result.tried else shown
-    found = (told(result) if brief else seen(result)).replace("\n", "\n" + " " * 10)
+    is_told = brief or (result.failure.error and result.failure.stacks)
+    found = (told(result) if is_told else seen(result)).replace("\n", "\n" + " " * 10)
     verdict = f"Expected: {result.expected}\nSeen:     {found}"
     lines += ["", *shown, indent(verdict, " " * 5)]
     if (picture := layout(result.picture)) and (not brief or len(picture.lines()) < _FEW):
@@ -163,16 +164,16 @@ def explain(result: Result, brief: bool = False) -> str:
 
 def told(result: Result) -> str:
     """Return what was seen, in a few lines."""
-    failure, own = result.failure, seen_apart(result)[0]
-    lines = in_short(seen(result), failure).split("\n")[: _FEW + 1]
-    text = "\n".join(line[:_WIDTH] for line in lines)
-    if own and not failure.stacks and failure.error.rpartition(": ")[2] not in text:
-        return f"{text}\n{failure.error}"
-    if failure.error and failure.stacks and not own:  # The stack trace ends with the exception.
-        return "an exception"
+    failure, (own, output) = result.failure, seen_apart(result)
+    lines = in_short(seen(result), failure).split("\n")[:_LINES]
+    text = "\n".join(line if len(line) < _WIDTH else f"{line[:_WIDTH]}..." for line in lines)
+    if failure.error and failure.stacks:  # The stack trace ends with the exception.
+        return text if own else "an exception"
     if failure.kind == Kind.TIMEOUT and "DEADLINE" not in own:
         return f"{text} (timed out)" if own else f"timed out; {text}"
-    return text
+    # A program that has given up says why in its last line.
+    more = failure.error or (cause(output) if "(ended with" in output.partition("\n")[0] else "")
+    return f"{text}\n{more}" if own and more.rpartition(": ")[2] not in text else text
 
 
 def wrong_step(result: Result) -> int:

@@ -25,6 +25,10 @@ _HANG = 2.5  # s without an answer; a write of Raft may wait for 2, and many che
 _MAX_LOG = 4 << 20  # bytes
 _FRAMES, _STACKS, _WIDTH = 3, 8, 200  # that are shown: of a stack, of a program, and of a line
 _FRAME = re.compile(r'  File "(.*)", line (\d+)')  # of a traceback
+_NO_SYNTAX = re.compile(
+    r'File "(?P<file>.*)", line (?P<line>\d+)\s+(?P<code>.*)[\s^~]+'
+    r"(?P<error>(Syntax|Indentation|Tab)Error: .*)"
+)
 _Stack = tuple[str, tuple[Statement, ...]]  # "thread" or "task", and its frames from the innermost
 
 
@@ -52,7 +56,13 @@ class Stacks:
 
     def of_crash(self, suspect: str) -> tuple[str, list[str], float] | None:
         """Return the exception behind a failure, if there is one, with its frames and its time."""
-        raised = [it for it in self._scene.programs if not it.stopped and self._has_raised(it)]
+        programs = [it for it in self._scene.programs if not it.stopped]
+        for program in (it for it in programs if it.crashed):
+            # Python prints this without a traceback, and its file has no statements.
+            if hit := _NO_SYNTAX.search(program.err[-2000:]):
+                frame = f"  > {Path(hit['file']).name}:{hit['line']}  {hit['code']}"
+                return hit["error"], [f"{program.title} cannot start:", frame], program._started
+        raised = list(filter(self._has_raised, programs))
         self._told += [it.out_stream.traceback for it in raised]
         # A client's exception often only echoes that of its server.
         raised.sort(key=lambda it: (not it.has_own_error, it.role == "client", it.lane != suspect))
