@@ -47,7 +47,7 @@ def test_of_much_evidence_a_text_has_the_end():
 def test_many_steps_do_not_hide_the_cause():
     steps = [f"call {n}." for n in range(80)]
     shown, bare = replace(routing_loop(), tried=steps), result("acks", "failed", tried=steps)
-    assert "call" not in reports.explain(shown, brief=True)
+    assert reports.explain(shown, brief=True).count("call") == 1
     assert re.search(r"(?s)call 40\..*RpcError.*24 -> 16", reports.terminal(lab(shown)))
     assert re.findall(r"(.)\d+\. call (\d+)", reports.terminal(lab(bare), 1)) == [
         (" ", "77"),

@@ -144,8 +144,8 @@ def test_a_row_is_not_blamed_for_the_exception_of_another(folders, tmp_path, unh
 def test_a_server_that_does_not_start_says_why(folders, tmp_path, unhurried, source, parts):
     work = shutil.copytree(plain_folder(2), tmp_path / "lab2")
     put(work, {"server.py": source, "broken.py": "x = ("})
-    out = unhurried(2, work, "--milestone", 2, "-x")
-    assert all(part in out for part in parts)
+    out = unhurried(2, work, "--milestone", 2)
+    assert all(part in out for part in parts), out
 
 
 def test_a_remark_has_no_traceback(folders, tmp_path, unhurried):

@@ -244,7 +244,7 @@ def test_the_walk_of_the_page_finds_a_rare_bug_and_shrinks_it(counter, tmp_path)
     change(mine / "server.py", SECRET, f"{SECRET} + (request.n > 90)")
     done = labs("check", counter, mine, "--only", "totals_add_up")
     assert score(done) == (0, 10), done.stdout
-    assert re.search(r"1\. Add\(9\d\) -> \d+\n +Repeat", done.stdout), done.stdout
+    assert re.search(r"1\. Add\(9\d\) -> \d+\n +Expected", done.stdout), done.stdout
 
 
 @pytest.mark.slow

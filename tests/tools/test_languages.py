@@ -50,7 +50,7 @@ def test_the_lab_is_sound_and_its_starter_shows_an_open_gap(tool, tmp_path):
     lab = write_lab(tmp_path, tool)
     done = labs("author", "check", lab)
     assert done.returncode == 0, done.stdout + done.stderr
-    done = labs("check", lab, solved(lab, tmp_path / "mine", 0), "--milestone", 1)
+    done = labs("check", lab, solved(lab, tmp_path / "mine", 0), "--milestone", 1, "-v")
     assert 'fill in the gaps marked "TODO milestone 1"' in said(done)
     assert f"start: {LABS[tool][0].removesuffix('PORT')}" in done.stdout
     assert "python" not in done.stdout.lower() and "It was tried" not in done.stdout

@@ -204,7 +204,7 @@ class Grader:
         lab.notes += gate.notes
         if gate.status not in PASSED:
             lab.trace = gate.trace
-            if gate.status in LOST and gate.failure.steps:  # A build takes no steps.
+            if gate.status in LOST and not lab.fault.startswith(NO_BUILD):
                 lab.gate = scored(_gate_of(job), replace(gate, tried=[], trace=[]))
             status, why = ("unjudged", gate.seen) if gate.status == "unjudged" else ("blocked", "")
             lab.results = [Result(test, 0, status, seen=why, tried=gate.tried) for test in tests]
