@@ -140,8 +140,8 @@ def failed(name, kind="wrong", requirement="R1", steps=1, **fields):
         ([LARGE, ROOT, EXCUSED, CAP, GAP, SMALL], "small"),
         ([failed("early", set_up_by=[]), failed("own", requirement="R8")], "own"),
         ([failed("late", "timeout"), failed("wrong"), failed("crash", "crash")], "crash"),
-        ([failed("ten", requirement="R10"), failed("nine", requirement="R9", steps=5)], "nine"),
-        ([failed("long", steps=5), failed("short")], "short"),
+        ([failed("ten", "timeout", "R10"), failed("nine", "timeout", "R9", 5)], "nine"),
+        ([failed("long", steps=5), failed("short", requirement="R7")], "short"),
     ],
 )
 def test_the_earliest_milestone_and_the_simplest_failure_come_first(rows, first):

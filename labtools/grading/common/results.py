@@ -131,15 +131,17 @@ class LabResult:
 def simplest_first(results: list[Result]) -> list[Result]:
     """Return failed checks in the order in which to mend them: a cause before its effects.
 
-    A later milestone or requirement builds on the earlier ones, and a short way to a failure
-    leaves little room for other causes.
+    A later milestone builds on the earlier ones, and few steps leave little room for other causes.
+    A timeout may come any number of steps after its cause, so timeouts go by the task's order.
     """
 
     def rank(result: Result) -> tuple[float, ...]:
         test, failure = result.test, result.failure
         place = not failure.kind, test.milestone or math.inf, failure.set_up_by is not None
         rule = int(re.sub(r"\D", "", test.requirement) or 0)
-        return *place, [*Kind, ""].index(failure.kind), rule, len(failure.steps)
+        steps = len(failure.steps)
+        order = (rule, steps) if failure.kind == Kind.TIMEOUT else (steps, rule)
+        return *place, [*Kind, ""].index(failure.kind), *order
 
     return sorted(results, key=rank)
 
