@@ -289,19 +289,6 @@ def test_a_right_ring_shows_its_routes_and_breaks_no_rule(watch, tmp_path, lab):
     assert not run.text("findings") and not re.search(r"(?i)batch", run.text("rows"))
 
 
-def test_a_row_of_the_full_solution_has_the_task_s_fields_and_a_click_has_all(watch):
-    run = watch("cluster", None)
-    run.shows("rows", r"leader_commit=\d+ AppendEntries: server \d calls.*? directories: '")
-    run.shows("rows", r"AppendEntries reply term=\d+ success=True AppendEntries: .*? delay: \d")
-
-
-def test_a_row_keeps_a_field_that_a_student_has_added_to_the_starter(watch, tmp_path):
-    reply = "message AppendEntriesReply {"
-    added = "raft.proto", reply, reply + " uint64 conflict_index = 3;"  # as in the full solution
-    run = watch("cluster", plain(tmp_path, "lab6c", added))
-    run.shows("rows", r"AppendEntries reply term=\d+ success=True conflict_index=0")
-
-
 def test_an_extra_rpc_with_a_similar_name_is_not_taken_for_the_task_s(watch, tmp_path):
     poll, register = "reply = self.registry.populate", "    def register("
     edits = [

@@ -9,7 +9,10 @@ import pytest
 from labtools.author import Call
 from labtools.grading.common.trace import Event
 from labtools.launcher.live.timeline import MAX_ROWS, PAGE_ROWS, Timeline
+from tests.tools import test_watch
+from tests.tools.watched import plain
 
+watch = test_watch.watch
 LANES = ["client", "server 0", "server 1"]
 
 
@@ -88,3 +91,18 @@ def test_a_long_run_keeps_its_last_rows_and_a_page_gets_only_the_changed_ones():
     timeline.add([(beat(10_000, "news"), None)])
     first, changed = timeline.since(version)
     assert (first, [row.text for row in changed]) == (MAX_ROWS + 100, ["news"])
+
+
+@pytest.mark.slow
+def test_a_row_of_the_full_solution_has_the_task_s_fields_and_a_click_has_all(watch):
+    run = watch("cluster", None)
+    run.shows("rows", r"leader_commit=\d+ AppendEntries: server \d calls.*? directories: '")
+    run.shows("rows", r"AppendEntries reply term=\d+ success=True AppendEntries: .*? delay: \d")
+
+
+@pytest.mark.slow
+def test_a_row_keeps_a_field_that_a_student_has_added_to_the_starter(watch, tmp_path):
+    reply = "message AppendEntriesReply {"
+    added = "raft.proto", reply, reply + " uint64 conflict_index = 3;"  # as in the full solution
+    run = watch("cluster", plain(tmp_path, "lab6c", added))
+    run.shows("rows", r"AppendEntries reply term=\d+ success=True conflict_index=0")
