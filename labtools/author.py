@@ -22,7 +22,7 @@ from labtools.grading.harness.pictures import Box, RingPicture, RowsPicture
 from labtools.grading.harness.ports import listening_ports
 from labtools.grading.harness.program import HOST, Program
 from labtools.grading.harness.protos import fill, flat, show, status_of, unfold
-from labtools.grading.harness.scenarios import each_row, setting_up
+from labtools.grading.harness.scenarios import each_row, relying_on, setting_up
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import Span
 from labtools.grading.harness.tcp import TcpPeer
@@ -56,6 +56,7 @@ __all__ = [
     "each_row",
     "listening_ports",
     "pass_time",
+    "relying_on",
     "setting_up",
     "sources",
     "wait",

@@ -150,6 +150,7 @@ def empty_scene(seed=0):
         tried=[],
         steps=Steps(print, lambda: None),
         is_attached=False,
+        _dropped=set(),
         allow=lambda seconds: seconds,
         time_limit=240,
         expects_failure=False,

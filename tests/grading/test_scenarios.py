@@ -150,3 +150,54 @@ def test_a_table_counts_its_rows_and_shows_the_steps_of_the_gravest(most, shown,
 def test_a_scenario_needs_a_check_with_a_scene_of_its_own(owner):
     with pytest.raises(TypeError, match="scenario_of takes"):
         scenario_of(owner)
+
+
+RELYING = """
+from labtools.author import *
+
+lab = Lab("relying", programs={"server": "server.py"})
+
+def works(scene, feature):
+    require(feature not in (scene.folder / "server.py").read_text(), feature, "no", certain=True)
+
+@check(points=1)
+def deletes(scene):
+    works(scene, "delete")
+
+@check(points=2)
+def lists(scene):
+    works(scene, "list")
+
+@check(points=4)
+def retries(scene):
+    def take(row):
+        with relying_on(scene, *row[1:]):
+            works(scene, row[0])
+            works(scene, f"retry_{row[0][0]}")
+
+    each_row(scene, [("delete", deletes), ("list", lists), ("set",)], take, most_failures=1)
+"""
+
+
+@pytest.mark.parametrize(
+    "bugs, dropped, status, shown",
+    [
+        ("delete", "", "excused", "delete"),
+        ("delete list", "", "excused", "delete"),
+        ("delete retry_l", "", "failed", "retry_l"),
+        ("delete retry_s", "", "failed", "retry_s"),
+        ("retry_d", "", "failed", "retry_d"),
+        ("delete", "deletes", "passed", ""),
+    ],
+)
+def test_a_row_that_relies_on_another_check_is_excused_or_left_out_and_the_others_decide(
+    tmp_path, monkeypatch, bugs, dropped, status, shown
+):
+    monkeypatch.setattr(known, "_loaded", dict(known._loaded))
+    put(tmp_path, {"lab/checks.py": RELYING, "work/server.py": f"# {bugs}"})
+    lab, work = known.load(tmp_path / "lab"), tmp_path / "work"
+    options = grade.Options([lab.id], [it for it in lab.rubric() if it.test != dropped])
+    with Machine(4) as machine:
+        result = grade.Grader(machine, options).grade(work)[0].results[-1]
+    assert (result.status, result.expected) == (status, shown)
+    assert result.scenarios["all"] == 3 - bool(dropped)

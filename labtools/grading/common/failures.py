@@ -50,7 +50,7 @@ class Failure:
     code: list[Excerpt] = field(default_factory=list)  # from a traced run; see runner/lines.py
     untraced: str = ""  # why it lacks the code: "no time", or "not repeated" by the traced run
     # These tell the engine that several checks have failed by one bug.
-    set_up_by: list[str] | None = None  # of a failure in the set-up: the checks about that step
+    set_up_by: list[str] | None = None  # the checks about the failed set-up, or that it relies on
     causes: list[str] = field(default_factory=list)  # if any: only these checks may excuse it
     hung: str = ""  # the first RPC that has gone unanswered for long
     fault: str = ""  # see Failed

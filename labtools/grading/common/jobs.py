@@ -53,6 +53,7 @@ class Job:
     jail: str = ""
     source: str = field(default="", kw_only=True)  # the folder of a teacher's own lab
     batch: list[str] = field(default_factory=list, kw_only=True)  # its checks, if `test` is one
+    dropped: list[str] = field(default_factory=list, kw_only=True)  # checks that give no points
     scenario: int = field(default=0, kw_only=True)  # see Check.steps
     milestone: int = field(default=0, kw_only=True)  # Scene.milestone
     expects_failure: bool = field(default=False, kw_only=True)  # Scene.expects_failure
@@ -86,6 +87,8 @@ class Outcome:
     # The invariants that its history breaks, by the name of the check that states each.
     violations: dict[str, "Outcome"] = field(default_factory=dict)
     failure: Failure = field(default_factory=Failure)
+    # The failures of its other rows and scenarios. It is excused only if they all are.
+    others: list["Outcome"] = field(default_factory=list)
     # How often each rule or invariant had something to judge, by the check that states it.
     counts: dict[str, dict[str, int]] = field(default_factory=dict)
     decided: list[str] = field(default_factory=list)  # invariants that have given a verdict
@@ -124,6 +127,7 @@ def _outcome(fields: dict[str, Any]) -> Outcome:
         "failure": Failure.from_json(fields["failure"]),
         "trace": [Event(**event) for event in fields["trace"]],
         "violations": {name: _outcome(each) for name, each in fields["violations"].items()},
+        "others": list(map(_outcome, fields["others"])),
         "batch": {name: _outcome(each) for name, each in fields["batch"].items()},
     }
     return Outcome(**fields | nested)

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TypeVar
 
-from labtools.catalog import HAS_SOLUTIONS, LabId, label
+from labtools.catalog import HAS_SOLUTIONS, LabId, label, parse_lab
 from labtools.grading import submissions
 from labtools.grading.common.editions import Task
 from labtools.grading.common.jobs import BUILD, GATE, WALK, Job, Outcome
@@ -175,6 +175,9 @@ class Grader:
             found.lab, GATE, folder, scripts, arguments, seed, site=options.site, rubric=rubric
         )
         job.milestone = options.milestone
+        whole = known.get(parse_lab(own.lab.varies.lab)) if own.lab.varies else own
+        paid = {test.test for test in options.tests(found.lab) if test.points}
+        job.dropped = [name for name in whole.checks if name not in paid]
         job.task = tasks.of_student(options.task(found.lab), found.folder)
         # Programs see no teacher's lab, since each has a solution.
         job.hidden = [*options.hidden, *(str(lab.folder) for lab in known.every() if lab.folder)]

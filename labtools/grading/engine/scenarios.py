@@ -4,6 +4,7 @@ from collections import Counter, defaultdict
 from dataclasses import replace
 
 from labtools.grading.common.jobs import Outcome
+from labtools.grading.common.results import LOST
 from labtools.grading.engine.scoring import excuses
 from labtools.grading.harness.lab import Check
 
@@ -27,7 +28,7 @@ class Scenarios:
 
     def add(self, number: int, outcome: Outcome) -> None:
         self._outcomes[number] = outcome
-        if self._gravity(outcome) >= _GRAVITY.index("failed"):
+        if outcome.status in LOST and not excuses(self._check, outcome):
             self.has_failed = True
 
     def _gravity(self, outcome: Outcome) -> int:
@@ -47,8 +48,11 @@ class Scenarios:
             scenarios.update(outcome.scenarios or {"all": 1})
             for owner, tried in outcome.counts.items():
                 counts[owner].update(tried)
+        own = self._outcomes[self.deciding()]
+        every = (each for it in outcomes for each in (it, *it.others))
         return replace(
-            self._outcomes[self.deciding()],
+            own,
+            others=[it for it in every if it.status in LOST and it is not own],
             remarks=list(dict.fromkeys(text for it in outcomes for text in it.remarks)),
             notes=list(dict.fromkeys(text for it in outcomes for text in it.notes)),
             decided=[rule for it in outcomes for rule in it.decided],

@@ -71,7 +71,8 @@ class Tally:
     def is_excused(self, test: Test, outcome: Outcome) -> bool:
         """Tell whether a failure is excused already, so that another try would change no mark."""
         causes = filter(None, map(self.results.get, self._causes(test, outcome)))
-        return any(self._excuses(cause, outcome) for cause in causes)
+        others = (self.is_excused(test, it) for it in outcome.others)
+        return any(self._excuses(cause, outcome) for cause in causes) and all(others)
 
     def _excuses(self, cause: Result, outcome: Outcome) -> bool:
         """Tell whether a fault has been paid for: by this check, or by the one that excuses it."""
@@ -94,19 +95,29 @@ class Tally:
             self.results[name] = replace(result, counts=dict(self._counts[name]))
         return self.results.get(name)
 
-    def _final(self, test: Test, *waiting: str) -> Result | None:
-        if violation := self._violations.get(test.test):
-            return scored(test, violation)
-        outcome, check = self._outcomes.get(test.test), self._checks.get(test.test)
-        if not outcome or (payers := self._payers(test, outcome)) is None:
+    def _charged(self, test: Test, outcome: Outcome, *waiting: str) -> Result | None:
+        """Return the result of one outcome; None while a check may yet excuse it."""
+        if (payers := self._payers(test, outcome)) is None:
             return None
         result = scored(test, outcome)
         # Of checks whose set-ups name each other, one has to pay.
         causes = [self._settle(name, *waiting) for name in payers if name not in waiting]
         if cause := next((it for it in causes if it and self._excuses(it, outcome)), None):
             root = cause.excused_by or cause.test.test
-            result = replace(result, status="excused", score=test.points, excused_by=root, trace=[])
-        elif not all(causes):
+            return replace(result, status="excused", score=test.points, excused_by=root, trace=[])
+        return result if all(causes) else None
+
+    def _final(self, test: Test, *waiting: str) -> Result | None:
+        if violation := self._violations.get(test.test):
+            return scored(test, violation)
+        outcome, check = self._outcomes.get(test.test), self._checks.get(test.test)
+        if not outcome:
+            return None
+        # A check is excused only if all its failures are; otherwise it shows one that is not.
+        common = {name: getattr(outcome, name) for name in ("remarks", "scenarios", "tries")}
+        every = (replace(it, **common) for it in (outcome, *outcome.others))
+        results = (self._charged(test, it, *waiting) for it in every)
+        if not (result := min(results, key=lambda it: bool(it and it.excused_by))):
             return None
         is_open = check and check.invariants and len(self._outcomes) < len(self._tests)
         if is_open and result.status != "unsafe":

@@ -30,10 +30,11 @@ class SecondRuns:
 
     def note(self, test: Test, job: Job, outcome: Outcome) -> None:
         """Take a try that has failed a check: the job's own, or one whose invariant it broke."""
-        if test.reference:  # The lines could be those of a solution.
-            outcome.failure.untraced = ""
-        if outcome.failure.untraced:
-            self._tries[id(outcome.failure)] = job, outcome
+        for each in outcome, *outcome.others:
+            if test.reference:  # The lines could be those of a solution.
+                each.failure.untraced = ""
+            if each.failure.untraced:
+                self._tries[id(each.failure)] = job, each
 
     def trace(self, result: Result, seconds: float) -> None:
         """Give a result its code, or the reason why it has none. Tries of a check share a run."""

@@ -1,15 +1,15 @@
-"""The parts of a scenario: its set-up, and a table whose rows share one scene."""
+"""The parts of a scenario: its set-up, what it relies on, and a table whose rows share a scene."""
 
 import contextlib
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TypeVar
 
 from labtools.grading.common.results import LOST
 from labtools.grading.common.trace import GRADER, Event
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import Span
-from labtools.grading.harness.verdicts import Failed, Spoiled, Unobservable, Unsafe
+from labtools.grading.harness.verdicts import Failed, LeftOut, Spoiled, Unobservable, Unsafe
 
 _Row = TypeVar("_Row")
 
@@ -34,8 +34,7 @@ def setting_up(*checks: Callable[..., object] | str) -> Iterator[None]:
         checks: those that test these very steps, or their names. If one of them has lost its
             points, a failure here costs nothing.
     """
-    if not all(isinstance(it, str) or hasattr(it, "declared") for it in checks):
-        raise TypeError("setting_up takes functions with @check(...), or their names")
+    names = _names(checks, "setting_up")
     try:
         yield
     except Failed as cause:
@@ -46,8 +45,32 @@ def setting_up(*checks: Callable[..., object] | str) -> Iterator[None]:
         vars(failed).update(vars(cause), harm="")
         failed.expected = f"to set this check up, {cause.expected}"
         failed.certain |= isinstance(cause, Unsafe)
-        failed._set_up_by = [it if isinstance(it, str) else it.__name__ for it in checks]
+        failed._set_up_by = names
         raise failed from cause
+
+
+@contextlib.contextmanager
+def relying_on(scene: Scene, *checks: Callable[..., object] | str) -> Iterator[None]:
+    """Mark a row, or the last steps of a scenario, that also need what these checks are about.
+
+    They are left out if the rubric gives no points for one of the checks. If one has lost its
+    points, a failure here is excused, and the other rows decide.
+    """
+    names = _names(checks, "relying_on")
+    if scene._dropped.intersection(names):
+        raise LeftOut
+    try:
+        yield
+    except Failed as failed:
+        if names:
+            failed._relies, failed._set_up_by = True, [*names, *(failed._set_up_by or ())]
+        raise
+
+
+def _names(checks: Sequence[Callable[..., object] | str], taker: str) -> list[str]:
+    if not all(isinstance(it, str) or hasattr(it, "declared") for it in checks):
+        raise TypeError(f"{taker} takes functions with @check(...), or their names")
+    return [it if isinstance(it, str) else it.__name__ for it in checks]
 
 
 def each_row(
@@ -56,11 +79,11 @@ def each_row(
     """Take each row of a table as a scenario, also after a failure; then raise the gravest.
 
     A failure shows the steps before the table and those of its own row. An Unsafe ends the table,
-    since no later row could change the verdict, and so does an Unobservable.
+    unless its row is `relying_on` something, and so does an Unobservable.
 
     Args:
         most_failures: leave the other rows out after so many that may each have timed out.
-            A wrong answer does not count, so that it hides no row with a graver failure.
+            A wrong answer does not count, nor does such a row, so that they hide no graver failure.
     """
     table, count, before = list(rows), scene.known(RowCount), list(scene.tried)
     count["all"] += len(table)
@@ -69,6 +92,8 @@ def each_row(
         try:
             take(row)
             count["passed"] += 1
+        except LeftOut:
+            count["all"] -= 1
         except Unobservable:
             if not failures:
                 raise
@@ -78,13 +103,16 @@ def each_row(
                 raise
             count["failed"] += 1
             failures.append(_with_its_report(scene, failed))
-            is_slow = 0 < most_failures <= sum(it.may_be_late for it in failures)
-            if is_slow or isinstance(failed, Unsafe) or scene.is_attached:
+            own = [it for it in failures if not it._relies]
+            is_slow = 0 < most_failures <= sum(it.may_be_late for it in own)
+            if is_slow or any(isinstance(it, Unsafe) for it in own) or scene.is_attached:
                 break
         scene.tried[:] = before
         scene.steps.end_last()
     if failures:
-        raise max(failures, key=_gravity)
+        gravest, *others = sorted(failures, key=_gravity, reverse=True)
+        gravest._others = others if gravest._set_up_by else ()
+        raise gravest
 
 
 def _with_its_report(scene: Scene, failed: Failed) -> Failed:

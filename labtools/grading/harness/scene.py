@@ -72,6 +72,7 @@ class Scene(contextlib.ExitStack):
         self.folder = sandbox.folder  # of the submission's copy
         self.scripts = job.scripts  # its programs, by role
         self.rubric = job.rubric  # the names of the lab's checks that count
+        self._dropped = set(job.dropped)
         self.milestone = job.milestone  # the last that the submission is to have built; 0 for all
         self.expects_failure = job.expects_failure  # Its checks have failed in the run before.
         self.broken = job.findings.broken  # the roles that the gate could not get to work

@@ -1,6 +1,6 @@
 """The ways in which a check ends without passing."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from labtools.grading.common.failures import Failure
 from labtools.grading.common.trace import Event
@@ -20,7 +20,9 @@ class Failed(Exception):
         harm: of an Unsafe, in place of the check's `outcome`.
     """
 
-    _set_up_by: list[str] | None = None  # see setting_up; None in the deciding steps
+    _set_up_by: list[str] | None = None  # see setting_up and relying_on; otherwise None
+    _relies = False  # on another requirement
+    _others: Sequence["Failed"] = ()  # as in an Outcome
     _data: Failure | None = None  # taken while its programs still ran; see runner/leads.py
     _tried: list[str] | None = None  # the scene's steps at that time
     _wrong_step, _hung = 0, ""  # as in a Failure
@@ -75,6 +77,10 @@ class Unobservable(Exception):
     """The check cannot see what it is about, so it is not judged, and the teacher decides."""
 
     certain = True  # another try would see no more
+
+
+class LeftOut(Exception):
+    """Ends a row or a scenario that relies on a requirement which the task lacks."""
 
 
 class NothingToJudge:

@@ -25,7 +25,14 @@ from labtools.grading.harness.program import Program
 from labtools.grading.harness.scenarios import RowCount, steps_of, trace_of
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import Span
-from labtools.grading.harness.verdicts import Failed, NothingToJudge, Spoiled, Unobservable, Unsafe
+from labtools.grading.harness.verdicts import (
+    Failed,
+    LeftOut,
+    NothingToJudge,
+    Spoiled,
+    Unobservable,
+    Unsafe,
+)
 from labtools.grading.loader import known
 from labtools.grading.runner import building, crashes, stacks, stray_imports
 from labtools.grading.runner.leads import Found, Leads, with_leads
@@ -241,13 +248,18 @@ def verdict(
             raise ValueError(f"a fault of the network names the unknown lane {min(unknown)!r}")
     except Unobservable as why:
         return Outcome("unjudged", seen=f"{UNOBSERVED}: {why}", certain=why.certain)
+    except LeftOut:
+        pass
     except Found as found:
         return _outcome_of(scene, found.args[0], leads)
     except Failed as failure:
         if sys.platform == "win32" and any(p.interrupted and p.running for p in scene.programs):
             why = "on Windows, Ctrl-C does not interrupt a call that waits without a timeout"
             return Outcome("unjudged", seen=f"{UNOBSERVED}: {why}", certain=True)
-        return _outcome_of(scene, failure, leads)
+        outcome, *others = (_outcome_of(scene, it, leads) for it in (failure, *failure._others))
+        outcome.others = [replace(it, seen=without_folders(scene, it.seen)) for it in others]
+        outcome.certain &= isinstance(failure, Unsafe) or all(it.certain for it in others)
+        return outcome
     except OSError:
         if not scene.sandbox.overrun:  # after that, no program can be started
             raise
