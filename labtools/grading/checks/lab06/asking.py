@@ -5,11 +5,18 @@ import re
 from collections.abc import Iterable
 from functools import partial
 
-from labtools.author import Scene, Spoiled, check, scenario_of, setting_up
+from labtools.author import Scene, Spoiled, check, each_row, relying_on, scenario_of, setting_up
 from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.sharing import start
-from labtools.grading.checks.lab06.driver.subject import GET_LEADER, LEADS, STANDS, Subject
+from labtools.grading.checks.lab06.driver.subject import (
+    GET_LEADER,
+    LEADS,
+    STANDS,
+    STANDS_AGAIN,
+    VOTES,
+    Subject,
+)
 from labtools.grading.checks.lab06.driver.wire import Command, Step
 from labtools.grading.checks.lab06.spec import ME, AppendEntries, RequestVote
 
@@ -38,7 +45,7 @@ def _timer_sleeps(server: Subject, step: int) -> None:
     server.pause(wakes - asleep)
     if any(asleep < call.time < wakes for call in server.peers.ballots):
         raise server.missed("no election during its sleep", "it sends RequestVote")
-    with setting_up(_SLEEPS):
+    with setting_up(_SLEEPS, STANDS_AGAIN):
         election = server.judge_election("after its sleep")
     timing.judge_delay(server, election.time - wakes, "the end of its sleep")
     if server.state.term > term + step:
@@ -116,7 +123,8 @@ def getleader_during_an_election(scene: Scene) -> None:
         server.follow()  # The leader of this term is none of the next.
     server.stand(STANDS)
     server.refuse([0])
-    server.judge_leader()
+    with relying_on(scene, VOTES):
+        server.judge_leader()
 
 
 @scenario_of(getleader_during_an_election)
@@ -146,16 +154,25 @@ def server_prints_the_required_lines(scene: Scene) -> None:
     candidate = "The leader is dead", f"I am a candidate. Term: {term}", f"Voted for node {ME}"
     prints(*candidate, "Votes received", f"I am a leader. Term: {term}")
     server.ask(server.heartbeat(term := server.next_term(), 2))
-    named = server.ask(GET_LEADER).leader
-    answer = [] if named is None else [f"{named} {server.link.address(named)}"]
-    prints(f"I am a follower. Term: {term}", "Command from client: getleader", *answer)
+    prints(f"I am a follower. Term: {term}")
     is_given = server.send(server.ballot(term := server.next_term(), 0)).result
     prints(f"I am a follower. Term: {term}", *(["Voted for node 0"] if is_given else []))
     server.send(server.heartbeat(term := server.next_term(), 0))
     prints(f"I am a follower. Term: {term}")
-    server.note("Suspend(2)")
-    server.link.begin(Command("Suspend", (2,)), timeout=5)
-    prints("Command from client: suspend 2", "Sleeping for 2 seconds")
+
+    def asks() -> None:
+        with relying_on(scene, all_know_the_leader):
+            named = server.ask(GET_LEADER).leader
+            answer = [] if named is None else [f"{named} {server.link.address(named)}"]
+            prints("Command from client: getleader", *answer)
+
+    def suspends() -> None:
+        with relying_on(scene, _SLEEPS):
+            server.note("Suspend(2)")
+            server.link.begin(Command("Suspend", (2,)), timeout=5)
+            prints("Command from client: suspend 2", "Sleeping for 2 seconds")
+
+    each_row(scene, [asks, suspends], lambda steps: steps())
 
 
 def _pattern(line: str) -> str:

@@ -109,6 +109,7 @@ def votes_reset_the_timer(scene: Scene) -> None:
     """
     server = _running(scene)
     server.follow()
+    server.elect(0)
     timing.judge_reset(server, server.ballot(server.next_term(), 0), "each vote it gives", rises=2)
     if not server.ask(second := server.ballot(server.state.term, 2)).result:
         with server.if_demanded("a vote that it refuses does not"):

@@ -2,7 +2,7 @@
 
 import re
 
-from labtools.author import HOST, Failed, GrpcRelay, Program, Scene, check, require
+from labtools.author import HOST, Failed, GrpcRelay, Program, Scene, check, relying_on, require
 from labtools.grading.checks.lab06.programs.client import (
     SEPARATORS,
     Client,
@@ -25,7 +25,7 @@ def client_calls_the_connected_server(scene: Scene) -> None:
     address.
     """
     leader, port = scene.random.randint(3, 9), scene.new_port()
-    replies = {"GetLeader": (leader, f"{HOST}:{port}", port, True), "Suspend": ()}
+    replies = {"GetLeader": (leader, f"{HOST}:{port}", port, True)}
     first, second = FakeServer(scene, replies), FakeServer(scene, replies)
     try:
         client = Client(scene, first.port, first.calls, "getleader")
@@ -46,7 +46,8 @@ def client_calls_the_connected_server(scene: Scene) -> None:
         require(named == server.id, f"{server.id} {HOST}:{server.port}", client.program.tail())
     client.connect(second.port, second.calls)
     period = scene.random.randint(11, 30)
-    client.run(f"suspend {period}", "Suspend", period)
+    with relying_on(scene, "suspended_server_is_silent"):
+        client.run(f"suspend {period}", "Suspend", period)
 
 
 @check(points=2, requirement="R15", milestone=4, name="The client prints its start and its end")
@@ -82,7 +83,8 @@ def client_names_an_unavailable_server(scene: Scene) -> None:
         try:
             client.ask("getleader", line, "", 4)
             client.answer(connect, timeout=0.5)  # some forget a server that has failed
-            client.ask("suspend 1", line, "", 4)
+            with relying_on(scene, "suspended_server_is_silent"):
+                client.ask("suspend 1", line, "", 4)
             return
         except Failed as failure:
             seen.append(failure.seen)

@@ -3,10 +3,10 @@
 import contextlib
 from collections.abc import Iterator
 
-from labtools.author import setting_up
+from labtools.author import relying_on, setting_up
 from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.sharing import Row, rows
-from labtools.grading.checks.lab06.driver.subject import LEADS, STANDS, Subject
+from labtools.grading.checks.lab06.driver.subject import ELECTIONS, LEADS, STANDS, Subject
 from labtools.grading.checks.lab06.programs.invariants import OLD_TERM, TWO_LEADERS
 from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER, ME
 
@@ -26,10 +26,10 @@ def enter(server: Subject, role: str, is_excused: bool = True) -> None:
     elif role == FOLLOWER:
         server.ask(server.heartbeat(server.state.term, 0))
     elif role == CANDIDATE:
-        server.stand(STANDS)
+        server.stand(STANDS, ELECTIONS)
         server.refuse([0])
     elif role == LEADER:
-        server.lead(*[LEADS] if is_excused else [])
+        server.lead(*[LEADS, ELECTIONS] if is_excused else [])
 
 
 @contextlib.contextmanager
@@ -87,7 +87,8 @@ def stale_terms(*roles: str) -> list[Row[Subject]]:
                 server.require(told != term - 1, f"it stays in term {term}", f"it tells {told}")
         if role == LEADER:
             traffic = server.ballot(term - 1, 2)
-            timing.judge_heartbeats(server, 1.5 * server.times.longest, traffic=traffic)
+            with relying_on(server.scene, "heartbeats_are_sent_every_50_ms"):
+                timing.judge_heartbeats(server, 1.5 * server.times.longest, traffic=traffic)
 
     return rows(steps, role=roles)
 

@@ -2,10 +2,11 @@
 
 from functools import partial
 
-from labtools.author import Scene, check, scenario_of, setting_up
+from labtools.author import Scene, check, relying_on, scenario_of, setting_up
 from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.sharing import rows, table
+from labtools.grading.checks.lab06.driver.subject import ELECTIONS
 from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER, ME, RequestVote
 from labtools.grading.checks.lab06b.driver.store import DIVERGENCE, LOSS
 from labtools.grading.checks.lab06b.driver.subject import APPLIES, LogSubject
@@ -51,9 +52,10 @@ def _is_still_a_heartbeat(server: LogSubject, role: str, gap: int) -> None:
     server.note("a request that does not fit its log still counts as a heartbeat")
     if server.ask(refused).error:
         return  # Its answer is for the other scenarios of R7.
-    server.judge_leader()
-    if role == CANDIDATE:  # By now its timer is known to run.
-        timing.judge_reset(server, refused, "a request that it refuses")
+    with relying_on(server.scene, ELECTIONS):
+        server.judge_leader()
+        if role == CANDIDATE:  # By now its timer is known to run.
+            timing.judge_reset(server, refused, "a request that it refuses")
 
 
 @_check(
@@ -187,8 +189,7 @@ def a_replaced_write_gets_no_true(scene: Scene) -> None:
             server.is_spent = True
             return  # Its SetVal does not wait so long.
         leader = server.new_leader(keeps=server.state.commit)
-        server.append(2, key=write.key if has_its_key else "")
-        server.judge_entries()
+        server.take(2, ELECTIONS, key=write.key if has_its_key else "")
         leader.commit = len(leader.log)
         server.judge(leader.request(leader.commit))
         answer = server.answer_to(write, server.times.soon)

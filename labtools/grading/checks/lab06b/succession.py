@@ -3,9 +3,10 @@
 import itertools
 from functools import partial
 
-from labtools.author import Scene, check, scenario_of, setting_up
+from labtools.author import Scene, check, relying_on, scenario_of, setting_up
 from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver.sharing import rows, table
+from labtools.grading.checks.lab06.driver.subject import ELECTIONS
 from labtools.grading.checks.lab06.spec import LEADER, RequestVote
 from labtools.grading.checks.lab06b.driver.store import BY_INDEX, LOSS, StoreCluster, pair
 from labtools.grading.checks.lab06b.driver.subject import (
@@ -33,15 +34,16 @@ def no_vote_for_a_shorter_log(scene: Scene) -> None:
             for _ in range(2):
                 server.write()
             server.judge(RequestVote(server.next_term(), 0), LOSS)
-            server.judge(server.ballot(server.next_term(), 0))
+            server.elect(0)
         elif log == "cut":
             server.fill(server.state.commit + 3, APPLIES)
-            with setting_up(CONFLICTS):
+            with relying_on(scene, CONFLICTS), setting_up():
                 replace_entries(server, keeps=1, known=0, count=1, entries="of its term")
             server.follow()
         else:
             server.fill(len(server.state.log) + 2, APPLIES)
-            server.commit(APPLIES)
+            with relying_on(scene, APPLIES):
+                server.commit()
             server.fill(len(server.state.log) + 2, APPLIES)
         _compare_logs(server)
         if all(state.index_first for state in server.possible):
@@ -50,12 +52,19 @@ def no_vote_for_a_shorter_log(scene: Scene) -> None:
     def empty(server: LogSubject) -> None:
         server.judge(RequestVote(server.next_term(), 0, 1, 1))
 
-    table(scene, LogSubject, [empty], rows(steps, log=("written", "partly committed", "cut")))
+    def keeps_its_vote_free(server: LogSubject) -> None:
+        server.fill(len(server.state.log) + 1, APPLIES)
+        server.judge(older := RequestVote(server.next_term(), 0), LOSS)
+        with relying_on(scene, ELECTIONS):
+            server.judge(server.ballot(older.term, 2))
+
+    logs = rows(steps, log=("written", "partly committed", "cut"))
+    table(scene, LogSubject, [empty], logs, [keeps_its_vote_free])
 
 
 def _compare_logs(server: LogSubject) -> None:
     """Judge its own RequestVote. Then ask for votes with logs that end around its own."""
-    own = server.stand()
+    own = server.stand(ELECTIONS)
     sent = next(call.request for call in server.peers.ballots if call.request.term == own)
     assert isinstance(sent, RequestVote)
     index, term = sent.last_index, sent.last_term
@@ -64,12 +73,12 @@ def _compare_logs(server: LogSubject) -> None:
     server.require(states, expected, f"it names entry {index} of term {term}")
     server.possible = tuple(states)
     server.dismiss()
+    server.elect(2)
     for more, later in itertools.product([-1, 0, 1], [0, -1, 1]):
         is_older = max(more, later) <= 0 and min(more, later) < 0  # in both ways of comparing
         request = RequestVote(server.next_term(), 0, index + more, term + later)
         if not server.judge(request, LOSS if is_older else "").result:
             server.judge(request, LOSS if is_older else "")  # Now the term is not new to it.
-            server.judge(server.ballot(request.term, 2))  # A refusal does not use its vote up.
 
 
 @_check(
@@ -85,7 +94,7 @@ def earlier_terms_are_not_counted(scene: Scene) -> None:
     server.write()
     for lacking in 1, 0:  # This is Figure 8 of the paper.
         leader = server.new_leader(keeps=len(server.state.log))
-        server.take(2)
+        server.take(2, ELECTIONS)
         server.reach(server.others[1:])
         server.note("from now on, requests with an entry of its own term fail")
         server.peers.loses = lambda request: any(it.term == request.term for it in request.entries)
@@ -110,7 +119,8 @@ def replies_of_an_earlier_term_do_not_count(scene: Scene) -> None:
     server.peers.delays = lambda request: not server.peers.delayed and request.term == write.term
     server.wait(lambda: server.peers.delayed, 2 * server.log_habits.round)
     server.new_leader(keeps=server.state.commit)
-    server.take(1, CONFLICTS)
+    with relying_on(scene, CONFLICTS):
+        server.take(1, ELECTIONS)
     server.reach([3])
     server.lead()
     later = server.begin_write()
@@ -141,7 +151,8 @@ def lagging_log_is_repaired(scene: Scene) -> None:
 def a_new_leader_repairs_logs(scene: Scene) -> None:
     def steps(server: LogSubject, has_write: bool, is_empty: bool) -> None:
         server.fill(max(3, len(server.state.log) + 1), APPLIES)
-        server.commit(APPLIES)
+        with relying_on(scene, APPLIES):
+            server.commit()
         server.lead(lacking=len(server.state.log) if is_empty else 2)
         _refills(server, 0, has_write)
 
@@ -183,7 +194,7 @@ def values_survive_the_leader(scene: Scene) -> None:
     if cluster.relayed:
         cluster.allow(lambda it: lagging not in it[:2], f"server {lagging} is cut off")
         store.followers = [other]
-        with setting_up(MAJORITY):
+        with setting_up(MAJORITY, APPLIES):
             pairs.append(store.set(*pair(scene)))
             store.expect([store.leader, *store.followers], *pairs[-1])
     cluster.kill(store.leader)
@@ -194,4 +205,6 @@ def values_survive_the_leader(scene: Scene) -> None:
                 store.elect(other, lagging)
             cluster.heal()
         store.follow_the_leader()
+    with setting_up(lagging_log_is_repaired):  # Of two servers, each is needed for a commit.
+        store.set(*pair(scene))
     store.audit(pairs)

@@ -6,9 +6,20 @@ from functools import partial
 
 from google.protobuf.message import Message
 
-from labtools.author import Failed, Scene, check, fill, require, scenario_of, setting_up, unfold
+from labtools.author import (
+    Failed,
+    Scene,
+    check,
+    fill,
+    relying_on,
+    require,
+    scenario_of,
+    setting_up,
+    unfold,
+)
 from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver.sharing import rows, table
+from labtools.grading.checks.lab06.driver.subject import ELECTIONS
 from labtools.grading.checks.lab06.programs.client import Client, FakeServer
 from labtools.grading.checks.lab06.programs.messages import value_in
 from labtools.grading.checks.lab06.programs.server import Server, choose_ports, described
@@ -58,8 +69,13 @@ def a_write_goes_to_the_leader_and_not_to_the_vote(scene: Scene) -> None:
                 seen = answer and answer.error or "no call with that key reaches it"
                 raise server.missed(f"it passes SetVal on to its leader, server {leader}", seen)
 
-    before = roles.VOTER, FOLLOWER, CANDIDATE, LEADER
-    table(scene, LogSubject, rows(steps, role=before, leader=roles.PEERS))
+    def steps_down(server: LogSubject, role: str, leader: int) -> None:
+        with relying_on(scene, ELECTIONS):
+            steps(server, role, leader)
+
+    followers = rows(steps, role=(roles.VOTER, FOLLOWER), leader=roles.PEERS)
+    others = rows(steps_down, role=(CANDIDATE, LEADER), leader=roles.PEERS)
+    table(scene, LogSubject, followers, others)
 
 
 @_check(points=2, requirement="R11", name="SetVal does not succeed without a leader", outcome=LOSS)
@@ -82,7 +98,8 @@ def setval_fails_without_a_leader(scene: Scene) -> None:
         if not server.read(write.key, timeout=0.5).error:  # Some answer no read while they wait.
             server.judge_value(write.key, LOSS)
             roles.enter(server, roles.VOTER)
-            server.judge(server.ballot(server.next_term(), 2))  # Its log is still empty.
+            with relying_on(scene, ELECTIONS):
+                server.judge(server.ballot(server.next_term(), 2))  # Its log is still empty.
 
     every = rows(steps, role=(roles.NEW, roles.VOTER, FOLLOWER))
     down = rows(steps, role=[FOLLOWER], is_down=[True])

@@ -3,26 +3,29 @@
 A scenario only makes the calls. `judge` then compares all their answers with spec.py.
 """
 
+from contextlib import AbstractContextManager
 from functools import partial
 from itertools import product
 
-from labtools.author import Scene, check
+from labtools.author import Scene, check, relying_on, setting_up
 from labtools.grading.checks.lab06b.driver.store import LOSS
 from labtools.grading.checks.lab06c.driver.row import ANY, Kind, Row
 from labtools.grading.checks.lab06c.driver.store import Store
 
 WRONG_SWAP = "a compare-and-set that does not do what it answers"
 TWICE = "a write that is applied twice"
+_SWAPPED = "CompareAndSet swaps if, and only if, the key has the expected value"
 _ONCE = "a retry changes nothing, and gets the result of the first try"
 _OWN = "a write gets `success` only once its own entry is committed and applied"
 
 VALUES = None, "", "a"  # None stands for an absent value.
 # A kind of write is the key's value before, the expected value, and the new one.
-SET, CHANGE, REFUSED = (None, ANY, "b"), ("a", "a", "b"), (None, "a", "b")
+SET, CHANGE, REFUSED = ("a", ANY, "b"), ("a", "a", "b"), (None, "a", "b")
 RESULTS: list[Kind] = [SET, CHANGE, REFUSED]
-KINDS: list[Kind] = [*RESULTS, (None, None, ""), ("", "", None)]
+RARE: list[Kind] = [(None, None, ""), ("", "", None)]  # with deletes and empty values
 COMPARISONS = [*product(VALUES, VALUES, ["b"]), ("a", "A", "b")]
 REMOVALS = ("a", "a", ""), ("a", "a", None), ("a", None, None)
+SWAPS, RETRIES = "swaps_only_the_expected_value", "retry_gets_the_first_result"
 _swap_check = partial(check, milestone=2, outcome=WRONG_SWAP)
 _check = partial(check, milestone=2, outcome=TWICE, starts_early=True)
 
@@ -42,7 +45,7 @@ def swaps_only_the_expected_value(scene: Scene) -> None:
 
 def _swaps(store: Store, kind: Kind) -> None:
     (row := Row(store, kind)).send_through_a_follower()
-    row.judge("CompareAndSet swaps if, and only if, the key has the expected value", WRONG_SWAP)
+    row.judge(_SWAPPED, WRONG_SWAP)
 
 
 def _sent_to_a_deposed_leader(store: Store) -> list[Row]:
@@ -61,7 +64,9 @@ def _sent_to_a_deposed_leader(store: Store) -> list[Row]:
 @_swap_check(points=5, requirement="R7", name="One of two rivals wins", batch="races")
 def one_of_two_rivals_swaps(scene: Scene) -> None:
     """Of two clients that try to change the same value at once, exactly one swaps."""
-    Store.shared(scene).each([(None, "b"), ("", None), ("a", "b")], _compete)
+    (store := Store.shared(scene)).each([(None, "b"), ("a", "b")], _compete)
+    with relying_on(scene, SWAPS):
+        store.each([("", None)], _compete)
 
 
 def _compete(store: Store, old: str | None, new: str | None) -> None:
@@ -74,14 +79,17 @@ def _compete(store: Store, old: str | None, new: str | None) -> None:
 def retry_gets_the_first_result(scene: Scene) -> None:
     """A retry of a write changes nothing and gets the first result; an older write is ignored."""
     store = Store.shared(scene)
-    store.each(product(KINDS), _retry_twice)
+    store.each(product(RESULTS), _retry_twice)
     store.each([(SET, True), (CHANGE, False)], _is_overtaken)
     store.each([(SET, 0), (CHANGE, 1)], _has_no_session)
+    with relying_on(scene, SWAPS):
+        store.each(product(RARE), _retry_twice)
 
 
 def _retry_twice(store: Store, kind: Kind) -> None:
     (row := _written_and_undone(store, kind)).send_through_a_follower()
-    _retry(store, row)
+    row.write.send()
+    row.judge(_ONCE, TWICE)
 
 
 def _is_overtaken(store: Store, kind: Kind, was_applied: bool) -> None:
@@ -109,8 +117,9 @@ def retry_before_the_commit(scene: Scene) -> None:
 
 def _retry_at_once(store: Store, kind: Kind) -> None:
     row = Row(store, kind)
-    store.overlap(row.key, row.write, row.undo(), row.write)
-    row.judge(_ONCE, TWICE)
+    with _relying(store, row):
+        store.overlap(row.key, row.write, row.undo(), row.write)
+        row.judge(_ONCE, TWICE)
 
 
 @_check(points=5, requirement="R9", name="A new leader knows a retry", batch="retries")
@@ -119,7 +128,7 @@ def retry_at_a_new_leader(scene: Scene) -> None:
     store = Store.shared(scene)
     answered = [_written_and_undone(store, kind) for kind in RESULTS]
     store.change_leader()
-    store.each(product(answered), _retry)
+    store.each([[answered[RESULTS.index(CHANGE)]]], _retry)
     waiting = [Row(store, kind) for kind in RESULTS]
     store.block_commits()
     for row in waiting:
@@ -133,8 +142,13 @@ def retry_at_a_new_leader(scene: Scene) -> None:
 @_check(points=4, requirement="R9", name="A retry outlives a restart", batch="races")
 def retry_after_a_restart(scene: Scene) -> None:
     """A kill of all servers changes no key, and a retry still gets the first result."""
-    store = Store.shared(scene)
-    rows = [_written_and_undone(store, kind) for kind in KINDS]
+    _retry_after_a_restart(store := Store.shared(scene), RESULTS)
+    with relying_on(scene, SWAPS):
+        _retry_after_a_restart(store, RARE)
+
+
+def _retry_after_a_restart(store: Store, kinds: list[Kind]) -> None:
+    rows = [_written_and_undone(store, kind) for kind in kinds]
     store.restart_all()
     store.settle()
     store.each(product(rows), lambda _, row: row.judge("a restart changes no key", LOSS))
@@ -142,11 +156,19 @@ def retry_after_a_restart(scene: Scene) -> None:
 
 
 def _written_and_undone(store: Store, kind: Kind) -> Row:
-    (row := Row(store, kind)).write.send()
-    row.undo().send()
+    with setting_up(SWAPS):
+        (row := Row(store, kind)).write.send()
+        row.undo().send()
+        store.judge(row.key, _SWAPPED, WRONG_SWAP)
     return row
 
 
 def _retry(store: Store, row: Row) -> None:
-    row.write.send()
-    row.judge(_ONCE, TWICE)
+    with _relying(store, row):
+        row.write.send()
+        row.judge(_ONCE, TWICE)
+
+
+def _relying(store: Store, row: Row) -> AbstractContextManager[None]:
+    """A bug in the retries of only some kinds of write is for the check of R8."""
+    return relying_on(store.scene, *[] if row.kind == CHANGE else [RETRIES])

@@ -34,12 +34,15 @@ RESETS = "heartbeats_reset_the_timer"
 STANDS = "candidate_asks_every_peer"
 STANDS_AGAIN = "minority_elects_no_leader"
 LEADS = "five_servers_need_three"
+VOTES = "one_vote_in_a_term"
+STEPS_DOWN = "leader_steps_down_for_a_higher_term"
+ELECTIONS = "elections_keep_their_rules"  # In lab 6b, this one check stands for all of them.
 
 GET_LEADER = Command("GetLeader")
 IN_FLIGHT = 0.15  # s in which a call that was made has arrived
 BLOCKS = "does it hold its lock during a call, call its peers in turn, or run out of threads?"
 _BLOCKED = 0.1  # s without a reply, after which the server may be waiting for its own calls
-_ELECTIONS = 3  # for one victory, since a busy machine can make the votes late
+_MOST_ELECTIONS = 3  # for one victory, since a busy machine can make the votes late
 
 
 def servers(ids: Collection[int]) -> str:
@@ -115,7 +118,7 @@ class Subject:
     def spoil(self) -> NoReturn:
         """Let the scenario begin again, since the server's timer has run out in it."""
         expected, seen = "no election while requests come", "its timer runs out between two steps"
-        with setting_up(RESETS):
+        with setting_up(RESETS, ELECTIONS):
             raise Spoiled(expected, seen, steps=self.scene.tried)
 
     @contextlib.contextmanager
@@ -199,8 +202,14 @@ class Subject:
 
     def send(self, request: Request) -> Answer:
         """Send a request that gives the server its term. Nothing excuses a failure of the first."""
-        with setting_up(ADOPTS) if self.state.term else setting_up():
+        own = STEPS_DOWN if self.state.role == LEADER else ADOPTS
+        with setting_up(own, ELECTIONS) if self.state.term else setting_up():
             return self.judge_adoption(request)
+
+    def elect(self, candidate: int) -> None:
+        """Let it vote for a candidate of a new term."""
+        with setting_up(VOTES, ELECTIONS):
+            self.judge(self.ballot(self.next_term(), candidate))
 
     def follow(self) -> Answer:
         """Let server 0 win the next term; return the answer to its first heartbeat."""
@@ -304,8 +313,9 @@ class Subject:
 
     def stand(self, *excuses: str) -> int:
         """Wait until it is a candidate whose election has just begun; return the term."""
-        for _ in range(_ELECTIONS):
-            with setting_up(STANDS_AGAIN) if self.state.role == CANDIDATE else setting_up(*excuses):
+        for _ in range(_MOST_ELECTIONS):
+            is_again = self.state.role == CANDIDATE
+            with setting_up(STANDS_AGAIN, ELECTIONS) if is_again else setting_up(*excuses):
                 if self.judge_election().time > self.link.now() - self.times.shortest / 2:
                     break
         return self.state.term
@@ -366,7 +376,7 @@ class Subject:
         excuses: Collection[str] = (),
     ) -> None:
         """Judge that these answers make it the leader."""
-        for _ in range(_ELECTIONS):
+        for _ in range(_MOST_ELECTIONS):
             self.vote(term := self.stand(*excuses), granted, refused, lost)
             if self.leads(term):
                 self.peers.undecided_from = math.inf

@@ -11,7 +11,7 @@ class Row:
     """A key that has its value before, and a client whose next write is `write`."""
 
     def __init__(self, store: Store, kind: Kind) -> None:
-        before, expected, value = kind
+        before, expected, value = self.kind = kind
         self._store, self.key, self.client = store, new_key(store.scene), store.client()
         if before is not None:
             with setting_up():
