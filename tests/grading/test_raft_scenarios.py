@@ -11,7 +11,7 @@ import pytest
 from labtools.author import Failed, Unobservable, Unsafe, setting_up
 from labtools.catalog import REPLICATION
 from labtools.grading.checks.lab06.driver.sharing import table
-from labtools.grading.checks.lab06.driver.subject import Subject
+from labtools.grading.checks.lab06.driver.subject import ELECTIONS, Subject
 from labtools.grading.checks.lab06.spec import AppendEntries
 from labtools.grading.checks.lab06b.driver.subject import LogSubject
 from labtools.grading.loader import known
@@ -195,6 +195,22 @@ def test_a_bug_of_the_log_shows_its_harm_in_its_check(old, new, check):
     kind = core((old, new))
     found = [failure_of(steps, kind) for name, steps in scenarios(REPLICATION) if name == check]
     assert any(isinstance(it, Unsafe) for it in found)
+
+
+@pytest.mark.parametrize(
+    "old, role",
+    [
+        ("self.observe(request.term, now)\n        granted", "LEADER"),
+        ("self.observe(request.term, now)\n        if request.term <", "LEADER"),
+        ("self.observe(request.term, now)\n        if request.term <", "CANDIDATE"),
+    ],
+)
+def test_a_role_that_never_ends_can_be_excused_in_every_check_of_the_log(old, role):
+    refusal = "RequestVoteReply(self.current_term, False)" if "granted" in old else False
+    new = f"if self.role is Role.{role}: return {refusal}\n        {old}"
+    found = dict(failures(REPLICATION, core((old, new))))
+    assert found.pop(ELECTIONS) and found
+    assert all(ELECTIONS in (it._set_up_by or ()) for it in found.values()), told(found.items())
 
 
 def test_a_server_that_never_leads_earns_nothing_for_the_rules_of_a_leader():

@@ -24,6 +24,7 @@ from tests.grading.zoo.specimens import Specimen
 def examine(specimen: Specimen, machine: Machine, rubric: list, args) -> tuple[bool, str]:
     """Run the tests that a specimen is about; return whether they judged it right, and a report."""
     tests = [test for test in rubric if test.lab == specimen.lab]
+    tests = [test for test in tests if test.requirement not in specimen.row.get("without", [])]
     needed = specimen.needed({test.test for test in tests})
     if args.only:
         needed = set(args.only) | specimen.failing()

@@ -8,7 +8,7 @@ Each of these folders has a JSON list for each lab:
     fakes   programs that do no work get `at_most` so many points.
     cases   `expect` is "all points", "loses points", "named test passes" or "named test fails".
             The tests in `keeps` lose nothing, or are not judged. `first` lists the requirements
-            that the report's first step may name.
+            that the report's first step may name, and `without` those that the rubric drops.
 
 An edit replaces `old` by `new` in a `file`; without `old` it writes the whole file. A row may also
 have a `folder` to copy over the lab, a pattern that a `remark` must match, and points `at_least`.

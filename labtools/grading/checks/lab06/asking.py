@@ -153,7 +153,7 @@ def server_prints_the_required_lines(scene: Scene) -> None:
     term = server.lead()
     candidate = "The leader is dead", f"I am a candidate. Term: {term}", f"Voted for node {ME}"
     prints(*candidate, "Votes received", f"I am a leader. Term: {term}")
-    server.ask(server.heartbeat(term := server.next_term(), 2))
+    server.send(server.heartbeat(term := server.next_term(), 2))
     prints(f"I am a follower. Term: {term}")
     is_given = server.send(server.ballot(term := server.next_term(), 0)).result
     prints(f"I am a follower. Term: {term}", *(["Voted for node 0"] if is_given else []))

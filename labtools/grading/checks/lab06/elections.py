@@ -3,7 +3,7 @@
 import time
 from collections.abc import Callable
 
-from labtools.author import Scene, check, pass_time, require, scenario_of, wait
+from labtools.author import Scene, check, pass_time, require, scenario_of, setting_up, wait
 from labtools.grading.checks.lab06.driver.sharing import start
 from labtools.grading.checks.lab06.programs.cluster import Cluster
 from labtools.grading.checks.lab06.programs.habits import Habits
@@ -101,7 +101,8 @@ def new_leader_after_a_suspension(scene: Scene) -> None:
     period = max(2, int(patience(scene) / 2), int(3 * longest))
     wakes = time.perf_counter() + period
     cluster.servers[old].suspend(period)
-    cluster.leader(cluster.others(old), above=term, timeout=period)
+    with setting_up(new_leader_after_a_death):
+        cluster.leader(cluster.others(old), above=term, timeout=period)
     # On a busy machine a chance election would depose it, whatever it makes of the heartbeats.
     vote, lane = described(scene, VOTE), f"server {old}"
     scene.network.lose(

@@ -7,7 +7,14 @@ from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.sharing import rows, table
 from labtools.grading.checks.lab06.driver.subject import ELECTIONS
-from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER, ME, RequestVote
+from labtools.grading.checks.lab06.spec import (
+    CANDIDATE,
+    FOLLOWER,
+    LEADER,
+    ME,
+    AppendEntries,
+    RequestVote,
+)
 from labtools.grading.checks.lab06b.driver.store import DIVERGENCE, LOSS
 from labtools.grading.checks.lab06b.driver.subject import APPLIES, LogSubject
 
@@ -45,17 +52,21 @@ def follower_refuses_a_gap(scene: Scene) -> None:
 
 
 def _is_still_a_heartbeat(server: LogSubject, role: str, gap: int) -> None:
+    def follows(request: AppendEntries, what: str) -> None:
+        if not server.ask(request).error:  # Its answer is for the other rows.
+            server.judge_leader()
+            if role == CANDIDATE:  # By now its timer is known to run.
+                timing.judge_reset(server, request, what)
+
     server.fill(len(server.state.log) + 1)
+    with relying_on(server.scene, ELECTIONS):
+        roles.enter(server, role)
+        follows(server.heartbeat(server.next_term(), 2), "each heartbeat")
     roles.enter(server, role)
     end = len(server.state.log)
     refused = server.new_leader(entries=3, keeps=end - 1).request(end + gap)
     server.note("a request that does not fit its log still counts as a heartbeat")
-    if server.ask(refused).error:
-        return  # Its answer is for the other scenarios of R7.
-    with relying_on(server.scene, ELECTIONS):
-        server.judge_leader()
-        if role == CANDIDATE:  # By now its timer is known to run.
-            timing.judge_reset(server, refused, "a request that it refuses")
+    follows(refused, "a request that it refuses")
 
 
 @_check(

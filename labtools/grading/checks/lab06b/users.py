@@ -34,7 +34,10 @@ _check = partial(check, milestone=4)
 def follower_forwards_setval(scene: Scene) -> None:
     """A follower forwards SetVal, and returns the leader's result."""
     store = StoreCluster(scene)
-    for follower in store.followers:
+    # Whether the leader's rival has become a follower is for the rows of the other scenario.
+    rivals = [i for term, i in store.cluster.elections() if term == store.term]
+    store.followers.sort(key=lambda i: i not in rivals)
+    for follower in (i for i in store.followers if i not in rivals):
         store.set_and_read(*pair(scene), at=follower)
     # Now the leader needs this follower's copy, which it must take while it waits for the result.
     store.cluster.kill(store.followers.pop(0))

@@ -372,7 +372,7 @@ class LogSubject(Subject):
         """Judge that each of its requests so far has had a piece of its log."""
         if self._foreign:
             expected = "a request has entries of its log, and the index and term of the one before"
-            raise self.wrong(expected, f"it sends {self.words(self._foreign[0])}")
+            raise self.wrong(expected, f"it sends {self.words(self._foreign[0])}", certain=False)
 
     def judge_uncommitted(self, entry: Entry, why: str) -> None:
         """Judge that neither its store nor its next requests show an entry as committed."""
