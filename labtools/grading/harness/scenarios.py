@@ -102,7 +102,7 @@ def each_row(
             if isinstance(failed, Spoiled) and not failures:
                 raise
             count["failed"] += 1
-            failures.append(_with_its_report(scene, failed))
+            failures += [_with_its_report(scene, failed), *failed._others]  # Tables may nest.
             own = [it for it in failures if not it._relies]
             is_slow = 0 < most_failures <= sum(it.may_be_late for it in own)
             if is_slow or any(isinstance(it, Unsafe) for it in own) or scene.is_attached:
