@@ -127,8 +127,7 @@ def grade_class(args: argparse.Namespace, scratch: Path) -> int:
         term.save()
         _grade_outdated(args, term, hand_ins, options)
         run.doubts = [doubt for hand_in in hand_ins for doubt in hand_in.doubts]
-        for account in term:
-            publishing.write_reports_of(term, account)
+        publishing.write_reports_of(term, term)
         overview = publishing.publish(term, run)
         roster = term.roster()
         roster.strays = run.strays
@@ -165,8 +164,7 @@ def _grade_outdated(
         options, sandbox = work[name][1], "".join(warnings)
         accounts = hand_in.record(results, options, args.packages, sandbox, is_forced)
         term.save(*accounts)
-        for account in accounts:
-            publishing.write_reports_of(term, account)
+        publishing.write_reports_of(term, accounts)
         marks = {result.lab: accounts[0].mark(result.lab) for result in results}
         return Sheet(hand_in.submission, marks)
 

@@ -2,13 +2,15 @@
 
 import json
 import os
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from labtools.catalog import LabId
 from labtools.grading.common.results import LabResult
 from labtools.grading.reports import formats, review
 from labtools.grading.reports.console import line, terminal
-from labtools.grading.reports.marks import Sheet, labs_of
+from labtools.grading.reports.marks import Sheet, labs_of, most_by_lab
 from labtools.grading.reports.pages import render
 from labtools.grading.reports.review import missing_packages, needs_review
 from labtools.grading.reports.words import explain, number, plain, submissions
@@ -54,9 +56,10 @@ def write_one(
     results: list[LabResult],
     fingerprint: str,
     overrides: Overrides | None = None,
+    of_class: Mapping[LabId, float] = {},
 ) -> None:
     """Write the reports of one submission."""
-    sheet, folder = Sheet.of(submission, results, overrides), out / submission.name
+    sheet, folder = Sheet.of(submission, results, overrides, of_class), out / submission.name
     content = json.dumps(formats.gradescope(sheet, fingerprint), indent=1)
     write(folder / "results.json", content + "\n")
     for name in ("report.md", "report.html"):
@@ -71,7 +74,8 @@ def write_class(
     overview: review.Overview,
 ) -> None:
     """Write the reports of the class, and an empty overrides file if it has none."""
-    sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
+    most = most_by_lab(graded)
+    sheets = [Sheet.of(roster.submissions[name], graded[name], overrides, most) for name in graded]
     sheets.sort(key=lambda sheet: sheet.submission.name)
     overrides_file = (overrides and overrides.path) or out / "overrides.csv"
     if not overrides_file.exists():  # with a byte order mark, Excel saves it as UTF-8 again

@@ -1,7 +1,8 @@
 """Marks: the grader's results with the teacher's overrides applied."""
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from itertools import chain
 
 from labtools.catalog import LabId, label, order
 from labtools.grading.common.results import IN_CHECK, LabResult, Result
@@ -145,14 +146,19 @@ class Sheet:
 
     submission: Submission
     marks: dict[LabId, Mark]
+    skipped: dict[LabId, float] = field(default_factory=dict)  # the points of classmates' labs
 
     @classmethod
     def of(
-        cls, submission: Submission, results: list[LabResult], overrides: Overrides | None = None
+        cls,
+        submission: Submission,
+        results: list[LabResult],
+        overrides: Overrides | None = None,
+        of_class: Mapping[LabId, float] = {},
     ) -> "Sheet":
         decided = overrides or Overrides()
         marks = {lab.lab: Mark(lab, decided.of(submission.name, lab.lab)) for lab in results}
-        return cls(submission, marks)
+        return cls(submission, marks, {lab: of_class[lab] for lab in of_class if lab not in marks})
 
     @property
     def score(self) -> float:
@@ -160,7 +166,7 @@ class Sheet:
 
     @property
     def most(self) -> float:
-        return rounded(sum(mark.lab.most for mark in self.marks.values()))
+        return rounded(sum([mark.lab.most for mark in self.marks.values()] + [*self.skipped.values()]))
 
     @property
     def judged(self) -> bool:
@@ -170,6 +176,12 @@ class Sheet:
 def are_final(marks: Collection[Mark]) -> bool:
     """Tell whether the sum of some marks may go into a gradebook."""
     return all(mark.judged for mark in marks) and any(mark.is_given for mark in marks)
+
+
+def most_by_lab(graded: dict[str, list[LabResult]]) -> dict[LabId, float]:
+    """Return the points of each lab that some student of a class has."""
+    labs = sorted(chain(*graded.values()), key=lambda it: (order(it.lab), it.most))
+    return {it.lab: it.most for it in labs}
 
 
 def labs_of(sheets: list[Sheet]) -> list[LabId]:

@@ -29,6 +29,14 @@ def test_a_second_week_adds_a_column_and_no_row(week1):
     assert "Needs review: nothing" in week1.section("review")
 
 
+def test_a_skipped_week_counts_in_the_total_and_gives_no_mark(week1):
+    week1.grade(week1.download("week2.zip", canvas("ann_1", 20, 2), canvas("cy_3", 21, 2)))
+    assert [row[4] for row in week1.table("summary.csv")] == ["most", "200", "200", "200"]
+    report = (week1.out / "cy_3/report.md").read_text("utf-8")
+    assert "100 of 200 points\n\nLab 1 (100 points) has no submission" in report
+    assert [row[0] for row in week1.table("gradebooks/lab2.csv")] == ["Student", "ann", "cy"]
+
+
 def test_a_late_student_is_graded_alone_and_joins_the_class(week1):
     week1.download("late.zip", canvas("cy_LATE_3", 12))
     week1.grade("late.zip")
