@@ -21,7 +21,9 @@ from labtools.grading.submissions.exports import CANVAS, MOODLE
 
 _PARTICIPANT = re.compile(r"([^\d]*[^\W\d]\W*)(\d+)(?:\.0)?")
 _EMAIL = re.compile(r"[^@\s]+@[^@\s]+")
-_STATUS = "status", "statut", "estado", "stato", "статус"  # in a worksheet without names
+_STATUS = "status", "statut", "estado", "stato", "статус"
+# Of the parts of a status, an extension and "overdue by:" also have a number, but after a colon.
+_LATE = re.compile(r"(?!.*(\d{4}|[:：]|early)).*\d")
 _CLASSROOM = "identifier", "githubusername", "githubid", "name", "groupname"
 _HEADINGS = {
     "name": r"(full|student)?name|student",
@@ -43,6 +45,7 @@ class Line:
     keys: list[str] = field(default_factory=list)  # the school's ids and logins
     account: str = ""  # its name, once it is found
     login: str = ""  # on GitHub
+    late: str = ""  # in Moodle's words, such as "1 day 2 hours late"
 
 
 @dataclass
@@ -141,12 +144,14 @@ def _moodle(path: Path, table: list[list[str]]) -> ClassList | None:
     modified = max(dates, key=lambda i: (_word(header[grade]) in _word(header[i]), i))
     has_names = grade > 2 and _word(header[1]) not in _STATUS
     after_name = 2 if has_names else 1
+    status = next((i for i, title in enumerate(header) if _word(title) in _STATUS), 0)
     lines = []
     for hit, row in zip(hits, rows, strict=True):
         about = list(map(_text, row[after_name:grade]))
         email = next(filter(_EMAIL.fullmatch, about), "")
         name = _text(row[1]) if has_names else hit[1].strip()
-        lines.append(Line(Student(name, hit[2], email), row, about))
+        late = next(filter(_LATE.match, _text(row[status]).split(" - ")), "") if status else ""
+        lines.append(Line(Student(name, hit[2], email), row, about, late=late.rstrip(" -")))
     changeable = dates[0] - 1 if dates[0] > grade + 2 else 0
     return ClassList(path, MOODLE, table, lines, grade, modified, changeable=changeable)
 

@@ -9,7 +9,9 @@ from labtools.grading import submissions
 from labtools.grading.engine.grade import Options, unjudged
 from labtools.grading.reports.marks import labs_in_order
 from labtools.grading.submissions import Unusable
+from labtools.grading.submissions.exports import MOODLE
 from labtools.grading.term import assignments, decisions, downloads, groups
+from labtools.grading.term.class_lists import Line
 from labtools.grading.term.classroom import ClassroomDirectory, lacks_roster
 from labtools.grading.term.downloads import Files, HandIn
 from labtools.grading.term.record import NOTHING, PROGRAMS, Account, Run, Term, Work
@@ -38,6 +40,8 @@ def take_in(
     if map_file:
         downloads.follow_map(term, hand_ins, map_file, run.labs)
     _enter(run, hand_ins, options, assignments.labs_of_others(term, run.class_list))
+    if run.class_list and run.class_list.lms == MOODLE:
+        _enter_lateness(term, run, lines)
     due = {work for hand_in in hand_ins for _, work in hand_in.works}
     decisions.tie(term, run.overrides, options, seen, due)
     run.due = [lab for lab in run.labs if any(lab in hand_in.labs for hand_in in hand_ins)]
@@ -51,6 +55,16 @@ def take_in(
     _add_notices(term, run, hand_ins, options)
     run.strays = [name for name in roster.strays if not _is_own_file(name, run, map_file)]
     return hand_ins
+
+
+def _enter_lateness(term: Term, run: Run, lines: list[Line]) -> None:
+    """Take from Moodle's worksheet what Canvas tells in the names of files."""
+    for line in lines:
+        for work in term.accounts[line.account].current.values():
+            if work.receipt.id == line.student.id:
+                work.receipt = replace(work.receipt, late=bool(line.late))
+    if late := [f"{line.student.name} ({line.late})" for line in lines if line.late]:
+        run.facts.append(f"handed in late: {', '.join(late)}")
 
 
 def _is_own_file(name: str, run: Run, map_file: Path | None) -> bool:
@@ -178,6 +192,8 @@ def is_later(new: Work, works: list[Work], files: Files) -> bool:
 def _refresh(old: Work, new: Work, is_alone: bool) -> None:
     """Keep what is now known of a submission that was there before."""
     before, now = old.receipt, new.receipt
+    if now.lms == MOODLE:  # This run may lack the worksheet.
+        now = replace(now, late=before.late)
     # A later week's submission may have this lab too, but its receipt is of another assignment.
     is_same_assignment = is_alone or old.upload in ("", new.upload)
     if is_same_assignment and before.id in ("", now.id) and now.serial >= before.serial:

@@ -76,6 +76,26 @@ def test_a_grade_that_cannot_be_changed_stays_and_is_named(week1, no, workflow):
     assert week1.table()[1] == cells(text)[1] and grades(week1)[1] == "8"
 
 
+@pytest.mark.parametrize(
+    "status, late",
+    [
+        ("Submitted for grading - 1 day 2 hours late - Graded -  - ", "lab1"),
+        ("Zur Bewertung abgegeben - 5 Minuten später", "lab1"),
+        ("Submitted for grading - 2 hours early", ""),
+        ("No submission - Assignment is overdue by: 3 days", ""),
+        ("Submitted for grading - Extension granted until: 5 May 2025 12:00 AM", ""),
+    ],
+)
+def test_lateness_is_shown_for_the_worksheet_s_own_lab_and_is_kept(week1, status, late):
+    week1.download("week2.zip", moodle("Ann Lee_21", 2))
+    week1.grade("week2.zip", *sheet(week1, 21))
+    text = worksheet(11).replace("Neu", status, 1)
+    said = week1.grade("week1.zip", "--roster", week1.write("w.csv", text))
+    assert (f"Ann Lee ({status.split(' - ')[1]})" in said) == bool(late)
+    week1.grade("week1.zip")
+    assert week1.table("summary.csv")[1][8:] == late.split()
+
+
 def test_a_locked_grade_that_is_right_needs_no_word(week1):
     text = worksheet(11).replace(',,"20,00",Ja', ',"20,00","20,00",Nein', 1)
     assert "cannot" not in week1.grade("week1.zip", "--roster", week1.write("w.csv", text))
