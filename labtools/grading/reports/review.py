@@ -3,7 +3,7 @@
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from labtools.catalog import LabId, label, order
@@ -12,6 +12,7 @@ from labtools.grading.reports import words
 from labtools.grading.reports.marks import Entry, Mark, Sheet
 from labtools.grading.reports.packages import installable, missing_files
 from labtools.grading.submissions.finding import NO_PROGRAM
+from labtools.grading.submissions.overrides import WHOLE_LAB
 from labtools.grading.submissions.own_modules import NO_MODULE
 
 MANY = 5  # checks with one cause, which may be a habit that the checks do not know
@@ -116,6 +117,7 @@ def _reasons(mark: Mark) -> list[str]:
         f"no points; first seen: {first_loss}": has_nothing,
         shared: bool(shared) and not (has_nothing or modules or files),
         no_file: bool(files),
+        (cap := remaining_cap(mark)): bool(cap),
         f"not charged. {words.finding(lab)}": bool(lab.finding),
         f"excuses more points than it costs, so it may hide other bugs: {cheap}": bool(cheap),
         f"a program cannot import {', '.join(sorted(modules))}": bool(modules),
@@ -125,6 +127,20 @@ def _reasons(mark: Mark) -> list[str]:
         f"failed on a busy machine; delete its folder in OUT to grade again: {busy}": bool(busy),
     }
     return [reason for reason, holds in reasons.items() if holds] + excess + lab.notes
+
+
+def remaining_cap(mark: Mark) -> str:
+    """Return a line on the checks that still cap a lab in which the teacher has changed a check."""
+    lab, given = mark.lab, mark.override.points
+    if not given or WHOLE_LAB in given or lab.score == lab.uncapped:
+        return ""
+    alone = (replace(lab, results=[result]).capped_by for result in lab.results)
+    holders = [it.test for it in alone if it and (it.test.cap or 0) * lab.most < 100 * lab.uncapped]
+    return (
+        f"your override gives {words.number(lab.uncapped)} points, but a cap of "
+        f"{words.number(lab.score)} is held by {', '.join(test.test for test in holders)}: "
+        "to lift it, give points there too, or for the whole lab"
+    )
 
 
 def _shared_cause(lab: LabResult) -> str:

@@ -3,13 +3,14 @@
 import copy
 from collections import Counter
 from collections.abc import Iterable
+from itertools import product
 from pathlib import Path
 from urllib.parse import quote
 
 from labtools.catalog import label, slug
 from labtools.grading import reports
 from labtools.grading.reports.marks import Sheet, labs_in_order, most_by_lab
-from labtools.grading.reports.review import Overview, Reason, some
+from labtools.grading.reports.review import Overview, Reason, remaining_cap, some
 from labtools.grading.reports.words import counted
 from labtools.grading.submissions import Overrides
 from labtools.grading.submissions.overrides import WHOLE_LAB
@@ -38,6 +39,9 @@ def publish(term: Term, run: Run) -> Overview:
     roster.strays = run.strays
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
     facts = [*run.facts, *decisions.split_groups(term, run.due)]
+    for sheet, lab in product(sheets, run.due):
+        if lab in sheet.marks and (cap := remaining_cap(sheet.marks[lab])):
+            facts.append(f"{sheet.submission.name}: Lab {label(lab)}: {cap}")
     overview = Overview(facts, notices=[*run.notices, *_notices(term, run)])
     overview.is_complete = not run.doubts
     _export(term, run, overview)

@@ -37,6 +37,19 @@ def test_a_skipped_week_counts_in_the_total_and_gives_no_mark(week1):
     assert [row[0] for row in week1.table("gradebooks/lab2.csv")] == ["Student", "ann", "cy"]
 
 
+def test_an_override_that_leaves_a_cap_names_the_check_that_holds_it(teacher):
+    rows = "1,start_is_acked,60,", "1,file_is_saved,20,70", "1,data_is_raw,20,70"
+    teacher.write("rubric.csv", "\n".join(["lab,test,points,cap", *rows]))
+    for check in "file_is_saved", "data_is_raw":
+        teacher.machine.outcomes[check] = [Outcome("unsafe", certain=True)]
+    teacher.decide("ann,1,file_is_saved,20", columns="test,points")
+    line = "gives 80 points, but a cap of 70 is held by data_is_raw:"
+    assert line in teacher.grade(teacher.download("week1.zip", work("ann/")))
+    assert line in teacher.section("review")
+    teacher.decide("ann,1,file_is_saved,20", "ann,1,data_is_raw,1", columns="test,points")
+    assert "held by" not in teacher.grade("week1.zip") and teacher.marks() == {"ann": ["81"]}
+
+
 def test_a_late_student_is_graded_alone_and_joins_the_class(week1):
     week1.download("late.zip", canvas("cy_LATE_3", 12))
     week1.grade("late.zip")
