@@ -277,5 +277,13 @@ def test_the_plain_solutions_in_a_full_one_are_no_part_of_it(tmp_path):
         assert find_lab(plain_folder(lab), lab).folder == plain_folder(lab)
 
 
+def test_in_a_clone_of_this_project_the_student_s_own_folder_counts(tmp_path):
+    for name in "lab01_udp", "tests/lab01", "lab04_grpc":
+        shutil.copytree(ROOT / name, tmp_path / name)
+    shutil.copytree(plain_folder(1), tmp_path / "mine")
+    found = find(tmp_path)
+    assert found[1].folder.name == "mine" and "own solution" in found[4].notes[0]
+
+
 def test_a_student_may_have_a_folder_called_plain(tmp_path):
     assert folders(put(tmp_path, lab_files(1, "lab01_udp/plain/"))) == {1: "lab01_udp/plain"}

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from labtools import catalog
 from labtools.catalog import DURABILITY, OPTIONAL, REPLICATION, REQUIRED, LabId, label
 from labtools.grading.common.files import Unusable, encoding_of, work_paths
 from labtools.grading.harness.lab import Signs
@@ -174,8 +175,14 @@ def _choose(number: LabId, folders: dict[Path, "_Folder"]) -> Found | None:
     fitting = [hit for hit in fitting if _is_begun(hit, folders)] or fitting
     equals = [folders[hit.folder] for hit in fitting if hit.score == fitting[0].score]
     sequels = {one.folder for one in equals if any(one.continues(it, number) for it in equals)}
-    best, *rest = sorted(fitting, key=lambda hit: hit.folder in sequels)
+    # A student may have worked in a clone of this project.
+    ours = [it for it in folders if it.name in catalog.LABS and folders[it].has("cli/startup.py")]
+    ours += [it.with_name("tests") for it in ours]
+    cloned = {hit.folder for hit in fitting if any(map(hit.folder.is_relative_to, ours))}
+    best, *rest = sorted(fitting, key=lambda hit: (hit.folder in cloned, hit.folder in sequels))
     taken = folders[best.folder]
+    if best.folder in cloned:
+        best.notes.append(f"The folder {taken.name} looks like this project's own solution")
     if may_guess := not _exact_names(number):
         taken.fill_last_role(best)
     best.others = [
