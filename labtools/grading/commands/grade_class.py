@@ -205,7 +205,7 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("subs", nargs="?", type=parse_path, help="a folder of submissions, or a platform's export")
     add("out", nargs="?", type=parse_path, help="where the reports go")
     add("--labs", type=parse_labs, default=list(REQUIRED), help="such as 1,3,6b (default: 1 to 6)")
-    listed = "the class as Moodle, Canvas, GitHub Classroom or you list it, to be filled in"
+    listed = "the class as Moodle, Canvas, Classroom 50 or you list it, to be filled in"
     add("--roster", type=parse_path, metavar="FILE", help=listed)
     named = "the roster's column for a lab, by its title or Canvas's number; may be repeated"
     add("--column", action="append", default=[], metavar="LAB=COLUMN", help=named)

@@ -166,7 +166,8 @@ class Sheet:
 
     @property
     def most(self) -> float:
-        return rounded(sum([mark.lab.most for mark in self.marks.values()] + [*self.skipped.values()]))
+        own = sum(mark.lab.most for mark in self.marks.values())
+        return rounded(own + sum(self.skipped.values()))
 
     @property
     def judged(self) -> bool:

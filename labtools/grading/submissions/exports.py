@@ -27,7 +27,7 @@ CANVAS_ENTRY = re.compile(
     r"(?P<id>[1-9]\d*|(?<=anon_)[A-Za-z0-9]{5})"
     r"_(?:(?P<serial>[1-9]\d*)_|(?=(?:text|link)\.html$))(?P<file>.+)"
 )
-CLONES = re.compile(r"(.+)-submissions(\.[a-z2.]+)?")  # GitHub Classroom's folder, or its archive
+CLONES = re.compile(r"(.+)(?:-submissions|_submissions_[\dT_]+)(\.[a-z2.]+)?")  # or their archive
 # Canvas hands feedback back under the name of an upload. A report can pass for these kinds of file.
 TAKES_REPORT = re.compile(r"(?i)\.(zip|tgz|tar|gz|bz2|xz|html?|md|txt|py|proto|conf)$")
 
@@ -91,8 +91,8 @@ def is_export(container: str, names: list[str], owners: Container[str] = ()) -> 
 
 
 def has_clones(container: str, names: list[str]) -> bool:
-    """Tell whether a folder or archive with these entries looks like GitHub Classroom's."""
-    clones = (re.fullmatch(r"[\w-]+-[\w-]+", name) for name in names if not CLONES.fullmatch(name))
+    """Tell whether a folder or archive with these entries has the repositories of a class."""
+    clones = (re.fullmatch(r"[\w-]+(-[\w-]+|\.zip)", n) for n in names if not CLONES.fullmatch(n))
     return bool(CLONES.fullmatch(container)) and any(clones)
 
 

@@ -123,7 +123,7 @@ def collect(
         scratch: a folder for unpacked exports, which must last while they are graded.
         out: the folder of the reports, which is no submission if it lies in `subs`.
         owners: Canvas's ids of the class, which tell a download of one student from a submission.
-        clones: the class uses GitHub Classroom, so `lab-submissions` is not a student's folder.
+        clones: the class list has logins, so `lab-submissions` is not a student's folder.
     """
     collector = _Collector(scratch, out and out.resolve(), owners, clones)
     if subs.is_dir():

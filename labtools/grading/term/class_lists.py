@@ -4,8 +4,9 @@ Moodle  Identifier,Full name,Email address,Status,Group,Grade,Maximum grade,...
         Participant 123,Jane Doe,jane@example.org,Submitted for grading,Team A,,100.00,...
 Canvas  Student,ID,SIS User ID,SIS Login ID,Section,Lab 1 (456),...
             Points Possible,,,,,100.00,...
-list    Name,ID,Email,Group
-GitHub  identifier,github_username,github_id,name,group_name    Classroom's kind of class list
+list    Name,ID,Email,Group,Login
+        username,first_name,last_name,email,section,github_id,role    Classroom 50
+        identifier,github_username,github_id,name,group_name          GitHub Classroom
 
 Moodle translates every heading, so its columns are found by their order and their content.
 """
@@ -32,6 +33,7 @@ _HEADINGS = {
     "id": r"s?id|idnumber|student(id|number|no)",
     "email": r"e?mail(address)?",
     "group": r"groups?|team",
+    "login": r"(github)?(login(id|name)?|username)",
 }
 
 
@@ -44,8 +46,13 @@ class Line:
     groups: list[str] = field(default_factory=list)  # the cells that may name the student's group
     keys: list[str] = field(default_factory=list)  # the school's ids and logins
     account: str = ""  # its name, once it is found
-    login: str = ""  # on GitHub
+    login: str = ""  # in a class list
     late: str = ""  # in Moodle's words, such as "1 day 2 hours late"
+
+    @property
+    def aliases(self) -> set[str]:
+        """What its account is called by the login. Only a login begins with @."""
+        return {self.login, self.login.lower(), f"@{self.login.lower()}"} if self.login else set()
 
 
 @dataclass
@@ -62,7 +69,7 @@ class ClassList:
     changeable: int = 0  # Moodle's column "Grade can be changed", if it has one
     named: dict[LabId, str] = field(default_factory=dict)  # the titles that the teacher has chosen
     identifying: list[int] = field(default_factory=list)  # a class list's name, id, email and group
-    is_classroom: bool = False  # It is the roster of GitHub Classroom.
+    has_logins: bool = False  # It is a class list with a column for them.
 
 
 def read_class_list(path: Path) -> ClassList:
@@ -78,7 +85,7 @@ def read_class_list(path: Path) -> ClassList:
                     return found
     raise Unusable(
         f"{path} is neither Moodle's grading worksheet, nor Canvas's gradebook export, "
-        "nor GitHub Classroom's roster, nor a class list whose header has name, id or email"
+        "nor a class list whose header has name, id, email or login"
     )
 
 
@@ -115,7 +122,8 @@ def _canvas(path: Path, table: list[list[str]]) -> ClassList | None:
 
 
 def _keys(header: list[str], row: list[str]) -> list[str]:
-    return [cell for title, cell in zip(header, row, strict=True) if title.startswith("sis")]
+    wanted = re.compile(f"sis.*|{_HEADINGS['login']}")
+    return [cell for title, cell in zip(header, row, strict=True) if wanted.fullmatch(_word(title))]
 
 
 def _moodle(path: Path, table: list[list[str]]) -> ClassList | None:
@@ -151,7 +159,8 @@ def _moodle(path: Path, table: list[list[str]]) -> ClassList | None:
         email = next(filter(_EMAIL.fullmatch, about), "")
         name = _text(row[1]) if has_names else hit[1].strip()
         late = next(filter(_LATE.match, _text(row[status]).split(" - ")), "") if status else ""
-        lines.append(Line(Student(name, hit[2], email), row, about, late=late.rstrip(" -")))
+        student = Student(name, hit[2], email)
+        lines.append(Line(student, row, about, _keys(header, row), late=late.rstrip(" -")))
     changeable = dates[0] - 1 if dates[0] > grade + 2 else 0
     return ClassList(path, MOODLE, table, lines, grade, modified, changeable=changeable)
 
@@ -174,7 +183,7 @@ def _classroom(path: Path, table: list[list[str]]) -> ClassList | None:
         student = Student(name, name if re.fullmatch(r"[^@ ]*\d[^@ ]*", name) else "", email)
         lines[name.casefold()] = Line(student, row, [team] if team else [], login=login)
     identifying = list(columns.values())
-    return ClassList(path, "", table, [*lines.values()], identifying=identifying, is_classroom=True)
+    return ClassList(path, "", table, [*lines.values()], identifying=identifying, has_logins=True)
 
 
 def _plain(path: Path, table: list[list[str]]) -> ClassList | None:
@@ -193,10 +202,12 @@ def _plain(path: Path, table: list[list[str]]) -> ClassList | None:
         cell = dict.fromkeys(_HEADINGS, "") | {key: _text(row[i]) for key, i in columns.items()}
         name = cell["name"] or f"{cell['first']} {cell['last']}".strip()
         name = re.sub(r"^'(?=[-+=@])", "", name)  # Our own gradebook escapes a formula like this.
-        if name := name or cell["id"] or cell["email"]:
+        if name := name or cell["id"] or cell["email"] or cell["login"]:
             student = Student(name, _id(cell["id"]), cell["email"])
-            lines.append(Line(student, row, [cell["group"]], [student.id]))
-    return ClassList(path, "", table, lines, identifying=list(columns.values()))
+            groups = [cell["group"]] if cell["group"] else []
+            lines.append(Line(student, row, groups, [student.id], login=cell["login"]))
+    identifying = list(columns.values())
+    return ClassList(path, "", table, lines, identifying=identifying, has_logins="login" in columns)
 
 
 def _check(lines: list[Line]) -> None:

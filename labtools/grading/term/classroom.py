@@ -1,6 +1,6 @@
-"""Find the accounts of a class that has the roster of GitHub Classroom.
+"""Find the accounts of a class that has a list with logins.
 
-An account belongs to an identifier, and has the username as the alias `@username`. A folder whose
+An account belongs to a row's student, and has the login as the alias `@login`. A folder whose
 owner is unclear gets an account of its own, which joins its owner's once the roster names one.
 """
 
@@ -10,17 +10,18 @@ from pathlib import Path
 
 from labtools.catalog import LabId, label
 from labtools.grading.submissions import Roster, Student, Submission, Unusable
+from labtools.grading.submissions.exports import MOODLE
 from labtools.grading.term.basis import NEW_WORK
 from labtools.grading.term.class_lists import Line
 from labtools.grading.term.clones import Clones, Owner, slug
 from labtools.grading.term.record import NOTHING, Account, Run, Term, Work
 from labtools.grading.term.students import Directory, Members, add_aliases
 
-_FORM = "ASSIGNMENT-submissions/ASSIGNMENT-USERNAME"
+_FORM = "ASSIGNMENT-submissions/ASSIGNMENT-LOGIN"
 
 
 class ClassroomDirectory(Directory):
-    """Gives the roster's rows their accounts at once, and tells the run what is unclear."""
+    """Also knows folders by a login in their name, and tells the run what is unclear."""
 
     def __init__(self, term: Term, run: Run, roster: Roster) -> None:
         super().__init__(term, run.class_list)
@@ -31,21 +32,20 @@ class ClassroomDirectory(Directory):
         self._of_teams = {work.receipt.name for work in works if work.receipt.group}
         self._names = {name.lower() for _, name in folders}
         self._clones = Clones(self._lines, folders)
-        self._enrol_all()
+        self._enrol_known()
         for account in term:
             if account.works and account.student == Student(account.works[0].receipt.name):
                 self._join_its_owner(account)
 
-    def _enrol_all(self) -> None:
+    def _enrol_known(self) -> None:
         for line in self._lines:
-            if self._by_key(line.student, "") or self._by_name(line.student, ""):
+            if self._known(line, ""):
                 self.of_line(line)
         for line in self._lines:
             tag = f"@{line.login.lower()}"
-            aliases = {line.login, line.login.lower(), tag} if line.login else set()
             for account in (account for account in self._term if tag in account.aliases):
                 its = self._row_of(account)
-                if not its and not line.account:  # The teacher has edited the identifier.
+                if not its and not line.account:  # The teacher has edited the name.
                     self._enrol(account, line)
                 elif its and its.login.lower() == line.login.lower():
                     continue
@@ -56,8 +56,7 @@ class ClassroomDirectory(Directory):
                         "assignments again"
                     )
                 else:
-                    account.aliases = sorted({*account.aliases} - aliases)
-            add_aliases(self.of_line(line), aliases)
+                    account.aliases = sorted({*account.aliases} - line.aliases)
 
     def _row_of(self, account: Account) -> Line | None:
         return next((line for line in self._lines if line.account == account.name), None)
@@ -66,7 +65,7 @@ class ClassroomDirectory(Directory):
         owners = self._clones.owners(parent, name)
         if name in self._of_teams:  # Today's roster may lack the team, and have such a user.
             return [owner for owner in owners if owner.team]
-        # A teacher's own folder may have one student's username, and another's identifier.
+        # A teacher's own folder may have one student's login, and another's name.
         others = (Owner([line]) for line in self._lines_called(name))
         return owners and owners + [other for other in others if other not in owners]
 
@@ -91,7 +90,7 @@ class ClassroomDirectory(Directory):
         if not any(self._row_of(account) for account, _ in members):
             why = f"may belong to {whose}" if whose else f"fits nobody in the roster as {_FORM}"
             self._notices.append(
-                f"{name} {why}, so it has a row of its own. If the roster lacks its username or "
+                f"{name} {why}, so it has a row of its own. If the roster lacks its login or "
                 "team, give a newer one. Otherwise correct the names of the folder and its parent, "
                 f"and {_removal(members[0][0])}"
             )
@@ -104,7 +103,8 @@ class ClassroomDirectory(Directory):
             return self._group(one, name, [(account, "") for account in accounts], team)
         [account] = accounts
         add_aliases(account, {name})
-        return [(account, replace(one.receipt, id="" if account.lms else account.student.id))]
+        id_ = "" if account.lms == MOODLE else account.student.id
+        return [(account, replace(one.receipt, lms=account.lms, id=id_))]
 
     def _join_its_owner(self, folder: Account) -> None:
         """Move all that a folder's account has to its student's.
@@ -135,7 +135,7 @@ class ClassroomDirectory(Directory):
 
 
 def lacks_roster(term: Term, run: Run) -> bool:
-    """Tell whether an earlier run had the roster of GitHub Classroom, and this one has none."""
+    """Tell whether an earlier run had a roster with logins, and this one has none."""
     aliases = (alias for account in term for alias in account.aliases)
     return not run.class_list and any(alias.startswith("@") for alias in aliases)
 

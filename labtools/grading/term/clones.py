@@ -1,8 +1,8 @@
-"""Tell whose repository a folder from GitHub Classroom is.
+"""Tell whose a folder is, if it is called LOGIN or ASSIGNMENT-OWNER.
 
-`gh classroom clone student-repos` makes ASSIGNMENT-submissions/ASSIGNMENT-OWNER, where OWNER is a
-username or a team's slug. Both parts may have hyphens, and `lab-mary-ann` need not be Ann's. So the
-assignment is found first, and all the rest must be the owner.
+OWNER is a login or a team's slug. Both parts may have hyphens, and `lab-mary-ann` need not be
+Ann's. So the assignment is found first, and all the rest must be the owner. Classroom 50 and
+GitHub Classroom name the parent folder after the assignment.
 """
 
 import re
@@ -14,7 +14,7 @@ from typing import NamedTuple
 from labtools.grading.submissions.exports import CLONES
 from labtools.grading.term.class_lists import Line
 
-_LAB = re.compile(r"lab-?\d+[a-z]?")  # an assignment that needs no other evidence
+_LAB = re.compile(r"(.+-)?lab-?\d+[a-z]?")  # an assignment that needs no other evidence
 
 
 class Owner(NamedTuple):

@@ -27,10 +27,10 @@ def take_in(
     seen = {work for account in term for work in account.works}
     lines = run.class_list.lines if run.class_list else []
     ids = {one.student.id for one in term} | {line.student.id for line in lines}
-    is_classroom = bool(run.class_list and run.class_list.is_classroom)
-    roster = submissions.collect(subs, scratch, term.out, ids, is_classroom)
+    has_logins = bool(run.class_list and run.class_list.has_logins)
+    roster = submissions.collect(subs, scratch, term.out, ids, has_logins)
     directory = (
-        ClassroomDirectory(term, run, roster) if is_classroom else Directory(term, run.class_list)
+        ClassroomDirectory(term, run, roster) if has_logins else Directory(term, run.class_list)
     )
     hand_ins = downloads.receive(roster, directory, run.labs)
     for line in lines:
@@ -53,7 +53,10 @@ def take_in(
             why += f" to grade: --labs or the rubric leaves out lab {', '.join(map(label, others))}"
         raise Unusable(f"no submission in {subs} holds a lab{why}")
     _add_notices(term, run, hand_ins, options)
-    run.strays = [name for name in roster.strays if not _is_own_file(name, run, map_file)]
+    paths = run.overrides, map_file, run.class_list and run.class_list.path
+    own = [path.name for path in paths if path]
+    own += ["scores.csv"] if has_logins else []  # Classroom 50 puts it beside the repositories.
+    run.strays = [name for name in roster.strays if name not in own]
     return hand_ins
 
 
@@ -67,17 +70,12 @@ def _enter_lateness(term: Term, run: Run, lines: list[Line]) -> None:
         run.facts.append(f"handed in late: {', '.join(late)}")
 
 
-def _is_own_file(name: str, run: Run, map_file: Path | None) -> bool:
-    paths = run.overrides, map_file, run.class_list and run.class_list.path
-    return any(path.name == name for path in paths if path)
-
-
 def _add_notices(term: Term, run: Run, hand_ins: list[HandIn], options: Options) -> None:
     for lab in (lab for lab in options.labs if lab not in run.labs):
         if any(lab in hand_in.others for hand_in in hand_ins):
             run.notices.append(f"Lab {label(lab)} is not graded: the rubric has no check of it")
     if lacks_roster(term, run):
-        run.notices.append("Repeat this with GitHub Classroom's --roster, or students get two rows")
+        run.notices.append("Repeat this with the --roster of logins, or students may get two rows")
     for path in term.damaged:
         run.notices.append(f"{path} was damaged, so that student's history starts again")
     first, *others = hand_ins

@@ -50,13 +50,15 @@ class Directory:
         """Return the account of a row in the class list."""
         assert self._list
         if line.account not in self._term.accounts:
-            student, lms = line.student, self._list.lms
-            account = self._by_key(student, lms)
-            if not account and self._listed[student.name] == 1:
-                account = self._by_name(student, lms)
+            student, lms, account = line.student, self._list.lms, self._known(line, self._list.lms)
             account = account or self._term.open_account(portable(student.name), student, lms)
             self._enrol(account, line)
         return self._term.accounts[line.account]
+
+    def _known(self, line: Line, lms: str) -> Account | None:
+        is_unique = self._listed[line.student.name] == 1
+        account = self._by_key(line.student, lms)
+        return account or (self._by_name(line.student, lms) if is_unique else None)
 
     def _members(
         self, one: Submission, labs: Collection[LabId], namesakes: set[str], has_groups: bool
@@ -98,6 +100,7 @@ class Directory:
             account = self._by_name(
                 replace(student, email=email), lms, labs if lms == MOODLE else ()
             )
+        account = account or self._term.accounts.get(line.account if line else "")
         account = account or self._term.open_account(name or portable(student.name), student, lms)
         if lms == MOODLE or (lms == CANVAS and account.lms != CANVAS) or (lms and not account.lms):
             _update(account, student, lms)
@@ -110,6 +113,7 @@ class Directory:
         assert self._list
         line.account = account.name
         _update(account, line.student, self._list.lms)
+        add_aliases(account, line.aliases)
 
     def _group(
         self,

@@ -1,11 +1,12 @@
-"""GitHub Classroom's roster, with the folders of `gh classroom clone student-repos`."""
+"""Rosters with logins, and the folders of Classroom 50 and GitHub Classroom."""
 
 import shutil
 
 import pytest
 
 from labtools.grading.term.record import Term
-from tests.grading.term.works import work
+from tests.grading.samples import put
+from tests.grading.term.works import canvas, work
 
 HEADER = "identifier,github_username,github_id,name"
 ANN, MARY, BOB, CY = "ann@example.org", "0042", "Bob Ray", "Cy"
@@ -115,7 +116,7 @@ def test_overrides_and_own_folders_take_a_username_or_an_identifier(teacher):
 def test_a_forgotten_roster_is_pointed_out_and_the_joined_mark_is_a_change(teacher):
     teacher.decide("bob,1,0")
     teacher.grade(clone(teacher, "udp", {"ann": 100}), *roster(teacher))
-    assert "Classroom's --roster" in teacher.grade(subs := clone(teacher, "udp", {"bob": 60}))
+    assert "--roster of logins" in teacher.grade(subs := clone(teacher, "udp", {"bob": 60}))
     assert f"{BOB}: Lab 1: changed from 0 to 60" in teacher.grade(subs, *roster(teacher))
 
 
@@ -163,6 +164,25 @@ def test_rows_that_were_graded_without_a_roster_join_with_all_their_marks(teache
             marks = [(it.lab, it.work, it.points) for it in term.accounts[ANN].history]
         assert sorted(marks) == [(1, 1, 40), (1, 2, 100), (2, 1, 60)]
     assert not teacher.graded
+
+
+@pytest.mark.parametrize("header", ["username,first_name,last_name", "Login,Name,Notes"])
+@pytest.mark.parametrize("form", ["{}", "ds-lab2-{}", "a-b_submissions_2026_05_09_T_14_30/a-b-{}"])
+def test_any_list_with_logins_finds_its_folders_and_keeps_namesakes_apart(teacher, header, form):
+    teacher.write("subs/scores.csv", "")
+    rows = [header, "ann,Jo,", "cy,,"]
+    for login, points, more in ("ANN", 40, []), ("mary-ann", 60, ["Mary-Ann,Jo,"]):
+        put(teacher.folder / "subs", work(form.format(login) + "/", 1, points))
+        teacher.grade("subs", "--roster", teacher.write("class.csv", "\n".join(rows + more)))
+    assert filled(teacher) == {"ann": "40", "Mary-Ann": "60"} and len(teacher.marks()) == 3
+
+
+def test_a_column_of_logins_does_not_part_a_student_from_earlier_work(teacher):
+    teacher.grade(teacher.download("week1.zip", canvas("leeann_1", 10)))
+    listed = "--roster", teacher.write("class.csv", "Name,ID,Login\nAnn Lee,7,al")
+    teacher.grade("week1.zip", *listed)
+    teacher.grade(teacher.download("mail.zip", work("al/", 2, 40)), *listed)
+    assert teacher.marks() == {"leeann_1": ["100", "40"]}
 
 
 def test_an_identifier_in_two_rows_is_refused(teacher):
