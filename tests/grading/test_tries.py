@@ -2,6 +2,9 @@
 
 import contextlib
 import functools
+import os
+import subprocess
+import sys
 import threading
 
 import pytest
@@ -13,7 +16,8 @@ from labtools.grading.common import results, trace
 from labtools.grading.common.jobs import Findings, Job, Outcome
 from labtools.grading.engine import grade
 from labtools.grading.harness import delays
-from labtools.grading.reports.words import explain, first_step
+from labtools.grading.reports.console import terminal
+from labtools.grading.reports.words import first_step
 from labtools.grading.runner import budget
 from labtools.grading.runner.budget import Budget, Turn
 from labtools.grading.runner.machine import Machine
@@ -48,6 +52,10 @@ def graded(machine, *rows, folder=None, **options):
         ([DELAYED, CALM, DELAYED], "failed", 0, [False, False, False]),
         ([IN_DOUBT, CERTAIN], "failed", 0, [False, False]),
         ([IN_DOUBT, DELAYED, DELAYED], "passed", 5, [False, False, True]),
+        ([IN_DOUBT, IN_DOUBT, CALM], "passed", 5, [False, False, True]),
+        ([IN_DOUBT, DELAYED, CALM], "failed", 0, [False, False, True]),
+        ([CALM, IN_DOUBT], "unsteady", 5, [False, False, True]),
+        ([CALM, DELAYED, IN_DOUBT], "failed", 0, [False, False, False]),
         ([DELAYED, CUT_OFF], "unjudged", 0, [False, False]),
     ],
 )
@@ -80,10 +88,27 @@ def test_the_first_step_is_not_the_gap_of_a_later_milestone(milestone, step):
     assert first_step(graded(machine, row("a", milestone=milestone))) == step
 
 
-def test_a_failure_says_so_if_the_machine_was_busy_in_every_try():
-    machine = ScriptedMachine(a=[DELAYED] * 3, b=[DELAYED, CALM, DELAYED])
-    a, b = graded(machine, row("a"), row("b")).results
-    assert results.BUSY in explain(a, brief=True) and results.BUSY not in explain(b)
+@pytest.mark.parametrize("second", [DELAYED, CALM, CERTAIN])
+def test_the_mark_tells_of_load_in_every_try_of_a_failure_that_is_not_explained(second):
+    machine = ScriptedMachine(a=[CERTAIN], b=[DELAYED, second, DELAYED])
+    lines = terminal(graded(machine, row("a"), row("b")), most=1).split("\n")
+    assert (lines[-2] == results.BUSY) == (second is DELAYED)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_busy", [False, True])
+def test_a_certain_failure_tells_of_the_load_of_other_processes(is_busy, monkeypatch, tmp_path):
+    monkeypatch.setattr(budget.OtherLoad, "is_high_since", lambda self, begun: is_busy)
+    with Machine() as machine:
+        lab = graded(machine, row("a"), folder=lab1(tmp_path / "lab1", "def").parent)
+    assert (results.BUSY in terminal(lab, most=1)) == is_busy
+
+
+def test_the_grader_s_own_processes_are_no_load_of_others():
+    with subprocess.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE) as child:
+        others = budget.times_of_others()
+        child.communicate(b"\n")
+    assert not {child.pid, os.getpid()} & others.keys() and len(others) > 1
 
 
 @pytest.mark.slow

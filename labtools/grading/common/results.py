@@ -14,7 +14,7 @@ VERSION = 7  # the format of OUT; the results of version 1 name none
 UNNAMED_RELEASES = {1: "1.0.1", 2: "1.1.0", 3: "1.5.0 or earlier"}  # by version
 PASSED = "passed", "unsteady", "excused", "remarked"  # statuses that bring all points
 LOST = "failed", "unsafe"
-BUSY = "The machine was busy during each try: repeat this check on an idle machine."
+BUSY = "The machine was busy, which may have cost points: check again when it is idle."
 UNOBSERVED = "cannot be observed"  # begins the reason of an unjudged check that had no error
 NO_BUILD = "The build fails:"
 NOT_FOUND = "not found"  # begins `LabResult.found` of a lab that is absent
@@ -176,7 +176,7 @@ def _result(row: dict[str, Any]) -> Result:
 def _older_failure(row: dict[str, Any]) -> Failure:
     """Take out of a row what formats up to 6 have stored beside its other fields."""
     own = {key: row.pop(key) for key in ("harm", "steps", "printed", "stacks") if key in row}
-    row["seen"], busy, _ = row.get("seen", "").partition(f"\n{BUSY.partition(':')[0]}")
+    row["seen"], busy, _ = row.get("seen", "").partition("\nThe machine was busy")
     failure, lines = Failure(was_busy=bool(busy), **own), row.pop("lines", {})
     for why, key in (("", "ran"), ("Earlier lines", "origins")) if lines else ():
         for it in lines["functions"]:

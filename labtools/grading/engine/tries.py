@@ -23,7 +23,7 @@ class Tries:
 
     def is_in_doubt(self) -> bool:
         doubts = [each.delayed or each.status == "unjudged" for each in self.earlier]
-        return bool(doubts) and all(doubts)
+        return bool(doubts) and (all(doubts) or any(it.status == "passed" for it in self.earlier))
 
     def is_pointless_after(self, outcome: Outcome) -> bool:
         return is_final(outcome, self.milestone) or self.is_moot(outcome)
@@ -63,15 +63,20 @@ def concluded(last: Outcome, earlier: list[Outcome]) -> Outcome:
     """Return the outcome of a check from that of each try."""
     failures = [outcome for outcome in earlier if outcome.status == "failed"]
     passed = [outcome for outcome in earlier if outcome.status == "passed"]
-    is_disproved = last.status in LOST and last.certain  # Nothing else takes a pass back.
+    lost = [*failures, last] if last.status == "failed" else failures
+    is_calm = any(not (it.delayed or it.failure.was_busy) for it in lost)
+    is_disproved = last.status in LOST and last.certain
     if passed and last.status != "passed" and not is_disproved:
         last = replace(passed[0], violations=last.violations)
+    if last.status == "passed" and last.delayed and len(lost) > 1 and is_calm:
+        # Load may have caused this pass, and it does not explain both failures.
+        last = replace(lost[-1], violations=last.violations)
     last.tries = len(earlier) + 1
     for outcome in reversed(earlier):  # a violation is proof, whatever a later try shows
         last.violations = last.violations | outcome.violations
     if last.status == "passed" and not all(failure.delayed for failure in failures):
         last.status, last.expected = "unsteady", failures[0].expected
-    if last.status == "failed" and failures and all(each.delayed for each in [*failures, last]):
+    if len(lost) == TRIES and not is_calm:  # Fewer delays may come from the other checks.
         last.failure.was_busy = True
     if last.status == "unjudged" and failures:
         last.seen += f"\nA try had failed. Expected: {failures[0].expected}\n{failures[0].seen}"

@@ -10,7 +10,7 @@ from textwrap import indent
 
 from labtools.grading.common.failures import Kind
 from labtools.grading.common.jobs import GATE, WALK
-from labtools.grading.common.results import LOST, LabResult, Result
+from labtools.grading.common.results import BUSY, LOST, LabResult, Result
 from labtools.grading.reports import words
 from labtools.grading.reports.words import counted, number, plain
 
@@ -167,6 +167,7 @@ def _closing(lab: LabResult, shown: list[Result], command: str) -> str:
         lines.append(f"Run by the teacher: {tests}, for {number(sum(later))} points")
     checks = "no check was run" if lab.fault else _tally(lab)
     lines += [words.capped(lab), f"{words.headline(lab, lab.score, lab.judged)}; {checks}."]
+    lines += [BUSY] if words.lost_under_load(lab) else []
     if step := words.advice(lab) if again else words.first_step(lab):
         lines.append(f"First thing to do: {step}.")
     return "\n".join(filter(None, [*lines, again and f"All steps and lines: {again}"]))

@@ -101,7 +101,7 @@ def _reasons(mark: Mark) -> list[str]:
     if mark.is_reviewed:
         return excess
     unsteady = "; ".join(result.test.name for result in lab.results if result.status == "unsteady")
-    busy = "; ".join(result.test.name for result in lab.results if result.failure.was_busy)
+    busy = "; ".join(result.test.name for result in words.lost_under_load(lab))
     modules = {m for r in lab.results for m in NO_MODULE.findall(r.seen)} - files.keys()
     has_nothing = mark.state == "graded" and lab.score == 0 and lab.most > 0
     first_loss = next((words.gist(r) for r in lab.results if r.status in LOST), "")

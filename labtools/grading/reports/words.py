@@ -159,7 +159,14 @@ def explain(result: Result, brief: bool = False) -> str:
         lines += ["The events that show it:", *events[-_EVENTS:]] if events else []
         lines += [f"{progress(result)}."] if progress(result) else []
         lines += [f"It was tried {result.tries} times."] if result.tries > 1 else []
-    return plain("\n".join([*lines, BUSY] if result.failure.was_busy else lines))
+        lines += [BUSY] if result.failure.was_busy else []
+    return plain("\n".join(lines))
+
+
+def lost_under_load(lab: LabResult) -> list[Result]:
+    """Return the checks, or the gate, that have lost points on a busy machine."""
+    lost = (it for it in (lab.gate, *lab.results) if it and it.status in LOST)
+    return [it for it in lost if it.failure.was_busy]
 
 
 def told(result: Result) -> str:

@@ -7,8 +7,11 @@ more start only while a processor is idle.
 import contextlib
 import math
 import os
+import statistics
 import sys
 import threading
+import time
+from collections import deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -24,6 +27,8 @@ _MEMORY_LIMITS = (  # of a container, in versions 2 and 1 of Linux's control gro
     Path("/sys/fs/cgroup/memory/memory.limit_in_bytes"),
 )
 INTERVAL = 0.1  # s between two looks at the processors
+_SAMPLE, _SAMPLES = 1.0, 600  # s between two looks at other processes, and how many are kept
+_BUSY_SHARE = 0.15  # of all processors; beside the checks, spinning processes may get only 0.25
 
 
 def cores() -> float:
@@ -54,6 +59,35 @@ def idle_cores() -> int:
     return math.ceil(cores() * max(0, 85 - psutil.cpu_percent()) / 100)
 
 
+def times_of_others() -> dict[int, float]:
+    """Return the processor time of each process outside the grader. Id 0 has what a host stole."""
+    times, own = {0: getattr(psutil.cpu_times(), "steal", 0.0)}, psutil.Process()
+    for pid in set(psutil.pids()) - {0, own.pid, *(it.pid for it in own.children(recursive=True))}:
+        with contextlib.suppress(psutil.Error):
+            times[pid] = sum(psutil.Process(pid).cpu_times()[:2])
+    return times
+
+
+class OtherLoad:
+    """Watches what other processes take, since the checks by themselves fill the processors."""
+
+    def __init__(self, closed: threading.Event) -> None:
+        self._shares: deque[tuple[float, float]] = deque(maxlen=_SAMPLES)  # each with its time
+        threading.Thread(target=self._watch, args=[closed], daemon=True).start()
+
+    def _watch(self, closed: threading.Event) -> None:
+        began, before = time.monotonic(), times_of_others()
+        while not closed.wait(_SAMPLE):
+            now, times = time.monotonic(), times_of_others()
+            taken = sum(max(times[pid] - before.get(pid, 0), 0) for pid in times)
+            self._shares.append((now, taken / (now - began) / (os.cpu_count() or 1)))
+            began, before = now, times
+
+    def is_high_since(self, begun: float) -> bool:
+        shares = [share for at, share in self._shares.copy() if at > begun - 2 * _SAMPLE]
+        return statistics.fmean(shares or [0]) > _BUSY_SHARE
+
+
 @dataclass(eq=False)
 class Turn:
     """A check that waits or runs."""
@@ -81,6 +115,7 @@ class Budget:
         self._waiting: list[Turn] = []
         self._running: list[Turn] = []
         self._closed = threading.Event()
+        self.other_load = OtherLoad(self._closed)
         threading.Thread(target=self._use_idle_cores, daemon=True).start()
 
     @contextlib.contextmanager

@@ -7,6 +7,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
@@ -17,6 +18,7 @@ from labtools.common import system
 from labtools.grading import sandbox
 from labtools.grading.common import jobs
 from labtools.grading.common.jobs import GATE, PROBE, Job, Outcome
+from labtools.grading.common.results import LOST
 from labtools.grading.runner import fixed_ports
 from labtools.grading.runner.budget import Budget, Turn, default_jobs
 from labtools.grading.sandbox.plain import family, kill_all
@@ -178,9 +180,18 @@ class Machine(contextlib.ExitStack):
             self._busy.add(supervisor)
         hidden = [*job.hidden, *map(str, SOLUTIONS), tempfile.gettempdir()]
         jail = str(self._top) if self.isolation == sandbox.JAIL else ""
+        begun = time.monotonic()
+
+        def with_load(whole: Outcome) -> Outcome:
+            is_busy = self.budget.other_load.is_high_since(begun)
+            for own in whole, *whole.batch.values():
+                for it in own, *own.violations.values():
+                    it.failure.was_busy = is_busy and it.status in LOST and not it.failure.gap
+            return whole
+
         with _temporary("", self._top) as home:
             here = replace(job, hidden=hidden, isolation=self.isolation, home=home, jail=jail)
-            outcome = supervisor.run(here, tell)
+            outcome = with_load(supervisor.run(here, lambda it: tell and tell(with_load(it))))
             with self._lock:
                 self._busy.remove(supervisor)
                 if is_kept := supervisor.reusable:
