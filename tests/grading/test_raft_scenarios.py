@@ -230,6 +230,21 @@ def test_a_crash_does_harm_once_it_takes_confirmed_entries_with_it():
     assert "crash" in with_entries.harm and not without.harm
 
 
+@pytest.mark.parametrize("seed", seeds(12))
+def test_the_short_timer_of_a_former_leader_is_no_missing_reset(seed):
+    short = "self.timeout, self._new_timeout = 0.05, lambda: 0.05"
+    kind = core(("        if was_leader:", f"        if was_leader:\n            {short}"))
+    rng = random.Random(seed)
+
+    class Uneven(MemoryLink):
+        def begin(self, step, timeout):
+            self._pass(rng.uniform(0, 0.013))
+            return super().begin(step, timeout)
+
+    steps = known.get(REPLICATION).checks["follower_refuses_a_gap"].function
+    assert not failure_of(steps, kind, seed, Uneven)
+
+
 def test_the_walk_finds_what_no_scenario_tries_and_shows_only_its_last_steps():
     kind = core((" and self.voted_for is None", " and self.voted_for in (None, 3)"))
     assert not failures(6, kind)

@@ -79,7 +79,9 @@ def judge_reset(server: Subject, request: Request, what: str, rises: int = 0) ->
     if len(answers) < 2 or election.time - answers[-2].began > 0.8 * server.times.shortest:
         server.spoil()
     waited = in_ms([max(election.time - answers[-1].began, 0)])
-    raise server.missed(f"{what} resets the timer", f"it starts an election {waited} after one")
+    failed = server.missed(f"{what} resets the timer", f"it starts an election {waited} after one")
+    failed.certain &= not server.peers.beats  # One that has led may keep the heartbeats' timer.
+    raise failed
 
 
 def judge_no_reset(server: Subject, request: Request, what: str) -> None:
