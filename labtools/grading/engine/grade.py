@@ -313,7 +313,7 @@ class Grader:
         milestone: int = 0,
         is_moot: Callable[[Outcome], bool] = lambda failure: False,
     ) -> Outcome:
-        """Run a check until it passes, at most TRIES times; return the last outcome."""
+        """Run a check until its tries decide it; return the last outcome."""
         ended: list[Outcome] = []
         self._try(job, {job.test: Tries(name, milestone, is_moot, ended.append)}, place)
         return ended[0]
@@ -340,8 +340,8 @@ class Grader:
             job.batch[:] = [name for name in job.batch if name in tests]
             return bool(tests) and is_needed()
 
-        for done in range(TRIES):
-            alone = done == TRIES - 1 and any(each.is_in_doubt() for each in tests.values())
+        for done in range(TRIES + 1):
+            alone = done >= TRIES - 1 and any(each.is_in_doubt() for each in tests.values())
             postponed = done if self.options.hurried else 0
             rank = self._begun, job.test not in (BUILD, GATE), postponed, -later, place
             job = replace(job, batch=[name for name in job.batch if name in tests])
@@ -367,7 +367,8 @@ class Grader:
             has_passed = outcome.status == "passed" and not outcome.delayed
             is_decided = has_passed or name in outcome.violations
             self._dead_ends.note(job, [*tries.earlier, outcome])
-            if is_decided or done == TRIES - 1 or tries.is_pointless_after(outcome):
+            is_last = done == TRIES or (done == TRIES - 1 and not tries.is_first_failure(outcome))
+            if is_decided or is_last or tries.is_pointless_after(outcome):
                 tests.pop(name).conclude(concluded(outcome, tries.earlier))
                 continue
             if not done and outcome.status == "failed":

@@ -25,6 +25,10 @@ class Tries:
         doubts = [each.delayed or each.status == "unjudged" for each in self.earlier]
         return bool(doubts) and (all(doubts) or any(it.status == "passed" for it in self.earlier))
 
+    def is_first_failure(self, outcome: Outcome) -> bool:
+        """Tell whether it follows only passes in doubt. It takes a second one to overrule them."""
+        return outcome.status == "failed" and {it.status for it in self.earlier} == {"passed"}
+
     def is_pointless_after(self, outcome: Outcome) -> bool:
         return is_final(outcome, self.milestone) or self.is_moot(outcome)
 
