@@ -185,7 +185,7 @@ class Machine(contextlib.ExitStack):
         def with_load(whole: Outcome) -> Outcome:
             is_busy = self.budget.other_load.is_high_since(begun)
             for own in whole, *whole.batch.values():
-                for it in own, *own.violations.values():
+                for it in own, *own.others, *own.violations.values():
                     it.failure.was_busy = is_busy and it.status in LOST and not it.failure.gap
             return whole
 

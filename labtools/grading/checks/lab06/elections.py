@@ -113,8 +113,10 @@ def new_leader_after_a_suspension(scene: Scene) -> None:
     def has_given_up() -> bool:
         begun = time.perf_counter()
         pass_time(longest)
-        senders = {beat.sender for beat in cluster.sent(APPEND, begun)}
-        return cluster.servers[old].term() > term and len(senders) <= 1
+        beats = cluster.sent(APPEND, begun)
+        # Whether a follower takes the term of a heartbeat is for the check of R3.
+        least = min(it.term for it in beats) if beats else cluster.servers[old].term()
+        return least > term and len({it.sender for it in beats}) <= 1
 
     cluster.until(has_given_up, f"server {old} follows the new leader after its sleep")
 
