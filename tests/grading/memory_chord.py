@@ -4,14 +4,14 @@ import functools
 import inspect
 import itertools
 import random
-import types
-from contextlib import nullcontext
+from contextlib import suppress
 from unittest import mock
 
 from labtools.author import Failed
 from labtools.grading.checks.lab05 import steps, subject
 from labtools.grading.checks.lab05.topology import Topology
 from labtools.grading.common.trace import Trace
+from labtools.grading.harness.verdicts import LeftOut
 
 
 def between(k, a, b):
@@ -134,16 +134,16 @@ class Driver:
         return answer
 
 
-def failures(kind, scenarios, read="get"):
+def failures(kind, scenarios, read="get", dropped=()):
     """Run each scenario with a new ring of this kind; return the failures by scenario."""
-    scene = types.SimpleNamespace(trace=Trace(), programs=[], milestone=0)
-    scene.steps, scene.stop_programs = types.SimpleNamespace(unlisted=nullcontext), lambda: None
-    scene.once, scene.known = lambda make: make(scene), lambda habits: habits()
+    scene = mock.MagicMock(trace=Trace(), milestone=0, is_attached=False, _dropped=set(dropped))
+    scene.known, scene.programs, scene.tried = lambda habits: habits(), [], []
     found = {}
     with mock.patch.object(subject, "Driver", functools.partial(Driver, kind, read)):
         for scenario in scenarios:
             try:
-                scenario(scene)
+                with suppress(LeftOut):
+                    scenario(scene)
             except Failed as failed:
                 found[scenario] = failed
     return found

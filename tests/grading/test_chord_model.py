@@ -90,6 +90,24 @@ def test_a_bug_costs_its_check_and_no_other(old, new, check, is_harmful, read):
         assert check.__name__ in failure._set_up_by, (other.__name__, failure.steps)
 
 
+@pytest.mark.parametrize(
+    "old, new, dropped",
+    [
+        ("del texts[key]", "raise NotImplementedError", REMOVES),
+        ("if key in texts:", "if False:", REFUSES),
+        (
+            "not in texts:\n            return False",
+            'not in texts:\n            return command == "remove"',
+            MISSES,
+        ),
+        ("True, node,", "True, 99,", SAVES),
+    ],
+)
+def test_a_ring_may_lack_what_its_task_lacks(old, new, dropped):
+    kept = [it for it in OF_KEYS + OF_TABLES + OF_SEVERAL_RULES if it is not dropped]
+    assert not failures(changed(old, new), kept, dropped=[dropped.__name__])
+
+
 def test_a_wrong_predecessor_is_found_even_if_no_node_uses_it():
     ring = changed("return self.predecessor(node)", "return node")
     assert failures(ring, [keys.larger_ring_works])

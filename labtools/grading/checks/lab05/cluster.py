@@ -6,6 +6,8 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from google.protobuf.message import Message
+
 from labtools import author
 from labtools.author import HOST, Call, Failed, GrpcRelay, Program, Scene, failure, require, wait
 from labtools.grading.checks.lab05.answers import Result, ids_in, numbers_named, ports_in, replied
@@ -53,6 +55,11 @@ class Node:
         )
 
 
+def _agree(call: Call) -> Message:
+    reply: Message = author.fill(call.method.output_type, [True])
+    return reply
+
+
 class Cluster:
     """A registry and `count` nodes that know of each other."""
 
@@ -64,6 +71,8 @@ class Cluster:
         self.was_late = False  # The others could hear of the last new node before its first call.
         self._patience = _POLL_TIME
         self._changed = time.perf_counter()
+        self._waited_out = 0.0  # when a wait for the polls of all nodes last ended without them
+        self._fakes: dict[int, author.GrpcPeer] = {}  # by port
         self.port = port or self.scene.new_port()
         self._all = author.Cluster(scene, "node", 0, start=self._start, swaps_ports=True)
         self.registry = self._all.join("registry", self.port)
@@ -104,7 +113,11 @@ class Cluster:
     # The registry
 
     def register(self, port: int) -> Call:
-        """Register an address as a node would."""
+        """Register a fake node. The registry may call it, and gets a True for any call."""
+        if port not in self._fakes:
+            self._fakes[port] = author.GrpcPeer(
+                self.scene, port, _agree, "registry", f"fake node on {port}"
+            )
         method = self.scene.services.find("(?<!de)(?<!un)regist(?!ry)|^join$", "the RPC register")
         values = [HOST, port] if len(method.input_type.fields) > 1 else [f"{HOST}:{port}"]
         return call_past(self.scene, self.front, method, *values)
@@ -127,7 +140,9 @@ class Cluster:
         return ids
 
     def listed(self) -> dict[int, int]:
-        """Return the ids that the registry lists, by port."""
+        """Return the ids that the registry lists, by port; none if there is no way to ask."""
+        if "list" in self.scene.known(Habits).broken:
+            return {}
         return {port: i for i, port in self.client.ask(self.front, "get_info").peers}
 
     # Joining and leaving
@@ -194,7 +209,12 @@ class Cluster:
         what = "the other nodes hear of the new one only after its first call to a node"
         held = self.scene.network.hold(tells_of_it, what, replies=True)
         wait(lambda: node.back.calls, node.program, timeout=10, expected="the node registers")
-        is_first = wait(own_calls, timeout=_HOLD_TIME)
+        # A registry that waits for the others before it replies has chosen the order itself.
+        is_in = wait(node.registration, timeout=_HOLD_TIME / 2)
+        calls = self.scene.history.of(Call)
+        is_waiting = not is_in and any(it.sender == "registry" and not it.done for it in calls)
+        left = _HOLD_TIME if is_in else _HOLD_TIME / 2
+        is_first = is_waiting or bool(wait(own_calls, timeout=left))
         # That call may be one that tells its receiver to poll, and so waits for the hold to end.
         wait(lambda: all(call.done for call in own_calls()), timeout=_HOLD_TIME / 2)
         held.lift()
@@ -209,18 +229,19 @@ class Cluster:
         """Press Ctrl-C in a node, and wait until it has gone."""
         self.nodes.remove(node)
         node.program.press_ctrl_c()
-        self.is_orderly &= node.program.ends(_POLL_TIME)  # some wait for the thread that polls
+        has_ended = node.program.ends(_POLL_TIME)  # some wait for the thread that polls
+        # To kill a node that is still in the ring may be what loses its keys.
+        self.is_orderly &= has_ended or node.port not in (self.listed() or [node.port])
         self._changed = time.perf_counter()
 
     def drop(self, node: Node, began: float) -> str:
         """Finish a leave, if need be by force, and wait until all know; return what was amiss."""
         if fault := f"it did not end\n{node.program.tail()}" if node.program.running else "":
             node.program.stop()  # One that has ended by itself keeps its traceback for the report.
-        if "list" not in self.scene.known(Habits).broken and node.port in self.listed():
+        if node.port in self.listed():
             fault = fault or f"the registry still lists it\n{node.program.tail()}"
             with contextlib.suppress(Failed):
                 self.deregister(node.id)
-            self.is_orderly &= node.port not in self.listed()
             self._changed = time.perf_counter()
         self.settle(sure=True)
         self._end_change(node, began, is_join=False)
@@ -276,7 +297,10 @@ class Cluster:
                 self._require_answers(nodes)
             return are_done
 
-        return bool(wait(have_all, timeout=self._patience - _LATE_POLL))
+        are_done = wait(have_all, timeout=self._patience - _LATE_POLL)
+        if not are_done and nodes is self.nodes:
+            self._waited_out = time.perf_counter()
+        return bool(are_done)
 
     def overdue_call(self, nodes: list[Node], seconds: float = ANSWER_TIME) -> Call | None:
         """Return a call of these nodes for which the registry has owed the answer so long."""
@@ -300,5 +324,7 @@ class Cluster:
         return told and {it.id for it in self.nodes if told & {it.id, it.port}}
 
     def is_steady(self) -> bool:
-        """Tell whether it is proven that all nodes run, and know of the last join or leave."""
-        return all(node.program.running and node.has_learned(self._changed) for node in self.nodes)
+        """Tell whether all nodes run, and know of the last join or leave, or do not ask for it."""
+        have_learned = all(node.has_learned(self._changed) for node in self.nodes)
+        is_over = have_learned or self._waited_out > self._changed
+        return is_over and all(node.program.running for node in self.nodes)

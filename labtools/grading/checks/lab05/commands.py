@@ -4,26 +4,30 @@ import functools
 import itertools
 import re
 
-from labtools.author import HOST, Failed, Program, Scene, check, require, setting_up, wait
+from labtools.author import HOST, Program, Scene, check, require, wait
 from labtools.grading.checks.habits import CommandLines
 from labtools.grading.checks.lab05 import answers
 from labtools.grading.checks.lab05.answers import DENIED, Result, asked, has_key, ids_in
 from labtools.grading.checks.lab05.client import Client
 from labtools.grading.checks.lab05.cluster import Cluster
-from labtools.grading.checks.lab05.programs import QUOTES, REGISTRY
+from labtools.grading.checks.lab05.programs import QUOTES, REGISTRY, Habits
 
 _CONNECT_TIME = 8.0  # s
 _of_client = functools.partial(check, requirement="R12", milestone=3, batch="client")
 
 
 def _ring(scene: Scene) -> Cluster:
-    """Return the ring of one node that the client's checks share until one of them fails."""
-    ring = scene.once(_lone_node)
-    return ring if ring.registry.running else _lone_node(scene)
+    """Return the ring that the client's checks share until one of them fails."""
+    ring = scene.once(_smallest_ring)
+    return ring if ring.registry.running else _smallest_ring(scene)
 
 
-def _lone_node(scene: Scene) -> Cluster:
-    return Cluster(scene, 1)
+def _smallest_ring(scene: Scene) -> Cluster:
+    return Cluster(scene, scene.known(Habits).fewest_nodes)
+
+
+def _in_the_task(scene: Scene, *commands: str) -> list[str]:
+    return [it for it in commands if it != "remove" or "removed_key_is_gone" not in scene._dropped]
 
 
 @check(
@@ -97,13 +101,14 @@ def _check_silence(ring: Cluster, program: Program) -> None:
 def client_lists_nodes_and_quits(scene: Scene) -> None:
     """get_info prints id and address of each node in the reply; quit ends the client."""
     ring = Cluster(scene, 2)
-    for relay in (ring.front, ring.nodes[1].front):
+    lists = {"registry_lists_all_nodes": ring.front, "finger_tables_are_right": ring.nodes[1].front}
+    for relay in (lists[name] for name in lists if name not in scene._dropped):
         result = ring.client.type(relay, "get_info")
         ports = {node.port for node in ring.nodes if str(node.port) in result.wire}
         wanted = {(n.id, n.port) for n in ring.nodes if n.port in ports and n.front is not relay}
         is_shown = wanted <= set(answers.peers_in(result.printed))
         expected = f"a line `id: address` for each node that the {relay.receiver} names"
-        require(result.call and not result.call.error and is_shown, expected, str(result))
+        require(result.call and is_shown, expected, str(result))
     program = ring.client.program
     program.answer("quit", 1)
     require(program.ends(5), "quit ends the client", program.tail(), certain=True)
@@ -113,28 +118,17 @@ def client_lists_nodes_and_quits(scene: Scene) -> None:
 def client_prints_the_results(scene: Scene) -> None:
     """Each command calls the connected node, and prints the owner's id or the failure."""
     ring = _ring(scene)
-    (owner,) = ring.nodes
-    key = ring.key_at(owner.id)
+    key = ring.key_at(k := ring.topology.plainest())
+    owner = ring.node(ring.topology.successor(k))
     commands: dict[str, str] = {}  # by RPC
-    for command in ("save", "save", "find", "remove", "find", "remove"):
+    for command in _in_the_task(scene, "save", "save", "find", "remove", "find", "remove"):
         result = ring.client.type(owner.front, command, key, "text")
         rpc = result.call.method.name if result.call and has_key(result.call, key) else ""
         is_own = rpc and commands.setdefault(rpc, command) == command
         require(is_own, f"{command} calls its RPC with the key {key}", str(result))
         if result.success is not None:
             _check_printed(result, command, owner.id)
-        if command == "save" and result.success is None:
-            seen = scene.with_exceptions(str(result))
-            require(_saves_in_a_ring_of_two(scene), "a reply to save", seen)
-            with setting_up("ring_of_one_works"):
-                raise Failed("a reply to save", seen)
-
-
-def _saves_in_a_ring_of_two(scene: Scene) -> bool:
-    ring = Cluster(scene, 2)
-    k = ring.topology.plainest()
-    owner = ring.node(ring.topology.successor(k))
-    return bool(ring.client.attempt(owner.front, "save", ring.key_at(k), "text").success)
+        require(result.success is not None or len(commands) > 1, "a reply to save", str(result))
 
 
 def _check_printed(result: Result, command: str, owner: int) -> None:
@@ -161,7 +155,7 @@ def key_and_text_may_have_blanks(scene: Scene) -> None:
     expected = f"save sends the key `{key}` and the text `{text}`"
     has_reacted = bool(sent or (not result.call and result.printed.strip(" >\n")))
     require(key in sent and text in sent, expected, sent or str(result), certain=has_reacted)
-    for command in ("find", "remove"):
+    for command in _in_the_task(scene, "find", "remove"):
         calls = (client.type(relay, command, form).call for form in (key, left + key + right))
         is_whole = any(call and key in asked(call) for call in calls)
         require(is_whole, f"{command} sends the key `{key}`", client.program.tail())

@@ -18,10 +18,12 @@ _of_tables = functools.partial(check, requirement="R6", milestone=2, batch="fing
 @_of_tables(points=7, name="Each node has the right finger table", starts_early=True)
 def finger_tables_are_right(scene: Scene) -> None:
     """The fingers of p are the successors of p+1, p+2, p+4, and so on."""
-    ring = Ring(scene, nodes=6)
+    ring, once = Ring(scene, nodes=6), "fingers_are_listed_once"
     ring.judge_tables(model.judge_fingers)
-    with setting_up("fingers_are_listed_once"):  # An older rubric has no other row for this.
-        ring.judge_tables(model.judge_duplicates)
+    is_older = once not in scene.rubric and not scene._job.source  # a rubric, and no variation
+    if is_older or once not in scene._dropped:
+        with setting_up(once):  # An older rubric has no other row for this.
+            ring.judge_tables(model.judge_duplicates)
 
 
 @_of_tables(points=2, name="A finger table has no duplicates")
@@ -35,8 +37,8 @@ def fingers_are_listed_once(scene: Scene) -> None:
 )
 def nodes_ask_the_registry_every_second(scene: Scene) -> None:
     """A node renews its predecessor and its fingers once a second."""
-    ring = Cluster(scene, 1)
-    (node,), expected = ring.nodes, "a call for the finger table every second"
+    ring = Cluster(scene, scene.known(Habits).fewest_nodes)
+    node, expected = ring.nodes[0], "a call for the finger table every second"
 
     def count_polls(meanwhile: Callable[[], object]) -> tuple[set[int], str]:
         begun = time.perf_counter()
@@ -62,8 +64,9 @@ def lookup_takes_the_farthest_finger(scene: Scene) -> None:
     ring = Ring(scene, nodes=6)
     topology = ring.topology
     ring.stored_key()
-    with setting_up("finger_tables_are_right"):
-        ring.judge_tables(model.judge_fingers)
+    if "finger_tables_are_right" not in scene._dropped:  # Otherwise no node need show its table.
+        with setting_up("finger_tables_are_right"):
+            ring.judge_tables(model.judge_fingers)
     for k in dict.fromkeys([topology.plainest(), *map(topology.middle, ring.nodes)]):
         with setting_up("save_goes_to_the_owner"):
             saved = ring.save(key := ring.key(k))

@@ -5,7 +5,7 @@ import functools
 import itertools
 import re
 
-from labtools.author import Call, Failed, GrpcRelay, Scene, wait
+from labtools.author import Failed, GrpcRelay, Scene, failure, wait
 from labtools.grading.checks.habits import attempt
 from labtools.grading.checks.lab05.answers import Result, has_key, peers_in, replied
 from labtools.grading.checks.lab05.client import ANSWER_TIME, Client, request_for
@@ -36,13 +36,12 @@ def _learn_all(scene: Scene) -> None:
     if has_client:
         _learn_syntax(client, ring.nodes[0].front)
     overdue = functools.partial(ring.overdue_call, ring.nodes, 1)
-    if wait(lambda: not overdue(), timeout=ANSWER_TIME - 1):
+    if wait(lambda: not overdue(), timeout=ANSWER_TIME - 1):  # or each command would time out
         _learn_lists(ring)
-        _learn_keys(ring)
-    else:  # The registry hangs, so each further command would time out.
-        ring = Cluster(scene, 0)
-    is_calling = any(call.sender == "registry" for call in scene.history.of(Call))
-    habits.wants_nodes = is_calling or not _takes_any_address(ring)
+        if not _learn_keys(ring) and not failure("", "", *scene.programs).certain:
+            with contextlib.suppress(Failed):  # The checks tell what is wrong.
+                habits.fewest_nodes = 2 if _learn_keys(Cluster(scene, 2)) else 1
+    habits.wants_nodes = not _takes_fake_nodes(scene)
 
 
 def _lone_node(scene: Scene) -> Cluster:
@@ -86,9 +85,9 @@ def _learn_lists(ring: Cluster) -> None:
             habits.other_lists = [it for it in fields if getattr(reply, it) in ([], {})]
 
 
-def _learn_keys(ring: Cluster) -> None:
-    """Note each command whose reply says True in a field of its own."""
-    habits, relay = ring.scene.known(Habits), ring.nodes[0].front
+def _learn_keys(ring: Cluster) -> bool:
+    """Note each command whose reply says True in a field of its own; tell whether save works."""
+    habits, relay = ring.scene.known(Habits), ring.nodes[-1].front
 
     def learn(command: str, *values: str) -> bool:
         result = ring.client.attempt(relay, command, *values)
@@ -100,7 +99,7 @@ def _learn_keys(ring: Cluster) -> None:
         with contextlib.suppress(Failed):  # The checks tell what is wrong.
             ring.settle()
         if not learn("save", _KEY, _TEXT):
-            return
+            return False
     is_found = learn("find", _KEY)
     for method in ring.scene.services.methods:
         if method.name.lower() == "get" and not method.client_streaming:
@@ -112,11 +111,13 @@ def _learn_keys(ring: Cluster) -> None:
             elif result.wire:
                 ring.scene.remark("get does not return True and the text, so no check uses it.")
     learn("remove", _KEY)
+    return True
 
 
-def _takes_any_address(ring: Cluster) -> bool:
-    try:
-        call = ring.register(ring.scene.new_port())
-    except Failed:
-        return False
-    return bool(call.replies) and not re.search(r"-1\b|False", replied(call))
+def _takes_fake_nodes(scene: Scene) -> bool:
+    """Register two, so that the registry has met one as a newcomer and as an older node."""
+    with contextlib.suppress(Failed):
+        ring = Cluster(scene, 0)
+        calls = (ring.register(scene.new_port()) for _ in range(2))
+        return all(it.replies and not re.search(r"-1\b|False", replied(it)) for it in calls)
+    return False

@@ -4,7 +4,16 @@ import functools
 import itertools
 import threading
 
-from labtools.author import Call, Failed, Scene, Unobservable, check, require, setting_up
+from labtools.author import (
+    Call,
+    Failed,
+    Scene,
+    Unobservable,
+    check,
+    relying_on,
+    require,
+    setting_up,
+)
 from labtools.grading.checks.lab05 import model
 from labtools.grading.checks.lab05.client import Client
 from labtools.grading.checks.lab05.cluster import Cluster, M
@@ -14,7 +23,7 @@ from labtools.grading.checks.lab05.requests import Requests
 from labtools.grading.checks.lab05.steps import Answer, Ask, Change, Key
 from labtools.grading.checks.lab05.subject import Ring
 
-_REMOVES = "removed_key_is_gone", "missing_key_is_not_found"
+_REMOVES = "removed_key_is_gone"
 _of_joins = functools.partial(check, requirement="R13", milestone=4)
 _of_leaves = functools.partial(check, requirement="R14", milestone=4)
 
@@ -36,10 +45,10 @@ def _require_handoffs(ring: Ring, changes: list[Change]) -> None:
 )
 def keys_move_to_a_node_that_joins(scene: Scene) -> None:
     """A new node fetches the keys that it owns from its successor, with their texts."""
-    ring, changes = Ring(scene, nodes=1), []
+    ring, changes = Ring(scene, nodes=scene.known(Habits).fewest_nodes), []
     # Node 24 gives keys to 26, to 2 (those around zero) and to 16. Then 2 passes some on to 31,
     # which shows even without `get` whether it has kept their texts.
-    for _ in range(4):
+    while len(ring.nodes) < 5:
         ring.fill()
         changes.append(change := ring.join())
         ring.judge_keys([*change.moved, *ring.entries])
@@ -62,13 +71,13 @@ def moved_key_leaves_no_copy(scene: Scene) -> None:
         ring.judge_keys(moved := ring.join().moved)
     with setting_up("save_goes_to_the_owner"):
         require(moved, "keys with the new node's ids are saved and found", ring.slip)
-    with setting_up(*_REMOVES):
+    with relying_on(scene, _REMOVES), setting_up(_REMOVES):
         for key in moved:
             ring.judge("remove", key)
-            ring.judge("find", key)
+            ring.judge_gone("find", key)
     ring.leave(ring.nodes[-1])  # A copy that the successor has kept shows when the arc goes back.
     for key in moved:
-        ring.judge("find", key)
+        ring.judge_gone("find", key)
 
 
 @_of_leaves(points=7, name="A node that leaves hands its keys to its successor", outcome=model.LOST)
@@ -79,7 +88,8 @@ def keys_move_from_a_node_that_leaves(scene: Scene) -> None:
     except Failed:  # A ring that starts only with the m of the example costs another check.
         ring = Ring(scene, nodes=4)
     changes = []
-    for choose in max, min, min:  # The highest leaves its keys to the lowest, which leaves next.
+    # The highest leaves its keys to the lowest, which leaves next.
+    for choose in (max, min, min)[: 4 - scene.known(Habits).fewest_nodes]:
         ring.fill(per_id=2)
         changes.append(change := ring.leave(choose(ring.nodes)))
         ring.judge_keys([*change.moved, *ring.entries])
@@ -109,7 +119,7 @@ def finger_tables_follow_a_leave(scene: Scene) -> None:
         with ring.judging():
             require(not fault, f"node {node} deregisters and ends", fault, certain=True)
         ring.judge_tables(model.judge_members)
-        with setting_up("finger_tables_are_right"):
+        with relying_on(scene, "finger_tables_are_right"):
             ring.judge_tables(model.judge_fingers)
 
 

@@ -3,14 +3,15 @@
 import functools
 import itertools
 
-from labtools.author import Scene, check, require, scenario_of, setting_up
+from labtools.author import Scene, check, each_row, relying_on, require, scenario_of, setting_up
 from labtools.grading.checks.lab05 import model, steps
 from labtools.grading.checks.lab05.programs import Habits
-from labtools.grading.checks.lab05.steps import Ask
+from labtools.grading.checks.lab05.steps import Ask, Key
 from labtools.grading.checks.lab05.subject import Ring
 
 _SAVES, _REMOVES = "save_goes_to_the_owner", "removed_key_is_gone"
-_MISSES = "missing_key_is_not_found"
+_FINDS, _MISSES = "find_is_the_same_everywhere", "missing_key_is_not_found"
+_REFUSES = "second_save_of_a_key_fails"
 _of_keys = functools.partial(check, requirement="R11", milestone=3, outcome=model.LOST)
 _of_six = functools.partial(_of_keys, batch="six nodes")
 _of_three = functools.partial(_of_keys, batch="three nodes")
@@ -39,42 +40,72 @@ def save_goes_to_the_owner(scene: Scene) -> None:
 )
 def concurrent_clients_see_one_dictionary(scene: Scene) -> None:
     """Clients at different nodes get the answers of one dictionary, however late the calls are."""
-    ring = Ring(scene, nodes=6)
-    ring.stored_key()
-    topology, commands = ring.topology, ("save", ring.read, "remove", "find")
-    ahead = {node: ring.key(topology.middle(topology.successor(node + 1))) for node in ring.nodes}
-    rounds = [[Ask(it, ahead[node], node) for node in ahead] for it in ("save", "remove")]
-    ring.judge_together(steps.CROSSING, rounds)
-    key = ring.key()
-    ring.judge_together(steps.MEETING, [[Ask(it, key, n) for n in ring.nodes] for it in commands])
-    for key in ring.key(), ring.key(ring.nodes[0]):
-        rounds = [[Ask(it, key, node) for node in ring.nodes] for it in commands]
-        mixed = [Ask(it, key, node) for it, node in zip(itertools.cycle(commands), ring.nodes * 3)]
-        ring.judge_together(steps.LATE, [*rounds, mixed])
-    for fault, removes in itertools.product(steps.LOSSES, (False, True)):
+    Ring(scene, nodes=6).stored_key()
+    # Each row takes the ring anew, so that a deadlock in one hides no harm in the next.
+    each_row(scene, (_cross, _overlap, _lose), lambda row: row(scene, Ring(scene, nodes=6)))
+
+
+def _cross(scene: Scene, ring: Ring) -> None:
+    middle, successor = ring.topology.middle, ring.topology.successor
+    for commands, needs in (["save"], []), (["save", "remove"], [_REMOVES]):
+        ahead = {node: ring.key(middle(successor(node + 1))) for node in ring.nodes}
+        rounds = [[Ask(it, ahead[node], node) for node in ahead] for it in commands]
+        with relying_on(scene, *needs):
+            ring.judge_together(steps.CROSSING, rounds)
+
+
+def _overlap(scene: Scene, ring: Ring) -> None:
+    def rounds(key: Key, commands: list[str]) -> list[list[Ask]]:
+        return [[Ask(it, key, node) for node in ring.nodes] for it in commands]
+
+    commands = ["save", ring.read, "remove", "find"]
+    with relying_on(scene, _SAVES, _FINDS, _REFUSES):
+        ring.judge_together(steps.MEETING, rounds(ring.key(), commands[:2]))
+    with relying_on(scene, _SAVES, _FINDS, _REFUSES, _REMOVES, _MISSES):
+        ring.judge_together(steps.MEETING, rounds(ring.key(), commands))
+        for key in ring.key(), ring.key(ring.nodes[0]):
+            mixed = [Ask(it, key, n) for it, n in zip(itertools.cycle(commands), ring.nodes * 3)]
+            ring.judge_together(steps.LATE, [*rounds(key, commands), mixed])
+
+
+def _lose(scene: Scene, ring: Ring) -> None:
+    for removes, fault in itertools.product((False, True), steps.LOSSES):
         owner, before = ring.near(key := ring.key())
         script = [("save", owner), ("remove", before)] if removes else [("save", before)]
         script += [(ring.read, owner), (ring.read, before)]
-        ring.judge_together(fault, [[Ask(command, key, node)] for command, node in script])
+        with relying_on(scene, *[_REMOVES, _MISSES] if removes else [_FINDS]):
+            ring.judge_together(fault, [[Ask(command, key, node)] for command, node in script])
 
 
 @check(points=2, requirement="R9", milestone=3, name="A large ring and a full ring work")
 def larger_ring_works(scene: Scene) -> None:
     """Nodes and keys have ids below 2^m, for the m that the registry was given."""
-    _judge_whole_ring(Ring(scene, nodes=4, m=7))
+    _judge_whole_ring(scene, Ring(scene, nodes=4, m=7))
 
 
 @scenario_of(larger_ring_works)
 def every_id_has_a_node(scene: Scene) -> None:
-    _judge_whole_ring(Ring(scene, nodes=4, m=2))
+    _judge_whole_ring(scene, Ring(scene, nodes=4, m=2))
 
 
-def _judge_whole_ring(ring: Ring) -> None:
-    ring.judge_tables(model.judge_fingers)
-    ring.judge_tables(model.judge_predecessor)
-    for k, node in itertools.product(ring.topology.edges(), ring.nodes):
-        ring.judge_owner(ring.save(key := ring.key(k), node))
-        ring.judge_owner(ring.judge("find", key))
+def _judge_whole_ring(scene: Scene, ring: Ring) -> None:
+    def judge_tables() -> None:
+        with relying_on(scene, "finger_tables_are_right"):
+            ring.judge_tables(model.judge_fingers)
+
+    def judge_keys() -> None:
+        ring.judge_tables(model.judge_predecessor)
+        for k, node in itertools.product(ring.topology.edges(), ring.nodes):
+            ring.save(key := ring.key(k), node)
+            ring.judge("find", key)
+
+    def judge_owners() -> None:
+        with relying_on(scene, _SAVES, _FINDS):
+            for k, node in itertools.product(ring.topology.edges(), ring.nodes):
+                ring.judge_owner(ring.save(key := ring.key(k), node))
+                ring.judge_owner(ring.judge("find", key))
+
+    each_row(scene, (judge_tables, judge_keys, judge_owners), lambda judge: judge())
 
 
 @_of_six(points=6, name="find names the owner, whichever node is asked")
@@ -83,21 +114,26 @@ def find_is_the_same_everywhere(scene: Scene) -> None:
     ring = Ring(scene, nodes=6)
     with setting_up():
         ring.save(ordinary := ring.key())
-    ring.judge_owner(ring.judge("find", ordinary))
+    ring.judge("find", ordinary)
     key, node = ring.example()
     with setting_up(_SAVES):
         ring.save(key)
     with ring.in_the_example():
         ring.judge(ring.read, key, node)
     for node in ring.nodes:
-        ring.judge_owner(ring.judge("find", ordinary, node))
+        ring.judge("find", ordinary, node)
     with setting_up(_SAVES):
         ring.save(key := ring.key(), ring.near(ordinary)[1])
-    ring.judge_owner(ring.judge(ring.read, key))  # That save must have brought its text along.
+    ring.judge(ring.read, key)  # That save must have brought its text along.
     for k in ring.topology.edges():
         with setting_up(_SAVES):
             ring.save(key := ring.key(k))
         for node in *ring.near(key), ring.far(key):
+            ring.judge("find", key, node)
+    # The owners come last, so that a wrong one hides no lost key.
+    ring.judge_owner(ring.judge(ring.read, ordinary))
+    for key, node in itertools.product(list(ring.entries), ring.nodes):
+        if node in (*ring.near(key), ring.far(key)) or key == ordinary:
             ring.judge_owner(ring.judge("find", key, node))
 
 
@@ -111,14 +147,11 @@ def removed_key_is_gone(scene: Scene) -> None:
         ring.save(key)
     with ring.in_the_example():
         ring.judge("remove", key, node)
-    unsaved = ring.key()
     for node in ring.near(ordinary):
         ring.ask("find", ordinary, node)  # The node must not remember this answer.
-        ring.judge_owner(ring.judge("remove", ordinary, node))
+        ring.judge("remove", ordinary, node)
         for command in "find", ring.read, "remove":
-            with setting_up(_MISSES):
-                ring.judge(command, unsaved, node)
-            ring.judge(command, ordinary, node)
+            ring.judge_gone(command, ordinary, node)
         ring.judge("save", ordinary)
         ring.judge(ring.read, ordinary)
     for k in sorted({*map(ring.topology.middle, ring.nodes)} - {*ring.topology.edges()}):
@@ -141,8 +174,11 @@ def missing_key_is_not_found(scene: Scene) -> None:
     ring = Ring(scene, nodes=3)
     ring.stored_key()
     key = ring.key()
-    for node, command in itertools.product(ring.near(key), ("find", ring.read, "remove")):
+    for node, command in itertools.product(ring.near(key), ("find", ring.read)):
         ring.judge(command, key, node)
+    with relying_on(scene, _REMOVES):
+        for node in ring.near(key):
+            ring.judge("remove", key, node)
 
 
 @_of_three(points=2, requirement="R9", name="Keys with the same id are all kept")
@@ -156,12 +192,11 @@ def keys_of_one_id_do_not_collide(scene: Scene) -> None:
     ring.judge("save", second)
     ring.judge(ring.read, first)
     ring.judge(ring.read, second)
-    with setting_up(_MISSES):
-        ring.judge("remove", ring.key())
-    ring.judge("remove", unsaved)
-    with setting_up(_REMOVES):
+    with relying_on(scene, _REMOVES), setting_up(_REMOVES):
         ring.judge("remove", first)
     ring.judge(ring.read, second)
+    with relying_on(scene, _MISSES):
+        ring.judge("remove", unsaved)
 
 
 @_of_three(points=4, name="A key that exists is not saved again")
@@ -184,6 +219,9 @@ def ring_of_one_works(scene: Scene) -> None:
     ring = Ring(scene, nodes=1)
     for key in map(ring.key, ring.topology.edges()):
         ring.save(key)
-        ring.judge_owner(ring.judge("find", key))
+        ring.judge("find", key)
     reply = scene.known(Habits).wrong_get
     require(not reply, "get of a key that is saved: True and its text (R11)", reply, certain=True)
+    with relying_on(scene, _FINDS):
+        for key in list(ring.entries):
+            ring.judge_owner(ring.judge("find", key))

@@ -51,6 +51,8 @@ def judge_verdict(entry: Entry, answer: Answer) -> None:
     why, harm = "was never saved", IMPOSSIBLE_ANSWERS
     if entry.text or entry.was_removed:
         why, harm = ("is stored", LOST) if entry.text else ("was removed", CAME_BACK)
+    if answer.step.command in ("save", "remove"):
+        harm = IMPOSSIBLE_ANSWERS  # Only a read shows what has become of the key.
     if answer.success is None or (is_save and wanted):
         harm = ""  # An error or a refusal loses nothing.
     raise _wrong(answer, f"{command(answer)}: {wanted}, since the key {why}", harm)

@@ -41,7 +41,8 @@ class Habits:
 
     Args:
         no_node: what was expected and what was seen, if no node has started.
-        wants_nodes: the registry calls its nodes, or wants more than an address to register one.
+        wants_nodes: the registry has refused a fake node.
+        fewest_nodes: 2 if a key can be saved in a ring of two, but not in a ring of one.
         separator: between host and port in `connect`.
         broken: the commands for which the client does not make its call.
         direct: the full names of the RPCs that the grader can call just as the client does, and
@@ -53,6 +54,7 @@ class Habits:
 
     no_node: tuple[str, str] | None = None
     wants_nodes: bool = False
+    fewest_nodes: int = 1
     separator: str = ":"
     quotes: str = QUOTES[0]
     broken: set[str] = field(default_factory=set)

@@ -13,7 +13,7 @@ _EXAMPLE_IDS = [24, 26, 2, 16, 31, 25]
 
 
 def _populate(ring: Cluster, count: int) -> dict[int, int]:
-    """Register addresses without nodes where that works: their faults then cost nothing here."""
+    """Register fake nodes where that works: the faults of real ones then cost nothing here."""
     return ring.populate(count, ring.scene.known(Habits).wants_nodes)
 
 

@@ -116,6 +116,14 @@ class Ring:
         self.entries[key] = entry.after(answer, self.owner(key))
         return answer
 
+    def judge_gone(self, command: str, key: Key, at: int | None = None) -> None:
+        """A removed key may get the same answer as one that was never saved, right or wrong."""
+        if not self._driver.has_hung:
+            unsaved = self.ask(command, self.key(key.id), at)
+            self._story.pop()
+            if (answer := self.ask(command, key, at)).success != unsaved.success:
+                self._judged(answer)
+
     def judge_owner(self, answer: Answer) -> None:
         """The reply must name the owner. If the key's save has not, only that save is wrong."""
         if answer.step.command == "save" or self.entries[answer.step.key].is_placed:
