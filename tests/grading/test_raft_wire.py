@@ -1,13 +1,24 @@
-"""Entries of lab 6b are written and read in a submission's own form, learned from two of them."""
+"""Entries of lab 6b are written and read in a submission's own form, if the grader can prove that."""
 
 import pytest
 from google.protobuf import descriptor_pb2, descriptor_pool
 
+from labtools.author import Unobservable
 from labtools.grading.checks.lab06.driver.extras import Extras, Sample
 from labtools.grading.checks.lab06.programs.messages import build
 from labtools.grading.checks.lab06.spec import AppendEntries
 from labtools.grading.checks.lab06b.driver.wire import Template
 from labtools.grading.checks.lab06b.spec import Entry
+
+
+def learned(form, terms=(732, 732, 734)):
+    """Return the template from entries of these terms. As in protobuf, a 0 is left out."""
+    entries = {(i + 1, Entry(t, f"x90{i}", f"590{i}")): i for i, t in enumerate(terms)}
+    texts = {
+        it: form.format(i=i, t=it[1].term, k=it[1].key, v=it[1].value, u=f"a{i}" * 4)
+        for it, i in entries.items()
+    }
+    return Template({it: text.replace(" index: 0", "") for it, text in texts.items()})
 
 
 @pytest.mark.parametrize(
@@ -20,21 +31,25 @@ from labtools.grading.checks.lab06b.spec import Entry
             'e {{ id: "ab{v}cdef" epoch: {t} k: "{k}" }}',
             'e { id: "ab5007cdef" epoch: 4 k: "x007" }',
         ),
-        ('e {{ id: "{u}" t: {t} op: "{k} {v}" }}', 'e { id: "a1a1a007" t: 4 op: "x007 5007" }'),
+        ('e {{ id: "{u}" t: {t} op: "{k} {v}" }}', 'e { id: "a0a00409" t: 4 op: "x007 5007" }'),
     ],
 )
 def test_an_entry_is_written_as_the_server_writes_its_own_and_read_back(form, wanted):
-    first = form.format(i=0, t=732, k="x901", v="5901", u="a1a1a1a1")
-    second = form.format(i=1, t=732, k="x902", v="5902", u="b2b2b2b2")
-    template = Template(first, 732, "x901", "5901")
-    template.compare(1, second, "x902", "5902")
+    template = learned(form)
     assert template.write(9, Entry(4, "x007", "5007")) == wanted
     assert template.term_in(wanted, "x007", "5007") == 4
 
 
 def test_the_term_of_an_empty_entry_is_read_though_other_fields_are_missing():
-    template = Template('e { index: 3 term: 732 key: "x901" value: "5901" }', 732, "x901", "5901")
-    assert template.term_in("e { term: 5 }", "", "") == 5
+    assert learned('e {{ index: {i} term: {t} k: "{k}" }}').term_in("e { term: 5 }", "", "") == 5
+    assert learned('e: "{i} {t} {k} {v}"').term_in('e: "5"', "", "") == 5
+
+
+def test_only_a_second_term_tells_a_small_term_from_a_constant():
+    form = 'e {{ kind: 1 term: {t} op: "{k} {v}" }}'
+    assert learned(form, (1, 1, 2)).term_in('e { kind: 1 term: 4 op: "k v" }', "k", "v") == 4
+    with pytest.raises(Unobservable):
+        learned(form, (1, 1, 1))
 
 
 @pytest.mark.parametrize(

@@ -9,6 +9,7 @@ from labtools.author import Unobservable
 from labtools.grading.checks.lab06.programs.messages import further
 from labtools.grading.checks.lab06.spec import AppendEntries, Request
 
+BALLOTS, HEARTBEATS, ENTRIES = "requests for votes", "heartbeats", "entries"
 _Rule = tuple[str, object]  # a quantity and what is added to it, or else "" and a constant
 
 
@@ -21,15 +22,21 @@ class Sample(NamedTuple):
     result: bool | None = None
     length: int = 0
 
+    @property
+    def kind(self) -> str:
+        """That of its request."""
+        if not isinstance(self.request, AppendEntries):
+            return BALLOTS
+        return ENTRIES if self.request.entries else HEARTBEATS
+
     def fields(self) -> dict[tuple[object, str], Message]:
         """Return the holder of each further field, by the kind of message and the field's name."""
         kind = type(self.request)
         if self.result is None:
             found = further(self.message, 5 if kind is AppendEntries else 4, has_result=False)
-            case = "entries" if self.quantities().get("count") else "no entries"
-        else:
-            found, case = further(self.message, 1, has_result=True), str(self.result)
-        return {((kind, case), name): holder for name, holder in found.items()}
+            return {(self.kind, name): holder for name, holder in found.items()}
+        found = further(self.message, 1, has_result=True)
+        return {((kind, self.result), name): holder for name, holder in found.items()}
 
     def quantities(self) -> dict[str, int]:
         """Return what a further number may stand for."""
@@ -43,7 +50,7 @@ class Extras:
     """Keeps for each field the rules that explain all its samples."""
 
     def __init__(self) -> None:
-        self.obstacle = ""  # why the grader cannot write an AppendEntries that the server takes
+        self.obstacles: dict[str, str] = {}  # why the grader cannot write requests of a kind
         self._rules: dict[tuple[object, str], list[_Rule]] = {}
 
     def learn(self, sample: Sample) -> list[str]:
@@ -61,8 +68,8 @@ class Extras:
 
     def fill(self, sample: Sample, asked: Message | None = None) -> None:
         """Complete a message of the grader. A reply echoes the fields that it was `asked` with."""
-        if self.obstacle and isinstance(sample.request, AppendEntries) and asked is None:
-            raise Unobservable(self.obstacle)
+        if asked is None and sample.kind in self.obstacles:
+            raise Unobservable(self.obstacles[sample.kind])
         echoes = {} if asked is None else further(asked, 5, has_result=False)
         for (kind, name), holder in sample.fields().items():
             for quantity, value in self._rules.get((kind, name), [])[:1]:

@@ -1,23 +1,28 @@
 """Labs 6 and 6b: the gate, which learns the habits of the submission's server."""
 
 import contextlib
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from typing import TypeVar
 
-from labtools.author import Failed, Scene, failure
+from labtools.author import HOST, Call, Failed, Scene, failure
 from labtools.grading.checks.lab06.driver import timing
+from labtools.grading.checks.lab06.driver.extras import BALLOTS, HEARTBEATS, Sample
 from labtools.grading.checks.lab06.driver.subject import Subject
 from labtools.grading.checks.lab06.driver.wire import Dialect
 from labtools.grading.checks.lab06.programs.client import start_client
 from labtools.grading.checks.lab06.programs.habits import SERVER, Habits
 from labtools.grading.checks.lab06.programs.messages import numbers
-from labtools.grading.checks.lab06.programs.server import times_of
+from labtools.grading.checks.lab06.programs.runs import number_of
+from labtools.grading.checks.lab06.programs.server import APPEND, VOTE, described, offered, times_of
 from labtools.grading.checks.lab06.spec import ME, RequestVote
 
+_Server = TypeVar("_Server", bound=Subject)
 _TIMER_WAITS = 40.0  # s of the time limit that are for waits for our timeouts
 _EMPTY_LOGS = (0, 0), (-1, -1), (0, -1), (-1, 0)  # the index and the term; some count from -1
+_TRIES = 3  # of a trial, while the machine stalls
 
 
-def gate(scene: Scene, learn_more: Callable[[Subject], None] = lambda server: None) -> None:
+def gate(scene: Scene, learn_more: Callable[[Subject], None] | None = None) -> None:
     """A server listens, or at least the client starts."""
     scene.time_limit += _TIMER_WAITS * (times_of(scene).slowdown - 1)
     scene.known(Habits).patience = times_of(scene).any_election
@@ -29,7 +34,8 @@ def gate(scene: Scene, learn_more: Callable[[Subject], None] = lambda server: No
             _observe_empty_log(server)
             if server.habits.asks_for_votes:
                 server = _observe_elections(server, server.habits)
-        learn_more(server)
+        with contextlib.suppress(Failed):
+            (learn_more or _prove_requests)(server)
 
     if failed := SERVER.learn(scene, observe):
         client = "client" in scene.scripts and start_client(scene, [scene.new_port()])
@@ -95,3 +101,55 @@ def _observe_elections(server: Subject, habits: Habits) -> Subject:
     except Failed:
         habits.counts_only_refusals = True
     return Subject(server.scene)
+
+
+def _prove_requests(server: Subject) -> None:
+    with contextlib.suppress(Failed):
+        kinds = (described(server.scene, rpc).input_type for rpc in (VOTE, APPEND))
+        if server.habits.asks_for_votes and any(len(it.fields) > 2 for it in kinds):
+            server.lead()  # Only then does it show a heartbeat.
+    prove_elections(server.scene, read(server.scene, server.link.calls, server.link.server.ports))
+
+
+def read(scene: Scene, calls: list[Call], ports: Sequence[int]) -> list[Sample]:
+    """Return the requests in calls of the submission's servers."""
+    wire, names, found = scene.known(Dialect).wire, offered(scene), []
+    for call in sorted(calls, key=lambda it: it.began):
+        decode = wire.read_ballot if names[call.method] == VOTE else wire.read_entries
+        address = f"{HOST}:{ports[number_of(call.sender)]}"
+        found.append(Sample(call.requests[0], decode(call.requests[0]), address))
+    return found
+
+
+def prove_elections(scene: Scene, own: list[Sample]) -> None:
+    beats, ballots = ([it for it in own if it.kind == kind] for kind in (HEARTBEATS, BALLOTS))
+    prove(scene, HEARTBEATS, beats, Subject, lambda it: it.judge(it.heartbeat(it.next_term(), 0)))
+    prove(scene, BALLOTS, ballots, Subject, lambda it: it.judge(it.ballot(it.next_term(), 0)))
+
+
+def prove(
+    scene: Scene,
+    kind: str,
+    own: list[Sample],
+    new: Callable[[Scene], _Server],
+    trial: Callable[[_Server], object],
+    doubt: str = "",
+) -> None:
+    """Let the grader send requests of a kind only if it can reproduce the server's `own`.
+
+    Nobody can reproduce a timestamp. So it is also enough that a `new` server takes the grader's
+    requests in a `trial` of ordinary steps. Only there may a failure be the grader's.
+    """
+    dialect = scene.known(Dialect)
+    if names := sorted({name for it in own for name in dialect.differences(it)}):
+        doubt = f"the grader cannot reproduce the field {', '.join(names)} of the server's {kind}"
+    if not doubt:
+        return
+    for _ in range(_TRIES):
+        server = new(scene)
+        with contextlib.suppress(Failed):
+            trial(server)
+            return
+        if not server.peers.has_stalled:
+            break
+    dialect.extras.obstacles[kind] = f"{doubt}, and the server does not take the grader's"

@@ -75,7 +75,7 @@ class Link:
 
     def __init__(self, scene: Scene, size: int) -> None:
         while links := scene.once(_links):
-            links.pop()._close()
+            links.pop().close()
         scene.stop_programs()
         self.calls: list[Call] = []  # of the server, as it has sent them
         self.passed_on: list[tuple[int, bytes]] = []  # its calls of other RPCs: peer and request
@@ -87,7 +87,7 @@ class Link:
         ports = choose_ports(scene, size)
         self._peers = [self._listen(peer, port) for peer, port in enumerate(ports) if peer != ME]
         links.append(self)
-        scene.callback(self._close)
+        scene.callback(self.close)
         self.server = Server(scene, ME, ports)
         self.ports = self.server.wait()  # on which it listens
         if (habits := scene.known(Habits)).starts_late:
@@ -98,7 +98,7 @@ class Link:
         answer = functools.partial(self._answer, peer)
         return GrpcPeer(self._scene, port, answer, f"server {ME}", f"grader as server {peer}")
 
-    def _close(self) -> None:
+    def close(self) -> None:
         for replies in self._replies:
             replies.put(None)
         while self._peers:

@@ -1,14 +1,16 @@
 """Write and read the messages of elections, as a submission's .proto lays them out."""
 
+import copy
 import re
+from collections import Counter
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 from google.protobuf.descriptor import Descriptor
 from google.protobuf.message import Message
 
 from labtools.author import fill
-from labtools.grading.checks.lab06.driver.extras import Extras
+from labtools.grading.checks.lab06.driver.extras import Extras, Sample
 from labtools.grading.checks.lab06.programs.messages import build, numbers, places, renumber
 from labtools.grading.checks.lab06.spec import AppendEntries, Request, RequestVote
 
@@ -36,6 +38,7 @@ class Wire:
 
     # The index and the term that stand for an empty log, in each of the two requests.
     empty_ballot = empty_heartbeat = 0, 0
+    judged = 2  # The checks judge so many numbers of a request, so they may be wrong ones.
 
     def write(self, kind: Descriptor, step: Step) -> Message:
         if isinstance(step, AppendEntries):
@@ -72,3 +75,14 @@ class Dialect:
 
     wire: Wire = field(default_factory=Wire)
     extras: Extras = field(default_factory=Extras)
+
+    def differences(self, own: Sample) -> set[str]:
+        """Write a request of the server anew; return the fields that come out otherwise."""
+        written = self.wire.write(cast(Descriptor, own.message.DESCRIPTOR), own.request)
+        self.extras.fill(own._replace(message=written))
+        lines = []
+        for message in written, copy.deepcopy(own.message):
+            renumber(message, dict.fromkeys(range(self.wire.judged), 0))
+            lines.append(Counter(str(message).splitlines()))
+        differing = (lines[0] - lines[1]) + (lines[1] - lines[0])
+        return {line.split(":")[0].strip() for line in differing if ":" in line}

@@ -2,30 +2,29 @@
 
 import contextlib
 import itertools
+import time
 
-from google.protobuf.message import Message
-
-from labtools.author import Failed, Scene, Unobservable, fill, unfold
+from labtools.author import Call, Failed, Scene, Unobservable, failure, fill, unfold
 from labtools.grading.checks.lab06.driver import gate as elections
-from labtools.grading.checks.lab06.driver.extras import Sample
+from labtools.grading.checks.lab06.driver.extras import BALLOTS, ENTRIES, Sample
 from labtools.grading.checks.lab06.driver.subject import Subject
 from labtools.grading.checks.lab06.driver.wire import Command, Dialect
 from labtools.grading.checks.lab06.programs.messages import build, further, numbers
 from labtools.grading.checks.lab06.programs.server import APPEND, VOTE, described
 from labtools.grading.checks.lab06.spec import ME, AppendEntries, Entry, Request, RequestVote
-from labtools.grading.checks.lab06b.driver.store import APPLY_TIME
+from labtools.grading.checks.lab06b.driver.store import APPLY_TIME, StoreCluster, carries, value_at
 from labtools.grading.checks.lab06b.driver.subject import LogSubject
 from labtools.grading.checks.lab06b.driver.wire import (
+    LARGE_TERM,
     LogHabits,
     LogWire,
     Template,
     items,
-    numbers_in,
 )
 
-_TERM = 731  # from which the samples are written: no other number of an entry is so large
-_SAMPLES = [(f"x{number}", f"5{number}") for number in range(901, 905)]
-_TRIES = 3  # of the samples; the last is only for a machine that stalls
+_SAMPLES = [(f"x{number}", f"5{number}") for number in range(901, 906)]
+_FIRST, _BATCH, _OF_THE_NEXT_TERM = _SAMPLES[:1], _SAMPLES[1:-1], _SAMPLES[-1:]
+_ENOUGH = 3  # samples, to tell what varies in an entry
 
 
 def gate(scene: Scene) -> None:
@@ -34,141 +33,152 @@ def gate(scene: Scene) -> None:
 
 
 def _learn(server: Subject) -> None:
-    scene, habits = server.scene, server.scene.known(LogHabits)
+    scene, link, habits = server.scene, server.link, server.scene.known(LogHabits)
     server.habits.has_log = True
+    _learn_extras(scene, elections.read(scene, link.calls, link.server.ports))
+    with contextlib.suppress(Failed):  # The checks tell what is wrong.
+        if server.habits.asks_for_votes:
+            _among_fake_peers(server)
+    link.close()
+    own, count = elections.read(scene, link.calls, link.server.ports), len(_keys_in(link.calls))
     try:
-        with contextlib.suppress(Failed):  # The checks tell what is wrong.
-            _learn_requests(server, VOTE)
-            server = _best_try(server)
-            if _samples_sent(server) < 2 and _requests(server) and "SetVal" in server.link.rpcs:
+        with contextlib.suppress(Failed):
+            if count < _ENOUGH and not failure("", "", link.server.program).certain:
+                own, count = _in_its_cluster(scene, count) or (own, count)
+            if count < 2 and _appends(own) and "SetVal" in link.rpcs:
                 for field in list(described(scene, "SetVal").input_type.fields)[2:]:
                     habits.unwritable = f"the grader cannot tell what {field.name} in SetVal is for"
                     raise Unobservable(habits.unwritable)
-            wire = _from_samples(scene, _requests(server)) or _guessed(server)
-            scene.known(Dialect).wire = wire
-            if names := _learn_requests(server, APPEND):
-                _try_entries(scene, names)
+            own = _learn_entries(scene, own)
             _learn_replies(scene)
     except Unobservable as why:
         habits.unreadable = str(why)
+    _learn_extras(scene, own)
+    elections.prove_elections(scene, own)
 
 
-def _requests(server: Subject, rpc: str = APPEND) -> list[Message]:
-    method = described(server.scene, rpc)
-    return [call.requests[0] for call in server.link.calls if call.method is method]
+def _learn_extras(scene: Scene, own: list[Sample]) -> None:
+    for sample in own:
+        scene.known(Dialect).extras.learn(sample)
 
 
-def _samples_sent(server: Subject) -> int:
-    sent = b"".join(request.SerializeToString() for request in _requests(server))
-    return sum(key.encode() in sent for key, _ in _SAMPLES)
+def _appends(own: list[Sample]) -> list[Sample]:
+    return [it for it in own if it.kind != BALLOTS]
 
 
-def _best_try(server: Subject) -> Subject:
-    """Let servers lead and write the samples; return the one that has sent most of them."""
-    tried = [server]
-    for number in range(1, _TRIES + 1) if server.habits.asks_for_votes else ():
-        with contextlib.suppress(Failed):
-            server.dismiss()
-            server.ask(RequestVote(_TERM, 0))
-            server.lead()
-            if number == 2:  # Without replies, no wrong count of them can make it skip an entry.
-                server.peers.down = server.others
-            _write(server, 0, 1, max(APPLY_TIME, server.soon))
-            _write(server, 1, len(_SAMPLES), 10 * server.scene.known(LogHabits).round)
-            break
-        has_raised = server.link.server.program.has_own_error
-        is_chance = server.peers.has_stalled and not any(map(_samples_sent, tried))
-        if number == _TRIES or not is_chance and (has_raised or number == 2):
-            break
-        tried.append(server := Subject(server.scene))
-    return max(tried, key=lambda it: (_samples_sent(it), not it.peers.has_stalled))
+def _keys_in(calls: list[Call]) -> set[str]:
+    return {key for key, _ in _SAMPLES if any(carries(call, key) for call in calls)}
 
 
-def _write(server: Subject, begin: int, end: int, seconds: float) -> None:
-    """Write some samples between two rounds, and wait until it has sent them."""
-    habits, began = server.scene.known(LogHabits), server.link.now()
+def _among_fake_peers(server: Subject) -> None:
+    """Let it lead two terms, and write the samples."""
+    habits = server.scene.known(LogHabits)
+    server.dismiss()
+    server.ask(RequestVote(LARGE_TERM, 0))
+    server.lead()
+    _write(server, _FIRST, max(APPLY_TIME, server.soon))
+    _write(server, _BATCH, 10 * habits.round)
+    # A request without entries may fill further fields otherwise.
+    server.wait(lambda: not items(server.link.calls[-1].requests[0]), server.soon)
+    server.ask(server.ballot(server.next_term(), 0))
+    server.lead()
+    _write(server, _OF_THE_NEXT_TERM, 10 * habits.round)
+
+
+def _write(server: Subject, writes: list[tuple[str, str]], seconds: float) -> None:
+    """Make writes between two rounds, and wait until it has sent them."""
+    habits, began, keys = server.scene.known(LogHabits), server.link.now(), set(dict(writes))
+    calls = server.link.calls
     server.pause(0.015)
     server.peers.silent = server.others  # Even a server that sends each write at once must batch.
-    first, *_ = [server.link.begin(Command("SetVal", it), APPLY_TIME) for it in _SAMPLES[begin:end]]
+    first, *_ = [server.link.begin(Command("SetVal", it), APPLY_TIME) for it in writes]
     server.pause(0.025)
     server.peers.silent = ()
-    server.wait(
-        lambda: _samples_sent(server) > begin or first.done() and first.result().error, seconds
-    )
-    server.require(_samples_sent(server) > begin, "an entry", "none")
+    server.wait(lambda: keys & _keys_in(calls) or first.done() and first.result().error, seconds)
+    server.require(keys & _keys_in(calls), "an entry", "none")
     habits.round = max(habits.round, 1.2 * (server.link.now() - began))
-    server.require(server.wait(lambda: _samples_sent(server) == end, seconds), "entries", "one")
+    server.require(server.wait(lambda: keys <= _keys_in(calls), seconds), "entries", "one")
 
 
-def _from_samples(scene: Scene, requests: list[Message]) -> LogWire | None:
-    loaded = [request for request in requests if items(request) and len(numbers(request)) >= 5]
-    samples: dict[tuple[str, str], tuple[int, str, int]] = {}  # the index, the entry, the term
-    for request in loaded:
-        for index, text in enumerate(items(request), numbers(request)[2] + 1):
-            samples |= {it: (index, text, numbers(request)[0]) for it in _SAMPLES if it[0] in text}
-    if not samples:
+def _in_its_cluster(scene: Scene, known: int) -> tuple[list[Sample], int] | None:
+    """Return its requests and the number of samples in them, if its cluster sends more of those."""
+    scene.stop_programs()
+    try:
+        store = StoreCluster(scene)
+    except Failed:
         return None
-    ((key, value), (index, text, term)), *later = sorted(samples.items(), key=lambda it: it[1])
-    if term not in numbers_in(text, key, value) or value not in text:
-        raise Unobservable(f"the grader finds no term and value in the entry {text}")
-    wire, template = scene.known(Dialect).wire, Template(text, term, key, value)
-    previous, previous_term, commit = numbers(loaded[0])[2:5]  # of an empty log
-    if previous_term <= 0:
-        wire.empty_heartbeat = min(previous, 0), previous_term
-    for other, (_, its_text, _) in later[:1]:
-        template.compare(index - wire.empty_heartbeat[0], its_text, *other)
-    scene.known(LogHabits).sends_batches = any(len(items(request)) > 1 for request in loaded)
-    return LogWire(wire, template, min(commit, 0))
+    cluster, habits, (key, value) = store.cluster, scene.known(LogHabits), _SAMPLES[0]
+
+    def write(writes: list[tuple[str, str]]) -> None:
+        began = time.perf_counter()
+        for it in writes:
+            cluster.servers[store.leader].launch("SetVal", *it)
+        cluster.until(lambda: all(store.carriers(it) for it, _ in writes), "entries", APPLY_TIME)
+        habits.round = max(habits.round, (time.perf_counter() - began) / len(writes))
+
+    with contextlib.suppress(Failed):
+        try:
+            write(_FIRST)
+            write(_BATCH)
+        finally:
+            cluster.kill(store.leader)  # So a follower can answer only from its own store.
+        store.find_leader(store.followers, above=store.term)
+        write(_OF_THE_NEXT_TERM)
+    calls = [it.call for rpc in (VOTE, APPEND) for it in cluster.sent(rpc)]
+    if (count := len(_keys_in(calls))) > known:
+        return elections.read(scene, calls, cluster.ports), count
+    if not known and any(value_at(it, key) == value for it in cluster.servers.values()):
+        raise Unobservable("its cluster replicates, but the grader finds no entry in AppendEntries")
+    return None
 
 
-def _guessed(server: Subject) -> LogWire:
-    """Return the wire of a server that sends no entry, if its .proto has the starter's."""
-    kind, sample = described(server.scene, APPEND).input_type, _SAMPLES[0]
+def _learn_entries(scene: Scene, own: list[Sample]) -> list[Sample]:
+    """Learn the form of its entries, and prove it; return its requests as they then read."""
+    dialect = scene.known(Dialect)
+    loaded = [it.message for it in own if items(it.message) and len(numbers(it.message)) >= 5]
+    previous, previous_term, commit = numbers(loaded[0])[2:5] if loaded else (0, 1, 0)
+    if previous_term <= 0:  # That was the end of an empty log.
+        dialect.wire.empty_heartbeat = min(previous, 0), previous_term
+    samples: dict[tuple[int, Entry], str] = {}
+    for key, value in _SAMPLES:
+        for request in loaded:  # The first request with an entry is of that entry's term.
+            term, _, before = numbers(request)[:3]
+            placed = enumerate(items(request), before - dialect.wire.empty_heartbeat[0] + 1)
+            if found := [(i, text) for i, text in placed if key in text and value in text]:
+                samples[found[0][0], Entry(term, key, value)] = found[0][1]
+                break
+    starter = _as_in_the_starter(scene)
+    if samples:
+        scene.known(LogHabits).sends_batches = any(len(items(it)) > 1 for it in loaded)
+    elif not starter:
+        sizes = [it.message.ByteSize() for it in _appends(own)] or [0]
+        if max(sizes) - min(sizes) >= len("".join(_SAMPLES[0])):  # The write was in one of them.
+            raise Unobservable("AppendEntries has no list of entries as text or numbers")
+        raise Failed("an entry", "none")
+    wire = LogWire(dialect.wire, Template(samples or starter), min(commit, 0))
+    own, dialect.wire = wire.reread(own, _SAMPLES), wire
+    _learn_extras(scene, own)
+    is_thin = len(samples) < _ENOUGH and not starter
+    doubt = "the grader has seen too few entries to be sure of their form" if is_thin else ""
+    elections.prove(scene, ENTRIES, _appends(own), LogSubject, _takes_entries, doubt)
+    return own
+
+
+def _as_in_the_starter(scene: Scene) -> dict[tuple[int, Entry], str]:
+    """Return an entry with its text, if the .proto has the starter's kind of entries."""
+    kind, entry = described(scene, APPEND).input_type, Entry(LARGE_TERM, *_SAMPLES[0])
     request = build(kind, 0)
     for field in kind.fields:
         if field.message_type and hasattr(listed := getattr(request, field.name), "append"):
-            listed.append(fill(field.message_type, [_TERM, *sample]))
-            if unfold(listed[0]) == [_TERM, *sample]:
-                template = Template(items(request)[0], _TERM, *sample)
-                return LogWire(server.scene.known(Dialect).wire, template)
-    sizes = [request.ByteSize() for request in _requests(server)]
-    if sizes and max(sizes) - min(sizes) >= len("".join(sample)):  # The write was in one of them.
-        raise Unobservable("AppendEntries has no `repeated` field with entries as text or numbers")
-    # It plainly replicates nothing only if a write changes none of its calls.
-    has_changed = len({tuple(numbers(it)[2:]) for it in _requests(server)}) > 1
-    is_elsewhere = any(sample[0].encode() in data for _, data in server.link.passed_on)
-    if has_changed or is_elsewhere or server.peers.has_stalled and server.habits.asks_for_votes:
-        raise Unobservable("the grader has seen no entry in AppendEntries, so it cannot write one")
-    raise Failed("an entry", "none")
+            listed.append(fill(field.message_type, entry))
+            if unfold(listed[0]) == list(entry):
+                return {(1, entry): items(request)[0]}
+    return {}
 
 
-def _learn_requests(server: Subject, rpc: str) -> set[str]:
-    """Learn how it fills the further fields of its requests; return those that it uses."""
-    if rpc == APPEND and any(further(it, 5, has_result=False) for it in _requests(server)):
-        server.peers.down = ()
-        with contextlib.suppress(Failed):  # A request without entries may fill them otherwise.
-            server.wait(lambda: not items(_requests(server)[-1]), server.soon)
-    dialect, used = server.scene.known(Dialect), set[str]()
-    read = dialect.wire.read_ballot if rpc == VOTE else dialect.wire.read_entries
-    for message in _requests(server, rpc):
-        dialect.extras.learn(sample := Sample(message, read(message), server.link.address(ME)))
-        values = {name: getattr(holder, name) for (_, name), holder in sample.fields().items()}
-        used |= {name for name, it in values.items() if it and str(it)[0] != "["}  # not its entries
-    return used
-
-
-def _try_entries(scene: Scene, names: set[str]) -> None:
-    """See that it takes ordinary entries. If not, the grader may have misread these fields."""
-    for _ in range(_TRIES):
-        server = LogSubject(scene)
-        with contextlib.suppress(Failed):
-            server.fill(2)
-            return server.commit()
-        if not server.peers.has_stalled:
-            break
-    why = f"the grader cannot tell what {', '.join(sorted(names))} in AppendEntries stands for"
-    scene.known(Dialect).extras.obstacle = why
-    raise Unobservable(why)
+def _takes_entries(server: LogSubject) -> None:
+    server.fill(2)
+    server.commit()
 
 
 def _learn_replies(scene: Scene) -> None:
@@ -177,8 +187,8 @@ def _learn_replies(scene: Scene) -> None:
     if not any(further(reply, 1, has_result=True) for reply in replies):
         return
     server, most = Subject(scene), 3 if scene.known(LogHabits).sends_batches else 1
-    log = tuple(Entry(_TERM + i // 3, f"x9{i:02}", f"59{i:02}") for i in range(30))
-    length, terms = 0, itertools.count(_TERM + 20, 20)  # Its own elections do not catch up.
+    log = tuple(Entry(LARGE_TERM + i // 3, f"x9{i:02}", f"59{i:02}") for i in range(30))
+    length, terms = 0, itertools.count(LARGE_TERM + 20, 20)  # Its own elections do not catch up.
 
     def learn(request: Request, result: bool) -> list[str]:
         if (answer := server.call(request)).message is None or answer.result != result:

@@ -1,13 +1,13 @@
 """Lab 6b: write and read entries, in whichever form a submission has chosen for them.
 
-The grader lets the server lead and write two values. An entry of its requests, with the term, the
-key and the value taken out, is then the template for those that the fake leaders send.
+The grader lets the server lead and write some values. An entry of its requests, with the term,
+the index, the key and the value taken out, is then the template for those of the fake leaders.
 """
 
 import contextlib
-import itertools
 import json
 import re
+from collections import Counter
 from dataclasses import dataclass
 from typing import cast
 
@@ -16,12 +16,16 @@ from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from google.protobuf.message import Message
 
 from labtools.author import Unobservable
+from labtools.grading.checks.lab06.driver.extras import BALLOTS, Sample
 from labtools.grading.checks.lab06.driver.wire import Command, Step, Wire, shifted
 from labtools.grading.checks.lab06.programs.messages import build, numbers, places, renumber
 from labtools.grading.checks.lab06.spec import AppendEntries, Entry, RequestVote
 
-_NUMBER = re.compile(r"(?<![\w\\])\d+\b")  # not in a name, and not the code of a byte
+# The name of a field, or a number that is not in a name and not the code of a byte.
+_TOKEN = re.compile(r"""([a-zA-Z]\w*)(?:: |\\?["']:)|(?<![\w\\])\d+\b""")
 _KEY = re.compile(r"x\d{3}")
+_Slot = tuple[str, int]  # where a number stands in an entry: the field, and its place in that
+LARGE_TERM = 731  # No other number of an entry is so large.
 
 
 @dataclass
@@ -63,52 +67,65 @@ def _as_text(field: FieldDescriptor, value: object) -> str:
 
 
 class Template:
-    """An entry in the server's own form: a text that has this term, key and value in it."""
+    """An entry in the server's own form, as most of its entries have it: a bug may spoil some.
 
-    def __init__(self, text: str, term: int, key: str, value: str) -> None:
-        self.text, self._term = _without(text, key, value), term
-        self._indexes: dict[int, int] = {}  # for numbers that count the entries: what they add
-        self._ids: list[str] = []  # words that differ in each entry, such as a request's id
+    Args:
+        samples: their texts, by the index and the entry that each stands for.
+    """
 
-    def compare(self, index: int, text: str, key: str, value: str) -> None:
-        """Learn from the next entry what else varies. `index` is that of this one."""
-        later = _without(text, key, value)
-        pairs = enumerate(zip(numbers_in(self.text), numbers_in(later), strict=False))
-        self._indexes = {place: one - index for place, (one, two) in pairs if two == one + 1}
-        self._ids = [word for word in re.findall(r"\w{8,}", self.text) if word not in later]
+    def __init__(self, samples: dict[tuple[int, Entry], str]) -> None:
+        texts = {it: _without(text, it[1]) for it, text in samples.items()}
+        self.text = max(texts.values(), key=lambda it: len(_slots(it)))  # A field of 0 is left out.
+        self._terms: list[_Slot] = []
+        self._indexes: dict[_Slot, int] = {}  # for numbers that count the entries: what they add
+        for slot in _slots(self.text):
+            found = {it: _number_at(slot, text) for it, text in texts.items()}
+            counted = {(index, number - index) for (index, _), number in found.items()}
+            ((added, count),) = Counter(added for _, added in counted).most_common(1)
+            if sum(entry.term == number for (_, entry), number in found.items()) > len(found) / 2:
+                self._terms.append(slot)
+            elif count > max(1, len(found) / 2):
+                self._indexes[slot] = added
+        first, *later = {entry.term for _, entry in samples}
+        is_chance = len(self._terms) > 1 and first < LARGE_TERM and not later
+        if is_chance or not self._terms:
+            raise Unobservable(f"the grader cannot find the term in {min(samples.values())}")
+        words = re.findall(r"(?=\w*\d)\w{8,}", self.text)
+        self._ids = [word for word in words if any(word not in it for it in texts.values())]
 
     def write(self, index: int, entry: Entry) -> str:
-        places = itertools.count()
-
-        def changed(number: re.Match[str]) -> str:
-            if (place := next(places)) in self._indexes:
-                return str(index + self._indexes[place])
-            return str(entry.term) if number[0] == str(self._term) else number[0]
-
-        text = _NUMBER.sub(changed, self.text)
-        for word in self._ids:
-            text = text.replace(word, word[:-3] + entry.value[-3:])
+        numbers = {slot: max(index + added, 0) for slot, added in self._indexes.items()}
+        numbers |= dict.fromkeys(self._terms, entry.term)
+        text = self.text
+        for slot, it in reversed(_slots(text).items()):
+            text = f"{text[: it.start()]}{numbers.get(slot, it[0])}{text[it.end() :]}"
+        for word in self._ids:  # Like ids and times, they differ, and grow along a log.
+            text = text.replace(word, f"{word[:-5]}{entry.term % 1000:03}{index % 100:02}")
         return text.replace("\0k", entry.key).replace("\0v", entry.value)
 
     def term_in(self, text: str, key: str, value: str) -> int:
-        """Return the term of an entry: by the label that it has here, or else by its place."""
-        label = re.search(rf"\b[a-zA-Z]\w*\W*(?={self._term}\b)", self.text)
-        named = label and re.search(rf"\b{re.escape(label[0])}(\d+)", text)
-        if label and named and self.text.count(label[0]) == 1:
-            return int(named[1])
-        place, found = numbers_in(self.text).index(self._term), numbers_in(text, key, value)
-        return found[min(place, len(found) - 1)] if found else 0
+        """Return the term of an entry. An empty one may have a shorter form."""
+        slots = _slots(_without(text, Entry(0, key, value)) if value else text)
+        found = slots.get(self._terms[0]) or next(reversed(slots.values()), None)
+        return int(found[0]) if found else 0
 
 
-def _without(text: str, key: str, value: str) -> str:
-    return text.replace(key, "\0k").replace(value, "\0v")
+def _without(text: str, entry: Entry) -> str:
+    return text.replace(entry.key, "\0k").replace(entry.value, "\0v")
 
 
-def numbers_in(text: str, *words: str) -> list[int]:
-    """Return the numbers in the text of an entry, but for these words."""
-    for word in filter(None, words):
-        text = text.replace(word, "\0k")
-    return list(map(int, _NUMBER.findall(text)))
+def _slots(text: str) -> dict[_Slot, re.Match[str]]:
+    slots, name, counts = {}, "", Counter[str]()
+    for token in _TOKEN.finditer(text):
+        name = token[1] or name
+        if not token[1]:
+            counts[name] += 1
+            slots[name, counts[name]] = token
+    return slots
+
+
+def _number_at(slot: _Slot, text: str) -> int:
+    return int(_slots(text).get(slot, "0")[0])
 
 
 class LogWire(Wire):
@@ -117,6 +134,8 @@ class LogWire(Wire):
     Args:
         no_commit: its commit index before any commit.
     """
+
+    judged = 4
 
     def __init__(self, elections: Wire, template: Template, no_commit: int = 0) -> None:
         self.empty_ballot, self.empty_heartbeat = elections.empty_ballot, elections.empty_heartbeat
@@ -136,7 +155,10 @@ class LogWire(Wire):
         for index, entry in enumerate(step.entries, step.previous + 1):
             self._values.setdefault(entry.key, set()).add(entry.value)
             text = self._own.get((index, entry)) or self._template.write(index, entry)
-            text_format.Merge(text, message)
+            try:
+                text_format.Merge(text, message)
+            except text_format.ParseError:
+                raise Unobservable(f"the .proto does not take the grader's entry {text}") from None
             for name, listed in lists.items():
                 listed += json.loads(getattr(message, name))
         previous = shifted(step.previous, step.previous_term, self.empty_heartbeat)
@@ -146,6 +168,22 @@ class LogWire(Wire):
         for name, listed in lists.items():
             setattr(message, name, json.dumps(listed))
         return message
+
+    def reread(self, own: list[Sample], writes: list[tuple[str, str]]) -> list[Sample]:
+        """Return requests with their entries; raise Unobservable if those are not read whole."""
+        texts = {text: type(it.message) for it in own for text in items(it.message)}
+        parsed = (text_format.Merge(text, kind()) for text, kind in texts.items())
+        shapes = {tuple(field.name for field, _ in it.ListFields()) for it in parsed}
+        if len(shapes) > 1 or any(len(set(_KEY.findall(text))) > 1 for text in texts):
+            raise Unobservable(f"the grader cannot tell the entries apart in {max(texts, key=len)}")
+        self._values |= {key: {value} for key, value in writes}
+        own = [
+            it if it.kind == BALLOTS else it._replace(request=self.read_entries(it.message))
+            for it in own
+        ]
+        # Without these copies, it is the template that has to reproduce them.
+        self._own = {it: text for it, text in self._own.items() if not it[1].key}
+        return own
 
     def read_ballot(self, message: Message) -> RequestVote:
         return RequestVote(*_numbers(message, self.empty_ballot)[:4])

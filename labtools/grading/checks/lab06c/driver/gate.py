@@ -1,10 +1,12 @@
-"""Lab 6c: the gate. The .proto is given, so it has no habits to learn."""
+"""Lab 6c: the gate. The .proto is given, but a submission may add to it."""
 
 from collections.abc import Iterator
 
 from google.protobuf.descriptor import Descriptor
 
-from labtools.author import Scene, require
+from labtools.author import Failed, Scene, failure, require
+from labtools.grading.checks.lab06.programs.server import APPEND, VOTE, described
+from labtools.grading.checks.lab06c.driver.lone import Additions, LoneServer
 from labtools.grading.checks.lab06c.driver.store import Servers
 
 _FIELDS = {  # that the checks use, of each request and its reply; a ? marks an optional one
@@ -18,13 +20,33 @@ _FIELDS = {  # that the checks use, of each request and its reply; a ? marks an 
     "GetVal": ("key", "success value confirmed"),
     "CompareAndSet": ("key expected? value? client_id sequence", "success swapped"),
 }
+_OTHERS = "entries entries.compares entries.expected entries.deletes"  # of the starter's requests
 
 
 def gate(scene: Scene) -> None:
     """The .proto has all that the starter's has, and a server listens."""
     lack = lack_of_proto(scene)
     require(not lack, "the raft.proto of lab 6c's starter", lack, certain=True)
-    Servers(scene, down=[1, 2])
+    found = {it for rpc in (VOTE, APPEND) for it in _fields_of(described(scene, rpc).input_type)}
+    given = f"{_FIELDS[VOTE][0]} {_FIELDS[APPEND][0]} {_OTHERS}".split()
+    if added := sorted({it.rstrip("?") for it in found}.difference(given)):
+        _try_without(LoneServer(scene), ", ".join(added))
+    else:
+        Servers(scene, down=[1, 2])
+
+
+def _try_without(server: LoneServer, added: str) -> None:
+    """See that it takes ordinary requests from the grader, which leaves added fields empty."""
+    try:
+        server.elect(0)
+        server.write("a", "b")
+        server.take(commit=2)
+        for entry in server.log:
+            server.await_value(1, entry["key"])
+    except Failed:
+        if not failure("", "", server.cluster[1]).certain:  # Then it is only unfinished.
+            why = f"the grader cannot fill the added field {added}, and the server needs it"
+            server.scene.known(Additions).obstacle = why
 
 
 def lack_of_proto(scene: Scene) -> str:

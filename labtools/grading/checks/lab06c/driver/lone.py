@@ -2,7 +2,17 @@
 
 from typing import Any
 
-from labtools.author import GrpcPeer, Scene, Spoiled, Unsafe, fill, require, setting_up, show
+from labtools.author import (
+    GrpcPeer,
+    Scene,
+    Spoiled,
+    Unobservable,
+    Unsafe,
+    fill,
+    require,
+    setting_up,
+    show,
+)
 from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
 from labtools.grading.checks.lab06c.driver.store import Servers
 
@@ -10,10 +20,16 @@ _LEAP = 1000  # terms; the server's own elections do not get so far
 Place = tuple[int, int]  # the index and the term of an entry
 
 
+class Additions:
+    obstacle = ""  # why the grader cannot speak for a peer, as the gate has found
+
+
 class LoneServer(Servers):
     """Server 1. Its peer 0 leads `term`, and has `log`."""
 
     def __init__(self, scene: Scene) -> None:
+        if why := scene.known(Additions).obstacle:
+            raise Unobservable(why)
         super().__init__(scene, down=[0, 2])
         self.term = _LEAP
         self.log: list[dict[str, Any]] = []
