@@ -1,4 +1,4 @@
-"""Entries of lab 6b are written and read in a submission's own form, if the grader can prove that."""
+"""Entries of lab 6b are written and read in a submission's own form, learned from its own."""
 
 import pytest
 from google.protobuf import descriptor_pb2, descriptor_pool

@@ -80,7 +80,7 @@ def _among_fake_peers(server: Subject) -> None:
     _write(server, _BATCH, 10 * habits.round)
     # A request without entries may fill further fields otherwise.
     server.wait(lambda: not items(server.link.calls[-1].requests[0]), server.soon)
-    server.ask(server.ballot(server.next_term(), 0))
+    server.follow()
     server.lead()
     _write(server, _OF_THE_NEXT_TERM, 10 * habits.round)
 

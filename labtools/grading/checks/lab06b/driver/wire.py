@@ -76,16 +76,16 @@ class Template:
     def __init__(self, samples: dict[tuple[int, Entry], str]) -> None:
         texts = {it: _without(text, it[1]) for it, text in samples.items()}
         self.text = max(texts.values(), key=lambda it: len(_slots(it)))  # A field of 0 is left out.
-        self._terms: list[_Slot] = []
         self._indexes: dict[_Slot, int] = {}  # for numbers that count the entries: what they add
+        as_term, half = Counter[_Slot](), len(samples) / 2
         for slot in _slots(self.text):
-            found = {it: _number_at(slot, text) for it, text in texts.items()}
+            found = {it: int(_slots(text).get(slot, "0")[0]) for it, text in texts.items()}
+            as_term[slot] = sum(entry.term == number for (_, entry), number in found.items())
             counted = {(index, number - index) for (index, _), number in found.items()}
             ((added, count),) = Counter(added for _, added in counted).most_common(1)
-            if sum(entry.term == number for (_, entry), number in found.items()) > len(found) / 2:
-                self._terms.append(slot)
-            elif count > max(1, len(found) / 2):
+            if count > max(1, half):
                 self._indexes[slot] = added
+        self._terms = [it for it, count in as_term.items() if count == max(as_term.values()) > half]
         first, *later = {entry.term for _, entry in samples}
         is_chance = len(self._terms) > 1 and first < LARGE_TERM and not later
         if is_chance or not self._terms:
@@ -122,10 +122,6 @@ def _slots(text: str) -> dict[_Slot, re.Match[str]]:
             counts[name] += 1
             slots[name, counts[name]] = token
     return slots
-
-
-def _number_at(slot: _Slot, text: str) -> int:
-    return int(_slots(text).get(slot, "0")[0])
 
 
 class LogWire(Wire):
