@@ -123,7 +123,7 @@ def read(scene: Scene, calls: list[Call], ports: Sequence[int]) -> list[Sample]:
 
 def prove_elections(scene: Scene, own: list[Sample]) -> None:
     beats, ballots = ([it for it in own if it.kind == kind] for kind in (HEARTBEATS, BALLOTS))
-    prove(scene, HEARTBEATS, beats, Subject, lambda it: it.judge(it.heartbeat(it.next_term(), 0)))
+    prove(scene, HEARTBEATS, beats, Subject, lambda it: it.require(it.follow().result, "True", ""))
     prove(scene, BALLOTS, ballots, Subject, lambda it: it.judge(it.ballot(it.next_term(), 0)))
 
 
@@ -138,7 +138,7 @@ def prove(
     """Let the grader send requests of a kind only if it can reproduce the server's `own`.
 
     Nobody can reproduce a timestamp. So it is also enough that a `new` server takes the grader's
-    requests in a `trial` of ordinary steps. Only there may a failure be the grader's.
+    requests in a `trial` of ordinary steps.
     """
     dialect = scene.known(Dialect)
     if names := sorted({name for it in own for name in dialect.differences(it)}):
