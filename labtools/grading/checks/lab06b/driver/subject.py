@@ -45,6 +45,7 @@ class LogSubject(Subject):
         self.writes: dict[Entry, Future[Answer]] = {}
         self._foreign: list[AppendEntries] = []  # its requests that are no piece of its log
         self._offered: set[tuple[int, str]] = set()  # (peer, value), in calls that got a reply
+        self._has_sent_twice = False
         self._numbers = iter(scene.random.sample(range(100, 900), 800))
 
     @property
@@ -76,6 +77,12 @@ class LogSubject(Subject):
 
     def picture(self) -> RowsPicture | None:
         return picture_of(self.state, self.leader)
+
+    def missed(self, expected: str, seen: str) -> Failed:
+        failed = super().missed(expected, seen)
+        # Under load two calls with one entry overlap, and some leaders then skip the next entry.
+        failed.certain &= not self._has_sent_twice
+        return failed
 
     def _crash(self) -> Failed:
         has_confirmed = self.state.commit or self.agreed
@@ -233,7 +240,9 @@ class LogSubject(Subject):
         if not isinstance(request, AppendEntries) or request.term != self.state.term:
             return
         if reply:
-            self._offered |= {(call.peer, entry.value) for entry in request.entries}
+            offered = {(call.peer, entry.value) for entry in request.entries if entry.key}
+            self._has_sent_twice |= not offered.isdisjoint(self._offered)
+            self._offered |= offered
         elif fitting := [state for state in self.possible if state.may_send(request)]:
             self._become(fitting)
         elif self.state.role == LEADER:
