@@ -18,50 +18,24 @@ pytestmark = pytest.mark.ci
 SEEDS = seeds(8)
 
 
+@pytest.mark.parametrize(
+    "name",
+    [
+        "joins and leaves",
+        "a bad network",
+        "two crashes at once",
+        "hanging nodes",
+        "a registry killed and restarted",
+        "one-way cuts",
+        "links that reject",
+        "slow transfers",
+        "two rings",
+        "everything",
+    ],
+)
 @pytest.mark.parametrize("seed", SEEDS)
-def test_joins_and_leaves_under_load_lose_and_double_nothing(seed):
-    scenario("joins and leaves", seed)
-
-
-@pytest.mark.parametrize("seed", SEEDS)
-def test_a_bad_network_loses_nothing(seed):
-    scenario("a bad network", seed)
-
-
-@pytest.mark.parametrize("seed", SEEDS)
-def test_crashes_of_two_at_once_lose_nothing(seed):
-    scenario("two crashes at once", seed)
-
-
-@pytest.mark.parametrize("seed", SEEDS)
-def test_nodes_that_hang_and_come_back_never_answer_out_of_date(seed):
-    scenario("hanging nodes", seed)
-
-
-@pytest.mark.parametrize("seed", SEEDS)
-def test_a_registry_that_is_killed_and_restarted_finds_its_ring_again(seed):
-    scenario("a registry killed and restarted", seed)
-
-
-@pytest.mark.parametrize("name", ["one-way cuts", "links that reject"])
-@pytest.mark.parametrize("seed", SEEDS)
-def test_cuts_lose_nothing(seed, name):
+def test_a_ring_under_load_answers_as_one_dictionary_and_becomes_whole_again(seed, name):
     scenario(name, seed)
-
-
-@pytest.mark.parametrize("seed", SEEDS)
-def test_transfers_that_take_long_lose_nothing(seed):
-    scenario("slow transfers", seed)
-
-
-@pytest.mark.parametrize("seed", SEEDS)
-def test_rings_that_use_each_others_ports_never_mix(seed):
-    scenario("two rings", seed)
-
-
-@pytest.mark.parametrize("seed", SEEDS)
-def test_everything_at_once_loses_nothing(seed):
-    scenario("everything", seed)
 
 
 @pytest.mark.parametrize("seed", [*SEEDS, 706])  # there a node is dropped while it leaves
