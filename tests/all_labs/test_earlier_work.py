@@ -8,6 +8,7 @@ import pytest
 from labtools.catalog import label
 from labtools.grading.submissions import read_rubric
 from tests.grading.samples import put
+from tests.grading.scripted import scores
 from tests.grading.term.works import RUBRIC, canvas
 from tests.support.releases import labs_since, since, unpacked
 from tests.tools.commands import labs, python, score
@@ -30,10 +31,6 @@ def plain(release, lab):
 def rubric_of(release, folder):
     assert labs("rubric", folder / "rubric.json", cwd=unpacked(release)).returncode == 0
     return folder / "rubric.json"
-
-
-def scores(out):
-    return {p.parent.name: json.loads(p.read_bytes())["score"] for p in out.glob("*/results.json")}
 
 
 @pytest.mark.parametrize("lab, release", labs_since("1.1.0"))

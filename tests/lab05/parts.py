@@ -25,6 +25,9 @@ def view_of(ids, m=5, epoch=1, ring=1):
     return chord.View(epoch, m, tuple(chord.Node(id, f"host:{id}") for id in ids), ring)
 
 
+DEPARTED = messages.Departed(True, "", view_of([2, 24, 31], epoch=2))  # node 16, from FOUR
+
+
 def ids(nodes):
     return [node.id for node in nodes]
 
@@ -145,6 +148,16 @@ def unreachable(address):
 
 def refused(address):
     raise messages.Refused(address)
+
+
+def let_leave(node, **answers):
+    """Answer as a ring that lets node 16 of FOUR leave, except for the methods that are given."""
+    node.host.answers = {
+        "populate_finger_table": alive,
+        "digest": lambda address: messages.Digest(True),
+        "deregister": lambda address: DEPARTED,
+        "install": lambda address: messages.Ack(True),
+    } | answers
 
 
 def serving_node():

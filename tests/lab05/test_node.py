@@ -7,6 +7,7 @@ import pytest
 
 from tests.lab05.example import EXAMPLE
 from tests.lab05.parts import (
+    DEPARTED,
     FOUR,
     KEY,
     NOW,
@@ -15,6 +16,7 @@ from tests.lab05.parts import (
     ScriptedHost,
     alive,
     chord,
+    let_leave,
     member,
     messages,
     node_in,
@@ -42,13 +44,7 @@ def test_a_leaving_node_gives_its_records_away_while_it_still_serves(node):
         serving.append(node.place.serves(KEY))
         return messages.Ack(True)
 
-    node.host.answers = {
-        "populate_finger_table": alive,
-        "digest": lambda address: messages.Digest(True),
-        "replicate": replicate,
-        "deregister": lambda address: messages.Departed(True, "", view_of([2, 24, 31], epoch=2)),
-        "install": lambda address: messages.Ack(True),
-    }
+    let_leave(node, replicate=replicate)
     assert asyncio.run(node.leave())
     assert serving[:3] == [True] * 3
 
@@ -61,12 +57,7 @@ def test_a_leaving_node_serves_on_after_a_handoff_that_failed(node):
         return messages.Digest(accepted=len(serving) > 3)
 
     node.host.sleep = lambda seconds: asyncio.sleep(0)
-    node.host.answers = {
-        "populate_finger_table": alive,
-        "digest": digest,
-        "deregister": lambda address: messages.Departed(True, "", view_of([2, 24, 31], epoch=2)),
-        "install": lambda address: messages.Ack(True),
-    }
+    let_leave(node, digest=digest)
     assert asyncio.run(node.leave())
     assert serving == [True] * 6 + [False] * 3
 
@@ -87,15 +78,10 @@ def test_a_node_that_is_just_admitted_when_it_is_told_to_leave_leaves_the_ring()
 
     def deregister(address):
         left.append(node.host.request.id)
-        return messages.Departed(True, "", view_of([2, 24, 31], epoch=2))
+        return DEPARTED
 
     node.host.sleep = sleep
-    node.host.answers = {
-        "populate_finger_table": alive,
-        "digest": lambda address: messages.Digest(True),
-        "deregister": deregister,
-        "install": lambda address: messages.Ack(True),
-    }
+    let_leave(node, deregister=deregister)
     node.place.start_joining()
     assert asyncio.run(node.leave())
     assert left == [16]
@@ -127,15 +113,14 @@ def test_a_node_that_is_told_to_leave_serves_until_its_registry_answers(node):
 
     def deregister(address):
         serving.append(node.place.serves(KEY))
-        return messages.Departed(True, "", view_of([2, 24, 31], epoch=2))
+        return DEPARTED
 
-    node.host.answers = {
-        "populate_finger_table": heartbeat,
-        "grant_lease": lambda address: messages.Ack(True),
-        "digest": lambda address: messages.Digest(True),
-        "deregister": deregister,
-        "install": lambda address: messages.Ack(True),
-    }
+    let_leave(
+        node,
+        populate_finger_table=heartbeat,
+        grant_lease=lambda address: messages.Ack(True),
+        deregister=deregister,
+    )
     assert asyncio.run(node.leave())
     assert heartbeats == [False] * 6 and serving == [False]
 

@@ -6,14 +6,15 @@ import pytest
 
 from tests.lab05.example import EXAMPLE
 from tests.lab05.parts import (
+    DEPARTED,
     FOUR,
     KEY,
     NOW,
     Contact,
     ScriptedHost,
     after,
-    alive,
     chord,
+    let_leave,
     member,
     membership,
     messages,
@@ -89,14 +90,9 @@ def test_a_node_leaves_when_the_leases_that_it_gave_have_run_out(node):
 
     def deregister(address):
         left_at.append(node.host.time)
-        return messages.Departed(True, "", view_of([2, 24, 31], epoch=2))
+        return DEPARTED
 
-    node.host.answers = {
-        "populate_finger_table": alive,
-        "digest": lambda address: messages.Digest(True),
-        "deregister": deregister,
-        "install": lambda address: messages.Ack(True),
-    }
+    let_leave(node, deregister=deregister)
     node.host.registry, node.host.limit = membership.Membership(node.host, 5), NOW + 60
     asyncio.run(node.leave())
     assert left_at[0] >= NOW + messages.LEASE_TIMEOUT
@@ -149,12 +145,7 @@ def test_a_leaving_node_brings_the_next_three_up_to_date():
         return messages.Digest(True)
 
     left = messages.Departed(True, "", view_of([24, 25, 26, 31, 2], epoch=2))
-    node.host.answers = {
-        "populate_finger_table": alive,
-        "digest": digest,
-        "deregister": lambda address: left,
-        "install": lambda address: messages.Ack(True),
-    }
+    let_leave(node, digest=digest, deregister=lambda address: left)
     asyncio.run(node.leave())
     assert asked == 2 * ["host:24", "host:25", "host:26"]  # before and after it stops serving
 

@@ -16,28 +16,19 @@ from labtools.grading.engine.grade import Options
 from labtools.grading.loader import known
 from labtools.grading.submissions import find, pack
 from tests.tools.commands import labs, python, score
+from tests.tools.twice import change, only_this_test_knows_its_labs, solved
 
+__all__ = ["only_this_test_knows_its_labs"]
 PAGE = (ROOT / "docs/authoring.md").read_text("utf-8")
 WALKS = (ROOT / "docs/authoring-walks.md").read_text("utf-8")
 FILES = dict(re.findall(r"(?ms)^`counter/(\S+)`.*?\n\n```\w+\n(.*?)^```", PAGE))
 SECRET = "self.total += request.n"
 
 
-@pytest.fixture(autouse=True)
-def only_this_test_knows_its_labs(monkeypatch):
-    known.every()
-    monkeypatch.setattr(known, "_loaded", dict(known._loaded))
-
-
 @pytest.fixture
 def counter(tmp_path):
     write_missing(FILES, tmp_path / "counter")
     return tmp_path / "counter"
-
-
-def change(path, old, new):
-    assert old in path.read_text()
-    path.write_text(path.read_text().replace(old, new))
 
 
 def add_to_the_checks(counter, source):
@@ -54,11 +45,6 @@ def add_the_crash(counter):
                 for dropped in "+-"
             )
             change(counter / file, old, new)
-
-
-def solved(counter, folder):
-    write_missing(starter(known.load(counter).id, 9), folder)
-    return folder
 
 
 @pytest.mark.slow
