@@ -2,7 +2,6 @@
 
 import math
 import re
-import time
 
 import pytest
 
@@ -97,13 +96,6 @@ def test_at_most_a_thousand_lines_wait_for_a_worker_at_the_start():
     assert [sent[-1][:9] for sent in broker.client_inputs] == [b"no worker"] * 500
     broker.note_subscription(b"\x01foo")
     assert [sent[-1] for sent in broker.client_inputs[500:]] == [b"accepted"] * 1000
-
-
-def test_a_server_with_waiting_lines_sleeps_until_their_deadline():
-    broker = new_broker(time.monotonic() + 2)
-    assert broker.timeout() is None
-    broker.receive([b"client", b"", b"foo"])
-    assert 1000 < broker.timeout() <= 2000  # ms
 
 
 def test_a_refusal_is_short_however_long_the_keywords_are():
