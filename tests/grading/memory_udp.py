@@ -17,6 +17,7 @@ from labtools.grading.checks.lab01.protocol import OWN_NAME, Habits
 from labtools.grading.common.trace import Trace
 from labtools.grading.harness.scenarios import RowCount
 from labtools.grading.harness.steps import Steps
+from labtools.grading.harness.verdicts import LeftOut
 
 
 class Program:
@@ -103,7 +104,7 @@ class World:
                 monkeypatch.setattr(module, name, fakes[name])
         monkeypatch.setattr(disk.Target, "_files", lambda _: [*map(PurePath, self.files)])
 
-    def run(self, scenario):
+    def run(self, scenario, dropped=()):
         """Take a scenario in a new scene, as after the gate of a right lab."""
         habits = Habits(
             buf_size=1024, acks_a_file=True, saved_as=OWN_NAME, client_sends_a_file=True
@@ -113,12 +114,15 @@ class World:
         self.scene = Mock(steps=steps, tried=steps, known=known.get, random=random.Random(0))
         self.scene.configure_mock(is_attached=False, programs=[], broken=[], trace=Trace())
         self.scene.configure_mock(allow=float, with_exceptions=str, waives=lambda _: False)
-        self.scene.new_port = lambda kind: next(self._ports)
+        self.scene.new_port, self.scene._dropped = lambda kind: next(self._ports), set(dropped)
         self.files.clear()
         try:
             scenario(self.scene)
+        except LeftOut:
+            pass
         finally:
-            self.program.stop()
+            if self.program:
+                self.program.stop()
 
     def monotonic(self):
         return self.now

@@ -151,7 +151,8 @@ def test_a_new_rubric_has_its_edition_and_the_option_overrules_it(tmp_path):
     rubric.main([str(tmp_path / "new.json")])
     german = translated(tmp_path / "new.json")
     assert lacking(german) == (0, __version__)
-    assert [lacking(german, lab, "1.4.0")[0] for lab in (1, 6, REPLICATION)] == [0, 0, 2]
+    assert [lacking(german, lab, "1.4.0")[0] for lab in (1, 6, REPLICATION)] == [1, 0, 2]
+    assert [lacking(german, 1, edition)[0] for edition in ("1.5.0", "1.6.0")] == [1, 0]
     assert lacking(german, REPLICATION, "1.6.0") == (0, "1.6.0")
     rubric.main([str(tmp_path / "old.json"), "--task-edition", "1.3"])
     assert lacking(tmp_path / "old.json") == (2, "1.3.0")

@@ -5,6 +5,7 @@ import pytest
 from labtools.author import Failed, Spoiled, Unsafe
 from labtools.grading.checks.lab01.disk import Target
 from labtools.grading.checks.lab01.fake_client import FIRST, START, FakeClient, Server
+from labtools.grading.checks.lab01.protocol import STALLED
 from labtools.grading.loader import known
 from tests.grading.memory_udp import World
 
@@ -14,6 +15,7 @@ AWAITED, HEARS = "int(seqno) == session.next_seqno", "if client in sessions:"
 OPENS = "client not in sessions or sessions[client].start != message"
 IS_NEW = "int(message.split(b'|')[1]) == sessions[client].next_seqno"
 STORES, REMOVES = "session.data += data", "del sessions[client]"
+ANY_FINISHED = "any(it.is_finished for it in sessions.values())"
 OWN_ACK = 'ack[:2] == [b"a", b"%d" % (seqno + 1)]'
 
 # By check: edits that fail it in its deciding steps.
@@ -68,9 +70,32 @@ HARMLESS = {
 }
 
 
-def run_check(world, name):
+# The checks that a task drops, and the edits of its solution.
+LACKING = {
+    "numbers_begin_at_seqno0": [("int(total_size), int(seqno0) + 1", "int(total_size), 1")],
+    "empty_file_is_saved": [
+        ("    if client not in", "    assert int(total_size)\n    if client not in"),
+        ("    buf_size = int(", "    assert data\n    buf_size = int("),
+    ],
+    "small_and_large_files_are_saved": [(STORES, f"{STORES}; assert len(session.data) < 65536")],
+    "client_sends_any_file": [("sent = 1, 0", "sent = 1, 0; assert 0 < len(data) < 65536")],
+    "duplicate_start_is_acked": [(OPENS, "client not in sessions or 1 / 0")],
+    "late_duplicates_change_nothing": [(OPENS, "True")],
+    "two_clients_at_once": [
+        (HEARS, f"if sessions.keys() - {{client}}: continue\n{' ' * 12}{HEARS}")
+    ],
+    "busy_server_abandons_sessions": [
+        ("        remove_silent(sessions)\n", ""),
+        ("TimeoutError:\n            pass", "TimeoutError:\n            remove_silent(sessions)"),
+    ],
+    "data_without_a_session_is_survived": [(" and client in sessions:", ":")],
+    "client_takes_the_awaited_ack_only client_survives_a_bad_network": [(OWN_ACK, "True")],
+}
+
+
+def run_check(world, name, dropped=()):
     for number in range(1 + len(CHECKS[name].scenarios)):
-        world.run(CHECKS[name].steps(number))
+        world.run(CHECKS[name].steps(number), dropped)
 
 
 def failure_of(monkeypatch, name, edit):
@@ -79,9 +104,11 @@ def failure_of(monkeypatch, name, edit):
     return caught.value
 
 
-@pytest.mark.parametrize("name", sorted(CHECKS.keys() - NEED_PROCESSES))
-def test_the_right_programs_pass(monkeypatch, name):
-    run_check(World(monkeypatch), name)
+@pytest.mark.parametrize("dropped", ["", *LACKING])
+def test_the_right_programs_of_a_task_pass(monkeypatch, dropped):
+    world = World(monkeypatch, *LACKING.get(dropped, []))
+    for name in sorted(CHECKS.keys() - NEED_PROCESSES - set(dropped.split())):
+        run_check(world, name, dropped.split())
 
 
 @pytest.mark.parametrize(
@@ -96,6 +123,23 @@ def test_the_right_programs_pass(monkeypatch, name):
 def test_a_bug_costs_the_check_of_its_rule(monkeypatch, name, edit, is_harmful):
     failed = failure_of(monkeypatch, name, edit)
     assert (isinstance(failed, Unsafe), failed._set_up_by) == (is_harmful, None)
+
+
+@pytest.mark.parametrize("stalls", [False, True])
+@pytest.mark.parametrize(
+    "edit",
+    [
+        ("        remove_silent(sessions)\n", f"        if {ANY_FINISHED}: return\n"),
+        (HEARS, f"if {ANY_FINISHED}: continue\n{' ' * 12}{HEARS}"),
+        (STORES, f"{STORES}; assert len(seqno) < 5"),
+    ],
+)
+def test_a_stall_is_one_that_the_duplicates_have_caused(monkeypatch, edit, stalls):
+    """The second bug stalls only a transfer beside others, and so only the row of the first."""
+    forgets = OPENS, f"{OPENS} or len(sessions) > 2 and sessions[client].next_seqno == 3"
+    with pytest.raises(Failed) as caught:
+        run_check(World(monkeypatch, edit, *[forgets] * stalls), "files_survive_a_bad_network")
+    assert caught.value.harm == (STALLED if stalls else "")
 
 
 def test_a_failure_shows_only_the_steps_of_its_row(monkeypatch):

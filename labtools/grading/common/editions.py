@@ -12,7 +12,7 @@ _OF_ELECTIONS = (
 )
 # By lab: the words by which a check asks `Scene.waives` about a rule, and its first edition.
 LATER_RULES: dict[LabId, dict[str, str]] = {
-    1: {"A duplicate ends a silence too": "1.4.0"},
+    1: {"A duplicate ends a silence too": "1.4.0", "wait only for the rest of the 0.5 s": "1.6.0"},
     6: dict.fromkeys(_OF_ELECTIONS, "1.4.0"),
     REPLICATION: dict.fromkeys(_OF_ELECTIONS, "1.5.0"),
 }

@@ -14,7 +14,8 @@ An edit replaces `old` by `new` in a `file`; without `old` it writes the whole f
 have a `folder` to copy over the lab, a pattern that a `remark` must match, and points `at_least`.
 
 Edits apply to the plain solutions of the release BASE, from git's history, so rewording a solution
-breaks no row. A row's `base` names another release, or is "today" for this tree.
+breaks no row. A row's `base` names another release, or is "today" for this tree. With
+`"task": true`, the program has that release's TASK.md.
 """
 
 import functools
@@ -54,6 +55,9 @@ def plant(row: dict, folder: Path) -> Path:
     shutil.copytree(plain, target)
     for path in target.glob("*.py"):
         path.write_text(_solved(path.read_text("utf-8")), "utf-8")
+    if row.get("task"):
+        task = f"labtools/course/tasks/{target.name}.md"
+        shutil.copy(unpacked(base, task) / task, target / "TASK.md")
     if "folder" in row:
         shutil.copytree(HERE / row["folder"], target, dirs_exist_ok=True)
     for edit in row.get("edits", []):
@@ -152,8 +156,6 @@ def solutions(labs: list[int]) -> list[Specimen]:
             Specimen("plain solution", row | {"base": "today"}),
             Specimen("full solution", full),
         ]
-        if lab == 1:  # In the client of BASE, each old ack restarts the timeout, against R14.
-            row = {"lab": lab, "test": "client_waits_half_a_second", "also_fails": []}
         if lab != DURABILITY:  # BASE has no lab 6c.
-            found.append(Specimen(f"solution of {BASE}", row))
+            found.append(Specimen(f"solution of {BASE}", row | {"task": True}))
     return found

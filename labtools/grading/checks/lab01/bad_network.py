@@ -9,6 +9,7 @@ from labtools.author import (
     Unsafe,
     check,
     failure,
+    relying_on,
     scenario_of,
     setting_up,
     wait,
@@ -19,7 +20,7 @@ from labtools.grading.checks.lab01.disk import Target
 from labtools.grading.checks.lab01.protocol import ALL, DATA, RETRY_TIME, Habits, show
 
 NO_COPY = "a client and a server that cannot copy a file"
-ACK_LOST, LATE = "its ack is lost", "it is lost, and old datagrams arrive"
+LOST, ACK_LOST, LATE = "it is lost", "its ack is lost", "it is lost, and old datagrams arrive"
 _MOST_SENDS = 9  # of one message; some clients retry for ever
 _MOST_MESSAGES = 5000  # some clients never find the end of the file
 _LONGEST = 16_000  # bytes in a piece, so that a buf_size beyond UDP's limit stops no small file
@@ -35,10 +36,19 @@ _LONGEST = 16_000  # bytes in a piece, so that a buf_size beyond UDP's limit sto
 def own_programs_survive_a_bad_network(scene: Scene) -> None:
     """Client and server together copy a file intact when datagrams are lost, repeated or late."""
     pair = Pair(scene, pieces=9.5)
-    if not pair.copies_through({0: [ACK_LOST], 5: [LATE, ACK_LOST], ALL: [ACK_LOST]}):
+    start, late, again = (
+        LOST if peers.lacks(scene, *checks) else fate
+        for fate, *checks in [
+            (ACK_LOST, "duplicate_start_is_acked"),
+            (LATE, "late_duplicates_change_nothing", "client_takes_the_awaited_ack_only"),
+            (ACK_LOST, "duplicate_data_is_acked_once_saved"),
+        ]
+    )
+    if not pair.copies_through({0: [start], 5: [late, again], ALL: [ACK_LOST]}):
         raise pair.wrong("the server saves the client's file", "no file has its bytes")
-    if not pair.is_answered or pair.client.running:
-        raise pair.wrong("the client gets its last ack, and ends", "it does not")
+    with relying_on(scene, "finished_session_is_kept", "client_works_with_the_reference"):
+        if not pair.is_answered or pair.client.running:
+            raise pair.wrong("the client gets its last ack, and ends", "it does not")
 
 
 @scenario_of(own_programs_survive_a_bad_network)
@@ -98,7 +108,7 @@ class Pair:
                 break
             fate, self.is_answered = next(fates, ""), False
             steps.append(f"the client sends `{show(message)}`" + (fate and f" ({fate})"))
-            back.post(message, lost=fate == LATE)
+            back.post(message, lost=fate in (LOST, LATE))
             if fate == LATE and acks:
                 back.post(list(sends)[1])
                 front.post(acks[-1])

@@ -9,7 +9,7 @@ import contextlib
 import statistics
 from functools import partial
 
-from labtools.author import Scene, check, each_row, require, scenario_of, setting_up
+from labtools.author import Scene, check, each_row, relying_on, require, scenario_of, setting_up
 from labtools.grading.checks.habits import OTHER_HOST, check_command_lines
 from labtools.grading.checks.lab01 import peers
 from labtools.grading.checks.lab01.fake_server import FIRST, LAST, MIDDLE, START, FakeServer
@@ -17,6 +17,7 @@ from labtools.grading.checks.lab01.protocol import (
     CORRUPT,
     INCOMPLETE,
     NAMES,
+    OWN_NAME,
     SENDS,
     Habits,
     content,
@@ -59,7 +60,8 @@ def client_sends_start(scene: Scene) -> None:
         server.expect_name()
         server.expect_size()
 
-    _each(scene, NAMES, scenario)
+    has_plain_names = peers.lacks(scene, "server_works_with_the_reference")
+    _each(scene, [OWN_NAME] if has_plain_names else NAMES, scenario)
 
 
 @_early(points=5, requirement="R11", name="The client sends the whole file, numbered one by one")
@@ -68,7 +70,8 @@ def client_sends_file(scene: Scene) -> None:
 
     def scenario(pieces: int) -> None:
         server = FakeServer(scene, content(scene, 1000 * pieces), is_basic=True)
-        server.ack_up_to(LAST)
+        with relying_on(scene, *[client_sends_any_file] * (pieces > 3)):
+            server.ack_up_to(LAST)
         for due, message in enumerate(server.messages, seqno(server.messages[START])):
             if seqno(message) != due:
                 raise server.wrong(f"the seqno {due}", f"`{show(message)}`")
@@ -97,8 +100,12 @@ def client_sends_any_file(scene: Scene) -> None:
         server.expect_the_file()
 
     whole = 2 * habits.client_piece
-    sizes = 0, 1, whole, whole + 1, min(habits.many_pieces, 128) * 1024
+    sizes = [*_empty(scene), 1, whole, whole + 1, min(habits.many_pieces, 128) * 1024]
     each_row(scene, [*raw_files(scene), *(content(scene, size) for size in sizes)], scenario, 4)
+
+
+def _empty(scene: Scene) -> list[int]:
+    return [] if peers.lacks(scene, "empty_file_is_saved") else [0]
 
 
 @_check(
@@ -111,21 +118,22 @@ def client_keeps_to_buf_size(scene: Scene) -> None:
     """No data message, with its header, is longer than the buf_size that the server has named."""
     longest = {}
 
-    def scenario(buf_size: int, pieces: int) -> None:
-        # The header grows with each digit of the seqno.
+    def scenario(buf_size: int, pieces: int = 12) -> None:
         data = content(scene, buf_size * pieces)
         server = FakeServer(scene, data, buf_size=buf_size)
-        server.ack_up_to(LAST)
+        with relying_on(scene, *[client_sends_any_file] * (pieces > 12)):
+            server.ack_up_to(LAST)
         longest[buf_size] = len(message := max(server.messages[FIRST:], key=len, default=b""))
         if len(message) > buf_size:
             seen = f"`{show(message)}` has {len(message)} bytes with its header"
             raise server.wrong(f"no data message is longer than {buf_size} bytes", seen)
 
-    _each(scene, [(1500, 12), (417, scene.known(Habits).many_pieces)], lambda row: scenario(*row))
+    _each(scene, [1500, 417], scenario)
     # A client with small pieces of a fixed size shows only now. But one that follows the buf_size
     # may leave so much room for the header that 120 is too few.
     if longest[417] >= longest[1500]:
-        scenario(120, 12)
+        scenario(120)
+    scenario(417, scene.known(Habits).many_pieces)  # The header grows with each digit of the seqno.
 
 
 @_check(
@@ -180,7 +188,9 @@ def client_repeats_what_is_not_acked(scene: Scene) -> None:
 
 @_early(points=2, requirement="R14", name="The client's timeout is 0.5 s")
 def client_waits_half_a_second(scene: Scene) -> None:
-    """The client waits 0.5 s for the ack to a start or data message."""
+    """The client waits 0.5 s for the ack to a start or data message.
+    After an ack with another number, wait only for the rest of the 0.5 s.
+    """
 
     def scenario(number: int) -> None:
         server = _server_at(scene, number)
@@ -197,11 +207,12 @@ def old_acks_do_not_put_off_a_retry(scene: Scene) -> None:
     server = _server_at(scene, MIDDLE)
     with setting_up(client_repeats_what_is_not_acked):
         server.lose_ack()
-    with setting_up(client_takes_the_awaited_ack_only):
-        has_retried = any(server.send_other_ack(-1, seconds=0.2) for _ in range(7))
-    if not has_retried:
-        seen = "none in 1.4 s. Count the 0.5 s from the send, not from the last datagram"
-        raise server.wrong("a retry after 0.5 s, also while old acks come", seen, certain=False)
+    with relying_on(scene, client_takes_the_awaited_ack_only), setting_up():
+        has_retried = server.send_other_ack(-1, seconds=0.2)
+    with peers.later_rule(scene, "wait only for the rest of the 0.5 s"):
+        if not (has_retried or any(server.send_other_ack(-1, seconds=0.2) for _ in range(6))):
+            seen = "none in 1.4 s. Count the 0.5 s from the send, not from the last datagram"
+            raise server.wrong("a retry after 0.5 s, also while old acks come", seen, certain=False)
 
 
 @_early(
@@ -258,11 +269,12 @@ def client_works_with_the_reference(scene: Scene) -> None:
     require(is_right, "the client awaits `a | seqno + 1`", seen, certain=True)
 
     def scenario(size: int) -> None:
-        server = FakeServer(scene, content(scene, size))
-        server.ack_up_to(LAST)
+        with relying_on(scene, *[client_sends_any_file] * (size != 2500)):
+            server = FakeServer(scene, content(scene, size))
+            server.ack_up_to(LAST)
         server.expect_end()
 
-    each_row(scene, [2500, 2 * habits.client_piece, 0], scenario, most_failures=1)
+    each_row(scene, [2500, 2 * habits.client_piece, *_empty(scene)], scenario, most_failures=1)
 
 
 @_check(

@@ -30,8 +30,8 @@ class Server:
         self.program = peers.start_server(scene)
 
     def restart(self) -> None:
-        """Go on with a new server, unless the student runs it in a debugger."""
-        if not self.scene.is_attached:
+        """Go on with an unused server, unless the student runs it in a debugger."""
+        if self.clients and not self.scene.is_attached:
             forget(self.scene)
             self.program, self.clients = peers.start_server(self.scene), 0
 
@@ -48,8 +48,7 @@ class Server:
                 with contextlib.suppress(Failed):
                     scenario(row)
                     return
-            if self.clients:
-                self.restart()
+            self.restart()
             has_passed = False
             scenario(row)
             has_passed = True
@@ -68,8 +67,7 @@ class Server:
             for message in other.messages[: math.ceil(seconds / gap)]:
                 other.udp.post(message)
                 self.program.ends(gap)
-        if self.program.ends(0 if is_busy else seconds):
-            raise self.wrong("the server runs until it is stopped", "it has ended")
+        self._expect_running(0 if is_busy else seconds)
 
     def outwait(self, lifetime: float, is_busy: bool = False) -> None:
         """Pause until a session with this lifetime must be gone."""
@@ -79,6 +77,11 @@ class Server:
         # Some servers remove old sessions only after a message, and some have room for only one.
         if not (is_busy or self.habits.has_one_session):
             peers.has_caught_up(self.scene, self.program, idle=0.5)
+            self._expect_running(0.1)
+
+    def _expect_running(self, seconds: float) -> None:
+        if self.program.ends(seconds):
+            raise self.wrong("the server runs until it is stopped", "it has ended")
 
     def wrong(self, expected: str, seen: str, certain: bool = True, harm: str = "") -> Failed:
         return peers.wrong(self.program, expected, seen, certain, harm)
@@ -89,6 +92,7 @@ class FakeClient:
 
     Args:
         fills: its messages are as long as buf_size.
+        queues: it retries its start message, since a server without R6 may still be busy.
     """
 
     def __init__(
@@ -100,6 +104,7 @@ class FakeClient:
         name: str = "",
         seqno0: int = 0,
         fills: bool = False,
+        queues: bool = False,
         udp: UdpPeer | None = None,
     ) -> None:
         scene, self._server, self._habits = server.scene, server, server.habits
@@ -110,11 +115,13 @@ class FakeClient:
         self.udp: UdpPeer = udp or UdpPeer(scene, server.program, lane, show=show)
         self.file = Target(scene, server.program, name or protocol.new_name(scene), data)
         self._scene, self._program = scene, server.program
-        self._seqno0, self._fills = seqno0, fills
+        self._seqno0, self._fills, self._queues = seqno0, fills, queues
         self.cut(self._habits.buf_size)
         self.reply = b""  # the last one to the latest message
         self._asked = -1  # the highest message that a reply to it asks for
         self.awaited = START  # by a right server
+        # So many messages get their acks without any duplicate, as the gate or a check has seen.
+        self.proven = len(self.messages) if self._habits.acks_a_file else 0
         self._heard_at = time.monotonic()  # when the last message with an ack was sent
         self._has_repeated = self._has_failed = False
 
@@ -178,10 +185,11 @@ class FakeClient:
         self._has_repeated |= number < self.awaited
         is_finished, sent_at = self.awaited == len(self.messages), time.monotonic()
         expires = self._heard_at + (KEEP_FINISHED if is_finished else ABANDON_AFTER)
-        timeout = min(_TIMEOUT + 4 * self._habits.ack_time, 0.5)
+        queues = self._queues and not self.awaited
+        timeout = 0.5 if queues else min(_TIMEOUT + 4 * self._habits.ack_time, 0.5)
         first = None if self._scene.is_attached else timeout  # A breakpoint must cause no retry.
-        # The loopback loses nothing, so retries only serve to prove a stall after a duplicate.
-        sends, is_stalled = 1 + protocol.RETRIES if self._has_repeated else 1, False
+        # The loopback loses nothing, so other retries only prove a stall after a duplicate.
+        sends, is_stalled = 1 + protocol.RETRIES if self._has_repeated or queues else 1, False
         if not any(self._post(number, timeout if k else first) for k in range(sends)):
             is_stalled = self._has_repeated and self._is_passed_over(expires)
             wait(lambda: self.is_acked(number), self._program)
@@ -192,7 +200,8 @@ class FakeClient:
                 raise Spoiled("the grader sends within the session's time", seen)
             # A client can do without the ack to a late duplicate, but not without any other.
             is_needed = number >= self.awaited - 1 or not self._program.running
-            if is_stalled and is_needed and not is_finished:
+            is_the_cause = number < max(self.awaited, self.proven)
+            if is_stalled and is_needed and is_the_cause and not is_finished:
                 self._miss(number, True, protocol.STALLED)
             self._miss(number, is_stalled or self._is_passed_over(expires))
         if self._fills and not self.awaited:

@@ -103,6 +103,25 @@ def without_a_cap() -> Iterator[None]:
         raise failed from None
 
 
+@contextlib.contextmanager
+def later_rule(scene: Scene, words: str) -> Iterator[None]:
+    """Mark steps about a rule that older tasks lack. They cap nothing."""
+    try:
+        with without_a_cap():
+            yield
+    except Failed:
+        if not scene.waives(words):
+            raise
+
+
+def lacks(scene: Scene, *checks: str) -> bool:
+    """Tell whether the task lacks the rule of one of these checks, for steps that have no excuse.
+
+    A rubric that marks only the client, or only the pair, says nothing about the single rules.
+    """
+    return "file_is_saved" not in scene._dropped and not scene._dropped.isdisjoint(checks)
+
+
 def require_any_file(scene: Scene) -> None:
     seen = "it takes pictures only"
     require(not scene.known(Habits).takes_pictures, "the client sends any file", seen, certain=True)

@@ -5,11 +5,24 @@ The tables vary the message (START, FIRST, MIDDLE, LAST), its fate (doubled, lat
 demands the right ack. `finish` sends the rest of the file, and compares what the server has saved.
 """
 
+import contextlib
+from collections.abc import Sequence
 from functools import partial
 
-from labtools.author import GRADER, HOST, Scene, UdpPeer, check, scenario_of, setting_up
+from labtools.author import (
+    GRADER,
+    HOST,
+    Failed,
+    Scene,
+    UdpPeer,
+    check,
+    relying_on,
+    scenario_of,
+    setting_up,
+)
 from labtools.grading.checks.habits import OTHER_HOST
 from labtools.grading.checks.lab01.fake_client import FIRST, LAST, MIDDLE, START, FakeClient, Server
+from labtools.grading.checks.lab01.peers import lacks
 from labtools.grading.checks.lab01.protocol import (
     CORRUPT,
     MAX_DATAGRAM,
@@ -148,7 +161,8 @@ def late_duplicates_change_nothing(scene: Scene) -> None:
 
 @scenario_of(late_duplicates_change_nothing)
 def late_start(scene: Scene) -> None:
-    server = server_that_takes_twice(scene, START)
+    with relying_on(scene, duplicate_start_is_acked):
+        server = server_that_takes_twice(scene, START)
     server.each([FIRST, MIDDLE, LAST - 1], lambda sent: send_again(server, sent, [START]))
 
 
@@ -181,9 +195,7 @@ def two_clients_at_once(scene: Scene) -> None:
     server = Server(scene)
 
     def in_turns(*clients: FakeClient) -> None:
-        for number in range(START, LAST + 1):
-            for client in clients:
-                client.send(number)
+        send_in_turns(clients, range(START, LAST + 1))
         for client in clients:
             client.finish()
 
@@ -215,10 +227,11 @@ def data_without_a_session_is_survived(scene: Scene) -> None:
     server = Server(scene)
 
     def scenario(sent: int, number: int) -> None:
-        client, stranger = FakeClient(server), FakeClient(server)
-        client.send_up_to(sent)
-        stranger.send_without_a_session(number)
-        client.finish()
+        with relying_on(scene, *[two_clients_at_once] * (sent >= START)):
+            client, stranger = FakeClient(server), FakeClient(server)
+            client.send_up_to(sent)
+            stranger.send_without_a_session(number)
+            client.finish()
 
     # The stranger comes before any session, or with the number that another session awaits.
     rows = (START - 1, FIRST), (START - 1, MIDDLE), (START, FIRST), (LAST - 1, LAST)
@@ -233,22 +246,43 @@ def data_without_a_session_is_survived(scene: Scene) -> None:
 def files_survive_a_bad_network(scene: Scene) -> None:
     """Files are saved as they were sent, under all faults together and with several clients."""
     server = Server(scene)
+    # The first piece never follows a late start message: that looks like a new upload.
+    late = [FIRST] if lacks(scene, "duplicate_start_is_acked") else [FIRST, START]
+    late = [] if lacks(scene, "late_duplicates_change_nothing") else late
 
-    def scenario(firsts: list[int], last: int) -> None:
-        size = last * server.habits.piece
-        clients = [FakeClient(server, size=size, seqno0=seqno0) for seqno0 in firsts]
-        for number in range(START, last + 1):
+    def new_clients(firsts: list[int], last: int) -> list[FakeClient]:
+        server.restart()
+        return [FakeClient(server, size=last * server.habits.piece, seqno0=it) for it in firsts]
+
+    def scenario(firsts: list[int], last: int, *checks: str) -> None:
+        with relying_on(scene, *checks):
+            # The faults have caused a stall only if the server gets further without them.
+            controls = new_clients(firsts, last)
+            with contextlib.suppress(Failed):
+                send_in_turns(controls, range(START, last + 1))
+            clients = new_clients(firsts, last)
+            for client, control in zip(clients, controls, strict=True):
+                client.proven = control.awaited
+            for number in range(START, last + 1):
+                again = [number, *late] if FIRST < number < last else []
+                send_in_turns(clients, [number, *again])
             for client in clients:
-                client.send(number)
-            # The first piece never follows a late start message: that looks like a new upload.
-            for again in (number, FIRST, START) if FIRST < number < last else ():
-                for client in clients:
-                    client.send(again)
-        for client in clients:
-            client.finish()
+                client.finish()
 
-    # Each row has the seqno0 of each client, and the number of pieces.
-    server.each([([7], LAST), ([0], 20), ([0, 7, 9997], LAST)], lambda row: scenario(*row))
+    # Each row has the seqno0 of each client, the number of pieces, and what it relies on.
+    rows = [
+        ([0], LAST),
+        ([7], LAST, "numbers_begin_at_seqno0"),
+        ([0], 20, "small_and_large_files_are_saved"),
+        ([0, 7, 9997], LAST, "numbers_begin_at_seqno0", "two_clients_at_once"),
+    ]
+    server.each(rows, lambda row: scenario(*row))
+
+
+def send_in_turns(clients: Sequence[FakeClient], numbers: Sequence[int]) -> None:
+    for number in numbers:
+        for client in clients:
+            client.send(number)
 
 
 def upload(client: FakeClient) -> None:

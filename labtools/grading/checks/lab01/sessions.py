@@ -6,9 +6,9 @@ the other clients (silent, sending), and what comes next (a new piece, a duplica
 
 from functools import partial
 
-from labtools.author import Failed, Scene, check, scenario_of
+from labtools.author import Failed, Scene, check, relying_on, scenario_of
 from labtools.grading.checks.lab01.fake_client import FIRST, LAST, MIDDLE, START, FakeClient, Server
-from labtools.grading.checks.lab01.peers import without_a_cap
+from labtools.grading.checks.lab01.peers import lacks, later_rule, without_a_cap
 from labtools.grading.checks.lab01.protocol import (
     ABANDON_AFTER,
     CORRUPT,
@@ -22,6 +22,7 @@ _check = partial(check, milestone=3, outcome=CORRUPT)
 _early = partial(_check, starts_early=True)  # for the longest
 _IDLE_TIME = 5.3  # s; more than a socket's timeout of 5 s
 _LISTEN_TIME = 0.4  # s for an ack that need not come
+_SEVERAL, _STRANGERS = "two_clients_at_once", "data_without_a_session_is_survived"
 
 
 @_early(points=3, requirement="R7", name="A session whose client is silent is abandoned")
@@ -33,7 +34,8 @@ def silent_session_is_abandoned(scene: Scene) -> None:
     server.outwait(ABANDON_AFTER)
     _expect_abandoned(server, client, MIDDLE + 1)
     if not server.habits.has_one_session:
-        FakeClient(server, name=client.file.name, udp=client.udp).finish()
+        with relying_on(scene, _SEVERAL):  # The client of `outwait` has a session too.
+            FakeClient(server, name=client.file.name, udp=client.udp).finish()
 
 
 @_early(points=1, requirement="R7", name="A silent session is abandoned while another client sends")
@@ -49,11 +51,23 @@ def busy_server_abandons_sessions(scene: Scene) -> None:
 def _expect_abandoned(server: Server, client: FakeClient, awaited: int) -> None:
     client.file.expect_nothing_left()
     if not server.habits.has_one_session:
-        client.send_without_a_session(awaited, _LISTEN_TIME)
+        _expect_no_session(server, client, awaited)
     # This server acknowledges anyone's data, so only a saved file shows that it kept the session.
     elif all(client.offer(number, _LISTEN_TIME) > number for number in range(awaited, LAST + 1)):
         client.file.arrives()
     client.file.expect_nothing_left()
+
+
+def _expect_no_session(server: Server, client: FakeClient, number: int) -> None:
+    """Fail at an ack that shows a session. A crash, or an ack for any stranger, belongs to R8."""
+    try:
+        client.send_without_a_session(number, _LISTEN_TIME)
+    except Failed:
+        is_kept = bool(client.reply)
+        if server.habits.has_one_session:
+            is_kept = client.is_acked(number) and not lacks(server.scene, _STRANGERS)
+        with relying_on(server.scene, *[] if is_kept else [_STRANGERS]):
+            raise
 
 
 @_early(points=2, requirement="R7", name="Pauses of less than 3 s do not end a session")
@@ -66,22 +80,19 @@ def short_silence_is_survived(scene: Scene) -> None:
 
 @scenario_of(short_silence_is_survived)
 def duplicate_data_ends_a_silence(scene: Scene) -> None:
-    _pause_around_a_duplicate(scene, MIDDLE)
+    _pause_around_a_duplicate(scene, MIDDLE, "duplicate_data_is_acked_once_saved")
 
 
 @scenario_of(short_silence_is_survived)
 def duplicate_start_ends_a_silence(scene: Scene) -> None:
-    _pause_around_a_duplicate(scene, START)
+    _pause_around_a_duplicate(scene, START, "duplicate_start_is_acked")
 
 
-def _pause_around_a_duplicate(scene: Scene, number: int) -> None:
-    server = server_that_takes_twice(scene, number)
-    try:
-        with without_a_cap():
-            _pause_twice(server, number, number)
-    except Failed:
-        if not scene.waives("A duplicate ends a silence too"):
-            raise
+def _pause_around_a_duplicate(scene: Scene, number: int, its_check: str) -> None:
+    with relying_on(scene, its_check):
+        server = server_that_takes_twice(scene, number)
+    with later_rule(scene, "A duplicate ends a silence too"):
+        _pause_twice(server, number, number)
 
 
 def _pause_twice(server: Server, before: int, between: int) -> None:
@@ -101,23 +112,24 @@ def finished_session_is_kept(scene: Scene) -> None:
     """A finished session is kept for 1 s, so that a duplicate of its last message gets an ack."""
     server = Server(scene)
 
-    def scenario(last: int, before: float, after: float) -> None:
-        client = FakeClient(server, size=last * server.habits.piece)
-        client.send_up_to(last - 1)
-        server.pause(before)
-        client.send(last)
-        if not (after or server.habits.has_one_session):
-            FakeClient(server).offer(START)
-        server.pause(after)
-        client.send(last)
-        client.send(last)
-        if last != START:  # R4 has a check of its own for saving an empty file.
-            client.finish()
+    def scenario(last: int, before: float, after: float, *checks: str) -> None:
+        with relying_on(scene, *checks), without_a_cap():  # A lost last ack only costs points.
+            client = FakeClient(server, size=last * server.habits.piece)
+            client.send_up_to(last - 1)
+            server.pause(before)
+            client.send(last)
+            if not (after or server.habits.has_one_session):
+                FakeClient(server).offer(START)
+            server.pause(after)
+            client.send(last)
+            client.send(last)
+            if last != START:  # R4 has a check of its own for saving an empty file.
+                client.finish()
 
     # The second counts from the end, however long the file took and whoever comes next.
-    rows = (LAST, 0, 0), (FIRST, 1.0, KEEP_FINISHED - 0.35), (START, 0, 0.1)
-    with without_a_cap():  # A lost last ack only costs points.
-        server.each(rows, lambda row: scenario(*row), most_failures=1)
+    empty = START, 0, 0.1, "empty_file_is_saved", "duplicate_start_is_acked"
+    rows = (LAST, 1.0, KEEP_FINISHED - 0.35), (FIRST, 0, 0, _SEVERAL), empty
+    server.each(rows, lambda row: scenario(*row), most_failures=1)
 
 
 @_check(points=2, requirement="R9", name="A finished session is removed")
@@ -128,17 +140,19 @@ def finished_session_is_removed(scene: Scene) -> None:
 
 @scenario_of(finished_session_is_removed)
 def removed_while_another_client_sends(scene: Scene) -> None:
-    _outwait_the_end(Server(scene), is_busy=True)
+    with relying_on(scene, _SEVERAL, busy_server_abandons_sessions):
+        _outwait_the_end(Server(scene), is_busy=True)
 
 
 def _outwait_the_end(server: Server, is_busy: bool) -> None:
     client = FakeClient(server)
     client.send_up_to(LAST)
     server.outwait(KEEP_FINISHED, is_busy)
-    client.send_without_a_session(LAST, _LISTEN_TIME)
+    _expect_no_session(server, client, LAST)
     if not (is_busy or server.habits.has_one_session):
         client.finish()  # The file must outlast its session.
-        FakeClient(server, udp=client.udp).finish()
+        with relying_on(server.scene, _SEVERAL):
+            FakeClient(server, udp=client.udp).finish()
 
 
 @_early(
@@ -153,12 +167,15 @@ def server_works_with_the_reference(scene: Scene) -> None:
 
     def one_name() -> None:
         name = new_name(scene)
-        for size in 1400, 1000, 1000, 100_000, 0:  # shorter, as long, longer, empty
-            upload(FakeClient(server, size=size, name=name))
+        large, empty = (100_000, "small_and_large_files_are_saved"), (0, "empty_file_is_saved")
+        # Only the address tells the start of a file that is as long from a duplicate.
+        for size, *checks in (1400,), (1000,), (1000, _SEVERAL), large, empty:
+            with relying_on(scene, *checks):
+                upload(FakeClient(server, size=size, name=name, queues=True))
 
     def other_names() -> None:
         for form in NAMES:
-            upload(FakeClient(server, name=new_name(scene, form)))
+            upload(FakeClient(server, name=new_name(scene, form), queues=True))
 
     server.each([one_name, other_names], lambda scenario: scenario(), most_failures=1)
 
