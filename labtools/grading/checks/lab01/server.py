@@ -16,6 +16,7 @@ from labtools.author import (
     Scene,
     UdpPeer,
     check,
+    each_row,
     relying_on,
     scenario_of,
     setting_up,
@@ -276,7 +277,7 @@ def files_survive_a_bad_network(scene: Scene) -> None:
         ([0], 20, "small_and_large_files_are_saved"),
         ([0, 7, 9997], LAST, "numbers_begin_at_seqno0", "two_clients_at_once"),
     ]
-    server.each(rows, lambda row: scenario(*row))
+    each_row(scene, rows, lambda row: scenario(*row), 0 if server.habits.saved_as else 1)
 
 
 def send_in_turns(clients: Sequence[FakeClient], numbers: Sequence[int]) -> None:

@@ -168,10 +168,11 @@ def server_works_with_the_reference(scene: Scene) -> None:
     def one_name() -> None:
         name = new_name(scene)
         large, empty = (100_000, "small_and_large_files_are_saved"), (0, "empty_file_is_saved")
-        # Only the address tells the start of a file that is as long from a duplicate.
-        for size, *checks in (1400,), (1000,), (1000, _SEVERAL), large, empty:
+        for size, *checks in (1400,), (1000,), (1000,), large, empty:
             with relying_on(scene, *checks):
                 upload(FakeClient(server, size=size, name=name, queues=True))
+            # A server without R6 would take the next start message of this name for a duplicate.
+            FakeClient(server, queues=True).send_the_rest()
 
     def other_names() -> None:
         for form in NAMES:
