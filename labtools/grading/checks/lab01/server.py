@@ -271,7 +271,7 @@ def files_survive_a_bad_network(scene: Scene) -> None:
                 client.finish()
 
     # Each row has the seqno0 of each client, the number of pieces, and what it relies on.
-    rows = [
+    rows: list[tuple] = [
         ([0], LAST),
         ([7], LAST, "numbers_begin_at_seqno0"),
         ([0], 20, "small_and_large_files_are_saved"),
