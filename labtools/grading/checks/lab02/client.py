@@ -4,6 +4,7 @@ import contextlib
 import re
 import select
 import socket
+from collections import Counter
 
 from labtools.author import (
     GRADER,
@@ -17,7 +18,7 @@ from labtools.author import (
     wait,
 )
 from labtools.grading.checks import primes
-from labtools.grading.checks.habits import OTHER_HOST, check_command_lines
+from labtools.grading.checks.habits import OTHER_HOST, check_command_lines, forget
 from labtools.grading.checks.lab02.invariants import Answer
 from labtools.grading.checks.lab02.peers import (
     CLIENT,
@@ -35,6 +36,10 @@ _READS_TO_THE_END = (
     "Your client takes an answer only when the connection ends, as read() does. The starter's"
     " server keeps it open for the next number, so both would wait for ever. Read one line."
 )
+_NO_RESULT = "no result for a number that was never answered"
+_WORD = re.compile(r"[^\W\d]+|(?<![\d.])[01](?=\W*$)")  # A last 0 or 1 may be a verdict.
+# Not "Asking whether N is prime", "N is prime?" or "N is prime: " without a value.
+_VERDICT = r"(?im)\b{0} is not (a )?prime|^\W*{0}\W+(is )?(not )?(a )?prime( number)?[.!]?( \(.*)?$"
 
 
 @check(points=5, requirement="R11", milestone=1, name="Both programs take the task's arguments")
@@ -167,28 +172,50 @@ def client_ends_without_a_server(scene: Scene) -> None:
     wait(lambda: client.ends(0), client, idle=6, expected="the client ends: there is no server")
 
 
+def _phrases(output: str) -> Counter[str]:
+    """Count the lines and the items of lists by their words, without the numbers."""
+    items = (_WORD.findall(item) for item in re.split(r"[\n,]", output))
+    return Counter(map(" ".join, filter(None, items)))
+
+
+def _check_misses_the_last_answer(scene: Scene, numbers: list[int]) -> None:
+    """Without its last answer a client prints fewer verdicts, whatever their words are."""
+    forget(scene)
+    whole = _phrases(Run(Server(scene), numbers).finish().client.out)
+    # Half of the numbers are prime. A question or a label comes with all twelve.
+    verdicts = [phrase for phrase, count in whole.items() if count == len(numbers) // 2]
+    forget(scene)
+    run = _cut_run(scene, numbers, len(numbers))
+    due, printed = (sum(it[v] for v in verdicts) for it in (whole, _phrases(run.client.out)))
+    is_invented = run.relay.is_cut and printed >= due >= len(numbers)
+    require(not is_invented, _NO_RESULT, run.client.tail())
+
+
+def _cut_run(scene: Scene, numbers: list[int], place: int) -> Run:
+    server = Server(scene)
+    run = Run(server, numbers, TcpRelay(scene, server.port, cut_after=place))
+    scene.note_step(f"cut the connection in place of answer {place}")
+    run.wait()
+    return run
+
+
 @check(points=5, requirement="R3", milestone=1, name="The client ends when the server goes away")
 def client_ends_when_the_server_goes(scene: Scene) -> None:
     """The client ends if no server is there, or if the server goes away at any time. It prints
     no verdict that it has not received.
     """
-    if (habits := scene.known(Habits)).pair_works and not habits.sends_one_message:
-        server = Server(scene)
-        relay = TcpRelay(scene, server.port, cut_after=scene.random.randint(3, 5))
-        run = Run(server, primes.easy(scene.random, 12), relay)
-        scene.note_step("cut the connection after a few answers")
-        run.wait()
-        require(relay.is_cut, "the client asks for several numbers", run.client.tail())
-        client, numbers = run.client, run.numbers
-        unanswered = numbers[sum(bool(reply) for _, reply in relay.exchanges()) :]
+    habits, numbers = scene.known(Habits), primes.easy(scene.random, 12)
+    if has_turns := habits.pair_works and not habits.sends_one_message:
+        run = _cut_run(scene, numbers, scene.random.randint(3, 5))
+        require(run.relay.is_cut, "the client asks for several numbers", run.client.tail())
+        client = run.client
+        unanswered = run.numbers[sum(bool(reply) for _, reply in run.relay.exchanges()) :]
     else:
-        client, numbers, unanswered = _hang_up(scene), primes.TWELVE, primes.TWELVE
+        client, unanswered = _hang_up(scene), primes.TWELVE
     wait(lambda: client.ends(0), client, idle=4, expected="the client ends when the server goes")
-    # Most such clients take an empty read for "no", and end only when a later send fails.
-    invented = any(re.search(rf"\b{n} is not (a )?prime", client.out) for n in unanswered)
-    last = results(client.out, numbers)[-1]
-    require(
-        last is None and not invented,
-        "no result for a number that was never answered",
-        client.tail(),
-    )
+    invented = any(re.search(_VERDICT.format(n), client.out) for n in unanswered)
+    require(not invented, _NO_RESULT, client.tail())
+    if has_turns:
+        _check_misses_the_last_answer(scene, numbers)
+    else:
+        require(results(client.out)[-1] is None, _NO_RESULT, client.tail())

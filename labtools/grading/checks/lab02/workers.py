@@ -54,7 +54,7 @@ def two_clients_at_the_same_time(scene: Scene) -> None:
 def two_working_clients(scene: Scene) -> None:
     """The server serves at least two clients at the same time."""
     server, numbers = Server(scene), primes.easy(scene.random, 60)
-    if not server.dialect:
+    if not (dialect := server.dialect):
         scene.note_step("let two clients ask at the same time")
         runs = [Run(server, numbers[:12]) for _ in range(2)]
         for run in runs:
@@ -62,15 +62,17 @@ def two_working_clients(scene: Scene) -> None:
         if runs[0].results() != runs[1].results():
             raise runs[0].failure("both get the same results", runs[1].client.tail())
         return
-    # What it says to one client alone is the measure, so a wrong test of primes does not count.
-    alone = dict(zip(numbers, server.ask(numbers), strict=True))
-    clients = [LearnedClient(server, server.dialect, f"{GRADER} as client {k}") for k in (1, 2)]
+    # What it says to each client alone is the measure, so a wrong test of primes does not count.
+    lists = numbers[:30], numbers[30:]
+    alone = dict(zip(numbers, server.ask(lists[0]) + server.ask(lists[1]), strict=True))
     scene.note_step("let two clients ask at the same time: first slowly, then at full speed")
     for count, pauses in ((6, (0.02, 0.03)), (30, (0.0, 0.0))):
-        lists = numbers[:count], numbers[-count:]
-        asks = [functools.partial(clients[k].ask, lists[k], pauses[k]) for k in (0, 1)]
+        server.program.stop()  # A new one has lost no worker to an earlier client.
+        server = Server(scene)
+        clients = [LearnedClient(server, dialect, f"{GRADER} as client {k}") for k in (1, 2)]
+        asks = [functools.partial(clients[k].ask, lists[k][:count], pauses[k]) for k in (0, 1)]
         first, second = scene.concurrently(*asks)
-        said = dict(zip(lists[0] + lists[1], first + second, strict=True))
+        said = dict(zip(lists[0][:count] + lists[1][:count], first + second, strict=True))
         wrong = [n for n, verdict in said.items() if verdict is None or verdict != alone[n]]
         require(not wrong, "each client gets the answers to its own numbers", f"others for {wrong}")
 

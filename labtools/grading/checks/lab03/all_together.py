@@ -3,22 +3,14 @@
 import functools
 import re
 
-from labtools.author import Program, Scene, check, failure, wait
+from labtools.author import Program, Scene, check, failure, relying_on, wait
 from labtools.grading.checks import primes
-from labtools.grading.checks.habits import Role
-from labtools.grading.checks.lab03.peers import CLIENT, GCD, NUDGE, POLL_TIME, PRIME
-from labtools.grading.checks.lab03.systems import Together, any_answer, any_pairs, working
+from labtools.grading.checks.habits import Role, forget
+from labtools.grading.checks.lab03.peers import CLIENT, GCD, NUDGE, POLL_TIME, PRIME, Habits
+from labtools.grading.checks.lab03.systems import Together, any_answer, working
 
 _EACH = 3  # commands of each client at the same time
 _UNHEARD = 5  # commands of one client, while nothing is typed in the other
-
-
-def _commands(scene: Scene, workers: list[Role], count: int) -> list[str]:
-    """Return commands whose answers differ, some with zero or a negative number."""
-    pairs = any_pairs(scene) if GCD in workers else []
-    numbers = primes.easy(scene.random, count - len(pairs))
-    commands = pairs + [f"isprime {n}" if PRIME in workers else f"gcd {n} {2 * n}" for n in numbers]
-    return scene.random.sample(commands, count)
 
 
 def _joined(scene: Scene, workers: list[Role]) -> Together:
@@ -53,9 +45,10 @@ def _check_catches_up(programs: Together, client: Program, commands: list[str]) 
     raise failure(expected, f"{seen} until more lines were typed: its output lags behind", client)
 
 
-def _check_conversation(scene: Scene, workers: list[Role]) -> None:
-    programs = _joined(scene, workers)
-    commands = _commands(scene, workers, 2 * _EACH + _UNHEARD)
+def _check_conversation(scene: Scene, worker: Role) -> None:
+    programs = _joined(scene, [worker])
+    numbers = primes.easy(scene.random, 2 * _EACH + _UNHEARD)
+    commands = [f"isprime {n}" if worker is PRIME else f"gcd {n} {2 * n}" for n in numbers]
 
     def ask_all(client: int, own: list[str]) -> None:
         for command in own:
@@ -78,4 +71,13 @@ def own_programs_answer_two_clients(scene: Scene) -> None:
     """Together the programs answer every command of two clients. Each client prints all these
     answers, at the latest when its next line is typed.
     """
-    _check_conversation(scene, working(scene, PRIME, GCD))
+    workers, terse = working(scene, PRIME, GCD), scene.known(Habits).terse
+    worker = min(workers, key=lambda it: it.name in terse)
+    # On a client's screen, only its numbers tell which command an answer belongs to.
+    words = ["answers_have_the_given_words"]
+    with relying_on(scene, *(words if worker.name in terse else [])):
+        _check_conversation(scene, worker)
+    if len(workers) > 1:
+        with relying_on(scene, "each_worker_keeps_to_its_own", *(words if terse else [])):
+            forget(scene)
+            _joined(scene, workers)

@@ -16,7 +16,9 @@ def check_alone(role: Role, scene: Scene) -> None:
     """Raise Failed unless a program does its part on the task's sockets."""
     bench = Bench(scene, [role])
     for worker in [role, role] if role in (PRIME, GCD) else [PRIME, GCD]:
-        bench.ask(some_command(scene, worker))
+        command = some_command(scene, worker)
+        if not re.search(any_answer(command), bench.ask(command) + "\n"):
+            scene.known(Habits).terse.add(worker.name)
 
 
 def check_together(worker: Role, scene: Scene) -> None:

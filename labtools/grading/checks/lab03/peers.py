@@ -42,6 +42,7 @@ class Habits:
     reverses: dict[str, str] = field(default_factory=dict)
     confirmation: str = "ok"  # the server's reply to a line, with "{}" for that line
     together: list[str] = field(default_factory=list)  # roles that work with their own partners
+    terse: set[str] = field(default_factory=set)  # workers whose answers do not name the numbers
 
 
 class _Link:
@@ -133,12 +134,11 @@ class Worker:
         return wait(self.outputs.take, self.program, expected=expected)[0]
 
     def tell(self, line: str, seconds: float) -> list[str]:
-        """Send a line; return the answer that comes within this time, if any."""
-        for _ in range(10):
-            self.outputs.take(0)  # what is left of earlier lines
+        """Send a line; return what is left of earlier ones, and what comes within this time."""
+        left = [text for _ in range(10) for text in self.outputs.take(0)]
         self.inputs.scene.note_step(f"send to {self.program.role}: {line}")
         self.inputs.send(line)
-        return self.outputs.take(seconds) if seconds else []
+        return left + (self.outputs.take(seconds) if seconds else [])
 
 
 class Server:

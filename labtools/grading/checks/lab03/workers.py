@@ -1,13 +1,16 @@
 """The checks of the two workers, with the grader as their server where it can be."""
 
+import functools
 import re
+from collections.abc import Sequence
 
-from labtools.author import Scene, check, require
+from labtools.author import Scene, check, each_row, relying_on, require
 from labtools.grading.checks import primes
-from labtools.grading.checks.habits import attempt
+from labtools.grading.checks.habits import Role, attempt
 from labtools.grading.checks.lab03.habits import check_alone, insist_on_who_binds
 from labtools.grading.checks.lab03.peers import GCD, PRIME
 from labtools.grading.checks.lab03.systems import (
+    WORKERS,
     Bench,
     Together,
     any_pairs,
@@ -30,8 +33,10 @@ def _check_divisors(scene: Scene, commands: list[str]) -> None:
     programs = system(scene, GCD)
     for command in commands:
         answer, wanted = programs.ask(command), right_answer(command)
-        is_right = re.findall(r"-?\d+", answer)[-1:] == wanted.split()[-1:]
-        require(is_right, wanted, repr(answer), certain=True)
+        found, (a, b, divisor) = (re.findall(r"-?\d+", text) for text in (answer, wanted))
+        require(
+            found[-1:] == [divisor] or found == [divisor, a, b], wanted, repr(answer), certain=True
+        )
 
 
 @check(points=7, requirement="R1", milestone=1, name="isprime of a prime is answered")
@@ -68,16 +73,23 @@ def answers_have_the_given_words(scene: Scene) -> None:
     """The answers read N is prime, N is not prime and gcd for A B is C."""
     workers = working(scene, PRIME, GCD)
     programs = system(scene, *workers)
-    for worker, command, pattern in (
-        (PRIME, "isprime 17", "17 is (not )?prime"),
-        (PRIME, "isprime 15", "15 is (not )?prime"),
-        (GCD, "gcd 12 18", r"gcd for 12 18 is -?\d+"),
-        (GCD, "gcd 35 14", r"gcd for 35 14 is -?\d+"),
-    ):
-        if worker in workers:
-            answer = programs.ask(command)
-            fits = re.search(rf"\b{pattern}\b", " ".join(answer.lower().split()))
-            require(fits, right_answer(command), repr(answer), certain=True)
+    # In a client's output, a prompt or a label may stand beside the answer.
+    fits = re.fullmatch if isinstance(programs, Bench) else re.search
+
+    def take(row: Sequence[str]) -> None:
+        command, *needs = row
+        with relying_on(scene, *needs):
+            answer, wanted = programs.ask(command), right_answer(command)
+            result = r"-?\d+" if command.startswith("gcd") else "(not )?prime"  # right or wrong
+            pattern = rf"\b{wanted.split(' is ')[0]} is {result}\b[.!]?"
+            is_right = fits(pattern, " ".join(answer.lower().split()))
+            require(is_right, wanted, repr(answer), certain=True)
+
+    hard = "small_numbers_and_squares_are_right"
+    rows = [["isprime 17"], ["isprime 15"], ["isprime 2", hard], ["isprime 1000002", hard]]
+    rows += [["isprime 1", hard, "one_is_not_prime"]]  # A worker may have stopped at 2.
+    rows += [["gcd 12 18"], ["gcd 35 14"], ["gcd -12 0", "gcd_takes_any_two_integers"]]
+    each_row(scene, [row for row in rows if WORKERS[row[0].split()[0]] in workers], take, 1)
 
 
 @check(points=9, requirement="R2", milestone=2, name="gcd is answered")
@@ -96,20 +108,38 @@ def gcd_takes_any_two_integers(scene: Scene) -> None:
     _check_divisors(scene, [*(f"gcd {a} {b}" for a, b in pairs), *any_pairs(scene)])
 
 
+def is_result(text: str, known: str) -> bool:
+    """Tell a result from a complaint: it begins as R3 says, or has only words of a known text."""
+    text, known = text.lower(), f"{known} is not a prime number composite true false for".lower()
+    if re.match(r"\W*(\w+ is (not )?prime\b|gcd for .* is -?\d)", text):
+        return True
+    is_plain = set(re.findall("[a-z]+", text)) <= set(re.findall("[a-z]+", known))
+    return is_plain and bool(re.search(r"\b(prime|composite|true|false)\b|(is|=) -?\d+\W*$", text))
+
+
+def _check_ignores(programs: Bench | Together, workers: list[Role], lines: list[str]) -> None:
+    said = {line: programs.tell(line).replace(line, "").splitlines() for line in lines}
+    known = " ".join(lines)
+    try:
+        for worker in workers:
+            known += " " + programs.ask(some_command(programs.scene, worker))
+    finally:  # A worker that has stopped must not hide a result.
+        for line, texts in said.items():
+            results = [text.strip() for text in texts if is_result(text, known)]
+            require(not results, f"no result after `{line}`", "\n".join(results), certain=True)
+
+
 @check(points=5, requirement="R4", milestone=2, name="Lines of another format do not stop a worker")
 def other_lines_change_nothing(scene: Scene) -> None:
     """A worker gives no result for any other line, and goes on working."""
     workers = working(scene, PRIME, GCD)
-
-    def survive(programs: Bench | Together) -> None:
-        for text in ("hello", "isprime", "isprime abc", "gcd 5", "gcd a b", "isprime 5 7 x"):
-            programs.tell(text)
-        for worker in workers:
-            programs.ask(some_command(scene, worker))
-
-    if failure := attempt(scene, lambda scene: survive(system(scene, *workers))):
+    lines = ["isprime abc", "gcd 5", "isprime 5 7 x", "gcd 4 6 8", "gcd a b", "isprime", "hello"]
+    ignores = functools.partial(_check_ignores, workers=workers, lines=lines)
+    if failure := attempt(scene, lambda scene: ignores(system(scene, *workers))):
+        if failure.certain:
+            raise failure
         scene.note_step("see whether the server or the client holds such lines back")
-        if failure.certain or attempt(scene, lambda scene: survive(Together(scene, workers))):
+        if attempt(scene, lambda scene: ignores(Together(scene, workers))):
             raise failure
         scene.remark("A line of another format would stop a worker, but it never gets there.")
 
@@ -120,12 +150,8 @@ def other_lines_change_nothing(scene: Scene) -> None:
 def each_worker_keeps_to_its_own(scene: Scene) -> None:
     """A worker gives no result for any other line, and goes on working."""
     for worker in working(scene, PRIME, GCD):
-        programs = system(scene, worker)
-        programs.ask(some_command(scene, worker))
         foreign = some_command(scene, GCD if worker is PRIME else PRIME)
-        shown = programs.tell(foreign)
-        is_result = re.search(r"(?i)\d is (not )?(prime|-?\d)", shown)
-        require(not is_result, f"{worker.name} does not answer `{foreign}`", shown)
+        _check_ignores(system(scene, worker), [worker], [foreign])
 
 
 @check(points=2, requirement="R9", milestone=2, name="The workers work with the grader's server")

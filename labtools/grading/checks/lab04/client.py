@@ -5,7 +5,7 @@ import re
 from collections.abc import Callable
 from typing import TypeVar
 
-from labtools.author import Failed, Scene, check, setting_up, wait
+from labtools.author import Failed, Scene, check, relying_on, wait
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import OTHER_HOST, check_command_lines
 from labtools.grading.checks.lab04.habits import check_connects, working_client
@@ -32,7 +32,6 @@ def command_lines(scene: Scene) -> None:
 
 
 _T = TypeVar("_T")
-_GOES_ON = "client_takes_command_after_command"  # charges a client that ends after one
 
 
 def _expect(client: Client, fact: Callable[[], object], expected: str) -> None:
@@ -46,13 +45,13 @@ def _check_twice(
     """Give a client two commands. The second has an excuse only if it works in a new client."""
     give(client := Client(scene, function), first)
     try:
-        with setting_up(_GOES_ON):
-            give(client, second)
+        give(client, second)
     except Failed as failed:
         failed.seen = scene.with_exceptions(failed.seen)
         scene.stop_programs()
         give(Client(scene, function), second)
-        raise
+        with relying_on(scene, "client_takes_command_after_command"):
+            raise
 
 
 def _reverse(client: Client, text: str) -> None:

@@ -15,7 +15,7 @@ def replies_are_the_clients_own(history: History) -> Unsafe | NothingToJudge | N
     """No reply has a word, or is about a number, that only another client has sent."""
     calls = history.of(Call)
     # Replies are read first, so the request of each is among those that are read next.
-    told = [(call, each) for call in calls for each in _subjects(texts(list(call.replies)))]
+    told = [(call, each) for call in calls for each in subjects(texts(list(call.replies)))]
     askers: dict[str, dict[str, Call]] = {}
     for call in history.of(Call):
         sent = " ".join(map(str, values(list(call.requests))))
@@ -34,7 +34,7 @@ def replies_are_the_clients_own(history: History) -> Unsafe | NothingToJudge | N
     return None if len(understood) > 1 else NothingToJudge()
 
 
-def _subjects(replies: list[str]) -> list[str]:
+def subjects(replies: list[str]) -> list[str]:
     """Return the words and numbers that these texts are certainly about."""
     lines = [line for text in replies for line in text.splitlines()]
     numbers = [verdict[1] for verdict in map(_VERDICT.fullmatch, lines) if verdict]

@@ -1,8 +1,10 @@
 """The checks of a server with several clients at once."""
 
 import functools
+from collections.abc import Sequence
+from typing import Any
 
-from labtools.author import GRADER, Scene, check, require, setting_up
+from labtools.author import GRADER, Scene, check, each_row, require, setting_up
 from labtools.grading.checks import primes
 from labtools.grading.checks.lab04 import invariants
 from labtools.grading.checks.lab04.habits import check_answers
@@ -52,39 +54,25 @@ def four_streams_at_once(scene: Scene) -> None:
     _serve_beside_streams(scene, 3)
 
 
-def _check_verdicts(numbers: list[int], found: list[bool], lane: str) -> None:
-    expected = f"the {lane} gets one right answer to each of {numbers}"
-    require(found == list(map(primes.is_prime, numbers)), expected, found)
-
-
-def _interleave_streams(server: Server, numbers: list[int]) -> None:
-    """Send numbers into two open streams, in a seeded order."""
-    scene = server.scene
-    scene.note_step("open two isprime streams, and send numbers into them in turns")
-    sent: dict[Call, list[int]] = {Call(server, "isprime", lane): [] for lane in _LANES[:2]}
-    answers_at_once = True
-    for place, number in enumerate(numbers):
-        call = list(sent)[place if place < len(sent) else scene.random.randrange(len(sent))]
-        sent[call].append(number)
-        call.send(number)
-        answers_at_once = answers_at_once and call.has_replies(len(sent[call]), idle=0.5)
-    found = {call: verdicts(call.finish()) for call in sent}
-    for call, own in sent.items():
-        _check_verdicts(own, found[call], call.lane)
-
-
-def _call(server: Server, function: str, lane: str, words: list[str], numbers: list[int]) -> None:
+def _ask(server: Server, function: str, lane: str, items: Sequence[Any]) -> Sequence[object]:
+    """Return the verdicts on some numbers, or the words that the replies to some are about."""
     if function == "isprime":
-        return _check_verdicts(numbers, verdicts(server.ask(numbers, lane)), lane)
-    for word in words:
-        found = texts(server.call(function, word, " ", lane=lane))
-        wanted = word[::-1] if function == "reverse" else word
-        require(wanted in " ".join(found), f"the {lane} gets {wanted!r}", found)
+        return verdicts(server.ask(list(items), lane))
+    replies = [reply for word in items for reply in server.call(function, word, " ", lane=lane)]
+    return invariants.subjects(texts(replies))
 
 
-def _call_each(server: Server, lane: str, words: list[str], numbers: list[int]) -> None:
-    for function in server.scene.known(Habits).served:
-        _call(server, function, lane, words, numbers)
+def _interleave_streams(server: Server, lists: Sequence[Sequence[object]]) -> list[list[bool]]:
+    """Send numbers into open streams, in a seeded order; return the verdicts of each."""
+    server.scene.note_step("open two isprime streams, and send numbers into them in turns")
+    calls = [Call(server, "isprime", lane) for lane in _LANES[: len(lists)]]
+    answers_at_once = True
+    for count, numbers in enumerate(zip(*lists, strict=True), 1):
+        turns = list(zip(calls, numbers, strict=True))
+        for call, number in turns if count == 1 else server.scene.random.sample(turns, len(turns)):
+            call.send(number)
+            answers_at_once = answers_at_once and call.has_replies(count, idle=0.5)
+    return [verdicts(call.finish()) for call in calls]
 
 
 _CHECK_OF = {
@@ -107,15 +95,19 @@ def each_client_gets_its_own_answers(scene: Scene) -> None:
     served = scene.known(Habits).served
     server = Server(scene)
     check_answers(server, next(iter(served), "reverse"))
-    words, numbers = some_words(scene, 12), primes.easy(scene.random, 44)
-    for function in served:  # One client alone gets right answers.
+
+    def take(function: str) -> None:
+        items = primes.easy(scene.random, 32) if function == "isprime" else some_words(scene, 12)
+        lists = [items[k::4] for k in range(4)]
+        asks = [functools.partial(_ask, server, function, _LANES[k], lists[k]) for k in range(4)]
+        # What each client gets alone is the measure, so a wrong answer hides no mixed one.
         with setting_up(_CHECK_OF[function]):
-            _call(server, function, _LANES[0], words[::4], numbers[:32:4])
-    if "isprime" in served and method_of(scene, "isprime").client_streaming:
-        _interleave_streams(server, numbers[32:])
-    scene.concurrently(
-        *(
-            functools.partial(_call_each, server, lane, words[k::4], numbers[k:32:4])
-            for k, lane in enumerate(_LANES)
-        )
-    )
+            alone = [ask() for ask in asks]
+        scene.note_step("let the four clients do the same at once")
+        found = list(enumerate(scene.concurrently(*asks)))
+        if function == "isprime" and method_of(scene, function).client_streaming:
+            found += enumerate(_interleave_streams(server, lists[:2]))
+        for k, got in found:
+            require(got == alone[k], f"the {_LANES[k]} gets {alone[k]}, as when it is alone", got)
+
+    each_row(scene, served, take)
