@@ -3,9 +3,9 @@
 import functools
 import re
 
-from labtools.author import Program, Scene, check, failure, relying_on, wait
+from labtools.author import Failed, Program, Scene, check, failure, relying_on, wait
 from labtools.grading.checks import primes
-from labtools.grading.checks.habits import Role, forget
+from labtools.grading.checks.habits import Role
 from labtools.grading.checks.lab03.peers import CLIENT, GCD, NUDGE, POLL_TIME, PRIME, Habits
 from labtools.grading.checks.lab03.systems import Together, any_answer, working
 
@@ -45,10 +45,15 @@ def _check_catches_up(programs: Together, client: Program, commands: list[str]) 
     raise failure(expected, f"{seen} until more lines were typed: its output lags behind", client)
 
 
-def _check_conversation(scene: Scene, worker: Role) -> None:
-    programs = _joined(scene, [worker])
+def _check_conversation(scene: Scene, workers: list[Role]) -> None:
+    programs = _joined(scene, workers)
     numbers = primes.easy(scene.random, 2 * _EACH + _UNHEARD)
-    commands = [f"isprime {n}" if worker is PRIME else f"gcd {n} {2 * n}" for n in numbers]
+    # Most are for gcd.py, since prime.py also answers the nudges.
+    takers = workers[:1] * 2 + workers[-1:] * (len(numbers) - 2)
+    commands = [
+        f"isprime {n}" if worker is PRIME else f"gcd {n} {2 * n}"
+        for n, worker in zip(numbers, scene.random.sample(takers, len(takers)), strict=True)
+    ]
 
     def ask_all(client: int, own: list[str]) -> None:
         for command in own:
@@ -71,13 +76,17 @@ def own_programs_answer_two_clients(scene: Scene) -> None:
     """Together the programs answer every command of two clients. Each client prints all these
     answers, at the latest when its next line is typed.
     """
-    workers, terse = working(scene, PRIME, GCD), scene.known(Habits).terse
-    worker = min(workers, key=lambda it: it.name in terse)
+    workers = working(scene, PRIME, GCD)
     # On a client's screen, only its numbers tell which command an answer belongs to.
-    words = ["answers_have_the_given_words"]
-    with relying_on(scene, *(words if worker.name in terse else [])):
-        _check_conversation(scene, worker)
-    if len(workers) > 1:
-        with relying_on(scene, "each_worker_keeps_to_its_own", *(words if terse else [])):
-            forget(scene)
-            _joined(scene, workers)
+    named = [worker for worker in workers if worker.name not in scene.known(Habits).terse]
+    try:
+        with relying_on(scene, *([] if named else ["answers_have_the_given_words"])):
+            _check_conversation(scene, named or workers)
+    except Failed as failed:
+        if len(named) < 2 or all(it.running for it in scene.programs):
+            raise
+        failed.seen = scene.with_exceptions(failed.seen)
+        scene.stop_programs()
+        _check_conversation(scene, [PRIME])  # A worker may have ended at the other's command.
+        with relying_on(scene, "each_worker_keeps_to_its_own"):
+            raise
