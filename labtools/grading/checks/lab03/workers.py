@@ -13,6 +13,7 @@ from labtools.grading.checks.lab03.systems import (
     WORKERS,
     Bench,
     Together,
+    any_answer,
     any_pairs,
     right_answer,
     some_command,
@@ -34,9 +35,8 @@ def _check_divisors(scene: Scene, commands: list[str]) -> None:
     for command in commands:
         answer, wanted = programs.ask(command), right_answer(command)
         found, (a, b, divisor) = (re.findall(r"-?\d+", text) for text in (answer, wanted))
-        require(
-            found[-1:] == [divisor] or found == [divisor, a, b], wanted, repr(answer), certain=True
-        )
+        is_right = found[-1:] == [divisor] or found == [divisor, a, b]
+        require(is_right, wanted, repr(answer), certain=True)
 
 
 @check(points=7, requirement="R1", milestone=1, name="isprime of a prime is answered")
@@ -121,8 +121,10 @@ def _check_ignores(programs: Bench | Together, workers: list[Role], lines: list[
     said = {line: programs.tell(line).replace(line, "").splitlines() for line in lines}
     known = " ".join(lines)
     try:
-        for worker in workers:
-            known += " " + programs.ask(some_command(programs.scene, worker))
+        for command in (some_command(programs.scene, worker) for worker in workers):
+            # What comes may also be a late complaint, whose words must not count.
+            if answer := re.search(any_answer(command), programs.ask(command) + "\n"):
+                known += f" {answer[0]}"
     finally:  # A worker that has stopped must not hide a result.
         for line, texts in said.items():
             results = [text.strip() for text in texts if is_result(text, known)]
