@@ -205,7 +205,8 @@ def a_replaced_write_gets_no_true(scene: Scene) -> None:
         server.judge(leader.request(leader.commit))
         answer = server.answer_to(write, server.times.soon)
         expected = "SetVal does not return True: another entry has replaced its own"
-        server.require(not (answer and answer.result), expected, "it returns True", LOSS)
+        with relying_on(scene, "true_means_committed"):
+            server.require(not (answer and answer.result), expected, "it returns True", LOSS)
         with setting_up(APPLIES):
             server.judge_applied(leader.log[-1])
 

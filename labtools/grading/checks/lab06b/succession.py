@@ -95,6 +95,8 @@ def earlier_terms_are_not_counted(scene: Scene) -> None:
     for lacking in 1, 0:  # This is Figure 8 of the paper.
         leader = server.new_leader(keeps=len(server.state.log))
         server.take(2, ELECTIONS)
+        with setting_up("no_commit_without_a_majority"):
+            server.judge_value(leader.log[-1].key)
         server.reach(server.others[1:])
         server.note("from now on, requests with an entry of its own term fail")
         server.peers.loses = lambda request: any(it.term == request.term for it in request.entries)
@@ -207,4 +209,4 @@ def values_survive_the_leader(scene: Scene) -> None:
         store.follow_the_leader()
     with setting_up(lagging_log_is_repaired):  # Of two servers, each is needed for a commit.
         store.set(*pair(scene))
-    store.audit(pairs)
+    store.audit(pairs, with_followers=False)

@@ -127,7 +127,9 @@ class StoreCluster:
         """Give a value time to reach all servers; tell whether it has."""
         return all(self._has(i, key, value, APPLY_TIME) for i in self.cluster.others())
 
-    def audit(self, kept: Iterable[Pair] = (), others: Iterable[str] = ()) -> None:
+    def audit(
+        self, kept: Iterable[Pair] = (), others: Iterable[str] = (), with_followers: bool = True
+    ) -> None:
         """Check that all servers have the kept pairs, and agree on the other keys.
 
         A new write comes first. A server that shows it has applied all that came before, and a
@@ -136,7 +138,7 @@ class StoreCluster:
         wanted = {key: str(value) for key, value in kept}
         keys, last = [*wanted, *others], self.set(*pair(self.scene))
         stores = {}
-        for i in (self.leader, *self.cluster.others(self.leader)):
+        for i in (self.leader, *(self.cluster.others(self.leader) if with_followers else ())):
             self.expect([i], *last, timeout=2 * APPLY_TIME)  # Its log may need a long repair.
             server = self.cluster.servers[i]
             found = stores[i] = {key: value_in(server.call("GetVal", key)) for key in keys}
