@@ -17,6 +17,7 @@ from labtools.grading.reports import words
 from labtools.grading.submissions import DEFAULT_RUBRIC, Unusable, read_rubric
 
 OK, FAILED = Outcome("passed"), Outcome("failed", "an ack", "none")
+OWN = replace(FAILED, excusable=False)
 IN_A_GAP = Outcome("failed", "an ack", "NotImplementedError: milestone 2")
 BREAKS = Outcome("passed", violations={"rule": Outcome("unsafe", "one leader", "two")})
 
@@ -48,6 +49,17 @@ def tallied(outcomes, **rows):
         labs.append(results.LabResult(1, "", "", [tally.results[name] for name in outcomes]))
     assert all(lab == labs[0] for lab in labs)
     return labs[0]
+
+
+@pytest.mark.parametrize(
+    "cap, others, status",
+    [(70, [], "excused"), (30, [], "unsafe"), (70, [OWN, replace(OWN, status="unsafe")], "unsafe")],
+)
+def test_no_excuse_lifts_a_cap(cap, others, status):
+    harm = Outcome("unsafe", failure=Failure(harm="a loss"))
+    outcomes = {"save": harm, "find": replace(harm, others=others)}
+    lab = tallied(outcomes, save=row("save", cap=70), find=row("find", cap=cap))
+    assert lab.results[1].status == status
 
 
 @pytest.mark.parametrize(

@@ -177,7 +177,7 @@ class Grader:
         job.milestone = options.milestone
         whole = known.get(parse_lab(own.lab.varies.lab)) if own.lab.varies else own
         paid = {test.test for test in options.tests(found.lab) if test.points}
-        job.dropped = [name for name in whole.checks if name not in paid]
+        job.dropped = [name for name in whole.checks | own.checks if name not in paid]
         job.task = tasks.of_student(options.task(found.lab), found.folder)
         # Programs see no teacher's lab, since each has a solution.
         job.hidden = [*options.hidden, *(str(lab.folder) for lab in known.every() if lab.folder)]

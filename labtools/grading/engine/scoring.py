@@ -1,5 +1,6 @@
 """From the outcomes of a lab's checks to their results. Only here is a failure ever excused."""
 
+import math
 from collections import Counter, defaultdict
 from collections.abc import Mapping
 from dataclasses import replace
@@ -72,14 +73,15 @@ class Tally:
         """Tell whether a failure is excused already, so that another try would change no mark."""
         causes = filter(None, map(self.results.get, self._causes(test, outcome)))
         others = (self.is_excused(test, it) for it in outcome.others)
-        return any(self._excuses(cause, outcome) for cause in causes) and all(others)
+        return any(self._excuses(cause, test, outcome) for cause in causes) and all(others)
 
-    def _excuses(self, cause: Result, outcome: Outcome) -> bool:
+    def _excuses(self, cause: Result, test: Test, outcome: Outcome) -> bool:
         """Tell whether a fault has been paid for: by this check, or by the one that excuses it."""
         root = self.results[cause.excused_by] if cause.excused_by else cause
         has_paid = root.status in LOST and root.test.points > 0 and not _is_gap(root)
-        # Only what has capped the lab can excuse a violation, so that the cap stays.
-        has_capped = root.status == "unsafe" and root.test.cap is not None
+        # Only what has capped the lab as low can excuse a violation, so that the cap stays.
+        own, its = (math.inf if it.cap is None else it.cap for it in (test, root.test))
+        has_capped = root.status == "unsafe" and its <= own and its < math.inf
         return has_paid and cause.test.points > 0 and (has_capped or outcome.status != "unsafe")
 
     def _causes(self, test: Test, outcome: Outcome) -> list[str]:
@@ -102,7 +104,7 @@ class Tally:
         result = scored(test, outcome)
         # Of checks whose set-ups name each other, one has to pay.
         causes = [self._settle(name, *waiting) for name in payers if name not in waiting]
-        if cause := next((it for it in causes if it and self._excuses(it, outcome)), None):
+        if cause := next((it for it in causes if it and self._excuses(it, test, outcome)), None):
             root = cause.excused_by or cause.test.test
             return replace(result, status="excused", score=test.points, excused_by=root, trace=[])
         return result if all(causes) else None
@@ -115,8 +117,8 @@ class Tally:
             return None
         # A check is excused only if all its failures are; otherwise it shows one that is not.
         common = {name: getattr(outcome, name) for name in ("remarks", "scenarios", "tries")}
-        every = (replace(it, **common) for it in (outcome, *outcome.others))
-        results = (self._charged(test, it, *waiting) for it in every)
+        every = sorted([outcome, *outcome.others], key=lambda it: it.status != "unsafe")
+        results = (self._charged(test, replace(it, **common), *waiting) for it in every)
         if not (result := min(results, key=lambda it: bool(it and it.excused_by))):
             return None
         is_open = check and check.invariants and len(self._outcomes) < len(self._tests)

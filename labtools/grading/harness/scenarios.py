@@ -95,7 +95,7 @@ def each_row(
         except LeftOut:
             count["all"] -= 1
         except Unobservable:
-            if not failures:
+            if all(it._relies and not isinstance(it, Unsafe) for it in failures):
                 raise
             break
         except Failed as failed:

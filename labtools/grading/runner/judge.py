@@ -257,8 +257,10 @@ def verdict(
             why = "on Windows, Ctrl-C does not interrupt a call that waits without a timeout"
             return Outcome("unjudged", seen=f"{UNOBSERVED}: {why}", certain=True)
         outcome, *others = (_outcome_of(scene, it, leads) for it in (failure, *failure._others))
+        # A violation is never tried again, so what load may have caused beside it does not count.
+        others = [it for it in others if it.certain or outcome.status != "unsafe"]
         outcome.others = [replace(it, seen=without_folders(scene, it.seen)) for it in others]
-        outcome.certain &= isinstance(failure, Unsafe) or all(it.certain for it in others)
+        outcome.certain &= all(it.certain for it in others)
         return outcome
     except OSError:
         if not scene.sandbox.overrun:  # after that, no program can be started

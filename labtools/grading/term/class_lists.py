@@ -23,7 +23,7 @@ from labtools.grading.submissions.exports import CANVAS, MOODLE
 _PARTICIPANT = re.compile(r"([^\d]*[^\W\d]\W*)(\d+)(?:\.0)?")
 _EMAIL = re.compile(r"[^@\s]+@[^@\s]+")
 _STATUS = "status", "statut", "estado", "stato", "статус"
-# Of the parts of a status, an extension and "overdue by:" also have a number, but after a colon.
+# Of the parts of a status, an extension also has a number, but after a colon or with a year.
 _LATE = re.compile(r"(?!.*(\d{4}|[:：]|early)).*\d")
 _CLASSROOM = "identifier", "githubusername", "githubid", "name", "groupname"
 _HEADINGS = {

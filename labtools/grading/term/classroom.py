@@ -66,8 +66,8 @@ class ClassroomDirectory(Directory):
         if name in self._of_teams:  # Today's roster may lack the team, and have such a user.
             return [owner for owner in owners if owner.team]
         # A teacher's own folder may have one student's login, and another's name.
-        others = (Owner([line]) for line in self._lines_called(name))
-        return owners and owners + [other for other in others if other not in owners]
+        others = [Owner([line]) for line in self._lines_called(name)]
+        return owners and owners + ([] if any(it in others for it in owners) else others)
 
     def _members(
         self, one: Submission, labs: Collection[LabId], namesakes: set[str], has_groups: bool

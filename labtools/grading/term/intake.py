@@ -62,11 +62,14 @@ def take_in(
 
 def _enter_lateness(term: Term, run: Run, lines: list[Line]) -> None:
     """Take from Moodle's worksheet what Canvas tells in the names of files."""
+    late = []
     for line in lines:
-        for work in term.accounts[line.account].current.values():
-            if work.receipt.id == line.student.id:
-                work.receipt = replace(work.receipt, late=bool(line.late))
-    if late := [f"{line.student.name} ({line.late})" for line in lines if line.late]:
+        works = term.accounts[line.account].current.values()
+        for work in (own := [it for it in works if it.receipt.id == line.student.id]):
+            work.receipt = replace(work.receipt, late=bool(line.late))
+        if own and line.late:  # Without a submission, the time is that since the deadline.
+            late.append(f"{line.student.name} ({line.late})")
+    if late:
         run.facts.append(f"handed in late: {', '.join(late)}")
 
 

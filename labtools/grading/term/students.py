@@ -100,7 +100,9 @@ class Directory:
             account = self._by_name(
                 replace(student, email=email), lms, labs if lms == MOODLE else ()
             )
-        account = account or self._term.accounts.get(line.account if line else "")
+        listed = self._term.accounts.get(line.account if line else "")
+        if listed and not (is_common or lms == listed.lms == CANVAS):
+            account = account or listed
         account = account or self._term.open_account(name or portable(student.name), student, lms)
         if lms == MOODLE or (lms == CANVAS and account.lms != CANVAS) or (lms and not account.lms):
             _update(account, student, lms)

@@ -185,6 +185,13 @@ def test_a_column_of_logins_does_not_part_a_student_from_earlier_work(teacher):
     assert teacher.marks() == {"leeann_1": ["100", "40"]}
 
 
+def test_namesakes_in_a_download_stay_apart_although_the_list_has_the_name_once(teacher):
+    works = canvas("leeann_1", 10), canvas("leeann_2", 11, 1, 40), canvas("roebob_3", 12)
+    listed = "--roster", teacher.write("class.csv", "Name\nAnn Lee\nBob Roe")
+    teacher.grade(teacher.download("week1.zip", *works), *listed, status=2)
+    assert teacher.marks() == {"leeann_1": ["100"], "leeann_2": ["40"], "roebob_3": ["100"]}
+
+
 def test_an_identifier_in_two_rows_is_refused(teacher):
     listed = roster(teacher, [*CLASS, f"{BOB},ray,5,"])
     assert "is in two rows" in teacher.grade(clone(teacher, "udp", {"ray": 0}), *listed, status=2)
