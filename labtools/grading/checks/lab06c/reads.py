@@ -96,8 +96,7 @@ def _is_deposed(store: Store, news: str) -> None:
 def new_leader_commits_before_it_confirms(scene: Scene) -> None:
     """A new leader that has not heard of the last commit confirms no read without that write."""
     store, network = Store(scene, down=[2]), scene.network
-    client, key = store.client(), new_key(scene)
-    client.read(store.settle())
+    (client := store.client()).read(key := new_key(scene))
     store.change_leader()  # So the new leader will have led, and confirmed, once before.
 
     def reaches_the_write(index: int) -> bool:

@@ -20,7 +20,7 @@ _OWN = "a write gets `success` only once its own entry is committed and applied"
 
 VALUES = None, "", "a"  # None stands for an absent value.
 # A kind of write is the key's value before, the expected value, and the new one.
-SET, CHANGE, REFUSED = ("a", ANY, "b"), ("a", "a", "b"), (None, "a", "b")
+SET, CHANGE, REFUSED = ("a", ANY, "b"), ("a", "a", "b"), ("a", "c", "b")
 RESULTS: list[Kind] = [SET, CHANGE, REFUSED]
 RARE: list[Kind] = [(None, None, ""), ("", "", None)]  # with deletes and empty values
 COMPARISONS = [*product(VALUES, VALUES, ["b"]), ("a", "A", "b")]
@@ -156,7 +156,7 @@ def _retry_after_a_restart(store: Store, kinds: list[Kind]) -> None:
 
 
 def _written_and_undone(store: Store, kind: Kind) -> Row:
-    with setting_up(SWAPS):
+    with setting_up():
         (row := Row(store, kind)).write.send()
         row.undo().send()
         store.judge(row.key, _SWAPPED, WRONG_SWAP)
