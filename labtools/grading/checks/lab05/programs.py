@@ -42,7 +42,6 @@ class Habits:
     Args:
         no_node: what was expected and what was seen, if no node has started.
         wants_nodes: the registry has refused a fake node.
-        fewest_nodes: 2 if a key can be saved in a ring of two, but not in a ring of one.
         separator: between host and port in `connect`.
         broken: the commands for which the client does not make its call.
         direct: the full names of the RPCs that the grader can call just as the client does, and
@@ -50,17 +49,18 @@ class Habits:
             "list" the registry's. They save the start of a client in most checks.
         other_lists: the fields of the registry's list that do not have its nodes.
         wrong_get: the reply of a `get` that has a verdict, but not True and a stored key's text.
+        fewest_nodes: 2 if a key can be saved in a ring of two, but not in a ring of one.
     """
 
     no_node: tuple[str, str] | None = None
     wants_nodes: bool = False
-    fewest_nodes: int = 1
     separator: str = ":"
     quotes: str = QUOTES[0]
     broken: set[str] = field(default_factory=set)
     direct: dict[str, str] = field(default_factory=dict)
     other_lists: list[str] = field(default_factory=list)
     wrong_get: str = ""
+    fewest_nodes: int = 1
 
     @property
     def read(self) -> str:
