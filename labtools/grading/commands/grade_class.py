@@ -26,7 +26,7 @@ from labtools.grading.commands.cli import parse_path
 from labtools.grading.common.results import LabResult
 from labtools.grading.engine.grade import Grader, Options
 from labtools.grading.loader.known import parse_labs
-from labtools.grading.reports.marks import Sheet
+from labtools.grading.reports.marks import Sheet, most_by_lab
 from labtools.grading.reports.review import Overview, undecided_packages
 from labtools.grading.submissions import Overrides, Roster, Unusable
 from labtools.grading.submissions.rubrics import lost_caps
@@ -127,7 +127,9 @@ def grade_class(args: argparse.Namespace, scratch: Path) -> int:
         term.save()
         _grade_outdated(args, term, hand_ins, options)
         run.doubts = [doubt for hand_in in hand_ins for doubt in hand_in.doubts]
-        publishing.write_reports_of(term, term)
+        most = most_by_lab(term.graded())
+        for account in term:
+            publishing.write_reports_of(term, account, most)
         overview = publishing.publish(term, run)
         roster = term.roster()
         roster.strays = run.strays
@@ -164,7 +166,8 @@ def _grade_outdated(
         options, sandbox = work[name][1], "".join(warnings)
         accounts = hand_in.record(results, options, args.packages, sandbox, is_forced)
         term.save(*accounts)
-        publishing.write_reports_of(term, accounts)
+        for account in accounts:
+            publishing.write_reports_of(term, account, most_by_lab(term.graded()))
         marks = {result.lab: accounts[0].mark(result.lab) for result in results}
         return Sheet(hand_in.submission, marks)
 

@@ -2,14 +2,14 @@
 
 import copy
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Mapping
 from itertools import product
 from pathlib import Path
 from urllib.parse import quote
 
-from labtools.catalog import label, slug
+from labtools.catalog import LabId, label, slug
 from labtools.grading import reports
-from labtools.grading.reports.marks import Sheet, labs_in_order, most_by_lab
+from labtools.grading.reports.marks import Sheet, labs_in_order
 from labtools.grading.reports.review import Overview, Reason, remaining_cap, some
 from labtools.grading.reports.words import counted
 from labtools.grading.submissions import Overrides
@@ -22,11 +22,10 @@ from labtools.grading.term.notices import of_lab
 from labtools.grading.term.record import Account, Run, Term
 
 
-def write_reports_of(term: Term, accounts: Iterable[Account]) -> None:
-    """Write the folders of those students who have a submission."""
-    most = most_by_lab(term.graded())
-    for account in (account for account in accounts if account.works):
-        works = account.current.values()
+def write_reports_of(term: Term, account: Account, most: Mapping[LabId, float] = {}) -> None:
+    """Write a student's folder. `most` has the points of the labs that the class has had."""
+    works = account.current.values()
+    if works:
         fingerprint = hashed([(work.digest, work.basis) for work in works])
         results, submission = [work.result for work in works], account.as_submission()
         overrides = Overrides(None, {(account.name, work.lab): work.override for work in works})
