@@ -238,3 +238,13 @@ def changed_copy(scene: Scene, numbers: dict[int, int]) -> Path:
     for path in sources(folder):
         path.write_bytes(pattern.sub(lambda old: b"%d" % numbers[int(old[0])], path.read_bytes()))
     return folder
+
+
+@contextlib.contextmanager
+def if_demanded(scene: Scene, words: str) -> Iterator[None]:
+    """Make a failure of these steps a remark, if the student's task lacked these words."""
+    try:
+        yield
+    except Failed:
+        if not scene.waives(words):
+            raise

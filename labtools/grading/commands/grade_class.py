@@ -166,8 +166,9 @@ def _grade_outdated(
         options, sandbox = work[name][1], "".join(warnings)
         accounts = hand_in.record(results, options, args.packages, sandbox, is_forced)
         term.save(*accounts)
+        most = most_by_lab(term.graded())
         for account in accounts:
-            publishing.write_reports_of(term, account, most_by_lab(term.graded()))
+            publishing.write_reports_of(term, account, most)
         marks = {result.lab: accounts[0].mark(result.lab) for result in results}
         return Sheet(hand_in.submission, marks)
 

@@ -10,7 +10,7 @@ import statistics
 from functools import partial
 
 from labtools.author import Scene, check, each_row, relying_on, require, scenario_of, setting_up
-from labtools.grading.checks.habits import OTHER_HOST, check_command_lines
+from labtools.grading.checks.habits import OTHER_HOST, check_command_lines, if_demanded
 from labtools.grading.checks.lab01 import peers
 from labtools.grading.checks.lab01.fake_server import FIRST, LAST, MIDDLE, START, FakeServer
 from labtools.grading.checks.lab01.protocol import (
@@ -209,7 +209,7 @@ def old_acks_do_not_put_off_a_retry(scene: Scene) -> None:
         server.lose_ack()
     with relying_on(scene, client_takes_the_awaited_ack_only), setting_up():
         has_retried = server.send_other_ack(-1, seconds=0.2)
-    with peers.later_rule(scene, "wait only for the rest of the 0.5 s"):
+    with if_demanded(scene, "wait only for the rest of the 0.5 s"), peers.without_a_cap():
         if not (has_retried or any(server.send_other_ack(-1, seconds=0.2) for _ in range(6))):
             seen = "none in 1.4 s. Count the 0.5 s from the send, not from the last datagram"
             raise server.wrong("a retry after 0.5 s, also while old acks come", seen, certain=False)

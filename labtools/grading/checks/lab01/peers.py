@@ -103,17 +103,6 @@ def without_a_cap() -> Iterator[None]:
         raise failed from None
 
 
-@contextlib.contextmanager
-def later_rule(scene: Scene, words: str) -> Iterator[None]:
-    """Mark steps about a rule that older tasks lack. They cap nothing."""
-    try:
-        with without_a_cap():
-            yield
-    except Failed:
-        if not scene.waives(words):
-            raise
-
-
 def lacks(scene: Scene, *checks: str) -> bool:
     """Tell whether the task lacks the rule of one of these checks, for steps that have no excuse.
 

@@ -7,8 +7,9 @@ the other clients (silent, sending), and what comes next (a new piece, a duplica
 from functools import partial
 
 from labtools.author import Failed, Scene, check, relying_on, scenario_of
+from labtools.grading.checks.habits import if_demanded
 from labtools.grading.checks.lab01.fake_client import FIRST, LAST, MIDDLE, START, FakeClient, Server
-from labtools.grading.checks.lab01.peers import lacks, later_rule, without_a_cap
+from labtools.grading.checks.lab01.peers import lacks, without_a_cap
 from labtools.grading.checks.lab01.protocol import (
     ABANDON_AFTER,
     CORRUPT,
@@ -91,7 +92,7 @@ def duplicate_start_ends_a_silence(scene: Scene) -> None:
 def _pause_around_a_duplicate(scene: Scene, number: int, its_check: str) -> None:
     with relying_on(scene, its_check):
         server = server_that_takes_twice(scene, number)
-    with later_rule(scene, "A duplicate ends a silence too"):
+    with if_demanded(scene, "A duplicate ends a silence too"), without_a_cap():
         _pause_twice(server, number, number)
 
 

@@ -3,6 +3,7 @@
 from functools import partial
 
 from labtools.author import Failed, Scene, check, require, scenario_of
+from labtools.grading.checks.habits import if_demanded
 from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.sharing import start
 from labtools.grading.checks.lab06.driver.subject import LEADS, Subject, servers
@@ -112,7 +113,7 @@ def votes_reset_the_timer(scene: Scene) -> None:
     server.elect(0)
     timing.judge_reset(server, server.ballot(server.next_term(), 0), "each vote it gives", rises=2)
     if not server.ask(second := server.ballot(server.state.term, 2)).result:
-        with server.if_demanded("a vote that it refuses does not"):
+        with if_demanded(scene, "a vote that it refuses does not"):
             timing.judge_no_reset(server, second, "a vote that it refuses")
 
 

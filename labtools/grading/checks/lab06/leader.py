@@ -5,6 +5,7 @@ import statistics
 from functools import partial
 
 from labtools.author import Scene, check, scenario_of
+from labtools.grading.checks.habits import if_demanded
 from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.sharing import start, table
@@ -147,7 +148,7 @@ def heartbeats_go_on_beside_absent_peers(scene: Scene) -> None:
     server.peers.down = absent
     server.pause(2 * server.times.heartbeat)
     server.peers.down = ()
-    with server.if_demanded("also while other peers do not answer, and after a call has failed"):
+    with if_demanded(scene, "also while other peers do not answer, and after a call has failed"):
         timing.judge_heartbeats(server, seconds)
         timing.judge_heartbeats(server, max(_SILENCE, seconds), silent=absent)
 

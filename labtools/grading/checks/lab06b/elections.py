@@ -5,6 +5,7 @@ from dataclasses import replace
 from functools import partial
 
 from labtools.author import Failed, Scene, Spoiled, Unobservable, check, scenario_of
+from labtools.grading.checks.habits import if_demanded
 from labtools.grading.checks.lab06 import asking, candidate, elections, follower, leader, roles
 from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.sharing import in_turn, rows, table
@@ -158,7 +159,7 @@ def _keeps_its_vote(server: LogSubject, gap: int) -> None:
 def _refuses_without_a_reset(server: LogSubject) -> None:
     roles.enter(server, FOLLOWER)
     if not server.ask(older := RequestVote(server.next_term(), 2)).result:
-        with server.if_demanded("a vote that it refuses does not"):
+        with if_demanded(server.scene, "a vote that it refuses does not"):
             timing.judge_no_reset(server, older, "a vote that it refuses")
 
 

@@ -6,7 +6,6 @@ state was reached. A server that never stands or leads has earned nothing for th
 roles, so `stand` and `lead` have only the `excuses` that a scenario gives them.
 """
 
-import contextlib
 import math
 from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import NoReturn
@@ -120,15 +119,6 @@ class Subject:
         expected, seen = "no election while requests come", "its timer runs out between two steps"
         with setting_up(RESETS, ELECTIONS):
             raise Spoiled(expected, seen, steps=self.scene.tried)
-
-    @contextlib.contextmanager
-    def if_demanded(self, words: str) -> Iterator[None]:
-        """Make a failure of these steps a remark, if the student's task lacked these words."""
-        try:
-            yield
-        except Failed:
-            if not self.scene.waives(words):
-                raise
 
     # Time
 

@@ -130,7 +130,7 @@ class StoreCluster:
     def audit(
         self, kept: Iterable[Pair] = (), others: Iterable[str] = (), with_followers: bool = True
     ) -> None:
-        """Check that all servers have the kept pairs, and agree on the other keys.
+        """Check that the leader, and by default the others, have the kept pairs and agree.
 
         A new write comes first. A server that shows it has applied all that came before, and a
         leader commits older entries only with one of its own term.
