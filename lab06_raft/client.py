@@ -21,10 +21,10 @@ import proto_stubs
 import raft_client
 import rpc
 import shell
+from _contract import NEEDS_UPGRADE, THIS_ONE
 from config import find_config, read_config
 from raft_client import AsyncClient, OutcomeUnknown
 from raft_client._process import Background
-from raft_client._session import TOO_OLD
 from raft_client._status import ServerStatus
 from rpc import grpc
 
@@ -111,16 +111,10 @@ class Client(pipeline.Shell):
         words = line.split()
         if len(words) != 2:
             self.fail("usage: setval KEY VALUE, one word each")
-            return
-        if self.pipeline and self.target:
+        elif self.pipeline and self.target:
             self._begin("set", *words)
-            return
-        self.sequence += 1
-        request = messages.SetValRequest(
-            key=words[0], value=words[1], client_id=self.client_id, sequence=self.sequence
-        )
-        if reply := self.call("SetVal", request, SETVAL_TIMEOUT):
-            self.show("True") if reply.success else self.fail("False")
+        else:
+            self._write("SetVal", key=words[0], value=words[1])
 
     def do_getval(self, line: str) -> None:
         words = line.split()
@@ -143,24 +137,24 @@ class Client(pipeline.Shell):
             self.fail("usage: cas KEY EXPECTED VALUE, one word each; None means absent")
             return
         expected, value = (None if word == "None" else word for word in words[1:])
-        self._swap("CompareAndSet", key=words[0], expected=expected, value=value)
+        self._write("CompareAndSet", key=words[0], expected=expected, value=value)
 
     def do_delete(self, line: str) -> None:
         if len(words := line.split()) == 1:
-            self._swap("Delete", key=words[0])
+            self._write("Delete", key=words[0])
         else:
             self.fail("usage: delete KEY")
 
-    def _swap(self, method: str, **fields: str | None) -> None:
-        """Send a command that has a result, and print that."""
+    def _write(self, method: str, **fields: str | None) -> None:
+        """Send a command to the connected server, and print its answer."""
         self.sequence += 1
         kind = getattr(messages, f"{method}Request")
         request = kind(client_id=self.client_id, sequence=self.sequence, **fields)
         if not (reply := self.call(method, request, SETVAL_TIMEOUT)):
             return
-        if not reply.success:
+        if method != "SetVal" and not reply.success:
             self.fail(f"No majority has answered: {_UNKNOWN}")
-        elif reply.swapped:
+        elif reply.success if method == "SetVal" else reply.swapped:
             self.show("True")
         else:
             self.fail("False")
@@ -256,7 +250,7 @@ class Client(pipeline.Shell):
         if is_swap and any(map(_may_have_run, errors)):
             self.fail(f"The server {self.target} has not answered: {_UNKNOWN}")
         elif is_swap and code is grpc.StatusCode.UNIMPLEMENTED:
-            self.fail(TOO_OLD)
+            self.fail(NEEDS_UPGRADE + THIS_ONE)
         elif code in REFUSALS:
             self.fail(cli.printable(errors[-1].details()))
         else:

@@ -162,8 +162,9 @@ def _content(path: Path) -> Content:
         if version > 1:
             check_saves(path, db.execute("SELECT saves FROM state").fetchone()[0])
         ((term,),) = db.execute("SELECT current_term FROM state")
-        traces = ["log WHERE key != ''"]
+        traces = ["log WHERE key != ''"] if version < 6 else []
         if version > 1:
             traces += ["snapshot", "session"]  # A session remains when all keys are deleted.
         has_values = any(db.execute(f"SELECT 1 FROM {rows} LIMIT 1").fetchall() for rows in traces)
-        return Content(has_values, version, term)
+        log = data_format.read_log(db).values() if version >= 6 else ()
+        return Content(has_values or any(entry.key for entry in log), version, term)

@@ -5,20 +5,23 @@
     format 3   SCHEMA; the first one with its number in PRAGMA user_version
     format 4   SCHEMA and _FORMAT_4: entries that compare or delete, and their results
     format 5   also _FORMAT_5: the record that reveals a lost disk
+    format 6   also _FORMAT_6: an entry is one column, whatever its kind; the versions of the peers
 
 ../docs/raft.md describes today's format, and ../docs/upgrading.md the earlier ones.
 """
 
 import contextlib
 import hashlib
-import itertools
 import os
 import sqlite3
 import zlib
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-FORMAT = 5
+from _encoding import decode, encode, messages
+from commands import AnyEntry, UnknownCommand, entry_of
+
+FORMAT = 6
 EMPTY = 0  # in place of a format: nothing was ever saved in the file
 EMPTY_SUM = "0 0 0 0"  # snapshot_sum: the values' count and sum of checksums, then the sessions'
 LONGEST_INDEXED_KEY = 200  # characters
@@ -49,6 +52,16 @@ _FORMAT_5 = (
     "ALTER TABLE state ADD COLUMN is_recovering",
     "ALTER TABLE state ADD COLUMN committed",
 )
+_FORMAT_6 = (
+    "DROP TABLE log",
+    "CREATE TABLE log (position INTEGER PRIMARY KEY, entry, checksum)",
+    "CREATE TABLE versions (word, checksum)",
+    "INSERT INTO versions SELECT * FROM upgraded",
+    "DROP TABLE upgraded",
+)
+_STATE = ["node_id", "members", "current_term", "voted_for", "snapshot_index", "snapshot_term"]
+_STATE += ["last_index", "snapshot_sum", "saves", "directories", "is_recovering", "committed"]
+_OLD_ENTRY = ("term", "key", "value", "client_id", "sequence", "compares", "expected", "deletes")
 
 Owner = tuple[int, str]  # a server's id, and all ids of its cluster, such as "0 1 2"
 
@@ -81,6 +94,8 @@ def in_words(path: Path) -> Iterator[None]:
         if not ("decode" in text or "no such" in text):  # such as a full disk
             raise StorageError(text) from None
         raise StorageError(damaged) from None
+    except UnknownCommand:
+        raise StorageError("its log has a command that this server does not know") from None
     except (sqlite3.Error, ValueError, TypeError, OverflowError):
         raise StorageError(damaged) from None
 
@@ -108,38 +123,52 @@ def indexed(key: str) -> str | bytes:
     return key if len(key) <= LONGEST_INDEXED_KEY else hashlib.sha256(key.encode()).digest()
 
 
+def read_state(db: sqlite3.Connection) -> tuple:
+    if len(rows := read_rows(db, ", ".join(_STATE[:9]), "state", *_STATE[9:])) != 1:
+        raise StorageError("it is damaged: term and vote are missing")
+    return rows[0]
+
+
 def write_state(db: sqlite3.Connection, state: tuple) -> None:
     """Replace the row of `state`. It may end before the columns of format 5."""
-    columns = (
-        "node_id members current_term voted_for snapshot_index snapshot_term last_index"
-        " snapshot_sum saves directories is_recovering committed"
-    )
-    names, marks = ", ".join(columns.split()[: len(state)]), "?, " * len(state)
+    names, marks = ", ".join(_STATE[: len(state)]), "?, " * len(state)
     db.execute(f"REPLACE INTO state (one, {names}, checksum) VALUES (1, {marks}?)", checked(state))
 
 
-def write_entries(db: sqlite3.Connection, rows: Iterable[tuple]) -> None:
-    """Add rows of (position, term, key, value, client_id, sequence) to the log.
+def read_rows(db: sqlite3.Connection, columns: str, table: str, *added: str) -> list[tuple]:
+    """Return checked rows. A row ends before the `added` columns if these are all NULL."""
+    rows = db.execute(f"SELECT {', '.join((columns, *added))}, checksum FROM {table}").fetchall()
+    if added:
+        start, unused = -1 - len(added), (None,) * len(added)
+        rows = [(*row[:start], row[-1]) if row[start:-1] == unused else row for row in rows]
+    if any(checksum(row[:-1]) != row[-1] for row in rows):
+        raise StorageError(f"it is damaged: a row of the {table.split()[0]} has changed")
+    return [row[:-1] for row in rows]
 
-    The row of an entry that compares or deletes also has (compares, expected, deletes).
-    """
-    columns = "position term key value client_id sequence compares expected deletes"
-    _write_rows(db, "INSERT INTO log", columns.split(), rows)
+
+def read_log(db: sqlite3.Connection, where: str = "") -> dict[int, AnyEntry]:
+    """Return the entries of the log by their indices, in order."""
+    rows = read_rows(db, "position, entry", f"log {where} ORDER BY position")
+    return {index: decode(messages.Entry.FromString(entry)) for index, entry in rows}
+
+
+def write_log(db: sqlite3.Connection, entries: Iterable[tuple[int, AnyEntry]]) -> None:
+    """Add entries to the log, each with its index."""
+    rows = (checked((index, encode(entry).SerializeToString())) for index, entry in entries)
+    db.executemany("INSERT INTO log VALUES (?, ?, ?)", rows)
+
+
+def write_entries(db: sqlite3.Connection, rows: Iterable[tuple]) -> None:
+    """Add rows of an earlier format to the log: a position, and five or all of _OLD_ENTRY."""
+    write_log(db, ((at, entry_of(dict(zip(_OLD_ENTRY, it, strict=False)))) for at, *it in rows))
 
 
 def write_sessions(db: sqlite3.Connection, rows: Iterable[tuple]) -> None:
     """Put rows of (client_id, sequence, position), and results if any, into the snapshot."""
-    columns = ["client_id", "sequence", "position", "results"]
-    _write_rows(db, "INSERT OR REPLACE INTO session", columns, rows)
-
-
-def _write_rows(
-    db: sqlite3.Connection, insert: str, columns: list[str], rows: Iterable[tuple]
-) -> None:
-    """Insert rows with their checksums; a short row leaves the last columns NULL."""
-    for length, alike in itertools.groupby(rows, len):
-        names, marks = ", ".join(columns[:length]), "?, " * length
-        db.executemany(f"{insert} ({names}, checksum) VALUES ({marks}?)", map(checked, alike))
+    db.executemany(
+        "REPLACE INTO session VALUES (?, ?, ?, ?, ?)",
+        ((*row[:3], checksum(row), row[3] if row[3:] else None) for row in rows),
+    )
 
 
 def write_values(db: sqlite3.Connection, rows: Iterable[tuple]) -> None:
@@ -179,39 +208,30 @@ def migrate(db: sqlite3.Connection, version: int, owner: Owner, saves: int = 0) 
 
     Format 1 did not number its saves; the numbers go on from `saves`.
     """
-    if version == EMPTY:
-        _create_tables(db, owner, term=0, voted_for=None, last_index=0, saves=0)
-    elif version == 1:
-        _migrate_format_1(db, owner, saves)
-    elif version == 2:
-        _migrate_format_2(db)
-    for number, statements in (4, _FORMAT_4), (5, _FORMAT_5):
-        for statement in statements if version < number else ():
-            db.execute(statement)
+    # All entries of format 1 stay in the log: only a leader can tell which are committed.
+    term, voted_for, log = read_format_1(db) if version == 1 else (0, None, [])
+    if version in (EMPTY, 1):
+        _run(db, "DROP TABLE IF EXISTS log", "DROP TABLE IF EXISTS state", *SCHEMA)
+        saves = 0 if version == EMPTY else saves
+        write_state(db, (*owner, term, voted_for, 0, 0, len(log), EMPTY_SUM, saves))
+    if version == 2:  # The checksums are copied: a damaged row must not become a valid one.
+        values = db.execute("SELECT key, value, checksum FROM snapshot").fetchall()
+        _run(db, "DROP TABLE snapshot", SNAPSHOT_TABLE)
+        write_values(db, values)
+    if version < 4:
+        _run(db, *_FORMAT_4)
+    if version < 5:
+        _run(db, *_FORMAT_5)
+    if version < 6:  # These rows get new checksums, so the old ones are checked first.
+        log += read_rows(db, ", ".join(("position", *_OLD_ENTRY[:5])), "log", *_OLD_ENTRY[5:])
+        _run(db, *_FORMAT_6)
+        write_entries(db, log)
     db.execute(f"PRAGMA user_version = {FORMAT}")
 
 
-def _create_tables(
-    db: sqlite3.Connection,
-    owner: Owner,
-    term: int,
-    voted_for: int | None,
-    last_index: int,
-    saves: int,
-) -> None:
-    """Create all tables, in place of those of format 1."""
-    db.execute("DROP TABLE IF EXISTS log")
-    db.execute("DROP TABLE IF EXISTS state")
-    for table in SCHEMA:
-        db.execute(table)
-    write_state(db, (*owner, term, voted_for, 0, 0, last_index, EMPTY_SUM, saves))
-
-
-def _migrate_format_1(db: sqlite3.Connection, owner: Owner, saves: int) -> None:
-    """All entries stay in the log: only the next leader can tell which are committed."""
-    term, voted_for, rows = read_format_1(db)
-    _create_tables(db, owner, term, voted_for, len(rows), saves)
-    write_entries(db, rows)
+def _run(db: sqlite3.Connection, *statements: str) -> None:
+    for statement in statements:  # executescript() would commit the caller's transaction.
+        db.execute(statement)
 
 
 def read_format_1(db: sqlite3.Connection) -> tuple[int, int | None, list[tuple]]:
@@ -223,11 +243,3 @@ def read_format_1(db: sqlite3.Connection) -> tuple[int, int | None, list[tuple]]
     if not isinstance(voted_for, int | None) or not all(isinstance(row[3], str) for row in rows):
         raise StorageError("it is damaged: it has rows of another format")
     return term, voted_for, rows
-
-
-def _migrate_format_2(db: sqlite3.Connection) -> None:
-    """The checksums are copied, not computed: a damaged row must not become a valid one."""
-    rows = db.execute("SELECT key, value, checksum FROM snapshot").fetchall()
-    db.execute("DROP TABLE snapshot")
-    db.execute(SNAPSHOT_TABLE)
-    write_values(db, rows)

@@ -10,6 +10,8 @@ An empty server that finds itself listed with another id has lost its data. It t
      Before that it follows no leader, since it may have helped to depose that one.
   2. It copies the leader's log. It neither votes nor stands for election until it holds the
      leader's last committed entry, and that entry is of the leader's own term.
+That is safe: in elections it counts as a server that is down, which Raft tolerates, and afterwards
+it has every committed entry that it can have acknowledged before the loss.
 This assumes that no call or election lasts from before the loss until after the new start.
 
 A loss goes unnoticed if no running peer knows the old id. The servers may then begin a second
@@ -19,6 +21,7 @@ Like raft.py, this has no clock, network or disk. node.py drives it.
 """
 
 import zlib
+from functools import partial
 from itertools import chain
 
 from protocol import (
@@ -110,7 +113,17 @@ class Guard:
         is_own = self._learn(ids)
         if is_own and not call.request.term:
             self._answered.add(call.peer)
-        return is_own
+        # A recovering server counts no vote: it may have stood before it knew of its loss.
+        return is_own and not (self.is_recovering and call.request.term)
+
+    def tick(self, now: float) -> list[Call]:
+        """Do as Raft.tick; but while recovering, return `questions` in place of an election."""
+        if not self.is_recovering:
+            self._raft.tick(now)
+            return []
+        self._raft.resign(now)
+        self._raft.restart_timer(now)
+        return self.questions()
 
     def questions(self) -> list[Call]:
         """Return the calls that ask for the terms which a recovering server still has to hear."""
@@ -142,18 +155,19 @@ class Guard:
         self._text = ids_to_text(self._ids)
         return True
 
-    # A leader has all committed entries (§5.4), unless servers have lost data unnoticed.
+    # Two histories, see Replica.contradicts
 
     def _contradicts(self, request: AppendEntriesRequest | InstallSnapshotRequest) -> bool:
         if request.term < self._raft.current_term:
             return False  # The core refuses it anyway.
+        excludes = partial(self._raft.replica.contradicts, committed=self._committed)
         if isinstance(request, InstallSnapshotRequest):
             place = request.last_included_index, request.last_included_term
-            return self._excludes(*place) or self._lacks_commands(request)
+            return excludes(*place) or self._lacks_commands(request)
         log, prev = self._log, request.prev_log_index
         overlap = zip(range(prev + 1, log.last_index + 1), request.entries, strict=False)
-        return self._excludes(prev, request.prev_log_term) or any(
-            self._excludes(index, entry.term)
+        return excludes(prev, request.prev_log_term) or any(
+            excludes(index, entry.term)
             or (index > log.snapshot_index and log.holds(index, entry.term) and log[index] != entry)
             for index, entry in overlap
         )
@@ -168,12 +182,6 @@ class Guard:
             and request.term == self._log.snapshot_term == self._raft.current_term
             and request.leader_commit < self._log.snapshot_index
         )
-
-    def _excludes(self, index: int, term: int) -> bool:
-        """Tell whether no log can have both this entry and those that are committed here."""
-        if index < self._log.snapshot_index:
-            return term > self._log.snapshot_term
-        return index <= self._commit_index and not self._log.holds(index, term)
 
     def _lacks_commands(self, piece: InstallSnapshotRequest) -> bool:
         """A snapshot has no entries to compare, but its sessions show whose commands it has."""

@@ -3,30 +3,21 @@
 At most one call with entries, or with a piece of a snapshot, is under way to each follower. Entries
 that are added meanwhile go with the next one. Heartbeats go out in any case: without entries, while
 such a call is under way.
-
-A server before 1.5.0 would apply an entry that compares or deletes as a plain write. So each reply
-says whether its sender is upgraded, and a follower that is not gets a snapshot in place of such an
-entry. Leader and followers tell each other which servers are upgraded, and all save that: the next
-leader must know it also of a server that is dead by then. Only a server's own word takes it off the
-list. node.py keeps `replica.upgraded`.
 """
 
 from dataclasses import dataclass
-from itertools import takewhile
 
+import _versions
+from commands import AnyEntry, entry_of
 from protocol import (
     AppendEntriesReply,
     AppendEntriesRequest,
     Call,
-    Command,
     Entry,
     InstallSnapshotReply,
     InstallSnapshotRequest,
     Place,
     Read,
-    Swap,
-    SwapEntry,
-    is_plain,
 )
 from replica import Replica
 from snapshots import Outgoing
@@ -79,7 +70,7 @@ class Leadership:
 
     # Clients
 
-    def propose(self, command: Command | Swap) -> Place | None:
+    def propose(self, command: AnyEntry) -> Place | None:
         """Append a command to the log; return None if too many wait already.
 
         They wait for their commit, or for the disk of this server, which may hang.
@@ -90,8 +81,7 @@ class Leadership:
         limits = self.limits.waiting_entries, self.limits.waiting_size
         if self.log.reaches(first, self.log.last_index, *limits):
             return None
-        kind = SwapEntry if isinstance(command, Swap) else Entry
-        self.log.append([kind(self.term, *command)])
+        self.log.append([entry_of(command._asdict() | {"term": self.term})])
         return Place(self.log.last_index, self.term)
 
     def start_read(self) -> Read:
@@ -103,13 +93,6 @@ class Leadership:
         """Tell whether the values hold all that was committed before this read began (§8)."""
         answered = sum(peer.answered_round >= read.round for peer in self.followers.values())
         return answered + 1 >= self.quorum and self.replica.commit_index >= read.index
-
-    def older_peers(self) -> frozenset[int]:
-        """Return the followers that answer, and are not upgraded."""
-        if len(self.replica.upgraded) == len(self.followers):
-            return frozenset()
-        answering = (n for n, it in self.followers.items() if it.answered_round and not it.is_away)
-        return frozenset(answering) - self.replica.upgraded
 
     # Calls
 
@@ -144,14 +127,8 @@ class Leadership:
         first, limits = self.followers[peer].next_index, self.limits
         if first <= self.log.snapshot_index:
             return ()
-        entries = self.log.batch(
-            first, self.released_index, limits.batch_entries, limits.batch_size
-        )
-        # An older server may have replaced the follower since its last reply. That one cannot read
-        # the follower's disk, so it starts empty, and rejects all but a request from index 1 on.
-        if peer in self.replica.upgraded and first > 1:
-            return entries
-        return tuple(takewhile(is_plain, entries))
+        batch = self.log.batch(first, self.released_index, limits.batch_entries, limits.batch_size)
+        return _versions.sendable(self.replica, peer, first, batch)
 
     def _send_entries(self, peer: int, entries: tuple[Entry, ...]) -> Call:
         prev = max(self.followers[peer].next_index - 1, self.log.snapshot_index)
@@ -259,3 +236,7 @@ class Leadership:
         if follower.outgoing and (follower.outgoing.has_begun or not follower.is_away):
             return follower.outgoing.snapshot.index
         return follower.match_index
+
+    def older_peers(self) -> frozenset[int]:
+        """Not used here: programs written against 1.6.0 ask which followers have version 0."""
+        return frozenset(n for n, it in _versions.answering(self).items() if not it)

@@ -9,7 +9,7 @@ Indices are the paper's: the first entry ever has the index 1.
 from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
 
-from protocol import Entry, SwapEntry, text_size
+from commands import Entry, sizes_of
 
 
 class Log:
@@ -21,17 +21,17 @@ class Log:
     """
 
     def __init__(self, snapshot_index: int, snapshot_term: int, entries: Sequence[Entry]):
-        self._begin(snapshot_index, snapshot_term)
-        self.append(entries)
-        self.mark_saved(self.last_index, self.last_term)
-        self._first_unsaved = self.last_index + 1
+        self.restart(snapshot_index, snapshot_term, entries)
+        self.saved_index, self._first_unsaved = self.last_index, self.last_index + 1
 
-    def _begin(self, snapshot_index: int, snapshot_term: int) -> None:
-        self.snapshot_index = self.saved_index = snapshot_index
-        self.snapshot_term = snapshot_term
+    def restart(self, index: int, term: int, entries: Sequence[Entry]) -> None:
+        """Replace all entries by these, which follow a snapshot up to (index, term)."""
+        self.snapshot_index = self.saved_index = index
+        self.snapshot_term = term
         self.entries: list[Entry] = []
         self._sizes = [0]  # running totals in bytes: before the first entry, and after each
-        self._first_unsaved = snapshot_index + 1  # the first entry that no save has taken yet
+        self._first_unsaved = index + 1  # the first entry that no save has taken yet
+        self.append(entries)
 
     @property
     def last_index(self) -> int:
@@ -97,10 +97,7 @@ class Log:
         """Add entries at the end."""
         self.entries += entries
         for entry in entries:
-            size = text_size(entry.key, entry.value)
-            if isinstance(entry, SwapEntry) and entry.expected:
-                size += len(entry.expected.encode())
-            self._sizes.append(self._sizes[-1] + size)
+            self._sizes.append(self._sizes[-1] + sum(sizes_of(entry)))
 
     def truncate(self, index: int) -> None:
         """Drop the entry at `index` and all after it."""
@@ -115,11 +112,6 @@ class Log:
         dropped = index - self.snapshot_index
         del self.entries[:dropped], self._sizes[:dropped]
         self.snapshot_index = index
-
-    def restart(self, index: int, term: int, entries: Sequence[Entry]) -> None:
-        """Replace all entries by these, which follow a snapshot up to (index, term)."""
-        self._begin(index, term)
-        self.append(entries)
 
     # The disk
 

@@ -13,21 +13,16 @@ import sqlite3
 import sys
 import traceback
 from collections import deque
-from collections.abc import Awaitable, Callable, Coroutine, Set
+from collections.abc import Awaitable, Callable
 from concurrent.futures import Executor
 from functools import cache, partial
+from types import SimpleNamespace
 from typing import NamedTuple
 
 import cli
+from _versions import Versions
 from guard import Guard, OtherCluster, OtherHistory
-from protocol import (
-    AppendEntriesReply,
-    Call,
-    InstallSnapshotReply,
-    RequestVoteReply,
-    RequestVoteRequest,
-    Unsaved,
-)
+from protocol import Call, InstallSnapshotReply, RequestVoteReply, RequestVoteRequest, Unsaved
 from raft import ELECTION_TIMEOUT_RANGE, HEARTBEAT_INTERVAL, Raft, Role
 from storage import StorageError
 from waiting import Waiting
@@ -85,12 +80,12 @@ class Node:
         self.raft = raft
         self.peers = peers
         self.waiting = Waiting(raft, self.step)
+        self.versions = Versions(raft)
         self.suspended = False
         self.watchers: tuple = ()  # see reports.py
         self._guard = guard
         self._warn = cache(cli.complain)  # Each warning is printed once.
         self._has_had_leader = False
-        self._named_older = ""  # by the latest leader
         self._save = save
         self._executor = executor
         self._announce = announce
@@ -166,12 +161,6 @@ class Node:
     def _announced(self) -> Announced:
         return Announced(self.raft.role, self.raft.current_term, self.raft.voted_for)
 
-    def _spawn(self, work: Callable[..., Coroutine], *args) -> None:
-        task = self.loop.create_task(work(*args))
-        self._tasks.add(task)  # the loop holds its tasks weakly
-        task.add_done_callback(self._tasks.discard)
-        task.add_done_callback(cli.report_crash)
-
     # Lost disks, see guard.py
 
     @property
@@ -194,16 +183,10 @@ class Node:
             self._warn(_OTHER_CLUSTER)
             return False
 
-    def _admits_reply(self, call: Call) -> bool:
-        guard, peer = self._guard, self.peers[call.peer]
-        return not guard or guard.admits_reply(call, peer.its_directories)
-
-    def _recover(self, now: float) -> None:
-        """Ask for the peers' terms, in place of an election."""
-        self._warn(_RECOVERING)
-        self.raft.resign(now)
-        self.raft.restart_timer(now)
-        for call in self._guard.questions():
+    def _tick(self, now: float) -> None:
+        if self.is_recovering:
+            self._warn(_RECOVERING)
+        for call in (self._guard or self.raft).tick(now) or ():
             self._make(call)
 
     # The disk
@@ -318,7 +301,7 @@ class Node:
         if hangs and self.raft.leadership and self.peers:  # alone, none could take over
             self.step(self.raft.resign, now)
         elif now >= self._due():
-            self.step(self._recover if self.is_recovering else self.raft.tick, now)
+            self.step(self._tick, now)
         else:
             self._arm_timer()
         self._begin_save(is_idle=now - self._save_ended > HEARTBEAT_INTERVAL)
@@ -329,20 +312,18 @@ class Node:
         self._disarm_timer()
         self.waiting.give_up()
         self.loop.call_later(period, self._resume)
-        for watcher in self.watchers:
-            watcher.look()
 
     def _resume(self) -> None:
-        self._set_suspended(False)
         self.raft.restart_timer(self.loop.time())
+        self._set_suspended(False)
         self._arm_timer()
-        for watcher in self.watchers:
-            watcher.look()
 
     def _set_suspended(self, suspended: bool) -> None:
         self.suspended = suspended
         for peer in self.peers.values():
             peer.is_muted = suspended
+        for watcher in self.watchers:
+            watcher.look()
 
     # Calls to the peers: each in a task of its own, so that none waits for another
 
@@ -354,60 +335,34 @@ class Node:
 
     def _make(self, call: Call) -> None:
         if self.suspended:
-            self.raft.call_lost(call)
-        else:
-            peer, leadership = self.peers[call.peer], self.raft.leadership
-            peer.all_upgraded = self.raft.replica.upgraded | {self.raft.node_id}
-            peer.all_older = leadership.older_peers() if leadership else frozenset()
-            more = (self._guard.tell(), self._guard.digest(call.request)) if self._guard else ()
-            self._tell_watchers(False, call)
-            self._spawn(self._receive, call, peer.ask(call.request, *more))
+            return self.raft.call_lost(call)
+        peer = self.peers[call.peer]
+        peer.request_fields = self.versions.request_fields()
+        more = (self._guard.tell(), self._guard.digest(call.request)) if self._guard else ()
+        self._tell_watchers(False, call)
+        task = self.loop.create_task(self._receive(call, peer.ask(call.request, *more)))
+        self._tasks.add(task)  # the loop holds its tasks weakly
+        task.add_done_callback(self._tasks.discard)
+        task.add_done_callback(cli.report_crash)
 
     async def _receive(self, call: Call, answer: Awaitable) -> None:
         """Wait for the reply to a call, and give it to the core."""
-        reply = await answer
+        reply, raft, peer = await answer, self.raft, self.peers[call.peer]
         is_lost = reply is None or self.suspended or not self.is_plausible(reply.term)
-        if is_lost or not self._admits_reply(call):
-            self.raft.call_lost(call)
-            return
+        if is_lost or (self._guard and not self._guard.admits_reply(call, peer.its_directories)):
+            return raft.call_lost(call)
         self._tell_watchers(True, call, reply)
+        receive = raft.request_vote_reply
         if not isinstance(reply, RequestVoteReply):
-            self._note_release(call.peer)
-        elif self.is_recovering:
-            reply = reply._replace(result=False)  # It may have stood before it knew of its loss.
-        receivers = {
-            RequestVoteReply: self.raft.request_vote_reply,
-            AppendEntriesReply: self.raft.append_entries_reply,
-            InstallSnapshotReply: self.raft.install_snapshot_reply,
-        }
-        self.step(receivers[type(reply)], call, reply, self.loop.time())
-
-    def _note_release(self, peer: int) -> None:
-        """Note whether a peer that has just replied is upgraded, and what it knows of others."""
-        # A program may give Node peers of its own class, which lack these attributes.
-        replica, leadership = self.raft.replica, self.raft.leadership
-        if not getattr(self.peers[peer], "is_upgraded", False):
-            replica.upgraded -= {peer}
-        elif leadership and len(replica.upgraded) < len(self.peers):
-            named = self._named(getattr(self.peers[peer], "its_upgraded", ""))
-            unmet = {it for it in named if not leadership.followers[it].answered_round}
-            replica.upgraded |= {peer, *unmet}
+            self.versions.hear_reply(call.peer, peer)
+            is_piece = isinstance(reply, InstallSnapshotReply)
+            receive = raft.install_snapshot_reply if is_piece else raft.append_entries_reply
+        self.step(receive, call, reply, self.loop.time())
 
     def note_releases(self, leader: int, upgraded: str, older: str) -> None:
-        """Note what a leader knows of the servers' releases. An older leader names nobody."""
-        replica = self.raft.replica
-        self._named_older = older if upgraded else str(leader)
-        if older or not upgraded or len(replica.upgraded) < len(self.peers):
-            kept = replica.upgraded - {leader, *self._named(older)}
-            replica.upgraded = kept | self._named(upgraded)
-
-    def older_peers(self) -> Set[int]:
-        """Return the servers whose own messages have shown that they are older than 1.5.0."""
-        leadership = self.raft.leadership
-        return leadership.older_peers() if leadership else self._named(self._named_older)
-
-    def _named(self, ids: str) -> set[int]:
-        return {peer for peer in self.peers if str(peer) in ids.split()}
+        """Not used here: programs written against 1.5.0 and 1.6.0 call it for an AppendEntries."""
+        request = SimpleNamespace(leader_id=leader, upgraded=upgraded, older=older)
+        self.versions.hear_request(request)
 
 
 def _release(future: asyncio.Future) -> None:

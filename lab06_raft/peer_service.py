@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from typing import Any, TypeAlias
 
+from commands import UnknownCommand
 from google.protobuf.message import DecodeError
 from node import Node
 from parts import Assembly
@@ -55,7 +56,7 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
         terms = [request.prev_log_term, *(entry.term for entry in request.entries)]
         await self._check_peer(context, request.leader_id, request.term, terms)
         if request.term >= self.raft.current_term:
-            self.node.note_releases(request.leader_id, request.upgraded, request.older)
+            self.node.versions.hear_request(request)
         return await self._answer(context, self.raft.append_entries, request)
 
     async def InstallSnapshot(self, request: Message, context: Context) -> Message:
@@ -86,7 +87,10 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
         return messages.PartReply(entries=reply, delay=reply.delay)
 
     async def _answer(self, context: Context, receive: Callable, message: Message) -> Message:
-        arrived, request = self.node.loop.time(), from_message(message)
+        try:
+            arrived, request = self.node.loop.time(), from_message(message)
+        except UnknownCommand:  # The leader learns this server's version with its next heartbeat.
+            await context.abort(grpc.StatusCode.FAILED_PRECONDITION, "an unknown command")
         if not self.node.admits(request, message.directories, getattr(message, "digest", "")):
             await context.abort(grpc.StatusCode.UNAVAILABLE, "one of us has lost its data")
         reply = to_message(await self.node.answer(receive, request))
@@ -94,8 +98,7 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
         reply.directories = self.node.directories()
         if not isinstance(reply, messages.RequestVoteReply):
             reply.delay = self.node.loop.time() - arrived
-            reply.upgraded = True
-            reply.others_upgraded = " ".join(map(str, self.raft.replica.upgraded))
+            self.node.versions.sign_reply(reply)
         if isinstance(reply, messages.AppendEntriesReply):
             reply.slack = self.node.slack
         return reply

@@ -10,6 +10,7 @@ from typing import Any
 import proto_stubs
 import protocol
 import rpc
+from _encoding import decode, encode
 from parts import APPEND_TIMEOUT, SLOWEST_LINK, Pace
 from raft import ELECTION_TIMEOUT_RANGE
 from rpc import grpc  # not `import grpc`: rpc first silences its log
@@ -53,10 +54,9 @@ class Peer:
         large = grpc.aio.insecure_channel(rpc.target(address), options=LARGE_OPTIONS)
         self.is_muted = False  # while this server is suspended, no further part goes out
         self.slowdown = 1.0  # of this server: it stretches the calls' timeouts, see node.py
-        self.is_upgraded = False  # as its last reply to a leader's call has said, see leader.py
-        self.all_upgraded: frozenset[int] = frozenset()  # what each AppendEntries tells it
-        self.all_older: frozenset[int] = frozenset()  # likewise
-        self.its_upgraded = self.its_directories = ""  # what its last reply has told
+        self.request_fields: tuple[tuple[str, str], ...] = ()  # of AppendEntries, see _versions.py
+        self.last_reply: Any = None  # as a message, which has more fields than the core's reply
+        self.its_directories = ""  # what that has told
         self._pace = Pace()
         self._request_ids = itertools.count()
         self._address = address
@@ -68,27 +68,20 @@ class Peer:
 
         The other arguments come from guard.py.
         """
-        if isinstance(request, protocol.AppendEntriesRequest):
-            message = _append_message(
-                request, self.all_upgraded, self.all_older, directories, digest
-            )
-        else:
-            message = to_message(request)
-            message.directories = directories
+        is_append = isinstance(request, protocol.AppendEntriesRequest)
+        more = (*self.request_fields, ("digest", digest)) if is_append else ()
+        message = _message_with(request, ("directories", directories), *more)
         if isinstance(request, protocol.RequestVoteRequest):
             call = self._small.RequestVote(message, timeout=VOTE_TIMEOUT * self.slowdown)
         else:
-            is_snapshot = isinstance(request, protocol.InstallSnapshotRequest)
             send = self._send if self._pace.fits(message.ByteSize()) else self._send_in_parts
-            call = send("InstallSnapshot" if is_snapshot else "AppendEntries", message)
+            call = send("AppendEntries" if is_append else "InstallSnapshot", message)
         return await self._answer(call, self._read_reply)
 
     def _read_reply(self, reply: Any) -> tuple:
-        if not isinstance(reply, messages.RequestVoteReply):
-            self.is_upgraded, self.its_upgraded = reply.upgraded, reply.others_upgraded
         if isinstance(reply, messages.AppendEntriesReply):
             self._pace.slack = reply.slack
-        self.its_directories = reply.directories
+        self.last_reply, self.its_directories = reply, reply.directories
         return from_message(reply)
 
     async def set_value(self, request, timeout: float):
@@ -154,7 +147,7 @@ def to_message(value):
     """Return the message of raft.proto for a request or reply of the core."""
     fields = value._asdict()
     if isinstance(value, protocol.AppendEntriesRequest):
-        fields["entries"] = [_entry_fields(entry) for entry in value.entries]
+        fields["entries"] = map(encode, value.entries)
     elif isinstance(value, protocol.InstallSnapshotRequest):
         fields["values"] = [{"key": k, "value": v} for k, v in value.values]
         names = "client_id", "sequence", "results"
@@ -167,7 +160,7 @@ def from_message(message):
     kind = getattr(protocol, type(message).__name__)
     fields = {name: getattr(message, name) for name in kind._fields}
     if kind is protocol.AppendEntriesRequest:
-        fields["entries"] = tuple(map(_entry, message.entries))
+        fields["entries"] = tuple(map(decode, message.entries))
     elif kind is protocol.InstallSnapshotRequest:
         fields["values"] = tuple((value.key, value.value) for value in message.values)
         fields["sessions"] = tuple(map(_session, message.sessions))
@@ -175,33 +168,11 @@ def from_message(message):
 
 
 @functools.lru_cache(maxsize=1)  # Followers that keep up get the same request, one after the other.
-def _append_message(
-    request: protocol.AppendEntriesRequest,
-    upgraded: frozenset[int],
-    older: frozenset[int],
-    directories: str,
-    digest: str,
-) -> Any:
+def _message_with(request: tuple, *fields: tuple[str, str]) -> Any:
     message = to_message(request)
-    message.upgraded = " ".join(map(str, upgraded))
-    message.older = " ".join(map(str, older))
-    message.directories, message.digest = directories, digest
+    for name, text in fields:
+        setattr(message, name, text)
     return message
-
-
-def _entry_fields(entry: protocol.Entry | protocol.SwapEntry) -> dict[str, object]:
-    if isinstance(entry, protocol.SwapEntry):
-        return entry._asdict()
-    term, key, value, client_id, sequence = entry  # This is quicker than _asdict().
-    return {"term": term, "key": key, "value": value, "client_id": client_id, "sequence": sequence}
-
-
-def _entry(entry: Any) -> protocol.Entry | protocol.SwapEntry:
-    fields = entry.term, entry.key, entry.value, entry.client_id, entry.sequence
-    if not (entry.compares or entry.deletes):
-        return protocol.Entry(*fields)
-    expected = entry.expected if entry.HasField("expected") else None
-    return protocol.SwapEntry(*fields, entry.compares, expected, entry.deletes)
 
 
 def _session(session: Any) -> tuple[int, int] | tuple[int, int, bytes]:

@@ -4,65 +4,19 @@ Names and fields are those of raft.proto and of Figures 2 and 13 of the Raft pap
 """
 
 import re
+from collections import namedtuple
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from commands import Entry, SwapEntry
+
 _ID = re.compile(r"([0-9]{1,9}):([0-9a-f]{1,8})")
-
-
-class Command(NamedTuple):
-    """Set a key to a value. A client that may retry numbers its commands: 1, 2, 3, ..."""
-
-    key: str
-    value: str
-    client_id: int = 0  # 0: the client has no session
-    sequence: int = 0
 
 
 def text_size(key: str, value: str) -> int:
     """Return how many bytes a command takes, as UTF-8."""
     return len(key.encode()) + len(value.encode())
-
-
-class Entry(NamedTuple):
-    """One command in the log. An empty key is the no-op of a new leader (§8)."""
-
-    term: int
-    key: str = ""
-    value: str = ""
-    client_id: int = 0
-    sequence: int = 0
-
-
-class Swap(NamedTuple):
-    """A command that depends on what it finds, and so has a result: compare-and-set, or delete."""
-
-    key: str
-    value: str
-    client_id: int = 0
-    sequence: int = 0
-    compares: bool = False  # the key must have the expected value; else it must have any
-    expected: str | None = None  # None: the key must be absent
-    deletes: bool = False
-
-
-class SwapEntry(NamedTuple):
-    """A Swap in the log, where it may stand in place of any Entry."""
-
-    term: int
-    key: str
-    value: str
-    client_id: int = 0
-    sequence: int = 0
-    compares: bool = False
-    expected: str | None = None
-    deletes: bool = False
-
-
-def is_plain(command: Command | Entry | Swap | SwapEntry) -> bool:
-    """Tell whether a command just sets its key: it has no result, and every release knows it."""
-    return not isinstance(command, (Swap, SwapEntry))
 
 
 class RequestVoteRequest(NamedTuple):
@@ -161,11 +115,16 @@ class Unsaved(NamedTuple):
     # from the log. A deleted key has the value None.
     compacted: Snapshot | None
 
+    @property
+    def starts_over(self) -> bool:
+        """Whether it erases committed entries, see Replica.contradicts."""
+        return self.installed is not None and self.installed.index == 0
+
 
 class UnsavedUpgrade(Unsaved):
     """A change that also replaces `Saved.upgraded`. As a tuple it is an Unsaved, of six fields."""
 
-    upgraded: frozenset[int]
+    upgraded: frozenset[int | str]
 
 
 class Record(NamedTuple):
@@ -200,5 +159,14 @@ class Saved:
     voted_for: int | None = None
     snapshot: Snapshot = field(default_factory=Snapshot)
     log: list[Entry] = field(default_factory=list)  # from snapshot.index + 1 on
-    upgraded: frozenset[int] = frozenset()  # the peers known to run 1.5.0 or later, see leader.py
+    upgraded: frozenset[int | str] = frozenset()  # the peers' versions, see _versions.py
     record: Record = field(default_factory=lambda: Record({}))
+
+
+# Not used here: programs written against earlier versions give a leader these, without a term.
+Command = namedtuple("Command", Entry._fields[1:], defaults=(0, 0))
+Swap = namedtuple("Swap", SwapEntry._fields[1:], defaults=(0, 0, False, None, False))
+
+
+def is_plain(command: tuple) -> bool:
+    return isinstance(command, Command | Entry)

@@ -54,7 +54,6 @@ from protocol import (
     RequestVoteRequest,
     Saved,
     Unsaved,
-    UnsavedUpgrade,
 )
 from replica import DEFAULT_LIMITS, Limits, Replica
 from snapshots import Incoming
@@ -105,7 +104,6 @@ class Raft:
         # For the driver.
         self._outbox: list[Call] = []
         self._taken_state = (self.current_term, self.voted_for)  # by the last `take_unsaved`
-        self._taken_upgraded = saved.upgraded
         # Time.
         self._new_timeout = new_timeout
         self.timeout = new_timeout()
@@ -131,17 +129,12 @@ class Raft:
     def is_unsaved(self) -> bool:
         """Tell whether the persistent state has changed since `take_unsaved`."""
         changed = (self.current_term, self.voted_for) != self._taken_state
-        changed |= self.replica.upgraded != self._taken_upgraded
         return changed or self.replica.is_unsaved
 
     def take_unsaved(self) -> Unsaved:
         """Return how the persistent state has changed since the last time."""
         self._taken_state = (self.current_term, self.voted_for)
-        unsaved = Unsaved(*self._taken_state, *self.replica.take_unsaved())
-        if self.replica.upgraded != self._taken_upgraded:
-            unsaved = UnsavedUpgrade(*unsaved)
-            unsaved.upgraded = self._taken_upgraded = self.replica.upgraded
-        return unsaved
+        return self.replica.unsaved_with(*self._taken_state)
 
     def mark_saved(self, unsaved: Unsaved) -> None:
         """Note that a change is on disk."""

@@ -18,7 +18,7 @@ entries that leave the log have changed.
 from typing import NamedTuple
 
 from log import Log
-from protocol import Entry, Place, Saved, Snapshot
+from protocol import Entry, Place, Saved, Snapshot, UnsavedUpgrade
 from state_machine import MAX_SESSIONS, StateMachine
 
 
@@ -45,38 +45,46 @@ class Replica:
         self.log = Log(snapshot.index, snapshot.term, saved.log)
         self.commit_index = snapshot.index
         self.machine = StateMachine(snapshot.values, snapshot.sessions, snapshot.results)
-        self.upgraded = saved.upgraded  # see leader.py
+        self.upgraded = self._taken = saved.upgraded  # the peers' versions, see _versions.py
         self._installed: Snapshot | None = None
         self._compacted: Snapshot | None = None
         self._shrunk_at = 0  # the index at which the state last became much smaller
         self._peak_size = 0  # of the state since then
 
+    def contradicts(self, index: int, term: int, committed: int = 0) -> bool:
+        """Tell whether no log can have both this entry and those that are committed here.
+
+        Committed entries are never erased. That blocks no leader, because a majority has elected
+        it, and so it has them all (§5.4). A leader can contradict them only if servers have lost
+        their data. A server with a disk then exits and keeps the last copy: guard.py asks here,
+        with its saved commit index. One without a disk has promised nothing, and starts over.
+        """
+        if index < self.log.snapshot_index:
+            return term > self.log.snapshot_term
+        return index <= max(committed, self.commit_index) and not self.log.holds(index, term)
+
     def copy(self, prev: int, prev_term: int, entries: tuple[Entry, ...]) -> bool:
         """Take over the entries after (prev, prev_term); what is there already stays (§5.3).
 
-        Return False if a committed entry would have to go. That happens only if a majority runs
-        without --data-dir and has forgotten it: this server then starts over, to follow that
-        majority. One that has the entry on disk ends instead, see guard.py.
+        If they contradict what is committed, start over with an empty log, and return False.
         """
-        terms = prev_term, *(entry.term for entry in entries)
-        for offset, term in enumerate(terms):
-            index = prev + offset
-            in_snapshot = index < self.log.snapshot_index and term <= self.log.snapshot_term
-            if in_snapshot or self.log.holds(index, term):
-                continue
-            if index <= self.commit_index:
+        for index, term in enumerate((prev_term, *(entry.term for entry in entries)), prev):
+            if self.contradicts(index, term):
                 self._restart(Snapshot(), [])
                 return False
-            self.log.truncate(index)
-            self.log.append(entries[offset - 1 :])
-            break
+            if index > self.commit_index and not self.log.holds(index, term):
+                self.log.truncate(index)
+                self.log.append(entries[index - prev - 1 :])
+                break
         return True
 
     def commit(self, index: int) -> None:
         """Advance the commit index and apply what it has passed (§5.3)."""
         for passed in range(self.commit_index + 1, index + 1):
-            self.machine.apply(passed, self.log[passed])
+            change = self.machine.apply(passed, entry := self.log[passed])
             self.commit_index = passed
+            # A change is kept until the compaction, and its value may be far larger than its entry.
+            self._peak_size += max(0, len(change.value or "") - len(entry.value))
             if self.machine.size > self._peak_size:
                 self._peak_size = self.machine.size
             elif self.machine.size <= self._peak_size - self.limits.snapshot_after_size:
@@ -104,9 +112,8 @@ class Replica:
 
     def snapshot(self) -> Snapshot:
         """Return a copy of the present state."""
-        term = self.log.term(self.commit_index)
         values, sessions = dict(self.machine.values), dict(self.machine.sessions)
-        return Snapshot(self.commit_index, term, values, sessions, dict(self.machine.results))
+        return Snapshot(*self.last_place(), values, sessions, dict(self.machine.results))
 
     def install(self, snapshot: Snapshot) -> None:
         """Replace the state, and the log up to the snapshot's index; what follows stays if it fits.
@@ -162,10 +169,17 @@ class Replica:
     @property
     def is_unsaved(self) -> bool:
         """Tell whether there are changes that no save has taken yet."""
-        return bool(self.log.is_unsaved or self._installed or self._compacted)
+        has_snapshot = bool(self._installed or self._compacted)
+        return has_snapshot or self.log.is_unsaved or self.upgraded != self._taken
 
     def take_unsaved(self) -> tuple:
         """Return the fields of `Unsaved` from `installed` on."""
         changes = (self._installed, *self.log.take_unsaved(), self._compacted)
-        self._installed = self._compacted = None
+        self._installed, self._compacted, self._taken = None, None, self.upgraded
         return changes
+
+    def unsaved_with(self, current_term: int, voted_for: int | None) -> UnsavedUpgrade:
+        """Take the changes, and return them with the rest of the persistent state."""
+        unsaved = UnsavedUpgrade(current_term, voted_for, *self.take_unsaved())
+        unsaved.upgraded = self.upgraded
+        return unsaved

@@ -4,28 +4,23 @@ import asyncio
 import logging
 import secrets
 from collections.abc import AsyncIterator, Iterator
-from typing import TypeAlias
 
 import protocol
-from leader import Leadership
+from _contract import MAX_COMMAND, MAX_RESULTS, NEEDS_LATER, PAGE_SIZE, THIS_ONE
+from _encoding import decode
+from commands import AnyEntry, Entry, SwapEntry, UnknownCommand, name_of, sizes_of, version_of
 from lines import Printer
 from node import Node
 from peer_service import MAX_INDEX, Context, Message, PeerServicer
 from peers import messages
-from raft_client._cluster import MAX_COMMAND, PAGE_SIZE
-from raft_client._session import NEEDS_UPGRADE, NOT_ANSWERED
 from reports import state_of, watch
 from rpc import grpc
-from state_machine import MAX_RESULTS
 from waiting import COMMIT_TIMEOUT
 
 logger = logging.getLogger(__name__)
 
-_Command: TypeAlias = protocol.Command | protocol.Swap
-
 RETRY_INTERVAL = 0.05  # s until a command is passed on again
 _UPGRADE_TIMEOUT = 1.0  # s that a command waits for word from a server that may just be starting
-_NEEDS_ALL = "compare-and-set and delete work only after every server has answered a leader"
 _PAGE_KEYS = 1000  # in a page of a listing; then other work gets its turn
 
 
@@ -63,76 +58,118 @@ class RaftServicer(PeerServicer):
         self.node.suspend(request.period)
         return messages.SuspendReply()  # still goes out
 
-    async def _check_size(self, command: _Command, context: Context) -> None:
-        size = protocol.text_size(command.key, command.value)
-        if isinstance(command, protocol.Swap) and command.expected:
-            size = max(size, protocol.text_size(command.key, command.expected))
-        if not command.key or size > MAX_COMMAND:
-            reason = f"a key and its value together have 1 to {MAX_COMMAND} bytes"
-            await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
-
-    async def _check_command(self, command: _Command, context: Context) -> None:
-        await self._check(context)
-        await self._check_size(command, context)
-        if command.client_id and command.sequence < 1:
-            reason = "the commands of a session are numbered 1, 2, 3, ..."
-            await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
-
-    def _not_upgraded(self) -> list[int]:
-        """Return the servers that may be older than 1.5.0; none while no leader can tell."""
-        others = [it for it in self.raft.peers if it not in self.raft.replica.upgraded]
-        return [] if self.raft.leader_id is None else others
-
-    async def _check_upgraded(self, context: Context) -> None:
-        """Abort the call if the cluster may have a server that knows only plain writes."""
-        if not (others := self._not_upgraded()):
-            return
-        if older := [f"server {it} is older" for it in others if it in self.node.older_peers()]:
-            reason = f"{NEEDS_UPGRADE}: {'; '.join(older)}"
-        else:
-            starts = (f"start server {it} once: it is down{NOT_ANSWERED}" for it in others)
-            reason = f"{_NEEDS_ALL}; {'; '.join(starts)}"
-        await context.abort(grpc.StatusCode.FAILED_PRECONDITION, reason)
+    # Commands: one at any server, or several at the leader
 
     async def SetVal(self, request: Message, context: Context) -> Message:
-        command = protocol.Command(request.key, request.value, request.client_id, request.sequence)
-        await self._check_command(command, context)
-        reply = await self._set(request, command) or messages.SetValReply(success=False)
-        if logger.isEnabledFor(logging.INFO):  # context.peer() calls into gRPC
-            logger.info("%s: setval %s: %s", context.peer(), request.key, reply.success)
-        await self._check(context)
-        return reply
+        return await self._write_one(request, Entry(0, request.key, request.value), context)
 
     async def CompareAndSet(self, request: Message, context: Context) -> Message:
-        expected, deletes = _expected(request), not request.HasField("value")
-        command = protocol.Swap(
-            request.key, request.value, compares=True, expected=expected, deletes=deletes
-        )
-        return await self._swap(request, command, context)
+        expected = request.expected if request.HasField("expected") else None
+        value, deletes = request.value, not request.HasField("value")
+        entry = SwapEntry(0, request.key, value, compares=True, expected=expected, deletes=deletes)
+        return await self._write_one(request, entry, context)
 
     async def Delete(self, request: Message, context: Context) -> Message:
-        return await self._swap(request, protocol.Swap(request.key, "", deletes=True), context)
+        return await self._write_one(request, SwapEntry(0, request.key, deletes=True), context)
 
-    async def _swap(self, request: Message, command: _Command, context: Context) -> Message:
-        """Answer the request for a command that has a result."""
-        if not request.client_id:  # Only a session keeps a result, so the command gets its own.
+    async def SetVals(self, request: Message, context: Context) -> Message:
+        entries = [Entry(0, it.key, it.value) for it in request.values]
+        return await self._write_all(request, entries, context)
+
+    async def Execute(self, request: Message, context: Context) -> Message:
+        if len(request.values) > MAX_RESULTS:
+            reason = f"a request has at most {MAX_RESULTS} commands"
+            await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
+        try:
+            entries = list(map(decode, request.values))
+        except UnknownCommand:
+            await context.abort(grpc.StatusCode.FAILED_PRECONDITION, NEEDS_LATER + THIS_ONE)
+        return await self._write_all(request, entries, context)
+
+    ExecuteChecked = Execute
+
+    async def _write_one(self, request: Message, entry: AnyEntry, context: Context) -> Message:
+        if version_of(entry) and not request.client_id:  # Only a session keeps a result.
             request.client_id, request.sequence = secrets.randbits(62) + 1, 1
-        command = command._replace(client_id=request.client_id, sequence=request.sequence)
-        await self._check_command(command, context)
-        if self._result(command) is None:
-            await self.node.waiting.until(lambda: not self._not_upgraded(), _UPGRADE_TIMEOUT)
-            await self._check_upgraded(context)
-            reply = await self._set(request, command) or messages.CompareAndSetReply(success=False)
+        entry = entry._replace(client_id=request.client_id, sequence=request.sequence)
+        await self._check_sizes([entry], context)
+        if entry.client_id and entry.sequence < 1:
+            reason = "the commands of a session are numbered 1, 2, 3, ..."
+            await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
+        if self._result(entry) is None:
+            refusal = self.node.versions.refusal
+            await self.node.waiting.until(lambda: not refusal([entry]), _UPGRADE_TIMEOUT)
+            if reason := refusal([entry]):
+                await context.abort(grpc.StatusCode.FAILED_PRECONDITION, reason)
+            reply = await self._commit_or_forward(request, entry) or self._reply(entry, None)
         else:
-            reply = self._reply(command, self.raft.replica.last_place())
-        logger.info("%s: %s %s: %s", context.peer(), _name(command), command.key, reply.success)
+            reply = self._reply(entry, self.raft.replica.last_place())
+        self._log([entry], reply.success, context)
         await self._check(context)
         return reply
 
-    def _result(self, command: _Command) -> bool | None:
-        return self.raft.replica.machine.result(command.client_id, command.sequence)
+    async def _write_all(self, request: Message, entries: list, context: Context) -> Message:
+        await self._check_sizes(entries, context)
+        if not (entries and request.client_id and 0 < request.sequence <= MAX_INDEX):
+            reason = "expected commands of a session, numbered 1, 2, 3, ..."
+            await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
+        numbered = enumerate(entries, request.sequence)
+        entries = [it._replace(client_id=request.client_id, sequence=n) for n, it in numbered]
+        if not self.raft.leadership:
+            self._log(entries, False, context)
+            return messages.SetValsReply()
+        with_result = list(filter(version_of, entries))
+        if reason := self.node.versions.refusal(e for e in with_result if self._result(e) is None):
+            await context.abort(grpc.StatusCode.FAILED_PRECONDITION, reason)
+        if request.retry and self.raft.replica.may_apply_twice(request.client_id, request.since):
+            return messages.SetValsReply(forgotten=True)
+        success = bool(await self._commit(entries, COMMIT_TIMEOUT))
+        self._log(entries, success, context)
+        await self._check(context)
+        results = list(map(self._result, with_result))
+        if not success or None in results:  # A snapshot from an older leader has no results.
+            return messages.SetValsReply(asked_as_leader=True, forgotten=success)
+        return messages.SetValsReply(
+            success=True, asked_as_leader=True, swapped=results, commit_index=self.raft.commit_index
+        )
 
-    async def _set(self, request: Message, command: _Command) -> Message | None:
+    async def _check_sizes(self, entries: list[AnyEntry], context: Context) -> None:
+        await self._check(context)
+        for key, *values in map(sizes_of, entries):
+            if not key or key + max(values) > MAX_COMMAND:
+                reason = f"a key and its value together have 1 to {MAX_COMMAND} bytes"
+                await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
+
+    async def _commit(self, entries: list[AnyEntry], timeout: float) -> protocol.Place | None:
+        """Commit a client's commands as the leader, except those that are done already.
+
+        No other step comes between their entries. So the last is in no log without the others.
+        """
+        leadership, (*others, last) = self.raft.leadership, entries
+        done = self.raft.replica.machine.sessions.get(last.client_id, 0)
+        if last.client_id and done >= last.sequence:
+            return self.raft.replica.last_place() if done == last.sequence else None
+        if not (leadership and all(leadership.propose(it) for it in others if it.sequence > done)):
+            return None
+        return await self.node.waiting.commit(last, timeout)
+
+    def _result(self, entry: AnyEntry) -> bool | None:
+        return self.raft.replica.machine.result(entry.client_id, entry.sequence)
+
+    def _reply(self, entry: AnyEntry, place: protocol.Place | None) -> Message:
+        """Return the reply to a single command, which is done if it has a place."""
+        fields = place._asdict() if place else {}
+        if not version_of(entry):
+            return messages.SetValReply(success=bool(place), **fields)
+        result = self._result(entry) if place else None
+        return messages.CompareAndSetReply(success=result is not None, swapped=result, **fields)
+
+    def _log(self, entries: list[AnyEntry], success: bool, context: Context) -> None:
+        if logger.isEnabledFor(logging.INFO):  # context.peer() calls into gRPC
+            for entry in entries:
+                logger.info("%s: %s %s: %s", context.peer(), name_of(entry), entry.key, success)
+
+    async def _commit_or_forward(self, request: Message, entry: AnyEntry) -> Message | None:
         """Commit a command here if this server leads, else pass its request to the leader.
 
         If that leader does not answer, a command with a session is passed on again, to it or to the
@@ -141,7 +178,7 @@ class RaftServicer(PeerServicer):
         deadline = self.node.loop.time() + COMMIT_TIMEOUT
         while not self.node.suspended and (left := deadline - self.node.loop.time()) > 0:
             if self.raft.leadership:
-                return await self._commit(command, left)
+                return self._reply(entry, await self._commit([entry], left))
             if request.forwarded or self.raft.leader_id is None:
                 break
             if reply := await self._ask_leader(request, left):
@@ -156,24 +193,6 @@ class RaftServicer(PeerServicer):
         """Wait until this server knows the leader of a term after `term`, or for `timeout` s."""
         await self.node.waiting.until(
             lambda: self.raft.current_term > term and self.raft.leader_id is not None, timeout
-        )
-
-    async def _commit(self, command: _Command, timeout: float) -> Message | None:
-        """Commit a command as the leader, unless its session shows that it is done already."""
-        last = self.raft.replica.machine.sessions.get(command.client_id, 0)
-        if command.client_id and last >= command.sequence:
-            place = self.raft.replica.last_place() if last == command.sequence else None
-        else:
-            place = await self.node.waiting.commit(command, timeout)
-        return self._reply(command, place) if place else None
-
-    def _reply(self, command: _Command, place: protocol.Place) -> Message:
-        """Return the reply to a command that is done."""
-        if protocol.is_plain(command):
-            return messages.SetValReply(success=True, **place._asdict())
-        result = self._result(command)
-        return messages.CompareAndSetReply(
-            success=result is not None, swapped=result, **place._asdict()
         )
 
     async def _ask_leader(self, request: Message, timeout: float) -> Message:
@@ -197,68 +216,7 @@ class RaftServicer(PeerServicer):
             self.node.step(raft.learn_commit, place)
         return reply
 
-    async def SetVals(self, request: Message, context: Context) -> Message:
-        commands: list[_Command] = [
-            protocol.Command(value.key, value.value, request.client_id, sequence)
-            for sequence, value in enumerate(request.values, request.sequence)
-        ]
-        return await self._set_all(request, commands, context)
-
-    async def Execute(self, request: Message, context: Context) -> Message:
-        if len(request.values) > MAX_RESULTS:
-            reason = f"a request has at most {MAX_RESULTS} commands"
-            await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
-        commands = [
-            _command(entry, request.client_id, sequence)
-            for sequence, entry in enumerate(request.values, request.sequence)
-        ]
-        with_result = [it for it in commands if not protocol.is_plain(it)]
-        if self.raft.leadership and any(self._result(it) is None for it in with_result):
-            await self._check_upgraded(context)
-        reply = await self._set_all(request, commands, context)
-        if reply.success:
-            results = [self._result(it) for it in with_result]
-            if None in results:  # An older leader has sent a snapshot, which has no results.
-                return messages.SetValsReply(asked_as_leader=True, forgotten=True)
-            reply.swapped.extend(results)
-        return reply
-
-    async def _set_all(
-        self, request: Message, commands: list[_Command], context: Context
-    ) -> Message:
-        await self._check(context)
-        for command in commands:
-            await self._check_size(command, context)
-        if not (request.values and request.client_id and 0 < request.sequence <= MAX_INDEX):
-            reason = "expected commands of a session, numbered 1, 2, 3, ..."
-            await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
-        leadership, replica = self.raft.leadership, self.raft.replica
-        is_retry = leadership and request.retry
-        if is_retry and replica.may_apply_twice(request.client_id, request.since):
-            return messages.SetValsReply(forgotten=True)
-        success = leadership is not None and await self._commit_all(commands, leadership)
-        if logger.isEnabledFor(logging.INFO):
-            for command in commands:
-                logger.info("%s: %s %s: %s", context.peer(), _name(command), command.key, success)
-        await self._check(context)
-        return messages.SetValsReply(
-            success=success,
-            asked_as_leader=bool(leadership),
-            commit_index=self.raft.commit_index if success else 0,
-        )
-
-    async def _commit_all(self, commands: list[_Command], leadership: Leadership) -> bool:
-        """Commit commands as the leader, in their order.
-
-        No other step comes between their entries. So the last is in no log without the others.
-        """
-        *others, last = commands
-        done = self.raft.replica.machine.sessions.get(last.client_id, 0)
-        if done >= last.sequence:
-            return done == last.sequence
-        if not all(leadership.propose(it) for it in others if it.sequence > done):
-            return False
-        return bool(await self.node.waiting.commit(last, COMMIT_TIMEOUT))
+    # Reads
 
     async def GetVal(self, request: Message, context: Context) -> Message:
         await self._check(context)
@@ -315,21 +273,3 @@ class RaftServicer(PeerServicer):
 
     async def Watch(self, request: Message, context: Context) -> None:
         await watch(self.node, context)
-
-
-def _expected(message: Message) -> str | None:
-    return message.expected if message.HasField("expected") else None
-
-
-def _command(entry: Message, client_id: int, sequence: int) -> _Command:
-    fields = entry.key, entry.value, client_id, sequence
-    if entry.compares or entry.deletes:
-        return protocol.Swap(*fields, entry.compares, _expected(entry), entry.deletes)
-    return protocol.Command(*fields)
-
-
-def _name(command: _Command) -> str:
-    """Return a command's name at the client's prompt."""
-    if isinstance(command, protocol.Swap):
-        return "cas" if command.compares else "delete"
-    return "setval"

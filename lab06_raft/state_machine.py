@@ -3,24 +3,35 @@
 A client that retries cannot know whether its first attempt is in the log. So a client with a
 session has an id and numbers its commands; an entry whose number is not above the last one of its
 session changes nothing (§8; §6.3 of Ongaro's dissertation). All servers apply the same log, so
-they agree on it.
+they agree on it. commands.py says what each command does.
 
-A command that compares or deletes also has a result, which its retry must get again. One request
-can hold many commands, so a session keeps the results of its last MAX_RESULTS. They take two bits
-each, the latest lowest, so that those of all sessions fit into one message.
+All commands but the plain write have a result, which a retry must get again. One request can hold
+many commands, so a session keeps the results of its last MAX_RESULTS. They take two bits each, the
+latest lowest, so that those of all sessions fit into one message.
 """
 
 import math
 from collections.abc import Mapping, Sequence
 from itertools import takewhile
+from typing import NamedTuple
 
+from _contract import MAX_RESULTS
+from commands import Entry, version_of
 from ordered import Ordered
-from protocol import Entry, SwapEntry, is_plain
 
 MAX_SESSIONS = 10_000  # beyond that, the session that was used longest ago is forgotten
-MAX_RESULTS = 500
 _RESULTS = (None, False, True)  # by their two bits
 _KEPT_BITS = (1 << 2 * MAX_RESULTS) - 1
+
+
+class Change(NamedTuple):
+    """What one entry has changed."""
+
+    key: str = ""  # "": no value
+    value: str | None = None  # None: the key is deleted
+    client_id: int = 0  # 0: no session
+    sequence: int = 0
+    results: bytes = b""
 
 
 class StateMachine:
@@ -38,15 +49,6 @@ class StateMachine:
         sessions: dict[int, int],
         results: Mapping[int, bytes] | None = None,
     ):
-        self.restore(values, sessions, results)
-
-    def restore(
-        self,
-        values: dict[str, str],
-        sessions: dict[int, int],
-        results: Mapping[int, bytes] | None = None,
-    ) -> None:
-        """Take over another state."""
         self.values = values
         self.ordered = Ordered(values)
         self.size = 0  # by how many characters the keys and values have grown since then
@@ -54,38 +56,33 @@ class StateMachine:
         self._used: dict[int, int] = {}  # the index of each session's last entry since then
         self._restored_by = math.inf  # no other session was used after this index
         self.results = dict(results or {})
-        # What a compaction needs to know about the applied entries, by their indices.
-        self._skipped: set[int] = set()  # they have changed nothing
-        self._refused: set[int] = set()  # they have changed only their session
-        self._results_after: dict[int, bytes] = {}  # of their session
+        self._changes: dict[int, Change] = {}  # by index, until a compaction takes them
 
-    def apply(self, index: int, entry: Entry) -> None:
+    restore = __init__  # takes over another state
+
+    def apply(self, index: int, entry: Entry) -> Change:
         """Carry out the entry at `index`, unless its session has seen that number already."""
-        result = self._finds_expected(entry) if isinstance(entry, SwapEntry) else None
-        if entry.client_id:
-            if entry.sequence <= self.sessions.get(entry.client_id, 0):
-                self._skipped.add(index)
-                return
-            if result is not None or entry.client_id in self.results:
-                self._keep_result(index, entry, result)
-            self._use_session(index, entry)
-        if result is False:
-            self._refused.add(index)
-        elif result and entry.deletes:
-            self._delete(entry.key)
-        elif entry.key:
-            self._set(entry.key, entry.value)
+        key, client_id, change = entry.key, entry.client_id, Change()
+        if not client_id or entry.sequence > self.sessions.get(client_id, 0):
+            result, value = entry.apply(self.values.get(key))
+            if client_id:
+                self._keep_result(entry, bool(result) if version_of(entry) else None)
+                self._use_session(index, entry)
+            changed = self._set(key, value) if result and key else ("", None)
+            change = Change(*changed, client_id, entry.sequence, self.results.get(client_id, b""))
+        self._changes[index] = change
+        return change
 
-    def _set(self, key: str, value: str) -> None:
+    def _set(self, key: str, value: str | None) -> tuple[str, str | None]:
         old = self.values.get(key)
-        self.size += len(value) + (len(key) if old is None else -len(old))
-        self.values[key] = value
-        self.ordered.set(key, value)
-
-    def _delete(self, key: str) -> None:
-        if key in self.values:
+        if value is not None:
+            self.size += len(value) + (len(key) if old is None else -len(old))
+            self.values[key] = value
+            self.ordered.set(key, value)
+        elif old is not None:
             self.size -= len(key) + len(self.values.pop(key))
             self.ordered.delete(key)
+        return key, value
 
     def _use_session(self, index: int, entry: Entry) -> None:
         if not self._used:
@@ -99,20 +96,12 @@ class StateMachine:
             self.results.pop(oldest, None)
             self._used.pop(oldest, None)
 
-    def _finds_expected(self, entry: SwapEntry) -> bool:
-        """Tell whether the key has the expected value; a mere delete expects any value."""
-        found = self.values.get(entry.key)
-        return found == entry.expected if entry.compares else found is not None
-
-    def _keep_result(self, index: int, entry: Entry, result: bool | None) -> None:
+    def _keep_result(self, entry: Entry, result: bool | None) -> None:
         """Put an entry's result before the earlier ones of its session, which may skip numbers."""
         steps = min(entry.sequence - self.sessions.get(entry.client_id, 0), MAX_RESULTS)
-        bits = int.from_bytes(self.results.get(entry.client_id, b""), "little")
-        bits = (bits << 2 * steps | _RESULTS.index(result)) & _KEPT_BITS
-        packed = bits.to_bytes((bits.bit_length() + 7) // 8, "little")
-        self.results[entry.client_id] = self._results_after[index] = packed
-        if not packed:
-            del self.results[entry.client_id]
+        bits = int.from_bytes(self.results.pop(entry.client_id, b""), "little")
+        if bits := (bits << 2 * steps | _RESULTS.index(result)) & _KEPT_BITS:
+            self.results[entry.client_id] = bits.to_bytes((bits.bit_length() + 7) // 8, "little")
 
     def result(self, client_id: int, sequence: int) -> bool | None:
         """Return a command's result; None if it is plain, not applied, or forgotten."""
@@ -122,7 +111,8 @@ class StateMachine:
 
     def has_done(self, index: int, entry: Entry) -> bool:
         """Tell whether an applied entry's command has taken effect, here or in an earlier copy."""
-        return index not in self._skipped or self.sessions.get(entry.client_id) == entry.sequence
+        is_first = self._changes.get(index, entry).client_id == entry.client_id
+        return is_first or self.sessions.get(entry.client_id) == entry.sequence
 
     def may_have_forgotten(
         self, client_id: int, since: int = 0, coming: Sequence[Entry] = ()
@@ -148,24 +138,16 @@ class StateMachine:
         forget about them.
         """
         values, sessions = {}, {}
-        for index, entry in enumerate(entries, first):
-            if index in self._skipped:
-                self._skipped.remove(index)
-                continue
-            if entry.client_id:
-                sessions.pop(entry.client_id, None)
-                sessions[entry.client_id] = entry.sequence
-            if index in self._refused:
-                self._refused.remove(index)
-            elif entry.key:
-                values[entry.key] = entry.value if is_plain(entry) or not entry.deletes else None
+        for change in map(self._changes.pop, range(first, first + len(entries))):
+            if change.key:
+                values[change.key] = change.value
+            if change.client_id:
+                sessions.pop(change.client_id, None)
+                sessions[change.client_id] = change.sequence
         return values, sessions
 
     def take_results(self, first: int, entries: Sequence[Entry]) -> dict[int, bytes]:
         """Return the results that these entries' sessions had after them; before `take_changes`."""
-        results = {
-            entry.client_id: self._results_after.pop(index, b"")
-            for index, entry in enumerate(entries, first)
-            if index not in self._skipped
-        }
+        changes = (self._changes[index] for index in range(first, first + len(entries)))
+        results = {change.client_id: change.results for change in changes}
         return {client_id: packed for client_id, packed in results.items() if packed}

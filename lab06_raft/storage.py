@@ -21,19 +21,8 @@ from pathlib import Path
 
 import data_dir
 import data_format
-from data_format import EMPTY, FORMAT, StorageError, checked, checksum, in_words
-from protocol import (
-    Entry,
-    Record,
-    Saved,
-    Snapshot,
-    SwapEntry,
-    Unsaved,
-    UnsavedRecord,
-    UnsavedUpgrade,
-    ids_from_text,
-    ids_to_text,
-)
+from data_format import EMPTY, FORMAT, StorageError, checked, in_words, read_rows
+from protocol import Record, Saved, Snapshot, Unsaved, UnsavedRecord, ids_from_text, ids_to_text
 from state_machine import MAX_SESSIONS
 
 logger = logging.getLogger(__name__)
@@ -56,20 +45,6 @@ MAX_PARAMETERS = 999  # of a statement, before SQLite 3.32
 
 def _replaced(path: Path) -> StorageError:
     return StorageError(f"{path} was deleted, moved or replaced while the server ran")
-
-
-def _row(index: int, entry: Entry | SwapEntry) -> tuple:
-    """Return an entry's row as SQLite will return it, which has integers in place of booleans."""
-    if isinstance(entry, SwapEntry):
-        return index, *entry[:5], int(entry.compares), entry.expected, int(entry.deletes)
-    return index, *entry
-
-
-def _entry(row: tuple) -> Entry | SwapEntry:
-    if not row[6:]:
-        return Entry(*row[1:])
-    _, *fields, compares, expected, deletes = row
-    return SwapEntry(*fields, bool(compares), expected, bool(deletes))
 
 
 def _record(directories: str = "", is_recovering: int = 0, committed: int = 0) -> Record:
@@ -107,7 +82,7 @@ class Disk:
         self._wal = Path(f"{self.path.resolve() if is_link else self.path}-wal")
         self._left: dict[Path, os.stat_result] = {}  # each file after this server's last write
         self._noted = b""  # what this server has last written to the counter
-        self._upgraded: frozenset[int] | None = None  # and to the table of this name
+        self._versions: frozenset[int | str] | None = None  # and to the table of this name
         with in_words(self.path), contextlib.ExitStack() as files:
             self.db = files.enter_context(contextlib.closing(data_format.connect(self.path)))
             version = data_format.format_of(self.db)
@@ -191,51 +166,26 @@ class Disk:
         """Return what has been saved; raise StorageError if any of it is damaged."""
         with in_words(self.path):
             data_format.check_pages(self.db)
-            term, voted_for, snapshot_index, snapshot_term, last_index, total = self._state[2:8]
+            term, vote, snapshot_index, snapshot_term, last_index, total = self._state[2:8]
             if total != self._snapshot_sum(*self._sum("snapshot")):
                 raise StorageError("it is damaged: rows of the snapshot are missing")
-            log = self._read_log(snapshot_index + 1, last_index)
-            values = dict(self._rows("coalesce(long_key, key), value", "snapshot ORDER BY rowid"))
-            rows = self._rows(
-                "client_id, sequence, position", "session ORDER BY position", "results"
-            )
+            log = data_format.read_log(self.db)
+            if list(log) != list(range(snapshot_index + 1, last_index + 1)):
+                raise StorageError("it is damaged: entries of the log are missing")
+            values = read_rows(self.db, "coalesce(long_key, key), value", "snapshot ORDER BY rowid")
+            columns = "client_id, sequence, position"
+            rows = read_rows(self.db, columns, "session ORDER BY position", "results")
             sessions = {client_id: sequence for client_id, sequence, *_ in rows}
             results = {client_id: added[0] for client_id, _, _, *added in rows if added}
-            snapshot = Snapshot(snapshot_index, snapshot_term, values, sessions, results)
-            upgraded = frozenset(node_id for (node_id,) in self._rows("node_id", "upgraded"))
-        return Saved(term, voted_for, snapshot, log, upgraded, _record(*self._state[9:]))
+            snapshot = Snapshot(snapshot_index, snapshot_term, dict(values), sessions, results)
+            versions = frozenset(word for (word,) in read_rows(self.db, "word", "versions"))
+        return Saved(term, vote, snapshot, [*log.values()], versions, _record(*self._state[9:]))
 
     def _read_state(self, owner: tuple[int, str]) -> tuple:
-        rows = self._rows(
-            "node_id, members, current_term, voted_for,"
-            "snapshot_index, snapshot_term, last_index, snapshot_sum, saves",
-            "state",
-            *("directories", "is_recovering", "committed"),
-        )
-        if len(rows) != 1:
-            raise StorageError("it is damaged: term and vote are missing")
-        (state,) = rows
+        state = data_format.read_state(self.db)
         data_dir.check_owner(state[:2], owner)
         data_dir.check_saves(self.path, state[8])
         return state
-
-    def _read_log(self, first: int, last: int) -> list[Entry]:
-        columns = "position, term, key, value, client_id, sequence"
-        rows = self._rows(columns, "log ORDER BY position", "compares", "expected", "deletes")
-        if [position for position, *_ in rows] != list(range(first, last + 1)):
-            raise StorageError("it is damaged: entries of the log are missing")
-        return [_entry(row) for row in rows]
-
-    def _rows(self, columns: str, table: str, *added: str) -> list[tuple]:
-        """Return checked rows. A row ends before the `added` columns if these are all NULL."""
-        columns = ", ".join((columns, *added))
-        rows = self.db.execute(f"SELECT {columns}, checksum FROM {table}").fetchall()
-        if added:
-            start, unused = -1 - len(added), (None,) * len(added)
-            rows = [(*row[:start], row[-1]) if row[start:-1] == unused else row for row in rows]
-        if any(checksum(row[:-1]) != row[-1] for row in rows):
-            raise StorageError(f"it is damaged: a row of the {table.split()[0]} has changed")
-        return [row[:-1] for row in rows]
 
     def _sum(self, rows: str, *parameters) -> tuple[int, int]:
         """Return the number of some rows and the sum of their checksums."""
@@ -254,7 +204,7 @@ class Disk:
         Raises sqlite3.Error if it cannot be written, StorageError if committed entries would go or
         if the files are gone or overwritten.
         """
-        if unsaved.installed and not unsaved.installed.index:
+        if unsaved.starts_over:
             raise StorageError(
                 "a majority has forgotten what is committed here; start it with --data-dir, too"
             )
@@ -268,18 +218,18 @@ class Disk:
             total = self._write_snapshot(unsaved.installed, data_format.EMPTY_SUM)
         if unsaved.first_index <= last_index:
             self.db.execute("DELETE FROM log WHERE position >= ?", (unsaved.first_index,))
-        self._write_log(unsaved.first_index, unsaved.entries)
+        data_format.write_log(self.db, enumerate(unsaved.entries, unsaved.first_index))
         if unsaved.installed or unsaved.entries:
             last_index = unsaved.first_index + len(unsaved.entries) - 1
         if unsaved.compacted:
             index, term = unsaved.compacted.index, unsaved.compacted.term
             self.db.execute("DELETE FROM log WHERE position <= ?", (index,))
             total = self._write_snapshot(unsaved.compacted, total)
-        if isinstance(unsaved, UnsavedUpgrade) and unsaved.upgraded != self._upgraded:
-            self._upgraded = unsaved.upgraded
-            self.db.execute("DELETE FROM upgraded")
-            rows = (checked((node_id,)) for node_id in unsaved.upgraded)
-            self.db.executemany("INSERT INTO upgraded VALUES (?, ?)", rows)
+        if (versions := getattr(unsaved, "upgraded", self._versions)) != self._versions:
+            self._versions = versions
+            self.db.execute("DELETE FROM versions")
+            rows = (checked((word,)) for word in versions)
+            self.db.executemany("INSERT INTO versions VALUES (?, ?)", rows)
         if isinstance(unsaved, UnsavedRecord):
             ids, is_recovering, committed = unsaved.record
             record = ids_to_text(ids), int(is_recovering), committed
@@ -295,10 +245,10 @@ class Disk:
     def save_commit(self, index: int, term: int) -> None:
         """Save that an entry is committed, if the log on disk has it."""
         record = _record(*self._state[9:])
-        found = self.db.execute("SELECT term FROM log WHERE position = ?", (index,)).fetchall()
-        if found == [(term,)] and index > record.committed:
+        found = data_format.read_log(self.db, f"WHERE position = {index:d}").values()
+        if [entry.term for entry in found] == [term] and index > record.committed:
             unsaved = UnsavedRecord(*self._state[2:4], None, self._state[6] + 1, (), None)
-            unsaved.upgraded, unsaved.record = self._upgraded, record._replace(committed=index)
+            unsaved.record = record._replace(committed=index)
             self.save(unsaved)
 
     def _note_save(self, number: int) -> None:
@@ -313,10 +263,6 @@ class Disk:
             text = b"%0*d" % (NUMBER_SIZE, number)
             self._counter.seek(0)
             self._noted = text[: self._counter.write(text)]
-
-    def _write_log(self, first: int, entries: Iterable[Entry]) -> None:
-        rows = (_row(index, entry) for index, entry in enumerate(entries, first))
-        data_format.write_entries(self.db, rows)
 
     def _write_snapshot(self, changes: Snapshot, total: str) -> str:
         """Change the snapshot whose sum is `total`; return its new sum, without reading it all."""
@@ -349,4 +295,4 @@ class Disk:
 
 
 # Not used here: programs written against earlier versions import these names from this module.
-SCHEMA = data_format.SCHEMA
+SCHEMA, checksum = data_format.SCHEMA, data_format.checksum

@@ -14,7 +14,8 @@ import asyncio
 from collections import deque
 from collections.abc import Callable
 
-from protocol import Command, Place, Read, Swap
+from commands import AnyEntry
+from protocol import Place, Read
 from raft import Raft
 
 COMMIT_TIMEOUT = 2.4  # s that a client's command waits, at the leader or at a follower
@@ -44,7 +45,7 @@ class Waiting:
         self._flush_timer: asyncio.TimerHandle | None = None
         self._flush_deadline = 0.0
 
-    async def commit(self, command: Command | Swap, timeout: float) -> Place | None:
+    async def commit(self, command: AnyEntry, timeout: float) -> Place | None:
         """Append a command if this server leads; return its place once it is done.
 
         Return None if it is lost, if it takes longer than `timeout` seconds, or if too many
@@ -70,7 +71,7 @@ class Waiting:
             self._new_reads.pop(future, None)
 
     async def until(self, fact: Callable[[], bool], timeout: float) -> bool:
-        """Wait for a fact about term, leader, log or upgrades; return False if the time is up."""
+        """Wait for a fact about term, leader, log or versions; return False if the time is up."""
         if not fact():
             future = self.loop.create_future()
             self._facts[future] = fact
@@ -137,13 +138,8 @@ class Waiting:
     def _settle_facts(self) -> None:
         """Check the facts after a change that can make one true; there may be thousands of them."""
         raft, log = self.raft, self.raft.log
-        view = (
-            raft.current_term,
-            raft.leader_id,
-            log.last_index,
-            log.last_term,
-            raft.replica.upgraded,
-        )
+        versions = raft.replica.upgraded
+        view = raft.current_term, raft.leader_id, log.last_index, log.last_term, versions
         if view != self._view:
             self._view = view
             for future, fact in self._facts.items():

@@ -10,6 +10,7 @@ from pathlib import Path
 from labtools.catalog import LABS, ROOT
 
 FOLDERS = dict(enumerate(LABS, 1)) | {"live": "labtools/launcher/live"}  # A kit has no labs.
+FOLDERS["library"] = "lab06_raft/raft_client"  # It imports nothing from outside its package.
 SHARED = {
     "cli/*.py": (5, 1, 2, 3, 4, 6),
     "shell.py": (5, 3, 4, 6),
@@ -20,6 +21,7 @@ SHARED = {
     "{topic}_client/_batches.py": (5, 6),
     "{topic}_client/_calls.py": (5, 6),
     "{topic}_client/_process.py": (5, 6),
+    "_contract.py": (6, "library"),
     "pipeline.py": (5, 6),
     "web.py": (5, 6),
     "web_server.py": (5, 6, "live"),

@@ -8,8 +8,9 @@ import grpc
 
 from ._batches import Message
 from ._calls import Attempts, Connection, Connections, check_address, check_texts, within
+from ._contract import MAX_COMMAND, NOT_ANSWERED, PAGE_SIZE
 from ._process import CLOSED, Background, now
-from ._session import NOT_ANSWERED, Leader, Refused, Session, refusals
+from ._session import Leader, Refused, Session, refusals
 from ._status import ServerStatus, survey
 
 T = TypeVar("T")
@@ -20,10 +21,6 @@ TIMEOUT = 10.0  # s
 RETRY_TIMEOUT = 5.0  # s
 MAX_LISTINGS = 4  # in flight: the leader keeps a list of the keys of each
 UPGRADE_TIMEOUT = 2.0  # s for which a refusal is retried: a server may just be starting
-
-# The server and the prompt import these from here, since the library imports nothing of theirs.
-MAX_COMMAND = 1_000_000  # bytes of key and value; gRPC refuses messages of 4 MB
-PAGE_SIZE = 32_000  # bytes after which a page of a listing ends
 
 
 def _size(key: str, value: str) -> int:

@@ -21,31 +21,30 @@ import grpc
 
 from ._batches import Message
 from ._calls import Attempts, Connection, Connections, check_address, give_up
+from ._contract import MAX_RESULTS, NEEDS_LATER, NEEDS_UPGRADE, NOT_ANSWERED, THIS_ONE
 from ._process import CLOSED, now
 from ._status import ask_status
 
 REQUEST_SIZE = 32_000  # bytes of keys and values after which a request ends
-REQUEST_WRITES = 500  # in one request at most: a session keeps as many results
 SINCE_INTERVAL = 1.0  # s without a commit after which a session asks for the commit index
-
-# The server and the prompt import these too.
-NEEDS_UPGRADE = "compare-and-set, delete and list need release 1.5.0 on all servers"
-TOO_OLD = f"{NEEDS_UPGRADE}: this one is older"
-NOT_ANSWERED = ", or has not answered yet"  # By these words, clients know to retry a refusal.
+# A request goes by the oldest of these RPCs that carries all its writes. An older server lacks the
+# RPC, whereas it would ignore a field that it does not know, and make a plain write.
+_METHODS = "SetVals", "Execute", "ExecuteChecked"
+_CHECKED = 2
 
 
 class Refused(Exception):
-    """The cluster may have a server that knows only plain writes. Nothing was appended."""
+    """The cluster may have a server that is too old for a command. Nothing was appended."""
 
 
 @contextlib.contextmanager
-def refusals() -> Iterator[None]:
+def refusals(need: str = NEEDS_UPGRADE) -> Iterator[None]:
     """Raise Refused in place of the errors that mean it."""
     try:
         yield
     except grpc.aio.AioRpcError as error:
         if error.code() is grpc.StatusCode.UNIMPLEMENTED:
-            raise Refused(TOO_OLD) from None
+            raise Refused(need + THIS_ONE) from None
         if error.code() is grpc.StatusCode.FAILED_PRECONDITION:
             raise Refused(error.details()) from None
         raise
@@ -98,6 +97,7 @@ class _Write:
     value: str
     size: int
     more: dict[str, object]  # the further fields of its Entry; a plain write has none
+    method: int  # the first of _METHODS that carries it
     done: asyncio.Future[bool]
     called: float = field(default_factory=now)
     may_be_done: bool = False
@@ -128,17 +128,19 @@ class Session:
         self._since = 0  # an index that was committed before they were sent
         self._since_told = -math.inf  # when a server has told it
         self._refused_from = math.inf  # when the refusals began
+        self._method = 0  # of the latest request
         self._unsent: deque[_Write] = deque()
         self._attempts = Attempts()  # each write has its own deadline
         self._task: asyncio.Task[None] | None = None
 
     async def write(self, key: str, value: str, size: int, **more: object) -> bool:
-        """Queue a write, wait for its commit, and return its result."""
+        """Queue a write with `more` fields of the .proto's Entry, and wait for its result."""
         if self._connections.is_closed:
             raise ConnectionError(CLOSED)
         self._connections.ownership.claim()
         self._id = self._id or secrets.randbits(62) + 1
-        write = _Write(key, value, size, more, asyncio.get_running_loop().create_future())
+        method = _CHECKED if more.keys() - {"compares", "expected", "deletes"} else int(bool(more))
+        write = _Write(key, value, size, more, method, asyncio.get_running_loop().create_future())
         self._unsent.append(write)
         self._watch(write)
         if not self._task or self._task.done():
@@ -194,16 +196,16 @@ class Session:
     async def _on_refusal(self, problem: str) -> None:
         """Pause before a retry, or give up the refused writes.
 
-        Plain writes cannot overtake them. So these wait for a starting server only once, and not
+        Other writes cannot overtake them. So these wait for a starting server only once, and not
         again behind each further refused write.
         """
         self._attempts.problem = problem
-        refused = [write for write in self._unsent if write.more]
-        if any(write.more for write in self._sent):
+        refused = [write for write in self._unsent if write.method >= self._method]
+        if any(write.method >= self._method for write in self._sent):
             refused += self._sent  # Their numbers have no gap, so none can be retried alone.
         self._refused_from = min(self._refused_from, now())
         began = [write.called for write in refused]
-        if not all(write.more for write in self._unsent):
+        if any(write.method < self._method for write in self._unsent):
             began.append(self._refused_from)
         if NOT_ANSWERED in problem and all(now() - it < self._upgrade_timeout for it in began):
             await self._attempts.pause()
@@ -228,6 +230,7 @@ class Session:
                 write.may_be_done = True
                 self._sent.append(write)
                 size += write.size
+        self._method = max((write.method for write in self._sent), default=0)
         return before
 
     def _put_back(self, before: int) -> None:
@@ -237,15 +240,14 @@ class Session:
             self._unsent[0].may_be_done = False
 
     async def _send_all(self, server: Connection) -> Message:
-        before = self._take(REQUEST_WRITES)
-        is_plain = not any(write.more for write in self._sent)
-        kind = self._messages.SetValsRequest if is_plain else self._messages.ExecuteRequest
+        before = self._take(MAX_RESULTS)
+        kind = self._messages.ExecuteRequest if self._method else self._messages.SetValsRequest
         request = kind(
             client_id=self._id, sequence=self._sequence, retry=before > 0, since=self._since
         )
         for write in self._sent:
             request.values.add(key=write.key, value=write.value, **write.more)
-        reply = await self._call(server, "SetVals" if is_plain else "Execute", request, before)
+        reply = await self._call(server, _METHODS[self._method], request, before)
         if reply.success:
             self._since, self._since_told = reply.commit_index, now()
         if not reply.asked_as_leader:
@@ -261,6 +263,8 @@ class Session:
         That is one behind `labs cluster --watch`, or one of 1.3.0 or earlier, which knows only a
         session's last write.
         """
+        if any(write.method == _CHECKED for write in self._sent or [self._unsent[0]]):
+            return await self._send_all(server)  # No other RPC takes it.
         while len(self._sent) > 1:
             self._sent.popleft().fail("the new leader is of an earlier release, and cannot tell")
             self._sequence += 1
@@ -276,8 +280,9 @@ class Session:
 
     async def _call(self, server: Connection, method: str, request: Message, old: int) -> Message:
         """Send a request; if it is refused, put back all but the `old` writes of earlier ones."""
+        need = NEEDS_LATER if self._method == _CHECKED else NEEDS_UPGRADE
         try:
-            with refusals() if any(it.more for it in self._sent) else contextlib.nullcontext():
+            with refusals(need) if self._method else contextlib.nullcontext():
                 return await server.call(method, request, self._attempts)
         except Refused:
             self._put_back(old)

@@ -24,14 +24,16 @@ from labtools.grading.checks.lab06b.driver.wire import LogWire
 from labtools.grading.common.trace import Trace
 from labtools.grading.harness.steps import Steps
 from tests.lab06.core import protocol
+from tests.support.harness import load
 
+UNEDITED = "protocol", "commands", "ordered", "_contract", "_versions"
 CALL = 0.0005  # s that a call takes
 
 
 def core(*edits):
     """Return the class Raft, with edits (old, new) of whichever file has the old text."""
     modules, whole = {}, ""
-    with mock.patch.dict(sys.modules, protocol=protocol):
+    with mock.patch.dict(sys.modules, {it: load(ROOT / f"lab06_raft/{it}.py") for it in UNEDITED}):
         for name in ("log", "state_machine", "replica", "snapshots", "leader", "raft"):
             text = (ROOT / f"lab06_raft/{name}.py").read_text("utf-8")
             whole += text

@@ -67,11 +67,11 @@ def test_a_write_ahead_log_that_holds_the_migration_stays(tmp_path, monkeypatch)
 
 def test_a_stopped_server_has_all_in_its_database_and_an_empty_write_ahead_log(start, tmp_path):
     cluster = start(1, "--data-dir", tmp_path / "data")
-    cluster.write("a", "1")
+    cluster.write("a", "stored")
     cluster.servers[0].interrupt()
     assert (cluster.servers[0].wait(), cluster.servers[0].err) == (0, "")
     assert (tmp_path / "data/raft-0.sqlite3-wal").read_bytes() == b""
-    assert ("1",) in execute(tmp_path / "data/raft-0.sqlite3", "SELECT value FROM log")
+    assert b"stored" in execute(tmp_path / "data/raft-0.sqlite3", "SELECT entry FROM log")[-1][0]
 
 
 @pytest.mark.parametrize("name", ["raft-0.sqlite3", "raft-0.sqlite3-wal"])

@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import sqlite3
 
 import pytest
 
@@ -10,6 +9,7 @@ from labtools.catalog import ROOT
 from labtools.clients import raft_client
 from labtools.common.ports import free_port
 from tests.lab06.cluster import CLIENT, SERVER, messages, rpc
+from tests.lab06.disks import MEMBERS, Disk
 from tests.lab06.driven import until
 from tests.support.harness import load
 from tests.support.readers import read_across
@@ -133,11 +133,9 @@ def test_only_a_server_that_has_timed_out_gets_more_time_for_the_next_attempt(th
 
 def applied(cluster, n):
     """Return the keys of a stopped server's log, without the entries that its sessions skip."""
-    (file,) = cluster.folders[n].glob("data/*.sqlite3")
-    with contextlib.closing(sqlite3.connect(file)) as database:
-        rows = database.execute("SELECT key, client_id, sequence FROM log ORDER BY position")
+    with contextlib.closing(Disk(cluster.folders[n] / "data", n, MEMBERS)) as disk:
         keys, last = [], {}
-        for key, client_id, sequence in rows:
+        for _, key, _, client_id, sequence in disk.load().log:
             if key and sequence > last.get(client_id, 0):
                 keys.append(key)
                 last[client_id] = sequence

@@ -22,7 +22,7 @@ pytestmark = pytest.mark.ci
 FILES = dict.fromkeys(["format1", "format3/0", "format4/0", "format5/0"], "raft-0.sqlite3")
 FILES["format2/0"] = "raft.sqlite3"
 STORED = dict.fromkeys(FILES, LATER_VALUES) | {"format1": VALUES}
-each_earlier_format = pytest.mark.parametrize("name", [it for it in FILES if it != "format5/0"])
+each_earlier_format = pytest.mark.parametrize("name", FILES)
 
 
 def opened(directory, server=0):
@@ -51,7 +51,7 @@ def test_term_vote_and_values_are_there_at_each_start(name, merged, tmp_path):
         execute(path, "PRAGMA wal_checkpoint")
     assert Path(f"{path}-wal").exists() != merged
     assert opened(path.parent) == opened(path.parent) == whole(name)
-    assert execute(path, "PRAGMA user_version") == [(5,)]
+    assert execute(path, "PRAGMA user_version") == [(6,)]
 
 
 @pytest.mark.parametrize("name", ["format2/0", "format3/0", "format5/0"])
@@ -193,9 +193,9 @@ def test_a_file_that_format_1_had_only_begun_is_a_new_one(tmp_path):
 def test_a_newer_format_is_refused_and_left_as_it_is(name, tmp_path):
     path = unpack(name, tmp_path) / FILES[name]
     execute(path, "ALTER TABLE state RENAME TO other")
-    execute(path, "PRAGMA user_version = 6")
+    execute(path, "PRAGMA user_version = 7")
     before = path.read_bytes()
-    with pytest.raises(StorageError, match="^it has format 6, .* 1 to 5: use a newer release$"):
+    with pytest.raises(StorageError, match="^it has format 7, .* 1 to 6: use a newer release$"):
         opened(tmp_path)
     assert path.read_bytes() == before
 
@@ -210,6 +210,8 @@ def test_a_newer_format_is_refused_and_left_as_it_is(name, tmp_path):
         ("format2/0", "DROP TABLE snapshot"),
         ("format3/0", "UPDATE session SET sequence = 1"),
         ("format4/0", "UPDATE state SET current_term = 99"),
+        ("format5/0", "UPDATE log SET expected = 'other' WHERE compares"),
+        ("format5/0", "UPDATE upgraded SET node_id = 7 WHERE node_id = 1"),
     ],
 )
 def test_a_damaged_file_is_not_migrated(name, damage, tmp_path):

@@ -229,12 +229,12 @@ def test_a_rollback_of_each_server_and_a_new_upgrade_lose_nothing(cluster, relea
     values = {key: value * 200_000 for key, value in VALUES.items()}  # A copy takes a while.
     fill(cluster, values)
     for script in unpacked(release) / SERVER, SERVER:
-        cluster.script, is_old = script, script != SERVER and release not in since("1.6.0")
+        cluster.script = script
         for n in range(3):
-            stop(cluster, n, empty=is_old)
+            stop(cluster, n, empty=script != SERVER)
             cluster.start(n)
             await_level(cluster)
         assert has(cluster, values)
-        if is_old:
+        if script != SERVER and release not in since("1.6.0"):
             code, lines = status(cluster, 0, cwd=tmp_path)
             assert code == 1 and "too old to name the others" in lines[-1]

@@ -249,7 +249,7 @@ def test_a_server_of_1_4_0_stops_the_new_commands_and_never_applies_one(spawn, t
 
     cluster.is_old = True
     old = cluster.break_down(2, "kill")()
-    assert old.wait() == 1 and "it has format 5" in old.err
+    assert old.wait() == 1 and "it has format 6" in old.err
     (cluster.folders[2] / "data").rename(tmp_path / "moved")
     cluster.start(2)
     cluster.write("last", "1")

@@ -1,0 +1,82 @@
+"""The commands of the store: which there are, and what each does to the value of its key.
+
+Each kind of command is a class of entries. Its fields are fields of the message Entry in
+raft.proto, with the same names and defaults. Every kind begins with the five fields of the class
+Entry, and has `apply`. Raft, the network and the disk carry an entry without knowing its kind.
+
+`apply` gets the value of the key, or None if the key is absent. It returns the command's result and
+the new value, or None to delete the key. If the result is False, the value stays as it is. Every
+server runs `apply` on its own, so it must not raise, nor depend on a clock or on chance.
+"""
+
+from collections.abc import Mapping
+from typing import Any, NamedTuple, TypeAlias
+
+
+class Entry(NamedTuple):
+    """Set a key to a value. An empty key is the no-op of a new leader (§8)."""
+
+    term: int = 0
+    key: str = ""
+    value: str = ""
+    client_id: int = 0  # 0: the client has no session
+    sequence: int = 0  # A client that may retry numbers its commands: 1, 2, 3, ...
+
+    def apply(self, old: str | None) -> tuple[bool, str | None]:
+        return True, self.value
+
+
+class SwapEntry(NamedTuple):
+    """Compare-and-set, or delete."""
+
+    term: int = 0
+    key: str = ""
+    value: str = ""
+    client_id: int = 0
+    sequence: int = 0
+    compares: bool = False  # the key must have the expected value; else it must have any
+    expected: str | None = None  # None: the key must be absent
+    deletes: bool = False
+
+    def apply(self, old: str | None) -> tuple[bool, str | None]:
+        is_found = old == self.expected if self.compares else old is not None
+        return is_found, None if self.deletes else self.value
+
+
+# The version that each kind needs on every server; a new kind takes the next number. A server
+# announces the highest one here (_versions.py). From version 1 on, the client is told the result.
+VERSIONS: dict[Any, int] = {Entry: 0, SwapEntry: 1}
+
+AnyEntry: TypeAlias = Any  # of one of these kinds
+_FIELDS = {kind: frozenset(kind._fields) for kind in VERSIONS}
+
+
+class UnknownCommand(Exception):
+    """An entry has fields that no kind of this server has."""
+
+
+def entry_of(fields: Mapping[str, object]) -> AnyEntry:
+    """Return the entry of the first kind that has all these fields, or raise UnknownCommand."""
+    if "expected" in fields and "compares" not in fields and "deletes" not in fields:
+        fields = {name: it for name, it in fields.items() if name != "expected"}  # It is unused.
+    for kind, names in _FIELDS.items():
+        if names.issuperset(fields):
+            return kind(**fields)
+    raise UnknownCommand
+
+
+def version_of(entry: AnyEntry) -> int:
+    """Return the version that a server needs to apply an entry."""
+    return VERSIONS[type(entry)]
+
+
+def sizes_of(entry: AnyEntry) -> list[int]:
+    """Return the bytes in each text of an entry: its key, its value, and any others."""
+    return [len(it.encode()) for it in entry if isinstance(it, str)]
+
+
+def name_of(entry: AnyEntry) -> str:
+    """Return the name under which --verbose logs a command."""
+    if isinstance(entry, SwapEntry):
+        return "cas" if entry.compares else "delete"
+    return "setval" if isinstance(entry, Entry) else type(entry).__name__
