@@ -1,21 +1,30 @@
 """The one encoding of an entry, on the network and on the disk: the message Entry of raft.proto."""
 
+from operator import attrgetter
 from typing import Any
 
 import proto_stubs
-from commands import AnyEntry, UnknownCommand, entry_of
+from _commands import AnyEntry, Entry, UnknownCommand, entry_of
 from google.protobuf.unknown_fields import UnknownFieldSet
 
 with proto_stubs.up_to_date("raft.proto"):
-    import raft_pb2 as messages
+    from raft_pb2 import Entry as Message
+
+_COMMON = attrgetter(*Entry._fields)
+_MORE = {f.name: f.has_presence for f in Message.DESCRIPTOR.fields if f.name not in Entry._fields}
 
 
-def encode(entry: AnyEntry) -> Any:
-    return messages.Entry(**entry._asdict())
+def encode(entry: AnyEntry) -> dict[str, object]:
+    """Return the fields of an entry's message: a request takes them faster than a whole one."""
+    return entry._asdict()
 
 
 def decode(message: Any) -> AnyEntry:
     """Undo `encode`. Raise UnknownCommand rather than skip a field, which might change the kind."""
     if len(UnknownFieldSet(message)):
         raise UnknownCommand
-    return entry_of({field.name: value for field, value in message.ListFields()})
+    more = {}
+    for name, is_optional in _MORE.items():
+        if message.HasField(name) if is_optional else getattr(message, name):
+            more[name] = getattr(message, name)
+    return entry_of(_COMMON(message), more) if more else Entry(*_COMMON(message))

@@ -1,6 +1,6 @@
 """Keeps a command away from servers that are too old for it, and would take it for a plain write.
 
-Each server announces the version of its commands (commands.py). A command is refused until every
+Each server announces the version of its commands (_commands.py). A command is refused until every
 server is known to have the version that it needs. If a server is downgraded after that, it gets a
 snapshot in place of the entries that it cannot apply.
 
@@ -17,8 +17,8 @@ from functools import lru_cache
 from itertools import takewhile
 from typing import TYPE_CHECKING, Any
 
+from _commands import VERSIONS, AnyEntry, version_of
 from _contract import NEEDS_LATER, NEEDS_UPGRADE, NOT_ANSWERED
-from commands import VERSIONS, AnyEntry, version_of
 from replica import Replica
 
 if TYPE_CHECKING:
@@ -28,12 +28,13 @@ if TYPE_CHECKING:
 OWN = max(VERSIONS.values())
 
 
-def sendable(replica: Replica, peer: int, first: int, entries: Iterable[AnyEntry]) -> tuple:
+def sendable(replica: Replica, peer: int, first: int, entries: tuple) -> tuple:
     """Return the entries, which begin at the index `first`, as far as a peer can apply them."""
     # An older release may have replaced the peer since its last reply. That one cannot read the
     # peer's disk, so it starts empty, and rejects all but a request from index 1 on.
     version = _read(replica.upgraded).get(peer, 0) if first > 1 else 0
-    return tuple(takewhile(lambda entry: version_of(entry) <= version, entries))
+    known = takewhile(lambda entry: version_of(entry) <= version, entries)
+    return entries if version >= OWN else tuple(known)
 
 
 def answering(leadership: "Leadership") -> dict[int, int]:

@@ -18,8 +18,8 @@ import zlib
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from _encoding import decode, encode, messages
-from commands import AnyEntry, UnknownCommand, entry_of
+from _commands import AnyEntry, Entry, SwapEntry, UnknownCommand
+from _encoding import Message, decode, encode
 
 FORMAT = 6
 EMPTY = 0  # in place of a format: nothing was ever saved in the file
@@ -61,7 +61,6 @@ _FORMAT_6 = (
 )
 _STATE = ["node_id", "members", "current_term", "voted_for", "snapshot_index", "snapshot_term"]
 _STATE += ["last_index", "snapshot_sum", "saves", "directories", "is_recovering", "committed"]
-_OLD_ENTRY = ("term", "key", "value", "client_id", "sequence", "compares", "expected", "deletes")
 
 Owner = tuple[int, str]  # a server's id, and all ids of its cluster, such as "0 1 2"
 
@@ -148,19 +147,22 @@ def read_rows(db: sqlite3.Connection, columns: str, table: str, *added: str) -> 
 
 def read_log(db: sqlite3.Connection, where: str = "") -> dict[int, AnyEntry]:
     """Return the entries of the log by their indices, in order."""
-    rows = read_rows(db, "position, entry", f"log {where} ORDER BY position")
-    return {index: decode(messages.Entry.FromString(entry)) for index, entry in rows}
+    rows = db.execute(f"SELECT * FROM log {where} ORDER BY position").fetchall()
+    if any(zlib.crc32(entry, index) != crc for index, entry, crc in rows):
+        raise StorageError("it is damaged: a row of the log has changed")
+    return {index: decode(Message.FromString(entry)) for index, entry, _ in rows}
 
 
 def write_log(db: sqlite3.Connection, entries: Iterable[tuple[int, AnyEntry]]) -> None:
     """Add entries to the log, each with its index."""
-    rows = (checked((index, encode(entry).SerializeToString())) for index, entry in entries)
+    encoded = ((index, Message(**encode(it)).SerializeToString()) for index, it in entries)
+    rows = ((index, entry, zlib.crc32(entry, index)) for index, entry in encoded)
     db.executemany("INSERT INTO log VALUES (?, ?, ?)", rows)
 
 
 def write_entries(db: sqlite3.Connection, rows: Iterable[tuple]) -> None:
-    """Add rows of an earlier format to the log: a position, and five or all of _OLD_ENTRY."""
-    write_log(db, ((at, entry_of(dict(zip(_OLD_ENTRY, it, strict=False)))) for at, *it in rows))
+    """Add rows of an earlier format to the log: a position, and the fields of an entry."""
+    write_log(db, ((at, (SwapEntry if it[5:] else Entry)(*it)) for at, *it in rows))
 
 
 def write_sessions(db: sqlite3.Connection, rows: Iterable[tuple]) -> None:
@@ -223,7 +225,8 @@ def migrate(db: sqlite3.Connection, version: int, owner: Owner, saves: int = 0) 
     if version < 5:
         _run(db, *_FORMAT_5)
     if version < 6:  # These rows get new checksums, so the old ones are checked first.
-        log += read_rows(db, ", ".join(("position", *_OLD_ENTRY[:5])), "log", *_OLD_ENTRY[5:])
+        columns = "position, term, key, value, client_id, sequence"
+        log += read_rows(db, columns, "log", "compares", "expected", "deletes")
         _run(db, *_FORMAT_6)
         write_entries(db, log)
     db.execute(f"PRAGMA user_version = {FORMAT}")

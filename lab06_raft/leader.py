@@ -8,12 +8,11 @@ such a call is under way.
 from dataclasses import dataclass
 
 import _versions
-from commands import AnyEntry, entry_of
+from _commands import AnyEntry, Entry, in_term
 from protocol import (
     AppendEntriesReply,
     AppendEntriesRequest,
     Call,
-    Entry,
     InstallSnapshotReply,
     InstallSnapshotRequest,
     Place,
@@ -70,18 +69,18 @@ class Leadership:
 
     # Clients
 
-    def propose(self, command: AnyEntry) -> Place | None:
-        """Append a command to the log; return None if too many wait already.
+    def propose(self, command: AnyEntry, *more: AnyEntry) -> Place | None:
+        """Append commands to the log; return the last one's place, or None if too many would wait.
 
         They wait for their commit, or for the disk of this server, which may hang.
 
-        The command goes out with the next `replicate` or `broadcast`.
+        The commands go out with the next `replicate` or `broadcast`.
         """
         first = min(self.replica.commit_index, self.log.saved_index) + 1
-        limits = self.limits.waiting_entries, self.limits.waiting_size
+        limits = self.limits.waiting_entries - len(more), self.limits.waiting_size
         if self.log.reaches(first, self.log.last_index, *limits):
             return None
-        self.log.append([entry_of(command._asdict() | {"term": self.term})])
+        self.log.append([in_term(it, self.term) for it in (command, *more)])
         return Place(self.log.last_index, self.term)
 
     def start_read(self) -> Read:
@@ -220,9 +219,11 @@ class Leadership:
         But the space of deleted values does not wait for a follower that is away.
         """
         last, start = self.replica.commit_index, self.log.snapshot_index
-        limits = 10 * self.limits.snapshot_after, 40 * self.limits.snapshot_after_size
-        if not self.log.reaches(start + 1, last, *limits):
-            frees = self.replica.has_shrunk
+        count, size = self.limits.snapshot_after, self.limits.snapshot_after_size
+        frees = self.replica.has_shrunk
+        if not (frees or self.log.reaches(start + 1, last, count, size)):
+            return
+        if not self.log.reaches(start + 1, last, 10 * count, 40 * size):
             held = (self._held(it) for it in self.followers.values() if not (frees and it.is_away))
             # 0: not known yet. One that is behind the log needs a snapshot in any case.
             last = min([last, *(index for index in held if index and index >= start)])

@@ -9,7 +9,7 @@ Indices are the paper's: the first entry ever has the index 1.
 from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
 
-from commands import Entry, sizes_of
+from _commands import Entry, sizes_of
 
 
 class Log:

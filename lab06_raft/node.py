@@ -141,14 +141,13 @@ class Node:
     async def saved(self) -> None:
         """Wait until all changes so far are on disk."""
         if self._is_saving:
-            saved = self.loop.create_future()
-            release = partial(_release, saved)
-            self._when_saved(release)
+            saved = asyncio.Event()
+            self._when_saved(saved.set)
             try:
-                await saved
+                await saved.wait()
             finally:  # a disk may hang for days, and its peers give up each call after a moment
-                self._after_save.pop(release, None)
-                self._after_next.pop(release, None)
+                self._after_save.pop(saved.set, None)
+                self._after_next.pop(saved.set, None)
 
     def _tell_watchers(self, received: bool, call: Call, reply=None) -> None:
         for watcher in self.watchers:
@@ -363,11 +362,6 @@ class Node:
         """Not used here: programs written against 1.5.0 and 1.6.0 call it for an AppendEntries."""
         request = SimpleNamespace(leader_id=leader, upgraded=upgraded, older=older)
         self.versions.hear_request(request)
-
-
-def _release(future: asyncio.Future) -> None:
-    if not future.done():  # it is done if the peer no longer waits for the reply
-        future.set_result(None)
 
 
 # Not used here: programs written against version 1.0.0 import these names from this module.

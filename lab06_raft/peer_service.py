@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Any, TypeAlias
 
-from commands import UnknownCommand
+from _commands import UnknownCommand
 from google.protobuf.message import DecodeError
 from node import Node
 from parts import Assembly

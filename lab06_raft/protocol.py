@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from commands import Entry, SwapEntry
+from _commands import Entry, SwapEntry
 
 _ID = re.compile(r"([0-9]{1,9}):([0-9a-f]{1,8})")
 

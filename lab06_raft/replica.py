@@ -80,15 +80,16 @@ class Replica:
 
     def commit(self, index: int) -> None:
         """Advance the commit index and apply what it has passed (§5.3)."""
-        for passed in range(self.commit_index + 1, index + 1):
-            change = self.machine.apply(passed, entry := self.log[passed])
-            self.commit_index = passed
-            # A change is kept until the compaction, and its value may be far larger than its entry.
-            self._peak_size += max(0, len(change.value or "") - len(entry.value))
-            if self.machine.size > self._peak_size:
-                self._peak_size = self.machine.size
-            elif self.machine.size <= self._peak_size - self.limits.snapshot_after_size:
-                self._shrunk_at, self._peak_size = passed, self.machine.size
+        machine, start = self.machine, self.log.snapshot_index
+        for entry in self.log.entries[self.commit_index - start : max(index - start, 0)]:
+            self.commit_index += 1
+            value = machine.apply(self.commit_index, entry)[1]
+            if value and value is not entry.value:  # It is kept for the compaction, beside the log.
+                self._peak_size += len(value)
+            if machine.size > self._peak_size:
+                self._peak_size = machine.size
+            elif machine.size <= self._peak_size - self.limits.snapshot_after_size:
+                self._shrunk_at, self._peak_size = self.commit_index, machine.size
 
     def outcome(self, place: Place) -> bool | None:
         """Tell whether a command is done (True), lost (False), or still undecided (None)."""

@@ -6,9 +6,9 @@ import secrets
 from collections.abc import AsyncIterator, Iterator
 
 import protocol
+from _commands import AnyEntry, Entry, SwapEntry, UnknownCommand, name_of, sizes_of, version_of
 from _contract import MAX_COMMAND, MAX_RESULTS, NEEDS_LATER, PAGE_SIZE, THIS_ONE
 from _encoding import decode
-from commands import AnyEntry, Entry, SwapEntry, UnknownCommand, name_of, sizes_of, version_of
 from lines import Printer
 from node import Node
 from peer_service import MAX_INDEX, Context, Message, PeerServicer
@@ -58,8 +58,6 @@ class RaftServicer(PeerServicer):
         self.node.suspend(request.period)
         return messages.SuspendReply()  # still goes out
 
-    # Commands: one at any server, or several at the leader
-
     async def SetVal(self, request: Message, context: Context) -> Message:
         return await self._write_one(request, Entry(0, request.key, request.value), context)
 
@@ -73,7 +71,8 @@ class RaftServicer(PeerServicer):
         return await self._write_one(request, SwapEntry(0, request.key, deletes=True), context)
 
     async def SetVals(self, request: Message, context: Context) -> Message:
-        entries = [Entry(0, it.key, it.value) for it in request.values]
+        numbered = enumerate(request.values, request.sequence)
+        entries = [Entry(0, it.key, it.value, request.client_id, n) for n, it in numbered]
         return await self._write_all(request, entries, context)
 
     async def Execute(self, request: Message, context: Context) -> Message:
@@ -81,14 +80,16 @@ class RaftServicer(PeerServicer):
             reason = f"a request has at most {MAX_RESULTS} commands"
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
         try:
-            entries = list(map(decode, request.values))
+            numbered = list(enumerate(map(decode, request.values), request.sequence))
         except UnknownCommand:
             await context.abort(grpc.StatusCode.FAILED_PRECONDITION, NEEDS_LATER + THIS_ONE)
+        entries = [it._replace(client_id=request.client_id, sequence=n) for n, it in numbered]
         return await self._write_all(request, entries, context)
 
     ExecuteChecked = Execute
 
     async def _write_one(self, request: Message, entry: AnyEntry, context: Context) -> Message:
+        """Answer a request with one command, which a follower passes on to the leader."""
         if version_of(entry) and not request.client_id:  # Only a session keeps a result.
             request.client_id, request.sequence = secrets.randbits(62) + 1, 1
         entry = entry._replace(client_id=request.client_id, sequence=request.sequence)
@@ -109,12 +110,11 @@ class RaftServicer(PeerServicer):
         return reply
 
     async def _write_all(self, request: Message, entries: list, context: Context) -> Message:
+        """Answer a request with several commands, which only the leader takes."""
         await self._check_sizes(entries, context)
         if not (entries and request.client_id and 0 < request.sequence <= MAX_INDEX):
             reason = "expected commands of a session, numbered 1, 2, 3, ..."
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
-        numbered = enumerate(entries, request.sequence)
-        entries = [it._replace(client_id=request.client_id, sequence=n) for n, it in numbered]
         if not self.raft.leadership:
             self._log(entries, False, context)
             return messages.SetValsReply()
@@ -149,7 +149,8 @@ class RaftServicer(PeerServicer):
         done = self.raft.replica.machine.sessions.get(last.client_id, 0)
         if last.client_id and done >= last.sequence:
             return self.raft.replica.last_place() if done == last.sequence else None
-        if not (leadership and all(leadership.propose(it) for it in others if it.sequence > done)):
+        new = [it for it in others if it.sequence > done]
+        if not leadership or (new and not leadership.propose(*new)):
             return None
         return await self.node.waiting.commit(last, timeout)
 
@@ -215,8 +216,6 @@ class RaftServicer(PeerServicer):
         if reply.success and await self.node.waiting.until(is_here, timeout):
             self.node.step(raft.learn_commit, place)
         return reply
-
-    # Reads
 
     async def GetVal(self, request: Message, context: Context) -> Message:
         await self._check(context)

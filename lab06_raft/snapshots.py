@@ -32,6 +32,7 @@ class Outgoing:
             size += text_size(key, snapshot.values[key])
             end += 1
         done = end == len(self._keys)
+        sessions, results = snapshot.sessions.items() if done else (), snapshot.results
         return InstallSnapshotRequest(
             term,
             leader_id,
@@ -39,7 +40,7 @@ class Outgoing:
             snapshot.term,
             self._offset,
             tuple(values),
-            _sessions(snapshot) if done else (),
+            tuple((*it, results[it[0]]) if it[0] in results else it for it in sessions),
             done,
         )
 
@@ -74,14 +75,6 @@ class Incoming:
                 if results:
                     self.snapshot.results[client_id] = results[0]
             self.is_complete = request.done
-
-
-def _sessions(snapshot: Snapshot) -> tuple[tuple[int, int] | tuple[int, int, bytes], ...]:
-    results = snapshot.results
-    return tuple(
-        (client, sequence, results[client]) if client in results else (client, sequence)
-        for client, sequence in snapshot.sessions.items()
-    )
 
 
 def _source(request: InstallSnapshotRequest) -> tuple[int, int, int]:

@@ -3,7 +3,7 @@
 A client that retries cannot know whether its first attempt is in the log. So a client with a
 session has an id and numbers its commands; an entry whose number is not above the last one of its
 session changes nothing (§8; §6.3 of Ongaro's dissertation). All servers apply the same log, so
-they agree on it. commands.py says what each command does.
+they agree on it. _commands.py says what each command does.
 
 All commands but the plain write have a result, which a retry must get again. One request can hold
 many commands, so a session keeps the results of its last MAX_RESULTS. They take two bits each, the
@@ -13,25 +13,19 @@ latest lowest, so that those of all sessions fit into one message.
 import math
 from collections.abc import Mapping, Sequence
 from itertools import takewhile
-from typing import NamedTuple
 
+from _commands import Entry, version_of
 from _contract import MAX_RESULTS
-from commands import Entry, version_of
 from ordered import Ordered
 
 MAX_SESSIONS = 10_000  # beyond that, the session that was used longest ago is forgotten
 _RESULTS = (None, False, True)  # by their two bits
 _KEPT_BITS = (1 << 2 * MAX_RESULTS) - 1
 
-
-class Change(NamedTuple):
-    """What one entry has changed."""
-
-    key: str = ""  # "": no value
-    value: str | None = None  # None: the key is deleted
-    client_id: int = 0  # 0: no session
-    sequence: int = 0
-    results: bytes = b""
+# What an entry has changed: a key ("" for none) and its value (None: deleted), and the id (0 for
+# none), sequence number and results of a session. A named tuple would slow the garbage collector.
+Change = tuple[str, str | None, int, int, bytes]
+_NOTHING: Change = "", None, 0, 0, b""
 
 
 class StateMachine:
@@ -62,15 +56,18 @@ class StateMachine:
 
     def apply(self, index: int, entry: Entry) -> Change:
         """Carry out the entry at `index`, unless its session has seen that number already."""
-        key, client_id, change = entry.key, entry.client_id, Change()
-        if not client_id or entry.sequence > self.sessions.get(client_id, 0):
-            result, value = entry.apply(self.values.get(key))
-            if client_id:
+        key, client_id, sequence = entry.key, entry.client_id, entry.sequence
+        if client_id and sequence <= self.sessions.get(client_id, 0):
+            self._changes[index] = _NOTHING
+            return _NOTHING
+        result, value = entry.apply(self.values.get(key))
+        if client_id:
+            if version_of(entry) or client_id in self.results:
                 self._keep_result(entry, bool(result) if version_of(entry) else None)
-                self._use_session(index, entry)
-            changed = self._set(key, value) if result and key else ("", None)
-            change = Change(*changed, client_id, entry.sequence, self.results.get(client_id, b""))
-        self._changes[index] = change
+            self._use_session(index, entry)
+        session = client_id, sequence, self.results.get(client_id, b"")
+        changed = self._set(key, value) if result and key else ("", None)
+        change = self._changes[index] = changed + session
         return change
 
     def _set(self, key: str, value: str | None) -> tuple[str, str | None]:
@@ -111,8 +108,8 @@ class StateMachine:
 
     def has_done(self, index: int, entry: Entry) -> bool:
         """Tell whether an applied entry's command has taken effect, here or in an earlier copy."""
-        is_first = self._changes.get(index, entry).client_id == entry.client_id
-        return is_first or self.sessions.get(entry.client_id) == entry.sequence
+        is_skipped = entry.client_id and self._changes.get(index) == _NOTHING
+        return not is_skipped or self.sessions.get(entry.client_id) == entry.sequence
 
     def may_have_forgotten(
         self, client_id: int, since: int = 0, coming: Sequence[Entry] = ()
@@ -138,16 +135,17 @@ class StateMachine:
         forget about them.
         """
         values, sessions = {}, {}
-        for change in map(self._changes.pop, range(first, first + len(entries))):
-            if change.key:
-                values[change.key] = change.value
-            if change.client_id:
-                sessions.pop(change.client_id, None)
-                sessions[change.client_id] = change.sequence
+        for index in range(first, first + len(entries)):
+            key, value, client_id, sequence, _ = self._changes.pop(index)
+            if key:
+                values[key] = value
+            if client_id:
+                sessions.pop(client_id, None)
+                sessions[client_id] = sequence
         return values, sessions
 
     def take_results(self, first: int, entries: Sequence[Entry]) -> dict[int, bytes]:
         """Return the results that these entries' sessions had after them; before `take_changes`."""
         changes = (self._changes[index] for index in range(first, first + len(entries)))
-        results = {change.client_id: change.results for change in changes}
+        results = {client_id: packed for _, _, client_id, _, packed in changes}
         return {client_id: packed for client_id, packed in results.items() if packed}

@@ -14,7 +14,7 @@ import asyncio
 from collections import deque
 from collections.abc import Callable
 
-from commands import AnyEntry
+from _commands import AnyEntry
 from protocol import Place, Read
 from raft import Raft
 

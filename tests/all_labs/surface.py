@@ -45,7 +45,7 @@ def parameters(thing):
 
 def modules_in(folder):
     if folder.name != "labtools":
-        return [each.name for each in pkgutil.iter_modules([str(folder)])]
+        return [each.name for each in pkgutil.iter_modules([str(folder)]) if each.name[0] != "_"]
     version = getattr(importlib.import_module("labtools"), "__version__", "1.1.0")
     if tuple(map(int, version.split("."))) >= (1, 3):
         # The older names are compared with the older releases. 1.3.0 has no clients to look up.

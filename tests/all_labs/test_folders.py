@@ -29,7 +29,7 @@ CORES = [
     "lab05_chord/transfer.py",
     "lab06_raft/_contract.py",
     "lab06_raft/_versions.py",
-    "lab06_raft/commands.py",
+    "lab06_raft/_commands.py",
     "lab06_raft/guard.py",
     "lab06_raft/last_election.py",
     "lab06_raft/leader.py",

@@ -1,15 +1,14 @@
 """The commands of the store: which there are, and what each does to the value of its key.
 
-Each kind of command is a class of entries. Its fields are fields of the message Entry in
-raft.proto, with the same names and defaults. Every kind begins with the five fields of the class
-Entry, and has `apply`. Raft, the network and the disk carry an entry without knowing its kind.
+Each kind of command is a class of entries. It begins with the five fields of the class Entry. Its
+further fields are in the message Entry of raft.proto too, with the same names and defaults, and one
+that is set shows the kind. Raft, the network and the disk carry an entry without knowing its kind.
 
 `apply` gets the value of the key, or None if the key is absent. It returns the command's result and
 the new value, or None to delete the key. If the result is False, the value stays as it is. Every
 server runs `apply` on its own, so it must not raise, nor depend on a clock or on chance.
 """
 
-from collections.abc import Mapping
 from typing import Any, NamedTuple, TypeAlias
 
 
@@ -46,23 +45,28 @@ class SwapEntry(NamedTuple):
 # The version that each kind needs on every server; a new kind takes the next number. A server
 # announces the highest one here (_versions.py). From version 1 on, the client is told the result.
 VERSIONS: dict[Any, int] = {Entry: 0, SwapEntry: 1}
-
 AnyEntry: TypeAlias = Any  # of one of these kinds
-_FIELDS = {kind: frozenset(kind._fields) for kind in VERSIONS}
 
 
 class UnknownCommand(Exception):
     """An entry has fields that no kind of this server has."""
 
 
-def entry_of(fields: Mapping[str, object]) -> AnyEntry:
-    """Return the entry of the first kind that has all these fields, or raise UnknownCommand."""
-    if "expected" in fields and "compares" not in fields and "deletes" not in fields:
-        fields = {name: it for name, it in fields.items() if name != "expected"}  # It is unused.
-    for kind, names in _FIELDS.items():
-        if names.issuperset(fields):
-            return kind(**fields)
+def entry_of(common: tuple, more: dict[str, Any]) -> AnyEntry:
+    """Return the entry with the five fields of Entry and `more`, of the first kind that has all."""
+    if more.keys() == {"expected"}:  # That alone is unused.
+        return Entry(*common)
+    for kind in VERSIONS:
+        if more.keys() <= set(kind._fields):
+            return kind(*common, **more)
     raise UnknownCommand
+
+
+def in_term(command: AnyEntry, term: int) -> AnyEntry:
+    """Return a command as an entry of a term."""
+    if type(command) not in VERSIONS:  # A protocol.Command or Swap lacks that field.
+        return (SwapEntry if command[4:] else Entry)(term, *command)
+    return command._make((term, *command[1:]))
 
 
 def version_of(entry: AnyEntry) -> int:
@@ -72,7 +76,8 @@ def version_of(entry: AnyEntry) -> int:
 
 def sizes_of(entry: AnyEntry) -> list[int]:
     """Return the bytes in each text of an entry: its key, its value, and any others."""
-    return [len(it.encode()) for it in entry if isinstance(it, str)]
+    more = [len(it.encode()) for it in entry[5:] if isinstance(it, str)] if entry[5:] else ()
+    return [len(entry.key.encode()), len(entry.value.encode()), *more]
 
 
 def name_of(entry: AnyEntry) -> str:
