@@ -1,0 +1,75 @@
+"""Lab 6 carries a command without knowing its kind, so a new one touches little."""
+
+import random
+import shutil
+from contextlib import closing
+
+import pytest
+
+from labtools.catalog import ROOT
+from tests.lab06.cluster import SERVER, messages
+from tests.lab06.core import append
+from tests.lab06.disks import MEMBERS, Disk, unsaved
+from tests.lab06.test_operators import await_level, fill, stop
+from tests.lab06.test_store import client_of
+from tests.support.harness import load
+from tests.support.marks import seeds
+from tests.support.releases import unpacked
+
+commands, peers = load(ROOT / "lab06_raft/_commands.py"), load(ROOT / "lab06_raft/peers.py")
+TEXTS = ["", "0", "k", "\0'\"", "я\U0001fae8", "x" * 70_000]
+SAMPLES = {int: [0, 1, 2**63 - 1], bool: [False, True], str: TEXTS, str | None: [None, *TEXTS]}
+COUNTER = """
+class CountEntry(NamedTuple("Fields", [*Entry.__annotations__.items(), ("counts", bool)])):
+    def apply(self, old):
+        return True, str(int(old or 0) + 1)
+"""
+
+
+@pytest.mark.parametrize("seed", seeds(4))
+def test_every_entry_comes_back_from_the_network_and_from_the_disk(seed, tmp_path):
+    pick, entries = random.Random(seed).choice, []
+    for kind in [*commands.VERSIONS] * 200:
+        entry = kind(*(pick(SAMPLES[it]) for it in kind.__annotations__.values()))
+        if kind is commands.Entry or any(it is True for it in entry):  # A flag shows the kind.
+            entries.append(entry)
+    data = peers.to_message(append(1, entries=entries)).SerializeToString()
+    received = peers.from_message(messages.AppendEntriesRequest.FromString(data)).entries
+    with closing(Disk(tmp_path, 0, MEMBERS)) as disk:
+        disk.save(unsaved(entries=received))
+        assert list(map(repr, disk.load().log)) == list(map(repr, entries))
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+def test_a_new_command_waits_for_all_servers_and_survives_snapshots_and_restarts(start, tmp_path):
+    lab = shutil.copytree(ROOT / "lab06_raft", tmp_path / "lab")
+    for file, old, new in [
+        ("raft.proto", "bool deletes = 8;", "bool deletes = 8; bool counts = 9;"),
+        ("_commands.py", "\n# The version", f"{COUNTER}# The version"),
+        ("_commands.py", "SwapEntry: 1}", "SwapEntry: 1, CountEntry: 2}"),
+        ("raft_client/_cluster.py", '""), deletes=True', '""), counts=True'),  # in `delete`
+    ]:
+        (lab / file).write_text((lab / file).read_text("utf-8").replace(old, new), "utf-8")
+    cluster = start(3, "--data-dir", "data", script=unpacked("b9e0069") / SERVER)
+    with client_of(cluster, load(lab / "raft_client").Client) as store:
+        count = store.delete
+        for n, script in (0, lab), (1, ROOT / "lab06_raft"), (2, lab), (1, lab):
+            await_level(cluster)
+            with pytest.raises(ConnectionError, match="needs an upgrade of all servers"):
+                count("n")
+            assert store.compare_and_set("free", None, None)
+            cluster.script = script / "server.py"
+            cluster.break_down(n, "kill")()
+        await_level(cluster)
+        assert count("n") and count("n")
+        fill(cluster, dict.fromkeys("abcdef", "x" * 900_000))  # The log is compacted.
+        stop(cluster, 0, empty=True)
+        cluster.start(0)
+        await_level(cluster)
+        stop(cluster, 0, 1, 2)
+        cluster.start(0), cluster.start(1)  # They know the version of server 2 from their disks.
+        assert count("n") and store.get("n") == "3"
+    stop(cluster, 0)
+    cluster.script = SERVER
+    assert cluster.start(0).wait() == 1 and "does not know" in cluster.servers[0].err
