@@ -43,8 +43,9 @@ JUDGES = {
         core replication fuzz storage damage migration snapshots sending forgetting state_machine
         swaps log lost_disks node reads saves times reports timeline lines parts simulated_servers
         tests/lab06/test_simulation.py::test_no_seed_violates_a_property_or_loses_what_was_acknowledged
-        service durability hostile faults client library store growth operators commands watch assignment
-        scripts tests/all_labs/test_verbose.py::test_lab_6_logs_elections_commands_and_peers
+        service durability hostile faults client library store growth operators commands watch
+        assignment scripts
+        tests/all_labs/test_verbose.py::test_lab_6_logs_elections_commands_and_peers
     """,
 }
 
