@@ -1,11 +1,11 @@
 """The commands of the store: which there are, and what each does to the value of its key.
 
 Each kind of command is a class of entries. It begins with the five fields of the class Entry. Its
-further fields are in the message Entry of raft.proto too, with the same names and defaults, and one
-that is set shows the kind. Raft, the network and the disk carry an entry without knowing its kind.
+further fields are in the message Entry of raft.proto too. A client selects the kind by giving one
+of them another value than its default. Raft, the network and the disk never look at the kind.
 
-`apply` gets the value of the key, or None if the key is absent. It returns the command's result and
-the new value, or None to delete the key. If the result is False, the value stays as it is. Every
+`apply` gets the value of the key, or None if the key is absent. It returns the result, True or
+False, and the new value, or None to delete the key. After False, the value stays as it is. Every
 server runs `apply` on its own, so it must not raise, nor depend on a clock or on chance.
 """
 
@@ -43,7 +43,7 @@ class SwapEntry(NamedTuple):
 
 
 # The version that each kind needs on every server; a new kind takes the next number. A server
-# announces the highest one here (_versions.py). From version 1 on, the client is told the result.
+# announces the highest one (_versions.py). All kinds but Entry tell the client their result.
 VERSIONS: dict[Any, int] = {Entry: 0, SwapEntry: 1}
 AnyEntry: TypeAlias = Any  # of one of these kinds
 
@@ -54,7 +54,7 @@ class UnknownCommand(Exception):
 
 def entry_of(common: tuple, more: dict[str, Any]) -> AnyEntry:
     """Return the entry with the five fields of Entry and `more`, of the first kind that has all."""
-    if more.keys() == {"expected"}:  # That alone is unused.
+    if more.keys() == {"expected"}:  # It means nothing without `compares`.
         return Entry(*common)
     for kind in VERSIONS:
         if more.keys() <= set(kind._fields):
@@ -64,7 +64,7 @@ def entry_of(common: tuple, more: dict[str, Any]) -> AnyEntry:
 
 def in_term(command: AnyEntry, term: int) -> AnyEntry:
     """Return a command as an entry of a term."""
-    if type(command) not in VERSIONS:  # A protocol.Command or Swap lacks that field.
+    if type(command) not in VERSIONS:  # A protocol.Command or Swap has no field for the term.
         return (SwapEntry if command[4:] else Entry)(term, *command)
     return command._make((term, *command[1:]))
 
@@ -84,4 +84,4 @@ def name_of(entry: AnyEntry) -> str:
     """Return the name under which --verbose logs a command."""
     if isinstance(entry, SwapEntry):
         return "cas" if entry.compares else "delete"
-    return "setval" if isinstance(entry, Entry) else type(entry).__name__
+    return "setval" if isinstance(entry, Entry) else type(entry).__name__.lower()

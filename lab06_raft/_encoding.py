@@ -15,7 +15,7 @@ _MORE = {f.name: f.has_presence for f in Message.DESCRIPTOR.fields if f.name not
 
 
 def encode(entry: AnyEntry) -> dict[str, object]:
-    """Return the fields of an entry's message: a request takes them faster than a whole one."""
+    """Return the fields of an entry's message. A request would have to copy a finished message."""
     return entry._asdict()
 
 

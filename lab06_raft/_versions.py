@@ -5,7 +5,8 @@ server is known to have the version that it needs. If a server is downgraded aft
 snapshot in place of the entries that it cannot apply.
 
 Leader and followers tell each other all versions that they know, and save them: the next leader
-must know them also for a server that is dead by then. Only a server's own word lowers its version.
+must know them also for a server that is dead by then. A version is lowered only on the server's own
+word, which the leader passes on as `older`. Releases before 1.5.0 announce nothing: version 0.
 
 Messages, the disk and `replica.upgraded` have the versions as words. "0 2 2:3" says that server 0
 has version 1, and server 2 version 3. Releases 1.5.0 and 1.6.0 skip the words with a colon.
@@ -30,8 +31,8 @@ OWN = max(VERSIONS.values())
 
 def sendable(replica: Replica, peer: int, first: int, entries: tuple) -> tuple:
     """Return the entries, which begin at the index `first`, as far as a peer can apply them."""
-    # An older release may have replaced the peer since its last reply. That one cannot read the
-    # peer's disk, so it starts empty, and rejects all but a request from index 1 on.
+    # An older server may have replaced the peer since its last reply. From 1.7.0 on it refuses what
+    # it does not know. An earlier one starts empty, and takes only a request from index 1 on.
     version = _read(replica.upgraded).get(peer, 0) if first > 1 else 0
     known = takewhile(lambda entry: version_of(entry) <= version, entries)
     return entries if version >= OWN else tuple(known)
@@ -63,11 +64,11 @@ class Versions:
         starts = (f"start server {it} once: it is down{NOT_ANSWERED}" for it in lacking)
         return f"{what} only after every server has answered a leader; {'; '.join(starts)}"
 
-    def request_fields(self) -> tuple[tuple[str, str], ...]:
-        """Return the fields with which an AppendEntries tells the versions."""
+    def tell(self, link: Any) -> None:
+        """Give a peers.Peer the words for its next AppendEntries."""
         running = answering(self._raft.leadership) if self._raft.leadership else {}
-        older = " ".join(f"{n}:{it}" if it else str(n) for n, it in running.items() if it < OWN)
-        return ("upgraded", self._text()), ("older", older)
+        older = (f"{n}:{it}" if it else n for n, it in running.items() if it < OWN)
+        link.all_upgraded, link.all_older = self._replica.upgraded | self._own, frozenset(older)
 
     def hear_request(self, request: Any) -> None:
         """Learn from a leader's AppendEntries. A leader of version 0 names no server."""
@@ -77,19 +78,15 @@ class Versions:
 
     def sign_reply(self, reply: Any) -> None:
         """Put the versions into the reply to a leader."""
-        reply.upgraded, reply.others_upgraded = True, self._text()
+        reply.upgraded = True
+        reply.others_upgraded = " ".join(map(str, self._replica.upgraded | self._own))
 
     def hear_reply(self, peer: int, link: object) -> None:
-        """Learn from the last reply of a peers.Peer. A program's own class may have only a flag."""
-        reply = getattr(link, "last_reply", None)
-        named = _read(reply.others_upgraded) if reply else {}
-        is_upgraded = reply.upgraded if reply else getattr(link, "is_upgraded", False)
+        """Learn from the last reply of a peers.Peer; a program's own class may tell nothing."""
+        named = _read(getattr(link, "its_upgraded", ""))
         followers = self._raft.leadership.followers if self._raft.leadership else {}
         unmet = {n: named.get(n, 0) for n, it in followers.items() if not it.answered_round}
-        self._learn(unmet, {peer: named.get(peer, 1) if is_upgraded else 0})
-
-    def _text(self) -> str:
-        return " ".join(sorted(map(str, self._replica.upgraded | self._own)))
+        self._learn(unmet, {peer: named.get(peer, 1) if getattr(link, "is_upgraded", False) else 0})
 
     def _learn(self, hearsay: dict[int, int], own_word: dict[int, int]) -> None:
         known, peers = _read(self._replica.upgraded), self._raft.peers

@@ -147,10 +147,12 @@ def read_rows(db: sqlite3.Connection, columns: str, table: str, *added: str) -> 
 
 def read_log(db: sqlite3.Connection, where: str = "") -> dict[int, AnyEntry]:
     """Return the entries of the log by their indices, in order."""
-    rows = db.execute(f"SELECT * FROM log {where} ORDER BY position").fetchall()
-    if any(zlib.crc32(entry, index) != crc for index, entry, crc in rows):
-        raise StorageError("it is damaged: a row of the log has changed")
-    return {index: decode(Message.FromString(entry)) for index, entry, _ in rows}
+    log = {}
+    for index, entry, crc in db.execute(f"SELECT * FROM log {where} ORDER BY position"):
+        if zlib.crc32(entry, index) != crc:
+            raise StorageError("it is damaged: a row of the log has changed")
+        log[index] = decode(Message.FromString(entry))
+    return log
 
 
 def write_log(db: sqlite3.Connection, entries: Iterable[tuple[int, AnyEntry]]) -> None:

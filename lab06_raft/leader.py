@@ -70,18 +70,17 @@ class Leadership:
     # Clients
 
     def propose(self, command: AnyEntry, *more: AnyEntry) -> Place | None:
-        """Append commands to the log; return the last one's place, or None if too many would wait.
+        """Append commands while not too many wait; return the last one's place if that is appended.
 
-        They wait for their commit, or for the disk of this server, which may hang.
-
-        The commands go out with the next `replicate` or `broadcast`.
+        They wait for their commit, or for the disk of this server, which may hang. They go out with
+        the next `replicate` or `broadcast`.
         """
-        first = min(self.replica.commit_index, self.log.saved_index) + 1
-        limits = self.limits.waiting_entries - len(more), self.limits.waiting_size
-        if self.log.reaches(first, self.log.last_index, *limits):
+        done, log = min(self.replica.commit_index, self.log.saved_index), self.log
+        room = self.limits.waiting_entries - (log.last_index - done)
+        if room <= 0 or log.size(done + 1, log.last_index) >= self.limits.waiting_size:
             return None
-        self.log.append([in_term(it, self.term) for it in (command, *more)])
-        return Place(self.log.last_index, self.term)
+        log.append([in_term(it, self.term) for it in (command, *more)[:room]])
+        return Place(log.last_index, self.term) if len(more) < room else None
 
     def start_read(self) -> Read:
         """Begin a read (ReadIndex): note the commit index, and send a round of heartbeats (§8)."""

@@ -336,7 +336,7 @@ class Node:
         if self.suspended:
             return self.raft.call_lost(call)
         peer = self.peers[call.peer]
-        peer.request_fields = self.versions.request_fields()
+        self.versions.tell(peer)
         more = (self._guard.tell(), self._guard.digest(call.request)) if self._guard else ()
         self._tell_watchers(False, call)
         task = self.loop.create_task(self._receive(call, peer.ask(call.request, *more)))

@@ -54,9 +54,9 @@ class Peer:
         large = grpc.aio.insecure_channel(rpc.target(address), options=LARGE_OPTIONS)
         self.is_muted = False  # while this server is suspended, no further part goes out
         self.slowdown = 1.0  # of this server: it stretches the calls' timeouts, see node.py
-        self.request_fields: tuple[tuple[str, str], ...] = ()  # of AppendEntries, see _versions.py
-        self.last_reply: Any = None  # as a message, which has more fields than the core's reply
-        self.its_directories = ""  # what that has told
+        # _versions.py sets the first two, which go with each AppendEntries, and reads the next two.
+        self.all_upgraded = self.all_older = frozenset()
+        self.is_upgraded, self.its_upgraded, self.its_directories = False, "", ""  # as it replies
         self._pace = Pace()
         self._request_ids = itertools.count()
         self._address = address
@@ -69,8 +69,8 @@ class Peer:
         The other arguments come from guard.py.
         """
         is_append = isinstance(request, protocol.AppendEntriesRequest)
-        more = (*self.request_fields, ("digest", digest)) if is_append else ()
-        message = _message_with(request, ("directories", directories), *more)
+        more = (digest, self.all_upgraded, self.all_older) if is_append else ()
+        message = _message_with(request, directories, *more)
         if isinstance(request, protocol.RequestVoteRequest):
             call = self._small.RequestVote(message, timeout=VOTE_TIMEOUT * self.slowdown)
         else:
@@ -79,9 +79,11 @@ class Peer:
         return await self._answer(call, self._read_reply)
 
     def _read_reply(self, reply: Any) -> tuple:
+        if not isinstance(reply, messages.RequestVoteReply):
+            self.is_upgraded, self.its_upgraded = reply.upgraded, reply.others_upgraded
         if isinstance(reply, messages.AppendEntriesReply):
             self._pace.slack = reply.slack
-        self.last_reply, self.its_directories = reply, reply.directories
+        self.its_directories = reply.directories
         return from_message(reply)
 
     async def set_value(self, request, timeout: float):
@@ -168,10 +170,12 @@ def from_message(message):
 
 
 @functools.lru_cache(maxsize=1)  # Followers that keep up get the same request, one after the other.
-def _message_with(request: tuple, *fields: tuple[str, str]) -> Any:
+def _message_with(request: tuple, directories: str, digest: str = "", *versions: frozenset) -> Any:
     message = to_message(request)
-    for name, text in fields:
-        setattr(message, name, text)
+    message.directories = directories
+    if versions:
+        message.digest = digest
+        message.upgraded, message.older = (" ".join(map(str, words)) for words in versions)
     return message
 
 

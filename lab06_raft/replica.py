@@ -84,8 +84,8 @@ class Replica:
         for entry in self.log.entries[self.commit_index - start : max(index - start, 0)]:
             self.commit_index += 1
             value = machine.apply(self.commit_index, entry)[1]
-            if value and value is not entry.value:  # It is kept for the compaction, beside the log.
-                self._peak_size += len(value)
+            if value and value is not entry.value:  # A computed value takes memory beside the log.
+                self._peak_size += len(value)  # So it counts as space that a compaction frees.
             if machine.size > self._peak_size:
                 self._peak_size = machine.size
             elif machine.size <= self._peak_size - self.limits.snapshot_after_size:

@@ -97,7 +97,7 @@ class RaftServicer(PeerServicer):
         if entry.client_id and entry.sequence < 1:
             reason = "the commands of a session are numbered 1, 2, 3, ..."
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
-        if self._result(entry) is None:
+        if not version_of(entry) or self._result(entry) is None:
             refusal = self.node.versions.refusal
             await self.node.waiting.until(lambda: not refusal([entry]), _UPGRADE_TIMEOUT)
             if reason := refusal([entry]):

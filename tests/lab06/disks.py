@@ -5,12 +5,8 @@ from tests.support.harness import load
 
 storage = load(ROOT / "lab06_raft/storage.py")
 protocol = load(ROOT / "lab06_raft/protocol.py")
-Disk, Entry, Snapshot, StorageError = (
-    storage.Disk,
-    protocol.Entry,
-    protocol.Snapshot,
-    storage.StorageError,
-)
+Disk, StorageError = storage.Disk, storage.StorageError
+Entry, Snapshot = protocol.Entry, protocol.Snapshot
 MEMBERS = (0, 1, 2)
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from tests.lab06.cluster import SERVER, messages
-from tests.lab06.core import append
+from tests.lab06.core import append, leader
 from tests.lab06.disks import MEMBERS, Disk, unsaved
 from tests.lab06.test_operators import await_level, fill, stop
 from tests.lab06.test_store import client_of
@@ -38,6 +38,11 @@ def test_every_entry_comes_back_from_the_network_and_from_the_disk(seed, tmp_pat
     with closing(Disk(tmp_path, 0, MEMBERS)) as disk:
         disk.save(unsaved(entries=received))
         assert list(map(repr, disk.load().log)) == list(map(repr, entries))
+
+
+def test_a_leader_appends_as_many_commands_of_a_request_as_may_wait():
+    it, _ = leader(waiting_entries=4)
+    assert not it.leadership.propose(*[commands.Entry(key="k")] * 9) and it.log.last_index == 4
 
 
 @pytest.mark.slow

@@ -4,6 +4,7 @@ import random
 import shutil
 import sqlite3
 import struct
+from contextlib import closing
 
 import pytest
 
@@ -22,11 +23,8 @@ def good(tmp_path):
 
 
 def load_copy(path):
-    disk = Disk(path.parent, 0, MEMBERS)
-    try:
+    with closing(Disk(path.parent, 0, MEMBERS)) as disk:
         return disk.load()
-    finally:
-        disk.close()
 
 
 @pytest.mark.parametrize(
@@ -139,11 +137,7 @@ def load_with(image, change, lock=None):
     wal.write_bytes(change(bytearray(wal.read_bytes())))
     if lock is not None:
         (copy / "raft-0.saves").write_bytes(lock)
-    disk = Disk(copy, 0, MEMBERS)
-    try:
-        return disk.load()
-    finally:
-        disk.close()
+    return load_copy(wal)
 
 
 def flip(place):

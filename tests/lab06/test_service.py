@@ -126,6 +126,9 @@ def test_a_command_that_is_sent_again_takes_no_second_place_in_the_log(one):
         return reply and reply.success and reply.index
 
     assert wait_until(place, "a commit") == wait_until(place, "the same answer")
+    assert one.call(0, "Delete", messages.DeleteRequest(key="k", client_id=7, sequence=2)).swapped
+    assert one.setval(0, "k", "3", client_id=7, sequence=3)
+    assert one.setval(0, "k", "2", client_id=7, sequence=2) is False  # not the delete's result
 
 
 @pytest.mark.slow
