@@ -45,6 +45,7 @@ class SwapEntry(NamedTuple):
 # The version that each kind needs on every server; a new kind takes the next number. A server
 # announces the highest one (_versions.py). All kinds but Entry tell the client their result.
 VERSIONS: dict[Any, int] = {Entry: 0, SwapEntry: 1}
+_FIELDS = {kind: set(kind._fields) for kind in VERSIONS}
 AnyEntry: TypeAlias = Any  # of one of these kinds
 
 
@@ -56,8 +57,8 @@ def entry_of(common: tuple, more: dict[str, Any]) -> AnyEntry:
     """Return the entry with the five fields of Entry and `more`, of the first kind that has all."""
     if more.keys() == {"expected"}:  # It means nothing without `compares`.
         return Entry(*common)
-    for kind in VERSIONS:
-        if more.keys() <= set(kind._fields):
+    for kind, fields in _FIELDS.items():
+        if more.keys() <= fields:
             return kind(*common, **more)
     raise UnknownCommand
 

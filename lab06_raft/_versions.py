@@ -13,7 +13,6 @@ has version 1, and server 2 version 3. Releases 1.5.0 and 1.6.0 skip the words w
 """
 
 import re
-from collections.abc import Iterable
 from functools import lru_cache
 from itertools import takewhile
 from typing import TYPE_CHECKING, Any
@@ -51,9 +50,9 @@ class Versions:
         self._raft, self._replica, self._own = raft, raft.replica, _words({raft.node_id: OWN})
         self._told: dict[int, int] = {}  # the latest leader, and the older servers that answer it
 
-    def refusal(self, entries: Iterable[AnyEntry]) -> str:
+    def refusal(self, entries: list[AnyEntry]) -> str:
         """Return why the cluster cannot take these commands; "" if it can, or has no leader."""
-        raft, needed = self._raft, max(map(version_of, entries), default=0)
+        raft, needed = self._raft, max(map(version_of, entries))
         lacking = [it for it in raft.peers if _read(self._replica.upgraded).get(it, 0) < needed]
         if not lacking or raft.leader_id is None:
             return ""

@@ -119,7 +119,8 @@ class RaftServicer(PeerServicer):
             self._log(entries, False, context)
             return messages.SetValsReply()
         with_result = list(filter(version_of, entries))
-        if reason := self.node.versions.refusal(e for e in with_result if self._result(e) is None):
+        is_new = any(self._result(it) is None for it in with_result)
+        if is_new and (reason := self.node.versions.refusal(with_result)):
             await context.abort(grpc.StatusCode.FAILED_PRECONDITION, reason)
         if request.retry and self.raft.replica.may_apply_twice(request.client_id, request.since):
             return messages.SetValsReply(forgotten=True)
@@ -145,11 +146,11 @@ class RaftServicer(PeerServicer):
 
         No other step comes between their entries. So the last is in no log without the others.
         """
-        leadership, (*others, last) = self.raft.leadership, entries
+        leadership, last = self.raft.leadership, entries[-1]
         done = self.raft.replica.machine.sessions.get(last.client_id, 0)
         if last.client_id and done >= last.sequence:
             return self.raft.replica.last_place() if done == last.sequence else None
-        new = [it for it in others if it.sequence > done]
+        new = [it for it in entries[:-1] if it.sequence > done]
         if not leadership or (new and not leadership.propose(*new)):
             return None
         return await self.node.waiting.commit(last, timeout)
@@ -159,10 +160,9 @@ class RaftServicer(PeerServicer):
 
     def _reply(self, entry: AnyEntry, place: protocol.Place | None) -> Message:
         """Return the reply to a single command, which is done if it has a place."""
-        fields = place._asdict() if place else {}
+        fields, result = (place._asdict(), self._result(entry)) if place else ({}, None)
         if not version_of(entry):
             return messages.SetValReply(success=bool(place), **fields)
-        result = self._result(entry) if place else None
         return messages.CompareAndSetReply(success=result is not None, swapped=result, **fields)
 
     def _log(self, entries: list[AnyEntry], success: bool, context: Context) -> None:

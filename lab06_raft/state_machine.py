@@ -62,8 +62,8 @@ class StateMachine:
             return _NOTHING
         result, value = entry.apply(self.values.get(key))
         if client_id:
-            if version_of(entry) or client_id in self.results:
-                self._keep_result(entry, bool(result) if version_of(entry) else None)
+            if (has_result := version_of(entry)) or client_id in self.results:
+                self._keep_result(entry, bool(result) if has_result else None)
             self._use_session(index, entry)
         session = client_id, sequence, self.results.get(client_id, b"")
         changed = self._set(key, value) if result and key else ("", None)

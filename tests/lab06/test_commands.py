@@ -3,6 +3,7 @@
 import random
 import shutil
 from contextlib import closing
+from importlib import import_module
 
 import pytest
 
@@ -47,8 +48,9 @@ def test_a_leader_appends_as_many_commands_of_a_request_as_may_wait():
 
 @pytest.mark.slow
 @pytest.mark.ci
-def test_a_new_command_waits_for_all_servers_and_survives_snapshots_and_restarts(start, tmp_path):
-    lab = shutil.copytree(ROOT / "lab06_raft", tmp_path / "lab")
+def test_a_new_command_waits_for_all_servers_and_survives_restarts(start, tmp_path, monkeypatch):
+    lab = shutil.copytree(ROOT / "lab06_raft", tmp_path / "counting")
+    monkeypatch.syspath_prepend(tmp_path)
     for file, old, new in [
         ("raft.proto", "bool deletes = 8;", "bool deletes = 8; bool counts = 9;"),
         ("_commands.py", "\n# The version", f"{COUNTER}# The version"),
@@ -57,7 +59,7 @@ def test_a_new_command_waits_for_all_servers_and_survives_snapshots_and_restarts
     ]:
         (lab / file).write_text((lab / file).read_text("utf-8").replace(old, new), "utf-8")
     cluster = start(3, "--data-dir", "data", script=unpacked("b9e0069") / SERVER)
-    with client_of(cluster, load(lab / "raft_client").Client) as store:
+    with client_of(cluster, import_module("counting.raft_client").Client) as store:
         count = store.delete
         for n, script in (0, lab), (1, ROOT / "lab06_raft"), (2, lab), (1, lab):
             await_level(cluster)
@@ -70,7 +72,7 @@ def test_a_new_command_waits_for_all_servers_and_survives_snapshots_and_restarts
         assert count("n") and count("n")
         fill(cluster, dict.fromkeys("abcdef", "x" * 900_000))  # The log is compacted.
         stop(cluster, 0, empty=True)
-        cluster.start(0)
+        cluster.start(0)  # It gets a snapshot.
         await_level(cluster)
         stop(cluster, 0, 1, 2)
         cluster.start(0), cluster.start(1)  # They know the version of server 2 from their disks.
