@@ -27,18 +27,19 @@ def judged(**file):
     return invariants.acknowledged_files_are_whole(History([saved]))
 
 
+WRONG_FILES = [
+    (b"abab", None, False, True),
+    (b"ab", None, True, True),
+    (b"ab", None, False, False),
+    (b"ab\0\0", None, False, False),
+    (b"wxyz", b"wxyz", True, False),
+    (b"abyz", b"wxyz", False, False),
+    (b"wxyzabcd", b"wxyz", True, True),
+]
+
+
 @pytest.mark.parametrize(
-    "found, older, is_final, is_corrupt",
-    [
-        (b"abcd", None, True, False),
-        (b"abab", None, False, True),
-        (b"ab", None, True, True),
-        (b"ab", None, False, False),
-        (b"ab\0\0", None, False, False),
-        (b"wxyz", b"wxyz", True, False),
-        (b"abyz", b"wxyz", False, False),
-        (b"wxyzabcd", b"wxyz", True, True),
-    ],
+    "found, older, is_final, is_corrupt", [(b"abcd", None, True, False), *WRONG_FILES]
 )
 def test_a_file_that_may_still_be_written_is_not_corrupt(found, older, is_final, is_corrupt):
     assert bool(judged(found=found, older=older, is_final=is_final)) == is_corrupt

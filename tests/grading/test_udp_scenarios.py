@@ -8,6 +8,7 @@ from labtools.grading.checks.lab01.fake_client import FIRST, START, FakeClient, 
 from labtools.grading.checks.lab01.protocol import STALLED
 from labtools.grading.loader import known
 from tests.grading.memory_udp import World
+from tests.grading.test_lab1_invariants import WRONG_FILES
 
 CHECKS = known.get(1).checks
 NEED_PROCESSES = {"command_lines", "own_programs_survive_a_bad_network"}
@@ -150,18 +151,7 @@ def test_a_failure_shows_only_the_steps_of_its_row(monkeypatch):
     ]
 
 
-@pytest.mark.parametrize(
-    "found, older, is_final, is_corrupt",
-    [
-        (b"abab", None, False, True),
-        (b"ab", None, True, True),
-        (b"ab", None, False, False),
-        (b"ab\0\0", None, False, False),
-        (b"wxyz", b"wxyz", True, False),
-        (b"abyz", b"wxyz", False, False),
-        (b"wxyzabcd", b"wxyz", True, True),
-    ],
-)
+@pytest.mark.parametrize("found, older, is_final, is_corrupt", WRONG_FILES)
 def test_a_file_that_may_still_be_written_is_not_corrupt(
     monkeypatch, found, older, is_final, is_corrupt
 ):

@@ -1,9 +1,6 @@
 """Cores of lab 6 that each break one rule; the explorations and the simulation must find them."""
 
-from labtools.catalog import ROOT
-from tests.support.harness import load
-
-raft = load(ROOT / "lab06_raft/raft.py")
+from tests.lab06.core import raft
 
 
 class DoubleVote(raft.Raft):

@@ -21,14 +21,10 @@ from collections.abc import Callable, Iterator
 from functools import cache
 from itertools import permutations
 
-from labtools.catalog import ROOT
 from tests.lab06.bitsets import bits, union
+from tests.lab06.core import protocol, raft
 from tests.lab06.explored import Step, timeout
 from tests.lab06.log_properties import LogViolation, Server, check_pair
-from tests.support.harness import load
-
-raft = load(ROOT / "lab06_raft/raft.py")
-protocol = load(ROOT / "lab06_raft/protocol.py")
 
 TIMER, COMMAND = "timer", "command"
 METHODS = {"RequestVoteRequest": "request_vote", "AppendEntriesRequest": "append_entries"}

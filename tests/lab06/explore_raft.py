@@ -19,13 +19,11 @@ from collections.abc import Callable, Iterator
 from functools import cache
 from typing import NamedTuple
 
-from labtools.catalog import ROOT
 from tests.lab06.bitsets import bits, union
+from tests.lab06.core import raft
 from tests.lab06.explored import Step, timeout
 from tests.lab06.sim_core.properties import Violation
-from tests.support.harness import load
 
-raft = load(ROOT / "lab06_raft/raft.py")
 NAMES = ("a", "b", "c")  # of the servers; no other string in states or messages equals one of them
 TIMER = -1  # the event that is not a message
 

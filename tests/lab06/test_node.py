@@ -93,7 +93,7 @@ def test_a_command_for_which_there_is_no_room_is_refused_at_once(play):
     play(scene, waiting_entries=2)
 
 
-def test_a_batch_waits_for_the_next_requests_of_clients_just_answered(play, monkeypatch):
+def test_a_batch_waits_for_clients_just_answered_and_anew_after_each_request(play, monkeypatch):
     monkeypatch.setattr(waiting, "GATHER_INTERVAL", 1000.0)
     monkeypatch.setattr(waiting, "GATHER_TIMEOUT", 9000.0)
 
@@ -102,26 +102,9 @@ def test_a_batch_waits_for_the_next_requests_of_clients_just_answered(play, monk
         await until(lambda: node.sent == ["a"])
         node.write("b", "c")  # while the first one is under way
         await until(lambda: node.keys == list("abc"))
-        assert node.sent == ["a"]
         node.acknowledge_first()
         assert node.sent == ["a"]
         node.write("d")  # of the client that was answered: now all are there
-        await until(lambda: node.sent == list("abcd"))
-
-    play(scene)
-
-
-def test_each_new_request_lets_the_batch_wait_for_the_next_one(play, monkeypatch):
-    monkeypatch.setattr(waiting, "GATHER_INTERVAL", 1000.0)
-    monkeypatch.setattr(waiting, "GATHER_TIMEOUT", 9000.0)
-
-    async def scene(node):
-        node.write("a")
-        await until(lambda: node.sent == ["a"])
-        node.write("b", "c")
-        await until(lambda: node.keys == list("abc"))
-        node.acknowledge_first()
-        node.write("d")
         await until(lambda: node.sent == list("abcd"))
         node.acknowledge_all()  # the clients of b, c and d are answered
         first = await gathering_with(node, "e")

@@ -8,15 +8,11 @@ import copy
 from collections.abc import Callable
 from typing import NamedTuple
 
-from labtools.catalog import ROOT
+from tests.lab06.core import protocol, raft
 from tests.lab06.sim_core.disk import write
 from tests.lab06.sim_core.faults import Faults
 from tests.lab06.sim_core.properties import History, Properties, Violation, state
-from tests.support.harness import load
 from tests.support.simnet import Network, Simulation
-
-raft = load(ROOT / "lab06_raft/raft.py")
-protocol, replica = load(ROOT / "lab06_raft/protocol.py"), load(ROOT / "lab06_raft/replica.py")
 
 METHODS = {
     protocol.RequestVoteRequest: "request_vote",
@@ -47,7 +43,7 @@ class Cluster:
         self.random = self.sim.random
         self.amnesia = amnesia
         self.server_class = server_class
-        self.limits = replica.Limits(
+        self.limits = raft.Limits(
             batch_entries=self.pick(1, 1, 100),
             batch_size=self.pick(1, 4, 1000),
             waiting_entries=self.pick(3, 100),

@@ -2,17 +2,13 @@
 
 import copy
 
-from labtools.catalog import ROOT
-from tests.support.harness import load
-
-protocol = load(ROOT / "lab06_raft/protocol.py")
+from tests.lab06.core import protocol
 
 
 def write(disk, unsaved) -> None:
     """Write a change to the disk."""
     disk.current_term, disk.voted_for = unsaved.current_term, unsaved.voted_for
-    if isinstance(unsaved, protocol.UnsavedUpgrade):
-        disk.upgraded = unsaved.upgraded
+    disk.upgraded = unsaved.upgraded
     if isinstance(unsaved, protocol.UnsavedRecord):
         disk.record = unsaved.record
     if unsaved.installed:
