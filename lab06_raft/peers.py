@@ -68,9 +68,12 @@ class Peer:
 
         The other arguments come from guard.py.
         """
-        is_append = isinstance(request, protocol.AppendEntriesRequest)
-        more = (digest, self.all_upgraded, self.all_older) if is_append else ()
-        message = _message_with(request, directories, *more)
+        if is_append := isinstance(request, protocol.AppendEntriesRequest):
+            versions = self.all_upgraded, self.all_older
+            message = _append_message(request, versions, directories, digest)
+        else:
+            message = to_message(request)
+            message.directories = directories
         if isinstance(request, protocol.RequestVoteRequest):
             call = self._small.RequestVote(message, timeout=VOTE_TIMEOUT * self.slowdown)
         else:
@@ -170,12 +173,10 @@ def from_message(message):
 
 
 @functools.lru_cache(maxsize=1)  # Followers that keep up get the same request, one after the other.
-def _message_with(request: tuple, directories: str, digest: str = "", *versions: frozenset) -> Any:
+def _append_message(request: tuple, versions: tuple, directories: str, digest: str) -> Any:
     message = to_message(request)
-    message.directories = directories
-    if versions:
-        message.digest = digest
-        message.upgraded, message.older = (" ".join(map(str, words)) for words in versions)
+    message.upgraded, message.older = (" ".join(map(str, words)) for words in versions)
+    message.directories, message.digest = directories, digest
     return message
 
 

@@ -60,18 +60,17 @@ class StateMachine:
         if client_id and sequence <= self.sessions.get(client_id, 0):
             self._changes[index] = _NOTHING
             return _NOTHING
-        result, value = entry.apply(self.values.get(key))
+        result, value = entry.apply(old := self.values.get(key))
         if client_id:
             if (has_result := version_of(entry)) or client_id in self.results:
                 self._keep_result(entry, bool(result) if has_result else None)
             self._use_session(index, entry)
         session = client_id, sequence, self.results.get(client_id, b"")
-        changed = self._set(key, value) if result and key else ("", None)
+        changed = self._set(key, old, value) if result and key else ("", None)
         change = self._changes[index] = changed + session
         return change
 
-    def _set(self, key: str, value: str | None) -> tuple[str, str | None]:
-        old = self.values.get(key)
+    def _set(self, key: str, old: str | None, value: str | None) -> tuple[str, str | None]:
         if value is not None:
             self.size += len(value) + (len(key) if old is None else -len(old))
             self.values[key] = value
