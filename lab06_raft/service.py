@@ -266,7 +266,7 @@ class RaftServicer(PeerServicer):
             addresses=self.addresses,
         )
         if not (self.raft.leadership or request.at_once):
-            await self.node.saved()  # A follower is not level before its disk is.
+            await self.node.saved()  # A follower has not caught up before its disk has.
         await self._check(context)
         return reply
 

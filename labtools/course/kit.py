@@ -29,6 +29,7 @@ GRADER = (
     "course/gaps.py",
     "demo/__init__.py",
     "grading/**/*.py",
+    "grading/checks/*/about.txt",
     "grading/reports/templates/[a-z]*",
     "launcher/**/*.py",
     "launcher/live/page/[a-z]*",

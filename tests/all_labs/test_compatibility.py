@@ -11,7 +11,6 @@ from pathlib import Path
 
 import pytest
 
-from labtools import __version__
 from labtools.catalog import LABS, ROOT, plain_folder
 from labtools.common.ports import free_port
 from tests.all_labs.surface import shown_members
@@ -20,7 +19,7 @@ from tests.support.releases import RELEASES, since, unpacked
 
 pytestmark = [pytest.mark.ci, pytest.mark.in_a_row]
 SURFACE = Path(__file__).with_name("surface.py")
-UPGRADING = (ROOT / "docs/upgrading.md").read_text("utf-8")
+NOT_KEPT = Path(__file__).with_name("not_kept.txt").read_text("utf-8")
 
 
 def python(*arguments, cwd=ROOT, stdin=""):
@@ -67,9 +66,9 @@ def lost_since(release, folder):
 
 
 def withdrawn(release, lab):
-    """Return the names of a release's lab that the page lists as not kept."""
-    section = UPGRADING.partition(f"### Parts of {RELEASES[release]} ")[2].partition("\n#")[0]
-    rows = re.findall(rf"(?ms)^- Labs? [\d, ]*{lab[4]}[\d, ]*:(.*?)Instead:", section)
+    """Return the names of a release's lab that not_kept.txt lists."""
+    section = NOT_KEPT.partition(f"[{RELEASES[release]}]")[2].partition("\n[")[0]
+    rows = re.findall(rf"(?ms)^Labs? [\d, ]*{lab[4]}[\d, ]*:(.*?)Instead:", section)
     return re.findall("`(.*?)`", "".join(rows))
 
 
@@ -81,7 +80,7 @@ def covers(name, lost):
 @pytest.mark.slow
 @pytest.mark.parametrize("release", RELEASES)
 @pytest.mark.parametrize("lab", LABS)
-def test_a_lab_keeps_its_names_flags_and_wire_but_for_what_the_page_lists(lab, release):
+def test_a_lab_keeps_its_names_flags_and_wire_but_for_those_that_are_listed(lab, release):
     lost, listed = lost_since(release, lab), withdrawn(release, lab)
     unlisted = [each for each in lost if not any(covers(name, each) for name in listed)]
     assert not unlisted, "\n".join(unlisted)
@@ -89,8 +88,8 @@ def test_a_lab_keeps_its_names_flags_and_wire_but_for_what_the_page_lists(lab, r
 
 
 def test_the_page_gives_each_release_its_number():
-    assert all(f"| {number} | {commit}" in UPGRADING for commit, number in RELEASES.items())
-    assert f"| {__version__} | this tree |" in UPGRADING
+    page = (ROOT / "docs/upgrading.md").read_text("utf-8")
+    assert all(f"| {number} | {commit}" in page for commit, number in RELEASES.items())
 
 
 @pytest.mark.slow

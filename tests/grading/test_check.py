@@ -40,6 +40,12 @@ def test_the_list_needs_no_folder(rubric, capsys):
     assert capsys.readouterr().out.splitlines()[-1].split()[:3] == ["3", "12", "file_is_saved"]
 
 
+@pytest.mark.parametrize("lab", ["1", "2", "3", "4", "5", "6", "6b", "6c"])
+def test_the_verbose_list_tells_how_a_lab_is_checked(lab, capsys):
+    assert check_lab.main([lab, "--list", "--verbose"]) == 0
+    assert f"\n\nHow lab {lab} is checked:\n" in capsys.readouterr().out
+
+
 def test_the_list_fits_80_columns_with_all_its_words(monkeypatch, capsys):
     def listed(columns):
         monkeypatch.setenv("COLUMNS", columns)

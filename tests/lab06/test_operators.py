@@ -30,7 +30,7 @@ def status(cluster, n, cwd=None):
 
 
 def await_level(cluster, n=0):
-    wait_until(lambda: status(cluster, n)[0] == 0, "all servers to be level")
+    wait_until(lambda: status(cluster, n)[0] == 0, "all servers to catch up")
 
 
 def fill(cluster, values=VALUES):

@@ -65,7 +65,8 @@ def test_a_kit_has_no_hidden_row(kit):
     assert not [text for text in texts(kit) if "Secret" in text]
     task = (kit / "lab4/TASK.md").read_text()
     assert "`server_reverses`" in task and "server_splits" not in task
-    listed = labs("check", 4, "--list", cwd=kit).stdout
+    listed = labs("check", 4, "--list", "-v", cwd=kit).stdout
+    assert "How lab 4 is checked" in listed
     assert "server_reverses" in listed and "server_splits" not in listed
     assert "With ours (run by the teacher)" in listed
     assert "- Lab 4: With ours" in (kit / "README.md").read_text()

@@ -1,6 +1,7 @@
-"""Check your own solution of a lab: labs check 4 lab4 [--milestone K] [--only NAME] [-x]
+"""Check your own solution of a lab, and explain the failure to fix first.
 
-Exit status: 0 if every check passes, 1 if one fails, 2 if one could not be judged.
+If the output is not a terminal, it begins with a row for each check: `ok`, `FAIL` or `--`.
+The exit status is 0 if every check passes, 1 if one fails, and 2 if one could not be judged.
 """
 
 import argparse
@@ -89,7 +90,8 @@ def check(args: argparse.Namespace) -> int:
     options = cli.read_options(args, [args.lab])
     chosen = select(options.tests(args.lab), args.milestone, args.only)
     if args.list:
-        sys.stdout.write(f"{listing(chosen)}\n")  # in one piece, for `| head`
+        about = known.about(args.lab) if args.verbose else ""
+        sys.stdout.write(f"{listing(chosen)}\n{about}")  # in one piece, for `| head`
         return 0
     found, top = submissions.find_lab(args.path, args.lab), args.path.resolve()
     if warning := lost_caps(args.rubric, options.tests(args.lab)):
@@ -186,18 +188,19 @@ def parse_report(text: str) -> Path:
 
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
-    parser = Parser("check", "Check your own solution of a lab.", "4 lab4 --milestone 1")
+    parser = Parser("check", __doc__, "4 lab4 --milestone 1")
     add = parser.add_argument
     add("lab", type=known.parse_lab, help=known.HELP)
     add("path", nargs="?", default=".", type=cli.parse_path, help="its folder (default: here)")
-    add("--milestone", type=cli.parse_count, metavar="K", help="the checks up to this one")
-    only = "this check, explained in full; may be repeated"
+    add("--milestone", type=cli.parse_count, metavar="K", help="run milestones 1 to K only")
+    only = "explain this check in full: its name, a part of it, or R3; may be repeated"
     add("--only", action="append", default=[], metavar="NAME", help=only)
-    first = "stop at a failure; last run's failures go first"
+    first = "stop at a failure; the checks that failed last time (see ~/.cache/labs) run first"
     add("-x", "--exitfirst", action="store_true", help=first)
-    repeat = "repeat with new seeds, until a run fails"
+    repeat = "look for a rare bug: run up to N times with new seeds, until a run fails"
     add("--repeat", type=cli.parse_count, metavar="N", help=repeat)
-    add("-v", "--verbose", action="store_true", help="explain every failure in full")
+    verbose = "explain every failure in full; with --list, also how the lab is checked"
+    add("-v", "--verbose", action="store_true", help=verbose)
     add("--attach", action="store_true", help="with --only: use a server in your own debugger")
     add("--list", action="store_true", help="list the checks, and run none")
     forms = "write a report: FILE ends in .html (with diagrams) or .md; may be repeated"

@@ -58,15 +58,15 @@ def task_edition(args: argparse.Namespace) -> str:
 def add_options(parser: argparse.ArgumentParser) -> None:
     """Add the options that every command of the grader has."""
     add = parser.add_argument
-    rubric = "checks and points"
+    rubric = "your own choice of checks and points; `labs rubric FILE` writes the default to edit"
     add("--rubric", type=parse_path, default=DEFAULT_RUBRIC, metavar="FILE", help=rubric)
-    jobs = "most checks at a time (default: by the cores)"
+    jobs = "most checks at a time (default: 8 per core, 1 on Windows; fewer if memory is short)"
     add("--jobs", type=parse_count, metavar="N", help=jobs)
     seed = "seed of ports, numbers and keys; each report names its seed"
     add("--seed", type=int, metavar="N", help=seed)
     deadline = "after this time, leave the remaining checks unjudged"
     add("--deadline", type=parse_count, metavar="SECONDS", help=deadline)
-    more = "packages that the programs may use as well"
+    more = "install these packages for the programs, for this run; needs pip or uv"
     add("--with", dest="packages", nargs="+", default=[], metavar="PACKAGE", help=more)
     add_task_edition(parser)
 

@@ -1,8 +1,7 @@
-"""Grade a class: labs grade SUBS OUT [--labs 1,3] [--rubric FILE] [--scheduler HOST:PORT] ...
+"""Grade a class, and add the marks to those of the semester in OUT.
 
-SUBS has a folder or an archive for each submission, or is the export of a learning platform.
-One OUT holds a whole term: each run adds its SUBS to it.
-Exit status: 0 if everything is judged, 2 if not. `--lab N=PATH` runs `labs check N PATH -v`.
+The same command continues a run that was stopped. The exit status is 0 if every submission is
+judged and every mark is in the gradebook, and 2 otherwise.
 """
 
 import argparse
@@ -21,7 +20,7 @@ from tqdm import tqdm
 from labtools.catalog import REQUIRED, LabId, label
 from labtools.common.arguments import Parser
 from labtools.grading import reports, submissions
-from labtools.grading.commands import check_lab, cli, levelling
+from labtools.grading.commands import check_lab, cli, regrading
 from labtools.grading.commands.cli import parse_path
 from labtools.grading.common.results import LabResult
 from labtools.grading.engine.grade import Grader, Options
@@ -114,7 +113,7 @@ def grade_class(args: argparse.Namespace, scratch: Path) -> int:
         run = Run(_labs_with_tests(args, options), overrides=args.overrides)
         run.class_list = read_class_list(args.roster) if args.roster else None
         columns.choose(run.class_list, args.column, args.out)
-        run.to_level = functools.partial(levelling.commands, args, options, run)
+        run.to_regrade = functools.partial(regrading.commands, args, options, run)
         restoring.take_back(term, run)
         kept = migration.adopt(term)
         hand_ins = intake.take_in(term, run, args.subs, scratch, options, args.map)
@@ -204,21 +203,22 @@ def conclude(
 
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
-    parser = Parser("grade", "Grade submissions of the labs.", "submissions grades --labs 1,2")
+    parser = Parser("grade", __doc__, "submissions grades --labs 1,2")
     add = parser.add_argument
     add("subs", nargs="?", type=parse_path, help="a folder of submissions, or a platform's export")
     add("out", nargs="?", type=parse_path, help="where the reports go")
     add("--labs", type=parse_labs, default=list(REQUIRED), help="such as 1,3,6b (default: 1 to 6)")
-    listed = "the class as Moodle, Canvas, Classroom 50 or you list it, to be filled in"
+    listed = "the list of your class, such as an export of Moodle or Canvas, to fill the marks into"
     add("--roster", type=parse_path, metavar="FILE", help=listed)
     named = "the roster's column for a lab, by its title or Canvas's number; may be repeated"
     add("--column", action="append", default=[], metavar="LAB=COLUMN", help=named)
-    add("--map", type=parse_path, metavar="FILE", help="CSV of submission, lab, path")
+    folders = "CSV of submission, lab, path: where a lab is, if the grader takes the wrong folder"
+    add("--map", type=parse_path, metavar="FILE", help=folders)
     decisions = "CSV of your points, comments and command lines (default: OUT/overrides.csv)"
     add("--overrides", type=parse_path, metavar="FILE", help=decisions)
-    add("--new-marks", action="store_true", help="after an upgrade, replace the recorded marks")
+    add("--new-marks", action="store_true", help="regrade unchanged work with today's checks")
     cli.add_options(parser)
-    add("--scheduler", metavar="HOST:PORT", help="spread over a Dask cluster")
+    add("--scheduler", metavar="HOST:PORT", help="grade on the machines of a Dask cluster")
     add("--lab", metavar="N=PATH", help="the same as `labs check N PATH -v`")
     args = parser.parse_intermixed_args(argv)
     if not args.lab and not (args.subs and args.out):

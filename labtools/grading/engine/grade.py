@@ -258,7 +258,7 @@ class Grader:
         if not own.lab.walk or len(tests) < len(own.checks):
             return None
         job = replace(job, test=WALK, seed=job.seed if self.options.hunts else _WALK_SEED)
-        tries = Tries("A random walk", 0, lambda failure: bool(tally.failures), ended.append)
+        tries = Tries("The random test", 0, lambda failure: bool(tally.failures), ended.append)
         self._try(job, {WALK: tries}, len(tests) // 2, tally.needs_a_walk)
         return replace(ended[0], witness=f"{WALK} {job.seed}")
 

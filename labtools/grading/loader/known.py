@@ -17,6 +17,7 @@ import threading
 import traceback
 import zlib
 from dataclasses import dataclass
+from importlib import resources
 from pathlib import Path
 from types import ModuleType
 
@@ -142,6 +143,14 @@ def get(lab: LabId) -> KnownLab:
 def every() -> list[KnownLab]:
     """Return our labs, and then the teacher's."""
     return [get(lab) for lab in sorted({*_ours(), *_bundled(), *_loaded}, key=catalog.order)]
+
+
+def about(lab: LabId) -> str:
+    """Return how one of our labs is checked, as a further paragraph; "" for a teacher's lab."""
+    if lab not in _ours():
+        return ""
+    # It is no docstring, because any edit of the checks' source makes `labs grade` check anew.
+    return "\n" + (resources.files(_ours()[lab]) / "about.txt").read_text("utf-8")
 
 
 def is_source(path: Path) -> bool:

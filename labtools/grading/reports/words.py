@@ -243,7 +243,7 @@ def finding(lab: LabResult) -> str:
     if not (found := lab.finding):
         return ""
     bug = f"a bug that permits {found.failure.harm}" if found.failure.harm else "a bug"
-    return f"A random walk has found {bug}. Expected: {found.expected}. Seen: {gist(found)}"
+    return f"A random test has found {bug}. Expected: {found.expected}. Seen: {gist(found)}"
 
 
 def is_unfinished(lab: LabResult) -> bool:

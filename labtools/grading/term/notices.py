@@ -28,8 +28,8 @@ def of_lab(term: Term, run: Run, lab: LabId) -> Iterator[str]:
         )
     yield from _waivers(lab, works)
     if lines := [*_different_checks(lab, works), *_kept(lab, works)]:
-        text = ". ".join([*lines, "To level them with today's checks, run:"])
-        yield "\n    ".join([text, *run.to_level([*works.values()])])
+        text = ". ".join([*lines, "To regrade them with today's checks, run:"])
+        yield "\n    ".join([text, *run.to_regrade([*works.values()])])
 
 
 def _is_graded(work: Work) -> bool:

@@ -149,7 +149,7 @@ class Run:
     # Each submission in SUBS that counts, with the id under which SUBS has it.
     handed_in: set[tuple[Work, str]] = field(default_factory=set)
     # It returns the commands that give today's marks to these submissions of one lab.
-    to_level: Callable[[list[Work]], list[str]] = lambda works: []
+    to_regrade: Callable[[list[Work]], list[str]] = lambda works: []
 
 
 class Term(contextlib.ExitStack):

@@ -32,7 +32,7 @@ def test_a_mark_is_kept_and_listed_until_the_teacher_asks(upgraded):
     assert "from 35 to 95 (grader)" in said and "Kept" not in said
 
 
-def level(said):
+def regrade(said):
     """Run the commands that a run has proposed; return how many."""
     commands = [shlex.split(line) for line in said.splitlines() if line.startswith("    labs ")]
     assert not any(grade_class.main(words[2:]) for words in commands)
@@ -44,7 +44,7 @@ def test_marks_of_different_checks_are_named_with_the_command_that_levels_them(u
     upgraded.grade(upgraded.download("late work.zip", work("bob/")))
     said = upgraded.grade(upgraded.download("more.zip", work("cy/", lab)))
     assert "Lab 1 has marks of different checks" in said and "Lab 2 has" not in said
-    assert "--new-marks" in upgraded.section("review") and level(said)
+    assert "--new-marks" in upgraded.section("review") and regrade(said)
     assert upgraded.marks()["ann_1"][0] == "100"
     assert "different checks" not in upgraded.section("review")
 
@@ -52,7 +52,7 @@ def test_marks_of_different_checks_are_named_with_the_command_that_levels_them(u
 def test_the_command_names_the_archive_around_a_download(teacher, monkeypatch):
     teacher.grade(teacher.download("all of it.zip", {"a.zip": zipped(moodle("Ann_1"))}))
     monkeypatch.setattr(basis, "edition", lambda: "next")
-    assert level(teacher.grade(teacher.download("late.zip", work("bob/")))) == 1
+    assert regrade(teacher.grade(teacher.download("late.zip", work("bob/")))) == 1
     assert "different checks" not in teacher.section("review")
 
 
@@ -125,7 +125,7 @@ def test_a_mark_for_a_lab_that_was_never_there_is_withdrawn_in_the_open(teacher,
     teacher.grade_with("8452a99", "subs", "--labs", chosen)
     said = teacher.grade("subs", "--labs", chosen)
     assert "does not find this lab" in teacher.section("review") and exported() == "0"
-    assert level(said) == 1
+    assert regrade(said) == 1
     assert "clear it in the LMS" in teacher.section("review") and not exported()
 
 
