@@ -7,7 +7,7 @@
     format 5   also _FORMAT_5: the record that reveals a lost disk
     format 6   also _FORMAT_6: an entry is one column, whatever its kind; the versions of the peers
 
-../docs/raft.md describes today's format, and ../docs/upgrading.md the earlier ones.
+../docs/upgrading.md says which release wrote which format.
 """
 
 import contextlib

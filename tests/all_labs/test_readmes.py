@@ -30,7 +30,6 @@ READMES = [
 ABOUT_USERS_FILES = {
     "authoring.md",
     "authoring-reference.md",
-    "authoring-walks.md",
     "grading.md",
     "platforms.md",
     "reports.md",

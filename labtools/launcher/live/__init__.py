@@ -1,1 +1,1 @@
-"""The page of `labs ring --watch` and `labs cluster --watch`: see docs/running.md."""
+"""The page of `labs ring --watch` and `labs cluster --watch`: see docs/students.md."""
