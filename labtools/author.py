@@ -1,4 +1,9 @@
-"""All that the checks of a lab need: see docs/authoring.md and docs/authoring-reference.md."""
+"""Everything that the checks of a lab need. Start with `Lab`, `check` and `Scene`.
+
+docs/authoring.md builds a lab step by step, and docs/authoring-reference.md sorts these names by
+purpose. HOST is "127.0.0.1". A lane is a column of the sequence diagram in a report, and GRADER is
+the grader's own lane. `can_be_ordered` explains FOREVER and IMPOSSIBLE.
+"""
 
 from labtools.common.waiting import pass_time
 from labtools.compat.walks.models import Case, Rule, Wording, Wrong

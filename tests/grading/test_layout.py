@@ -4,12 +4,14 @@ import ast
 import functools
 import graphlib
 import importlib
+import pydoc
 import re
 
 import pytest
 
 from labtools import author
 from labtools.catalog import LABS, PACKAGE
+from labtools.grading.harness.network import Network
 
 pytestmark = pytest.mark.in_a_row
 
@@ -105,12 +107,15 @@ def test_our_labs_import_only_the_module_for_authors():
     assert {name for name in used if not name.startswith(CHECKS)} == {"labtools.author"}
 
 
-def test_the_pages_for_authors_have_all_that_the_module_offers_and_that_our_labs_use_of_a_scene():
-    page = "".join(path.read_text("utf-8") for path in PACKAGE.parent.glob("docs/authoring*.md"))
+def test_the_reference_and_help_have_all_that_the_module_offers_and_that_our_labs_use_of_a_scene():
+    page = (PACKAGE.parent / "docs/authoring-reference.md").read_text("utf-8")
     code = "".join(path.read_text("utf-8") for path in (PACKAGE / "grading/checks").rglob("*.py"))
-    names = {*author.__all__, *re.findall(r"\bscene\.[a-z]\w+", code)} - {"wait_for"}
-    names.remove("scene.waives")  # It is about the releases of our own tasks.
-    assert not {name for name in names if not re.search(rf"\b{name}\b", page)}
+    assert {name for name in author.__all__ if f"`{name}`" not in page} == {"wait_for"}
+    assert all(it.__doc__ for it in vars(author).values() if callable(it))
+    used = set(re.findall(r"\bscene\.([a-z]\w+)", code)) - {"waives"}  # It is for our own tasks.
+    listed = re.findall(r"`(?:scene)?\.(\w+)", re.search(r"(?s)## Members.*?\n## ", page)[0])
+    helps = pydoc.plaintext.document(author.Scene) + pydoc.plaintext.document(Network)
+    assert used <= set(listed) <= set(re.findall(r"(?m)(?:^ \| +|, )(\w+)(?=[(:,]|$)", helps))
     assert "wait_for" not in code and "scene.until" not in code
 
 

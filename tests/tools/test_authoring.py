@@ -1,13 +1,16 @@
 """A teacher's own lab: the one that docs/authoring.md teaches, through every command."""
 
+import inspect
 import json
 import re
 import shutil
+import textwrap
 import zipfile
 
 import pytest
 
 from labtools.__main__ import main
+from labtools.author import Walk
 from labtools.catalog import ROOT
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
@@ -20,7 +23,7 @@ from tests.tools.twice import change, only_this_test_knows_its_labs, solved
 
 __all__ = ["only_this_test_knows_its_labs"]
 PAGE = (ROOT / "docs/authoring.md").read_text("utf-8")
-WALKS = (ROOT / "docs/authoring-walks.md").read_text("utf-8")
+WALK = textwrap.dedent(re.search(r"(?ms)^    from labtools.*?(?=^\S)", inspect.getdoc(Walk))[0])
 FILES = dict(re.findall(r"(?ms)^`counter/(\S+)`.*?\n\n```\w+\n(.*?)^```", PAGE))
 SECRET = "self.total += request.n"
 
@@ -152,11 +155,8 @@ def test_author_check_names_a_check_that_the_starter_passes(counter):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("at_the_second_call, points", [("pass", 10), ("os._exit(0)", 0)])
-def test_the_walk_of_the_page_fails_a_server_that_ends(
-    counter, tmp_path, at_the_second_call, points
-):
-    walk = re.search(r"(?s)\nADDS = Rule.*?\n(?=```)", WALKS)[0]
-    add_to_the_checks(counter, walk)
+def test_the_walk_example_fails_a_server_that_ends(counter, tmp_path, at_the_second_call, points):
+    add_to_the_checks(counter, WALK)
     mine = solved(counter, tmp_path / "mine")
     counted = f"self.calls = getattr(self, 'calls', 0) + 1\n{' ' * 12}if self.calls == 2: "
     change(mine / "server.py", SECRET, f"{SECRET}; {counted}import os; {at_the_second_call}")
@@ -221,10 +221,9 @@ def test_an_invariant_that_has_seen_nothing_needs_review(counter, tmp_path, body
 
 
 @pytest.mark.slow
-def test_the_walk_of_the_page_finds_a_rare_bug_and_shrinks_it(counter, tmp_path):
+def test_the_walk_example_finds_a_rare_bug_and_shrinks_it(counter, tmp_path):
     add_the_crash(counter)  # A replay must not find the files of the run before.
-    walk = re.search(r"(?s)ADDS = Rule.*?\n(?=```)", WALKS)[0]
-    add_to_the_checks(counter, walk)
+    add_to_the_checks(counter, WALK)
     mine = solved(counter, tmp_path / "mine")
     assert score(labs("check", counter, mine, "--only", "totals_add_up")) == (10, 10)
     change(mine / "server.py", SECRET, f"{SECRET} + (request.n > 90)")

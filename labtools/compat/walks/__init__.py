@@ -1,1 +1,1 @@
-"""`Walk`, by which a teacher's lab may take its points from a model: see authoring-walks.md."""
+"""`Walk`, by which a teacher's lab may take its points from a random test: see `help(Walk)`."""

@@ -1,7 +1,7 @@
 """What a lab brings to a walk: its rules, a model of its task, a world and a driver.
 
 model    pure: the state, and for each step the answers that the task allows
-world    seeded scenarios, which yield the steps that correct peers could take next
+world    seeded plays, which yield the steps that correct peers could take next
 driver   takes a step with the real program, and returns what it has seen
 """
 
@@ -14,13 +14,13 @@ from labtools.grading.harness.pictures import Picture
 
 @dataclass(frozen=True)
 class Rule:
-    """A sentence of the task.
+    """A sentence of the task, which a `Walk` judges. Its check is "not judged" if no step tries it.
 
     Args:
-        vital: other rules cannot be tried while this one is broken. Their checks then fail with
-            it, and are not left to the teacher.
-        needs: a rule that must have held in some step, or else no step could have broken this one.
-            A server that never leads has not shown that it waits for a majority.
+        vital: nothing works without this rule. If it is broken, the checks of untried rules fail,
+            so a server that sends only empty replies gets 0 points and does not wait for a review.
+        needs: another rule. Unless steps have tried both, this one is "not judged". For example, a
+            server that never leads has not shown that it waits for a majority.
     """
 
     sentence: str
@@ -29,7 +29,12 @@ class Rule:
 
 
 class Case(NamedTuple):
-    """A kind of step: a situation in which a rule applies."""
+    """A rule in one situation, such as "Add returns the new total" for an amount of zero.
+
+    A right answer counts for all cases of its step, and a crash counts against them. So give every
+    step a case, and name a rule only where the answer could break it. A restart tests only "The
+    server starts again"; the rule "A total survives a crash" belongs to the Add after it.
+    """
 
     rule: Rule
     situation: str = ""
@@ -43,8 +48,8 @@ class Wrong(Exception):
         case: that gets the blame. With None, as for no answer at all, that is the step's last case,
             or its first if that has never gone right.
         certain: False if a busy machine could be the cause. It then counts only if it comes again.
-        harm: what this answer permits or shows, such as a lost write. The lab is then capped.
-        then: the state after this answer, if the rest of the scenario may yet show its harm.
+        harm: what it shows, such as a lost write. It caps the lab, if the check has an `outcome`.
+        then: the state after this answer, if the rest of the play may yet show its harm.
         symptom: the case in which it showed, if the blame goes to an earlier step.
         fault: a name for its cause, if that can break several rules. It then costs once. A step
             without a case gets its name from the program's exception, unless this is None.
@@ -105,9 +110,9 @@ class Driver(Protocol):
 
 
 class World(Protocol):
-    """What the scenarios know. The walk keeps `state` up to date.
+    """What the plays know. The walk keeps `state` up to date.
 
-    After a long history, the walk tries the scenario that failed by itself. A world whose scenarios
+    After a long history, the walk tries the play that failed by itself. A world whose plays
     never take the same steps twice prevents that with `repeats_scenarios = False`.
 
     A method `shortcut(state)` may return plain steps that lead a new program to a state. If a wrong

@@ -1,8 +1,7 @@
 """Judge a program against a model of its task, step by step. It knows no lab.
 
-The first wrong step gets the blame. The walk then looks for a few steps that still show it, starts
-the program anew, and goes on without that kind of step. So a second bug is found, and the first is
-charged once.
+The first wrong step gets the blame, and the walk goes on without that kind of step. So a second bug
+is found, and the first is charged once.
 """
 
 import contextlib
@@ -49,10 +48,71 @@ class _Found(NamedTuple):
 
 
 class Walk:
-    """The verdicts of all rules, from one or more phases. Each call of `leg` is one.
+    """A random test that gives points: it takes seeded steps, and checks each answer with a model.
+
+    Prefer fixed test cases. If a program has several bugs, chance decides which of them a random
+    test meets, so its marks can vary, and a further bug can raise them.
+
+    The model says which `Case` a step tries, and which answers the task allows. The driver starts
+    the program, and takes a step with it. The world holds the model's state, and each of the plays
+    is a function of the world that yields steps. `help("labtools.compat.walks.models")` describes
+    these parts. For the counter of docs/authoring.md, add this to checks.py:
+
+        from labtools.author import Case, Rule, Walk, Wording, Wrong, check
+
+        ADDS = Rule("Add returns the new total.", vital=True)
+
+        class Model:
+            def cases(self, total, n):
+                return [Case(ADDS, "zero" if n == 0 else "more")]
+
+            def after(self, total, n, seen):  # It returns a new state, and never changes the old.
+                if seen != total + n:
+                    raise Wrong(self.cases(total, n)[0], f"the total {total + n}", str(seen))
+                return seen
+
+        class Driver:
+            def __init__(self, scene):
+                self.scene = scene
+
+            def start(self, total):  # In scene.work(), a replay would find the last run's total.
+                self.server = self.scene.serve_grpc("server", FOLDER=self.scene.new_folder())
+
+            def take(self, n):
+                return self.server.call("Add", n).total
+
+        class World:
+            def __init__(self, avoided):  # Most worlds need not know the cases that have failed.
+                self.state = 0  # This is the first state. The walk keeps it up to date.
+
+        class Words(Wording):  # This part is optional.
+            def line(self, n, seen):
+                return f"Add({n}) -> {seen}"
+
+        def counted(scene):
+            walk = Walk(scene)
+            plays = [lambda world: (scene.random.randint(0, 99) for _ in range(200))]
+            walk.leg(Model(), Driver(scene), World, plays, wording=Words())
+            return walk
+
+        @check(points=10, requirement="R1", milestone=1, batch="walk")
+        def totals_add_up(scene):  # Further checks of this batch can require other rules.
+            scene.once(counted).require(ADDS)
+
+    Steps and states may be any values. If a call fails, the report shows `str(step)`, so a
+    NamedTuple makes a good step. A step may kill the program and restart it in the same folder.
+
+    After a wrong answer, the walk replays parts of the run for about 4 s, to find the few steps
+    that show it. Each replay calls the driver's `start` again, and expects the first state. A step
+    is dropped only if the model still accepts the other answers, so none is if a server numbers its
+    replies. The report shows at most the last twelve steps. The walk then goes on without the steps
+    of the failed case, unless `scene.expects_failure`. It may take half of `scene.time_limit`.
+
+    To try the example, plant a rare bug, like `+ (request.n > 90)` after `self.total += request.n`.
+    The report then has one step instead of 200, such as `Add(93) -> 94`.
 
     Args:
-        shrinks: False for scenarios of a few long waits, which a replay would only take again.
+        shrinks: False turns the replays off, for plays that consist of a few long waits.
     """
 
     def __init__(self, scene: Scene, shrinks: bool = True) -> None:
@@ -72,7 +132,11 @@ class Walk:
         self._deadline = time.monotonic() + scene.time_limit / 2  # No scenario begins after it.
 
     def require(self, *rules: Rule) -> None:
-        """End a check by the verdicts of its rules: return only if all were tried, and held."""
+        """Fail the check if a step has broken one of these rules, or has got no answer.
+
+        If one crash of the program breaks several rules that otherwise hold, only one check loses
+        its points: among those of the earliest milestone, the one with the most points.
+        """
         for rule in rules:
             self.scene.counts[rule.sentence] += self.tried[rule]
             if rule in self.broken:
@@ -134,7 +198,7 @@ class Walk:
         wording: Wording | None = None,
         starts: Rule | None = None,
     ) -> None:
-        """Start the program, and take the steps of these `plays`, one scenario after the other.
+        """Start the program, and take the steps of these `plays`, one after the other.
 
         Args:
             new_world: returns the world of a program that has just started. It is told the cases

@@ -20,10 +20,11 @@ from labtools.grading.harness.protos import CHANNEL_OPTIONS, SILENCE, fill, path
 
 @dataclass(eq=False)
 class Call(Record):
-    """A call that the grader has made, answered or relayed.
+    """A gRPC call that the grader has made, answered or relayed. `method.name` is the RPC's name.
 
-    Only a stream has several requests or replies. Times are of `time.perf_counter`, and are 0 until
-    that step is reached. A reply is recorded once the receiver has sent it, even if it is lost.
+    `error` is the name of the status code if the call has failed. Only a stream has several
+    requests or replies. Times are of `time.perf_counter`, and are 0 until that step is reached. A
+    reply is recorded once the receiver has sent it, even if it is lost.
     """
 
     method: MethodDescriptor

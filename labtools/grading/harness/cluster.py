@@ -31,19 +31,25 @@ _PROTOCOLS = {"grpc": socket.SOCK_STREAM, "tcp": socket.SOCK_STREAM, "udp": sock
 
 
 class Cluster:
-    """`count` programs of a role that listen, with the ids from 0 on and lanes such as "node 0".
+    """Start `count` programs of a role, each in its own folder, with a relay on every link.
 
-    The role's command line may have ID, PORT and PEERS, which is `host:port,host:port,...` of all
-    programs by id. DATA is a folder that the program finds again after a restart.
+        nodes = Cluster(scene, "node", 3, config="nodes.conf")
+        scene.network.isolate("node 0")
+        nodes.grpc(1).call("Add", 2)
+
+    The ids begin at 0, and `nodes[0]` is the `Program` in the lane "node 0". The role's command
+    line may have ID, PORT and PEERS, which is `host:port,...` of all nodes in the order of their
+    ids. It may also have DATA, a folder that the node finds again after a restart: see `data`.
 
     Args:
-        config: the name of a file that each gets in its own folder, with a line for each program.
-        config_line: the format of such a line.
-        start: starts the program with an id in another way.
-        ports: on which they listen (default: new ones).
-        swaps_ports: for programs that tell each other addresses in gRPC messages. The relays put
-            in the receiver's ports for them; the history has the real ones.
-        down: the ids of programs that do not run until `start` names them.
+        protocol: "grpc", "tcp", or "udp" for programs that send from the port on which they listen.
+        config, config_line: the name of a file that each node gets in its folder, with a line in
+            this format for every node.
+        start: a function `start(cluster, id)` that starts a node in another way.
+        ports: on which the nodes listen (default: new ones).
+        swaps_ports: for gRPC messages that carry addresses, as in Chord. The relays replace those
+            ports by their own, so that no call bypasses them. The history has the real ports.
+        down: the ids of nodes that do not run until you pass them to the method `start`.
     """
 
     def __init__(
@@ -114,9 +120,10 @@ class Cluster:
         *,
         replies: bool = False,
     ) -> Fault:
-        """Kill the program that sends the first such message, or the reply to it.
+        """Kill the sender of the first message for which `when(message)` holds.
 
-        The message still arrives, but only when that program is dead.
+        With `replies`, kill the node that replies to it. The message arrives after the kill. `what`
+        names the message in the report.
         """
 
         def kill(message: Record) -> bool:
@@ -145,7 +152,7 @@ class Cluster:
         require(program.port in found, expected, f"on {sorted(found)}")
 
     def join(self, lane: str = "", port: int = 0) -> Program:
-        """Start a program with the next id. It may call its peers first, so this does not wait."""
+        """Add a node with the next id. This does not wait for it: pass it to `await_port`."""
         return self._launch(self._add(lane, port))
 
     def grpc(self, number: int) -> GrpcServer:
@@ -153,7 +160,12 @@ class Cluster:
         return GrpcServer(self._scene, self._scene.services, self[number])
 
     def data(self, number: int) -> Path:
-        """Return the folder that a program gets for DATA. At first it is empty."""
+        """Return the folder that a node gets for DATA. At first it is empty.
+
+        So that the grader's disk costs no points, `os.fsync` and SQLite's syncs return at once in
+        Python programs that have DATA. In other languages, syncs are that fast only in the sandbox
+        with namespaces, which keeps all files in memory.
+        """
         if number not in self.__data:
             self.__data[number] = self._scene.new_folder() / f"data-{number}"
             self.__data[number].mkdir()

@@ -73,12 +73,13 @@ def _rightly(
 
 
 class ClusterClient:
-    """Calls the programs of a cluster, past the faults of the network. Threads may share it.
+    """A client of a gRPC `Cluster`. Faults of the network do not hit it, and threads may share it.
 
-    Each operation is one step of the report, however many tries it takes.
+    Each operation is one step of the report, with its last answer and its number of tries.
 
     Args:
-        accepts: tells whether a reply has a result. After any other, the outcome is unknown.
+        accepts: tells whether a reply has a result, as in `lambda reply: reply.success`. By default
+            every reply has. After any other reply, the outcome is unknown.
         timeout: the seconds after which `call` begins no further try.
     """
 
@@ -94,9 +95,9 @@ class ClusterClient:
         self._accepts, self._lane, self._timeout = accepts, lane, timeout
 
     def call(self, name: str, ids: Sequence[int] = (), /, **fields: object) -> Any:
-        """Send one request to these programs in turn, until it accepts a reply; return that.
+        """Send the same request to the nodes `ids` in turn; return the first accepted reply.
 
-        The default is all programs that the check has not killed. Raise Failed at the timeout.
+        `call("Add", n=2)` tries all nodes that are alive. It fails the check after the timeout.
         """
         ids = ids or self._cluster.alive
         if not ids:
@@ -107,7 +108,7 @@ class ClusterClient:
         return operation.reply
 
     def attempt(self, name: str, number: int, /, **fields: object) -> Any:
-        """Send a request once; return the reply if it accepts that, or else None."""
+        """Try once at the node with this id, for up to 3 s; return the accepted reply, or None."""
         return self._perform(name, [number], fields, 0).reply
 
     def require_order(
@@ -115,8 +116,8 @@ class ClusterClient:
     ) -> None:
         """Raise Unsafe unless the operations of all clients of this cluster are linearizable.
 
-        Args:
-            apply: as in `can_be_ordered`. If an operation's `reply` is None, any result fits.
+        `apply` is as in `can_be_ordered`. An operation has `name`, `request`, `reply`, and the
+        client's lane as `sender`. If its `reply` is None, `apply` must allow any result.
         """
         if wrong := conflicting(self._cluster.operations, apply):
             seen = unexplained(wrong) + _rightly(self._cluster.operations, wrong[-1], apply)

@@ -14,10 +14,11 @@ from labtools.grading.harness.scene import Scene
 
 
 class GrpcPeer:
-    """Answers the unary methods of the submission's .proto on `port`, and records the calls.
+    """A fake gRPC server for the unary methods of the submission's .proto. It lists its `calls`.
 
     Args:
-        answer: returns the reply to a call, and may take its time. With None, the call fails.
+        answer: gets a `Call`, and returns the reply's message, or None to fail the call. It may
+            take its time.
         sender, lane: the lanes of the program that calls, and of this peer.
     """
 

@@ -41,7 +41,7 @@ def decode(descriptor: Descriptor, data: bytes) -> Message:
 def serve(
     scene: Scene, port: int, handlers: dict[MethodDescriptor, grpc.RpcMethodHandler]
 ) -> grpc.Server:
-    """Answer these methods on a port until the check ends."""
+    """Serve these methods on a port until the check ends. Unlike `GrpcPeer`, it allows streams."""
     generic = [
         grpc.method_handlers_generic_handler(method.containing_service.full_name, {method.name: it})
         for method, it in handlers.items()
@@ -67,14 +67,13 @@ def await_server(program: Program, port: int, expected: str) -> set[int]:
 
 
 class Relay:
-    """Listens on `port`, and passes every call of the submission's .proto on to `target`.
+    """A gRPC relay: give a client its `port` in place of the server's port, `target`.
 
-    Args:
-        sender, receiver: the lanes of the two programs in the diagram.
+        relay = GrpcRelay(scene, scene.new_port(), server.port, "client", "server")
 
-    Metadata, deadlines and errors pass unchanged. Unary calls meet the faults of `scene.network`;
-    one that is lost fails as UNAVAILABLE. So does one for which `loses_request` or `loses_reply`
-    holds.
+    `sender` and `receiver` are the lanes of the two programs. Calls of any size pass with their
+    metadata, deadlines and errors. Unary calls meet the faults of `scene.network`; one that is lost
+    fails as UNAVAILABLE. So does one for which `loses_request` or `loses_reply` holds.
     """
 
     def __init__(self, scene: Scene, port: int, target: int, sender: str, receiver: str) -> None:

@@ -17,9 +17,11 @@ from labtools.grading.harness.verdicts import Failed
 
 
 class GrpcServer:
-    """One client's connection to a program.
+    """A client's connection to a gRPC server, which has the server's `program` and `port`.
 
-    A request is made of values, each for the first free field of its type, or of fields by name.
+    Calls use the submission's .proto, ignore the case of a method's name, and wait 5 s for a reply.
+    In `call("Add", 2)`, the value takes the first free field of its type; `call("Add", n=2)` names
+    the field. Give enums (by name), lists and inner messages (as dicts) by keyword.
     """
 
     def __init__(

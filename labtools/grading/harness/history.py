@@ -1,9 +1,4 @@
-"""The record of a check: every call, datagram and fact that the grader has seen.
-
-An invariant is a pure function of a history. It returns None if it holds, NothingToJudge(), or an
-Unsafe whose evidence is the few records that break it. So it depends on no timing, and is tested
-without a process.
-"""
+"""The record of a check: every call, datagram and fact that the grader has seen."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
@@ -14,7 +9,7 @@ from labtools.grading.common.trace import GRADER, Event
 
 @dataclass(eq=False, kw_only=True)
 class Record:
-    """Something that happened. A lab derives its own kinds from it, such as a saved file.
+    """Something that happened. Derive a dataclass from it for your own facts: see `Scene.record`.
 
     Args:
         sender, receiver: lanes. events: what the diagram has of it, and marks as evidence.
@@ -29,7 +24,15 @@ _Kind = TypeVar("_Kind", bound=Record)
 
 
 class History:
-    """Records in the order in which they began. Any thread may add one."""
+    """What fake peers and relays have seen, in the order in which it began. Any thread may add.
+
+    `of(Datagram)`, `of(ZmqMessage)`, `of(Segment)` and `of(Call)` list the records of one kind.
+
+    An invariant is a pure function of a history, so it depends on no timing. It returns None if it
+    holds, an `Unsafe` with the few records that break it as `evidence`, or `NothingToJudge()`. If
+    it returns the last in every run, its check is "not judged". If it passes although `of` found
+    nothing in any run, "needs review" says so.
+    """
 
     def __init__(self, records: Iterable[Record] = ()) -> None:
         self._records = list(records)

@@ -39,15 +39,25 @@ class Signs:
 
 
 class Variation:
-    """What a teacher's lab takes from one of ours.
+    """What a teacher's lab takes from one of ours: docs/authoring-reference.md has an example.
+
+    The checks keep our names and milestones, so your gaps must have those milestones too. If you
+    drop a feature such as deletes, drop its checks; the others then leave out the test cases that
+    rely on it. They still need the core of the lab: `one_vote_in_a_term` lets the server win an
+    election, in order to ask a leader for its vote. A variation does not take our random test.
 
     Args:
-        lab: its number, such as "6".
-        checks: the points of each check that is kept, or its points and its requirement in the
-            teacher's task (default: all checks as they are).
-        task_edition: the release whose task it varies, such as "1.6.0". A rule that came later
-            costs no points.
-        settings: other values for that lab's settings.
+        lab: the number of our lab, such as "6".
+        checks: by name, the points of each check that you keep, or a pair of its points and its
+            requirement in your task (default: all checks as they are).
+        task_edition: the release whose task you have copied, such as "1.6.0". A rule that came
+            later costs no points.
+        settings: only lab 6 has any; they follow with their defaults.
+        election_timeout=(0.15, 0.3), heartbeat=0.05: in seconds. With timeouts of 2 to 4 s, a run
+            takes minutes.
+        config="config.conf", config_line="{id} {host} {port}": the list of servers, and one line.
+        rpcs={}: your names for our RPCs, as in {"Suspend": "Pause"}.
+        leader_address=True: False if GetLeader returns only an id, negative or unset for no leader.
     """
 
     def __init__(
@@ -69,20 +79,24 @@ class Lab:
     """A lab. Its checks are the functions with `@check` in the same module or package.
 
     Args:
-        programs: the command line of each role, such as "server.py PORT", "./server PORT" or
-            "node server.js PORT". A check fills in the words in capitals.
-        gate: runs before the checks. If it fails, the lab gets no points, with that one reason.
-            What it stores through `scene.known`, every check gets.
-        signs: default: the lab's name, and the file names of its programs.
+        name: rubrics, overrides and kits know the lab by this name.
+        programs: the command line of each role, such as "server.py PORT" or "./server PORT", also
+            for a program in given/. The words in capitals are placeholders: see `Scene.run`.
+        gate: the start-up check, a function of a scene that runs once before the checks. If it
+            fails, the lab gets no points, with that one reason. See also `Scene.known`.
+        signs: how to find the lab in a submission (default: by its name and its programs' files).
         build: a shell command, such as "make", that runs once in a submission's folder.
-        ports: those that the task fixes. Where checks share a network, they then run in turn.
-        varies: the one of our labs whose gate and checks it has, beside its own.
-        settings: of one of our labs, a dataclass with what a variation may change. Its checks
-            read it through `scene.known`.
-        exceptions_are_final: take a program's exception for its answer, though it goes on. A wait
-            then ends soon after a thread has died, and the failure is not tried again.
-        walk: takes random steps, to find what the checks miss. Its failure is reported, and costs
-            no points unless it has `causes`.
+        ports: the ports that the task fixes. If a server's command line has no PORT, the grader
+            waits on the first of these. Checks that share a network then run in turn.
+        varies: a `Variation` of one of our labs, whose start-up check and checks this lab takes.
+        settings: in one of our labs, a dataclass with what a variation may change. Its checks read
+            it through `scene.known`.
+        exceptions_are_final: take a program's exception for its answer, even if it keeps running. A
+            wait then ends soon after a thread has died, and the failure is not tried again.
+        walk: the random test, a function of a scene that takes random steps and raises Failed at
+            the first wrong one. It runs only when all checks do, and its `scene.random` varies only
+            with --repeat. Its failure is reported, and costs no points. But if the failure's
+            `causes` name a check, and no check has failed, that check loses its points.
     """
 
     name: str
@@ -169,21 +183,23 @@ def check(
     batch: str = "",
     starts_early: bool = False,
 ) -> Callable[[_Function], _Function]:
-    """Declare a check. The first paragraph of its docstring is the sentence that it checks.
+    """Declare a check: a function that takes a `Scene`, and passes if it returns None.
+
+    Reports show the first paragraph of its docstring. docs/grading.md explains retries and the cap.
 
     Args:
         points: with 0, a failure is only a remark.
-        requirement: its id in the task, such as "R3".
-        name: a short title (default: the sentence).
-        excused_by: for labs without `setting_up`: checks, or their names, whose loss excuses a
-            failure in any step of this one.
-        invariants: they judge the history of every check of the lab. A violation anywhere fails
-            this check, and no other. If one has nothing to judge anywhere, it is not judged.
-        outcome: the harm that a violation does, such as "a corrupt file". The lab then gets at
-            most CAP % of its points.
-        batch: checks with the same word here run one after the other in one scene, so they can
-            share programs or a walk: see `Scene.once`.
-        starts_early: start it with the first checks, so that its failure shows soon.
+        requirement, milestone: its id in the task, such as "R3", and its milestone, from 1 to 9.
+        name: a short title (default: that first paragraph).
+        excused_by: checks, or their names. If one of them has lost its points, a failure in any
+            step outside `scene.essential()` is excused. `setting_up` does that for chosen steps.
+        invariants: functions that judge the `History` of every check of the lab. A violation
+            anywhere fails this check, and no other.
+        outcome: the harm that a violation does, such as "a corrupt file". It caps the lab's points.
+        batch: checks with the same name here run one after another in one scene, so they can share
+            programs or a `Walk` through `Scene.once`.
+        starts_early: start it with the first checks, so that its failure shows soon. This suits the
+            basic check of a later milestone.
     """
     if bare:
         raise TypeError("write its arguments with their names, as in @check(points=10)")
@@ -215,12 +231,13 @@ def check(
 
 
 def scenario_of(owner: _Steps, milestone: int = 0) -> Callable[[_Function], _Function]:
-    """Declare a further scenario of a check, which passes only if all its scenarios do.
+    """Declare a function as a further test case of the check `owner`, which passes only if all do.
 
-    Each runs in a scene of its own, beside the others, and is tried again by itself.
+    Each test case has a scene of its own, runs beside the others, and is tried again by itself. The
+    report of a failed check says how many pass, and shows the most serious failure.
 
     Args:
-        milestone: whose work it needs, if that is later than the check's.
+        milestone: with 3, for example, --milestone 1 and 2 leave the test case out.
     """
     declared = getattr(owner, "declared", None)
     if not isinstance(declared, Check) or declared.batch:

@@ -14,15 +14,15 @@ IMPOSSIBLE = object()
 
 
 def can_be_ordered(history: Iterable[Any], apply: Callable[[Any, Any], object]) -> bool:
-    """Tell whether one order of the operations explains all results, beginning with state None.
+    """Tell whether concurrent operations are linearizable: some order explains all their results.
 
-    Tries each operation that may come next, and skips what it has tried: the same operations left
-    with the same state.
+    The search tries each operation that may come next, and skips what it has tried: the same
+    operations left with the same state.
 
     Args:
         history: operations with the times `called` and `returned`, FOREVER if there was no answer.
-        apply: `apply(operation, state)` returns the state after the operation, or IMPOSSIBLE if
-            its result does not fit the state before.
+        apply: `apply(operation, state)` returns the next state, which must be hashable, or
+            IMPOSSIBLE if the operation's result does not fit the state. The first state is None.
     """
     operations = sorted(history, key=lambda operation: operation.called)
     certain = sum(1 << i for i, each in enumerate(operations) if each.returned < FOREVER)

@@ -1,13 +1,4 @@
-"""The faults of the network between programs. Each relay asks here what becomes of a message.
-
-    slow = scene.network.hold(lambda call: call.receiver == "server 2", replies=True)
-    scene.network.isolate("server 0")
-    wait(lambda: slow.caught, timeout=5, expected="a call to server 2")
-    slow.lift()
-
-So a schedule is a check's own steps: it draws from `scene.random`, and waits for a fact of the
-history to reach a state that chance would take long to find.
-"""
+"""The faults of the network between programs. Each relay asks here what becomes of a message."""
 
 import functools
 import math
@@ -46,7 +37,7 @@ class Fate:
 
 
 class Fault:
-    """A fault that is in force until it is lifted. `caught` has the messages that it applied to."""
+    """A fault of `scene.network`. Its list `caught` has the messages that it has hit so far."""
 
     def __init__(self, what: str, tell: Callable[[str], None]) -> None:
         self.caught: list[Any] = []
@@ -54,7 +45,7 @@ class Fault:
         self._what, self._tell = what, tell
 
     def lift(self) -> None:
-        """End it; messages that it holds go on."""
+        """End the fault, and release the messages that it holds."""
         if not self.lifted.is_set():
             self._tell(f"no longer: {self._what}")
             self.lifted.set()
@@ -70,14 +61,20 @@ class _Rule:
 
 
 class Network:
-    """The faults in force. A datagram counts as a request, whichever way it goes.
+    """The faults of `scene.network`. A method that begins a fault returns it as a `Fault`.
 
-    Args:
-        tell: shows a change in the report.
+    Faults hit datagrams, also those of a `UdpPeer`, and unary gRPC calls that pass a relay. They do
+    not apply to TCP or ZeroMQ. `when(message)` gets a `Datagram` or a `Call`, and chooses the
+    messages to hit. A datagram counts as a request, whichever way it goes. To reach a rare state,
+    wait until a fault has hit a message:
+
+        slow = scene.network.hold(lambda call: call.receiver == "server 2", replies=True)
+        wait(lambda: slow.caught, timeout=5, expected="a call to server 2")
+        slow.lift()
     """
 
     def __init__(self, seed: str, tell: Callable[[str], None]) -> None:
-        self._tell = tell
+        self._tell = tell  # shows a change in the report
         self._lock = threading.RLock()
         self._rules: list[_Rule] = []
         self.lanes: set[str] = set()  # that faults have named
@@ -88,19 +85,19 @@ class Network:
     def lose(
         self, when: _Match, what: str = "", *, replies: bool = False, times: float = math.inf
     ) -> Fault:
-        """Lose the requests for which `when` holds, or their replies; at most so many."""
+        """Lose at most `times` requests for which `when` holds, or with `replies` their replies."""
         what = what or f"some {'replies' if replies else 'messages'} are lost"
         return self._add(what, when, _REPLIES if replies else _REQUESTS, times, _lose)
 
     def hold(
         self, when: _Match, what: str = "", *, replies: bool = False, times: float = math.inf
     ) -> Fault:
-        """Keep such requests, or their replies, back until the fault is lifted."""
+        """Choose messages as `lose` does, but keep them back until the fault is lifted."""
         what = what or f"some {'replies' if replies else 'messages'} are held back"
         return self._add(what, when, _REPLIES if replies else _REQUESTS, times, _hold)
 
     def cut(self, one: str, other: str) -> Fault:
-        """Lose all that goes between two lanes."""
+        """Lose all messages between two lanes."""
         self.lanes |= {one, other}
 
         def is_between(message: Record) -> bool:
@@ -109,7 +106,7 @@ class Network:
         return self._add(f"{one} is cut off from {other}", is_between, _BOTH, math.inf, _lose)
 
     def isolate(self, lane: str) -> Fault:
-        """Lose all that goes to or from a lane."""
+        """Lose all messages to and from a lane."""
         self.lanes.add(lane)
 
         def touches(message: Record) -> bool:
@@ -125,10 +122,9 @@ class Network:
         delay: float = 0.0,
         when: _Match = lambda message: True,
     ) -> Fault:
-        """Lose and duplicate messages with these probabilities, and so reorder them by delays.
+        """Lose and duplicate messages by seeded chance, with these probabilities.
 
-        Args:
-            delay: the most seconds by which a message or its duplicate is late.
+        Each message is also late by up to `delay` seconds, which reorders them.
         """
         if not (0 <= loss <= 1 and 0 <= duplicate <= 1):
             raise ValueError("loss and duplicate are probabilities, from 0 to 1")
@@ -144,7 +140,7 @@ class Network:
         return self._add(what, when, _BOTH, math.inf, by_chance)
 
     def delay(self, seconds: float, when: _Match = lambda message: True) -> Fault:
-        """Make such requests, and their replies, each so much later."""
+        """Delay the requests for which `when` holds, and their replies, each by so many seconds."""
 
         def later(fault: Fault, fate: Fate, chance: random.Random) -> None:
             fate.delay += seconds

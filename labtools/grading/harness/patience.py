@@ -46,15 +46,22 @@ def wait(  # type: ignore[misc]  # The overloads pass the limits on by name.
     every: float = 0.0,
     expected: str = "",
 ) -> T | None:
-    """Return the first truthy value of `fact()`, or None if there will be none.
+    """Poll `fact()` until it returns a true value, and return that value.
+
+    Without a `timeout`, it gives up once the programs have been idle or busy for too long, or one
+    has ended. It gives up sooner after a program's exception if the lab has `exceptions_are_final`.
+
+    With --attach, a wait that names a program has no deadline if it has `expected`, or if it has no
+    `timeout` and an `idle` of 2 s or more. Give any other wait `timeout=scene.allow(seconds)`.
 
     Args:
-        expected: the fact in words. With it, giving up fails the check, with the programs' output.
-        idle, busy: give up after so many seconds in which the programs do nothing, or do anything,
-            and when one of them ends.
-        timeout: instead, for a fact that waits for a timer: give up after so many seconds, and
-            when all programs have ended.
-        every: seconds between two looks (default: 0.5 ms at first, later 20 ms).
+        expected: the fact in words. With it, giving up fails the check and shows the programs'
+            output. Without it, giving up returns None.
+        idle, busy: the seconds that the programs may do nothing, and the seconds that the whole
+            wait may take (default: five times `idle`, and at most 10).
+        timeout: for a fact that depends on a timer. It replaces `idle` and `busy`: give up after so
+            many seconds, or once all programs have ended.
+        every: the seconds between two polls (default: 0.5 ms at first, later 20 ms).
     """
     begun = looked = time.monotonic()
     if timeout is not None:
@@ -101,7 +108,7 @@ def _time_left(programs: tuple[Program, ...], needs_all: bool) -> float:
 
 
 def failure(expected: str, seen: str, *programs: Program) -> Failed:
-    """Return a failure of the first program, with the last lines of all of them."""
+    """Return a Failed for you to raise, which also shows the last lines of these programs."""
     lines = [seen, *(program.tail() for program in programs)]
     certain = any(map(is_unfinished, programs)) or any(map(ends_as_in_the_gate, programs))
     lane = programs[0].lane if programs else ""

@@ -60,10 +60,12 @@ class Stage(Protocol):
 
 
 class Program:
-    """A running program of the submission.
+    """A running program of the submission, which a check gets from `Scene.run` or `Scene.start`.
 
-    Args:
-        title: its name in a sentence of a report. lane: its name in the diagram.
+    Attributes:
+        port: where it listens, if it was started as a server.
+        process: its `subprocess.Popen`, so `process.returncode` is its exit status.
+        title, lane: its name in the sentences of a report, and its column in the sequence diagram.
     """
 
     def __init__(
@@ -72,7 +74,7 @@ class Program:
         assert process.stdin and process.stdout and process.stderr
         self.scene, self.role, self.title, self.lane = scene, role, title, lane
         self.process, self.pid = process, process.pid
-        self.port = 0  # on which it serves, if the scene has started it as a server
+        self.port = 0
         self.stopped = False  # by the check
         self.interrupted = False
         self._stdin, self._started = process.stdin, time.perf_counter()
@@ -110,7 +112,7 @@ class Program:
 
     @property
     def out(self) -> str:
-        """What it has printed on stdout and stderr, without tracebacks."""
+        """What it has printed on stdout and stderr so far, unbuffered and without tracebacks."""
         return self.out_stream.text
 
     @property
@@ -134,7 +136,7 @@ class Program:
         return bool(lines) and not self.stopped and not _OF_LOAD.search("\n".join(lines[-6:]))
 
     def has_broken(self, since: float) -> bool:
-        """Tell whether such an exception has ended a thread, since about this `time.monotonic`.
+        """Tell whether `has_own_error` has ended a thread, since about this `time.monotonic`.
 
         It counts only where the lab says so, and not if the program has caught and printed it.
         """
@@ -178,7 +180,7 @@ class Program:
         return f"{self.title} ({self._state()}) printed:\n{shown or '    nothing'}"
 
     def type(self, line: str) -> None:
-        """Type a line; if the program has ended, the next check shows it."""
+        """Type a line; if the program has ended, the next wait shows it."""
         self.scene.trace.add("typed", self.lane, line)
         if self._takes_input:
             self._typing = self._typist.submit(self._write, f"{line}\n".encode())
@@ -198,7 +200,7 @@ class Program:
     def ask(
         self, line: str, pattern: str, expected: str, timeout: float = ANSWER_TIME
     ) -> re.Match[str]:
-        """Type a line; return the first match in what is printed after it."""
+        """Type a line, and `expect` the pattern in what is printed after it."""
         self.scene.note_step(f"type in the {self.role}: {line}")
         self.out_stream.cursor = len(self.out)
         self.type(line)
@@ -207,7 +209,7 @@ class Program:
     def expect(
         self, pattern: str, expected: str = "", timeout: float = ANSWER_TIME
     ) -> re.Match[str]:
-        """Return the next match in its output; raise Failed if it does not come."""
+        """Wait for the next match in its output and return it, or fail the check."""
         deadline = (begun := time.monotonic()) + self.scene.allow(timeout)
         peers = [other for other in self.scene.programs if other.role != "client"]
         peers = [peer for peer in peers if peer.running] or peers
@@ -238,7 +240,7 @@ class Program:
         return self.out[begin:]
 
     def ends(self, timeout: float) -> bool:
-        """Tell whether it ends in time; if so, all its output is read."""
+        """Tell whether it ends within so many seconds; if so, all its output has been read."""
         deadline = time.monotonic() + timeout
         while self.running and (left := deadline - time.monotonic()) > 0:
             self._ended.wait(min(left, 0.1))

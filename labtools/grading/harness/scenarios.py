@@ -26,13 +26,12 @@ class RowCount(Counter[str]):
 
 @contextlib.contextmanager
 def setting_up(*checks: Callable[..., object] | str) -> Iterator[None]:
-    """Mark steps that only lead to the state that a check is about. Their failure caps nothing.
+    """Mark a `with` block whose steps only lead to the state that a check is about.
 
-    Of nested set-ups, the innermost counts.
-
-    Args:
-        checks: those that test these very steps, or their names. If one of them has lost its
-            points, a failure here costs nothing.
+    A failure in the block caps nothing. If one of `checks` (functions or their names) has lost its
+    points, the failure is excused: this check keeps its points. So name the checks that test these
+    very steps. With no check, nothing excuses the failure, nor is a server that does not start ever
+    excused. Of nested set-ups, the innermost counts.
     """
     names = _names(checks, "setting_up")
     try:
@@ -51,10 +50,12 @@ def setting_up(*checks: Callable[..., object] | str) -> Iterator[None]:
 
 @contextlib.contextmanager
 def relying_on(scene: Scene, *checks: Callable[..., object] | str) -> Iterator[None]:
-    """Mark a row, or the last steps of a scenario, that also need what these checks are about.
+    """Mark a test case, or its last steps, that also needs what these other checks test.
 
-    They are left out if the rubric gives no points for one of the checks. If one has lost its
-    points, a failure here is excused, and the other rows decide.
+    If the rubric gives one of them no points, the test case ends at this `with` block, and is no
+    failure. If one has lost its points, a failure in the block is excused. The other test cases
+    then decide, so keep one that relies on nothing. An Unsafe is excused only if it has a `harm`,
+    and the other check has capped the lab.
     """
     names = _names(checks, "relying_on")
     if scene._dropped.intersection(names):
@@ -76,14 +77,15 @@ def _names(checks: Sequence[Callable[..., object] | str], taker: str) -> list[st
 def each_row(
     scene: Scene, rows: Iterable[_Row], take: Callable[[_Row], object], most_failures: int = 0
 ) -> None:
-    """Take each row of a table as a scenario, also after a failure; then raise the gravest.
+    """Call `take(row)` for each row of a table, as a test case; then raise the worst failure.
 
-    A failure shows the steps before the table and those of its own row. An Unsafe ends the table,
-    unless its row is `relying_on` something, and so does an Unobservable.
+    All rows share the scene, and no program is stopped between them, so `take` must not depend on
+    the row before. A failure shows the steps before the table and those of its own row. The table
+    goes on after a failure, but ends at an Unobservable, or at an Unsafe outside `relying_on`.
 
     Args:
-        most_failures: leave the other rows out after so many that may each have timed out.
-            A wrong answer does not count, nor does such a row, so that they hide no graver failure.
+        most_failures: skip the remaining rows after so many failures, if each takes a long wait.
+            Failures of `expect` and inside `relying_on` do not count, so they hide no worse one.
     """
     table, count, before = list(rows), scene.known(RowCount), list(scene.tried)
     count["all"] += len(table)

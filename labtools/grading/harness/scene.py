@@ -1,12 +1,4 @@
-"""The steps of a check, as a person would take them: start programs, type lines, read the output.
-
-    server = scene.serve_udp("server")
-    client = scene.run("client", PORT=server.port)
-    client.expect(r"15 is not prime", "the line: 15 is not prime")
-
-`scene.tried` lists the steps, so that a report can say how to repeat them by hand. A fact that does
-not come true raises Failed, with what was expected and what was seen.
-"""
+"""The scene, through which a check starts programs and tells the report what it has done."""
 
 import base64
 import contextlib
@@ -49,16 +41,41 @@ _Kind = TypeVar("_Kind", bound=Record)
 
 
 class Scene(contextlib.ExitStack):
-    """The stage of one try of one check.
+    """What one try of a check works with: its own copy of the submission, programs and network.
 
-    Args:
-        command_lines: the lab's, by role.
-        launchers: by role, the words that start a program; without them, Python starts its script.
+        server = scene.serve_udp("server")
+        client = scene.run("client", PORT=server.port)
+        client.expect(r"15 is not prime", "the line: 15 is not prime")
+
+    When the check ends, the scene stops its programs, and closes what you have passed to `callback`
+    or `enter_context`, such as the socket of a fake peer that you have written yourself.
+
+    Attributes:
+        network: injects faults with `lose`, `hold`, `delay`, `disturb`, `cut` and `isolate`, and
+            ends them with `heal`. See `help("labtools.grading.harness.network.Network")`.
+        history: the messages that fake peers and relays have seen. See `History`.
+        random: a seeded `random.Random`, with which a check varies its input.
+        folder, programs: the copy of the submission, and the programs that the check has started.
+        tried: the steps that the report lists. `tried.clear()` drops the earlier ones.
+        steps: the same list, with the lines that were printed in each step. See `Span`.
+        trace: the report's diagram. `trace.message(GRADER, lane, show_bytes(data))` adds an arrow.
+        milestone: the value of --milestone, or 0. Use it to leave out steps that need later work.
+        is_in_doubt: set it to True if load may have caused a pass, for example by stretching a
+            short timeout. The check is then tried again, and later failures can overrule the pass.
+        is_attached: whether --attach is on, so that the student may stop the server in a debugger.
+            Calls and `receive` then have no deadline. See also `wait` and `allow`.
+        expects_failure: whether -x is repeating a check that failed last time.
+        scripts, command_lines: by role, the submission's file and the lab's command line.
+        broken: the roles whose programs the start-up check (see `Lab`) could not start.
+        rubric: the names of the checks that count.
+        services: the RPCs of the submission's .proto files. `services.find("append", "the RPC
+            AppendEntries")` returns the one with "append" in its name. If several match, it prefers
+            the one named by the last word of the second argument, and otherwise the shortest name.
     """
 
-    services: Services  # of the submission's .proto files
+    services: Services
     executor: Executor | None = None  # runs the calls of all relays; by default each has a pool
-    is_attached = False  # The student runs the server, and may stop it in a debugger.
+    is_attached = False
 
     def __init__(
         self,
@@ -69,13 +86,13 @@ class Scene(contextlib.ExitStack):
     ) -> None:
         super().__init__()
         self.sandbox = sandbox
-        self.folder = sandbox.folder  # of the submission's copy
-        self.scripts = job.scripts  # its programs, by role
-        self.rubric = job.rubric  # the names of the lab's checks that count
+        self.folder = sandbox.folder
+        self.scripts = job.scripts
+        self.rubric = job.rubric
         self._dropped = set(job.dropped)
         self.milestone = job.milestone  # the last that the submission is to have built; 0 for all
-        self.expects_failure = job.expects_failure  # Its checks have failed in the run before.
-        self.broken = job.findings.broken  # the roles that the gate could not get to work
+        self.expects_failure = job.expects_failure
+        self.broken = job.findings.broken
         self.learned = job.findings.learned  # for checks of version 2; `known` has types
         self.steps = Steps(self._begin_step, self._catch_up)
         self.tried: list[str] = self.steps  # To a check they are a plain list.
@@ -93,7 +110,7 @@ class Scene(contextlib.ExitStack):
         self.network = Network(f"{job.seed} {job.test}", self._tell_fault)
         self._job, self._starting, self._most_servers = job, threading.Lock(), 0
         self.command_lines = command_lines or {}
-        self._launchers = launchers or {}
+        self._launchers = launchers or {}  # by role, the words that start it; else Python does
         self._ports: dict[int, int] = {}
         self._last_port, self._copies = 0, itertools.count(1)
         self._shared: dict[Callable[[Scene], Any], Any] = {}
@@ -112,13 +129,13 @@ class Scene(contextlib.ExitStack):
         self.network.heal()
 
     def begin_again(self, why: Spoiled) -> None:
-        """Forget a scenario's programs and steps."""
+        """Forget the programs and steps of a test case. The grader calls this after a Spoiled."""
         self.stop_programs()
         self.tried.clear()
         self.trace.clear()
 
     def once(self, make: Callable[["Scene"], _T]) -> _T:
-        """Return `make(scene)`. The checks of a batch share one result, or one failure."""
+        """Call `make(scene)` once for all checks of a batch; each gets its result or failure."""
         if make not in self._shared:
             try:
                 self._shared[make] = make(self)
@@ -131,7 +148,7 @@ class Scene(contextlib.ExitStack):
     # What the report says
 
     def note_step(self, step: str, each_time: bool = False) -> None:
-        """Remember a step for the report; by default only once, if it is repeated at once."""
+        """Add a step to the report. A repeat of the last step is added only with `each_time`."""
         if self.tried[-_RECENT:].count(step) >= _MOST_ALIKE:  # The check polls.
             step, each_time = "and so on", False
         if each_time or not self.tried or self.tried[-1] != step:
@@ -153,7 +170,7 @@ class Scene(contextlib.ExitStack):
             self.remarks.append(text)
 
     def review(self, text: str) -> None:
-        """Ask the teacher to have a look, as at a habit that no check knows."""
+        """Ask the teacher to have a look, under "needs review". The check goes on."""
         if text not in self.notes:
             self.notes.append(text)
 
@@ -176,13 +193,13 @@ class Scene(contextlib.ExitStack):
         return True
 
     def record(self, record: _Kind, text: str) -> _Kind:
-        """Add a fact to the history, and show it with this text in the lane of its sender."""
+        """Add your own `Record` to the history, and show this text in the lane of its sender."""
         record.events.append(self.trace.add("fact", record.sender, text))
         return self.history.add(record)
 
     @contextlib.contextmanager
     def essential(self) -> Iterator[None]:
-        """Let no other check excuse a failure in these steps: without them, nothing was seen."""
+        """Mark steps whose failure is never excused, not even by the check's `excused_by`."""
         try:
             yield
         except Failed as failed:
@@ -190,7 +207,11 @@ class Scene(contextlib.ExitStack):
             raise
 
     def with_exceptions(self, seen: str) -> str:
-        """Add the tracebacks of the programs to what a check has seen, each once."""
+        """Return `seen` with the tracebacks of the programs added, each once.
+
+        Set a failure's `seen` to it if you catch the failure, start other programs, and raise it
+        later.
+        """
         for program in self.programs:
             lines = program.out_stream.traceback
             if lines and not program.stopped and not all(line[:100] in seen for line in lines[-2:]):
@@ -206,7 +227,7 @@ class Scene(contextlib.ExitStack):
 
     @property
     def time_limit(self) -> float:
-        """The seconds after which a try is ended. The gate may change them for all checks."""
+        """The seconds that a try may take: 240, unless the start-up check sets another value."""
         return self._job.findings.time_limit
 
     @time_limit.setter
@@ -214,13 +235,17 @@ class Scene(contextlib.ExitStack):
         self._job.findings.time_limit = seconds
 
     def known(self, kind: type[_T]) -> _T:
-        """Return the one instance of a dataclass: as the gate has left it, or with its defaults."""
+        """Return the one instance of your dataclass, with what the start-up check has stored in it.
+
+        In this way all checks learn about a choice that the task leaves open. For example, a
+        start-up check that gets a reply with CRLF sets `scene.known(Choices).line_end` to that.
+        """
         if kind not in self._known:
             self._known[kind] = kind()
         return self._known[kind]  # type: ignore[no-any-return]
 
     def pack_known(self) -> str:
-        """Return all those instances as text, for the jobs of the checks."""
+        """Return what `known` holds as text, which the grader passes on to the checks."""
         return base64.b64encode(pickle.dumps(self._known)).decode()
 
     # Ports and files
@@ -234,7 +259,7 @@ class Scene(contextlib.ExitStack):
         return self._ports[number]
 
     def new_port(self, kind: socket.SocketKind = socket.SOCK_STREAM) -> int:
-        """Return a port of five digits that is no example's, and that the check has not used."""
+        """Return a free port of five digits that no example has and the check has not used."""
         last = self._last_port or self.random.randrange(13_000, 30_000)
         self._last_port = last + self.random.randint(2, 9)
         while self._last_port in self._job.ports:
@@ -242,7 +267,7 @@ class Scene(contextlib.ExitStack):
         return self.port(self._last_port, kind)
 
     def note_ports(self, program: Program) -> None:
-        """In a shared network, let the gate find out whether checks would meet on a fixed port."""
+        """Let the start-up check find out whether checks in a shared network would share a port."""
         if self._job.test == GATE and not self.sandbox.isolated:
             udp = {port for port in program.ports(socket.SOCK_DGRAM) if port < EPHEMERAL}
             if (program.ports() | udp) - set(self._ports.values()):
@@ -256,11 +281,11 @@ class Scene(contextlib.ExitStack):
         return copy
 
     def work(self) -> Path:
-        """Return the check's one folder for files, which programs can read and write."""
+        """Return a folder that programs can read and write. Each call returns the same one."""
         return _open_folder(self.sandbox.home / "work")
 
     def new_folder(self) -> Path:
-        """Return another such folder, which is empty."""
+        """Return a new, empty folder that programs can read and write."""
         return _open_folder(self.sandbox.home / f"work_{next(self._copies)}")
 
     # Programs
@@ -268,7 +293,7 @@ class Scene(contextlib.ExitStack):
     def start(
         self, role: str, *args: object, lane: str = "", folder: Path | None = None
     ) -> Program:
-        """Start a program with these arguments, perhaps from a folder of `copy_folder`."""
+        """Start a program like `run`, but with these arguments in place of the lab's."""
         cwd, launcher, words = self._command(role, args, folder or self.folder)
         command, lane = " ".join([*launcher, *words]), lane or self._lane(role)
         self.trace.add("start", lane, command)
@@ -311,7 +336,14 @@ class Scene(contextlib.ExitStack):
     def run(
         self, role: str, *, lane: str = "", folder: Path | None = None, **values: object
     ) -> Program:
-        """Start a program by the lab's command line, with values for its words in capitals."""
+        """Start a program by the lab's command line, and return without waiting for it.
+
+        Args:
+            lane: its column in the report's sequence diagram (default: its role).
+            folder: where it runs, such as a result of `copy_folder` (default: `scene.folder`).
+            values: for the placeholders. PORT=5555 turns "server.py PORT" into "server.py 5555".
+                HOST is 127.0.0.1 by default.
+        """
         if role not in self.command_lines:
             raise ValueError(f"the lab has no program {role!r}: {', '.join(self.command_lines)}")
         line, values = self.command_lines[role], {"HOST": HOST, **values}
@@ -326,15 +358,15 @@ class Scene(contextlib.ExitStack):
         return self.start(role, *words, lane=lane, folder=folder)
 
     def serve_tcp(self, role: str, *, lane: str = "", **values: object) -> Program:
-        """Run a program with a new PORT, and wait until it listens there."""
+        """Start a program like `run` with a new PORT, its `port`, and wait until it listens."""
         return self._serve(role, lane, values, socket.SOCK_STREAM)
 
     def serve_udp(self, role: str, *, lane: str = "", **values: object) -> Program:
-        """Run a program with a new PORT, and wait until it has bound that."""
+        """Start a program like `run` with a new PORT, its `port`, and wait until it is bound."""
         return self._serve(role, lane, values, socket.SOCK_DGRAM)
 
     def serve_grpc(self, role: str, *, lane: str = "", **values: object) -> GrpcServer:
-        """Run a program with a new PORT; return it as a server to call through its .proto."""
+        """Start a program like `serve_tcp`, and return a gRPC connection to it."""
         return GrpcServer(self, self.services, self.serve_tcp(role, lane=lane, **values))
 
     def _serve(

@@ -16,7 +16,12 @@ _KEPT = 20  # printed lines of a step: the last ones
 
 @dataclass
 class Span:
-    """The time of one step."""
+    """The time of one step, and the lines that were printed in it. Checks do not use its fields.
+
+    To show such lines below the `steps` that you give a failure, take each step inside
+    `with scene.steps.unlisted() as span:`. Then set the failure's `spans` to `{1: span, ...}`, by
+    step number.
+    """
 
     began: float = field(default_factory=time.perf_counter)
     ended: float = math.inf

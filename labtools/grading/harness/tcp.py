@@ -12,7 +12,7 @@ from labtools.grading.harness.program import ANSWER_TIME, HOST, Program, Stage
 
 
 class TcpPeer:
-    """A client that connects to a server's `port`."""
+    """A fake TCP client. It connects to the `port` of a program, and exchanges bytes with it."""
 
     def __init__(self, scene: Stage, program: Program, lane: str = GRADER) -> None:
         self.program, self.lane = program, lane
@@ -31,7 +31,7 @@ class TcpPeer:
             self._socket.sendall(data)
 
     def receive(self, end: bytes | int = b"\n", timeout: float = ANSWER_TIME) -> bytes:
-        """Return what comes up to and with these bytes, or so many; raise Failed if it does not."""
+        """Read up to and including the bytes `end`, or that number of bytes; or fail the check."""
 
         def length() -> int:
             if isinstance(end, int):
@@ -63,7 +63,7 @@ class TcpPeer:
             self._socket.shutdown(socket.SHUT_WR)
 
     def close(self, reset: bool = False) -> None:
-        """End the connection, perhaps as a crashed client does."""
+        """End the connection; with `reset`, in the way that a crashed client does."""
         self._step(*(("resets its connection", "reset") if reset else ("closes", "close")))
         if reset:
             linger = struct.pack("HH" if sys.platform == "win32" else "ii", 1, 0)

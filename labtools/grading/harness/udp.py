@@ -67,13 +67,13 @@ def _carry(scene: Stage, datagram: Datagram, deliver: Callable[[], object], show
 
 
 class UdpPeer:
-    """A socket of the grader that talks to one program, through `scene.network`.
+    """A fake UDP client or server that exchanges bytes with one program, through `scene.network`.
 
-    As a client it is given the program. As a server it is given none: start the program with the
-    peer's `port`, and set `program`. It then answers to where the last datagram came from.
+    `UdpPeer(scene, server)` is a client. `UdpPeer(scene)` is a server: start the client with the
+    peer's `port`, and set the peer's `program` to that client. It answers the last sender.
 
     Args:
-        show: gives the text of a datagram in reports.
+        lane: its column in the sequence diagram. show: gives the text of a datagram in reports.
     """
 
     def __init__(
@@ -155,12 +155,16 @@ class UdpPeer:
 
 
 class UdpRelay:
-    """Stands between one client, which is given its `port`, and a server.
+    """Stands between one client and a server, records datagrams, and applies the network's faults.
 
-    It records each datagram, and does to it what `scene.network` says.
+    Give each client a relay of its own, and that relay's `port` in place of the server's:
+
+        relay = UdpRelay(scene, scene.serve_udp("server"))
+        scene.network.lose(lambda datagram: datagram.sender == "server", times=1)
+        client = scene.run("client", PORT=relay.port)
 
     Args:
-        lane: the client's. show: gives the text of a datagram in reports.
+        lane: the client's, such as "client 2". show: gives the text of a datagram in reports.
     """
 
     def __init__(

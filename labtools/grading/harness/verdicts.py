@@ -10,14 +10,18 @@ from labtools.grading.harness.steps import Span
 
 
 class Failed(Exception):
-    """A failed check: a sentence of the assignment does not hold.
+    """Raise it to fail a check. The report shows what was `expected`, and what was `seen`.
 
     Args:
         lane: where the diagram marks the failure (default: the grader's lane).
         certain: neither chance nor a busy machine can be the cause, so it is not tried again.
-        evidence: the few records that show it; the report has them first.
+        evidence: the few records of the history that show it. The report marks them.
+        picture: a `RingPicture` or `RowsPicture` for the report to draw.
         steps: the few steps that lead to it, each with its answer; they replace the check's own.
+            `Span` tells how to show printed lines below them.
         harm: of an Unsafe, in place of the check's `outcome`.
+
+    If you set its `causes` to names of checks, only those of the check's `excused_by` excuse it.
     """
 
     _set_up_by: list[str] | None = None  # see setting_up and relying_on; otherwise None
@@ -60,21 +64,21 @@ class Failed(Exception):
 
 
 class Unsafe(Failed):
-    """A violation of safety, which the record proves: no retry and no excuse takes it back.
+    """A proven violation of safety, which no retry takes back. It has the arguments of `Failed`.
 
-    Only if a check raises it with a `harm` can a cause excuse it: one that has capped the lab.
+    It is excused only if a check raises it with a `harm`, and by a check that has capped the lab.
     """
 
 
 class Spoiled(Failed):
-    """Chance has kept a scenario from its state, as when a program's timer runs out too soon.
+    """Raise it if a set-up has failed by chance, as when a timer runs out between two steps.
 
-    The scenario begins again with new programs. Only if that happens each time is it a failure.
+    The test case begins again with new programs, and fails only if that happens five times.
     """
 
 
 class Unobservable(Exception):
-    """The check cannot see what it is about, so it is not judged, and the teacher decides."""
+    """Raise it with a reason if the check cannot see what it tests. The teacher then decides."""
 
     certain = True  # another try would see no more
 
@@ -84,7 +88,7 @@ class LeftOut(Exception):
 
 
 class NothingToJudge:
-    """What an invariant returns for a history that does not show its subject. It is false."""
+    """An invariant returns `NothingToJudge()` if a history has nothing for it to judge."""
 
     def __bool__(self) -> bool:
         return False

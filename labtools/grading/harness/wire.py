@@ -29,7 +29,9 @@ def _shut(sock: socket.socket) -> None:
 
 
 class Recorder:
-    """Relays connections to a server and puts each piece of data into the history.
+    """A TCP relay: give a client its `port` in place of the server's.
+
+    It records each read in the history as a `Segment`. The faults of `scene.network` do not apply.
 
     Args:
         cut_after: the request after which it closes the connection and its port; 0 for never.

@@ -43,10 +43,11 @@ class ZmqMessage(Record):
 
 
 class ZmqPeer:
-    """A socket of the grader that talks to one program.
+    """A fake ZeroMQ peer that exchanges bytes with one program.
 
     Given the program, it connects to `port` or else to the program's, and waits as `join` does.
-    Given none, it binds: start the program with the peer's `port`, and set `program`.
+    Given none, it binds: start the program with the peer's `port`, and set `program`. A PUB peer
+    queues every message that the program has not read yet.
 
     Args:
         kind: the grader's end, "REQ", "REP", "PUB" or "SUB".
@@ -151,7 +152,8 @@ class ZmqPeer:
     def join(self, timeout: float = ANSWER_TIME) -> None:
         """Wait until messages can pass; raise Failed if the program's end does not come.
 
-        Call it on a SUB peer that binds, before the step that makes the program publish.
+        ZeroMQ does not confirm a subscription, so a SUB peer waits for the handshake and 0.1 s
+        more. If a SUB peer binds, call this before the step that makes the program publish.
         """
         verb = "connects" if self._binds else "binds"
         expected = f"{self._other.title} {verb} a {_PARTNERS[self._kind]} socket to {self.port}"
