@@ -73,8 +73,9 @@ class FakeHost:
         if self.in_spawned or not seconds:
             return
         self.time += seconds
-        self.registry.tick()
-        if self.nodes_sync:
+        if self.registry:
+            self.registry.tick()
+        if self.registry and self.nodes_sync:
             for id in set(self.registry.view.ids) - self.silent:
                 ask(self.registry, id)
         if self.time > self.limit:

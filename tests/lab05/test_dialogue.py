@@ -1,7 +1,6 @@
 """Lab 5, a node and its registry: heartbeats, and how a node joins."""
 
 import asyncio
-from types import SimpleNamespace
 
 import pytest
 
@@ -134,7 +133,6 @@ def test_the_last_node_knows_that_those_that_come_after_it_have_none_of_its_keys
         raise messages.Unreachable
 
     node.host.answers = {"populate_finger_table": heartbeat, "deregister": deregister}
-    node.host.registry = SimpleNamespace(tick=lambda: None, view=view_of([]))
     node.host.spawn = lambda work: FakeHost.spawn(node.host, work)  # heartbeats out of turn
     assert asyncio.run(node.leave()) is False
 

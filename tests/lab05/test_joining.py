@@ -2,7 +2,6 @@
 
 import asyncio
 import itertools
-from types import SimpleNamespace
 
 import pytest
 
@@ -15,7 +14,6 @@ def test_an_operation_before_the_node_joins_sends_no_heartbeat():
     """The registry would not know it, and the node would join a second time."""
     node = member.Member(ScriptedHost(), "host", 1, "registry")
     node.host.limit = 1000
-    node.host.registry = SimpleNamespace(tick=lambda: None, view=view_of([]))
     assert asyncio.run(node.operate(messages.Kind.FIND, "k")) is None
     asyncio.run(node.heartbeat())
     assert node.host.asked == []

@@ -10,7 +10,7 @@ from labtools.clients import chord_client
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
 from tests.lab05.loop import runtime, wire
-from tests.lab05.parts import KEY, chord, messages, node_in, view_of
+from tests.lab05.parts import KEY, NOW, chord, messages, node_in, view_of
 from tests.lab05.ring import Ring
 from tests.lab05.test_slow_links import Link
 from tests.support.harness import load
@@ -63,13 +63,10 @@ def test_a_long_text_is_sent_again_only_when_all_replicas_answer(node):
             raise messages.Refused
         return messages.Ack(True)
 
-    async def sleep(seconds):
-        node.host.time += seconds
-
     def save():
         return asyncio.run(node.replication.execute(operation(messages.Kind.SAVE, LARGE))).success
 
-    node.host.call, node.host.sleep = call, sleep
+    node.host.call, node.host.limit = call, NOW + 60
     assert not (save() or save()) and copies == ["host:24", "host:31"]
     dead.clear()
     assert save()

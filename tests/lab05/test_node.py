@@ -1,7 +1,6 @@
 """Lab 5, a node among others: leaving, lookup, and what it asks others for."""
 
 import asyncio
-from types import SimpleNamespace
 
 import pytest
 
@@ -104,7 +103,6 @@ def test_a_node_waits_for_a_registry_that_hangs_and_leaves_without_a_dead_one(
 
 def test_a_node_that_is_told_to_leave_serves_until_its_registry_answers(node):
     """It may hang for long, and no other node may take over meanwhile."""
-    node.host.registry = SimpleNamespace(tick=lambda: None, view=view_of([]))
     node.host.limit, heartbeats, serving = NOW + 60, [], []
 
     def heartbeat(address):
@@ -218,10 +216,7 @@ def test_a_get_that_is_only_told_to_try_again_gives_no_attempt_more_time():
         timeouts.append(timeout)
         return messages.Outcome(messages.Status.RETRY)
 
-    async def pause(seconds):
-        node.host.time += seconds
-
-    node.host.call, node.host.sleep = answer, pause
+    node.host.call = answer
     node.lookup.owners.add(25)
     assert asyncio.run(node.operate(messages.Kind.GET, "Moscow")) is None
     assert set(timeouts) == {2.0}

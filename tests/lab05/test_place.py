@@ -16,7 +16,6 @@ from tests.lab05.parts import (
     chord,
     let_leave,
     member,
-    membership,
     messages,
     node_in,
     refused,
@@ -93,7 +92,7 @@ def test_a_node_leaves_when_the_leases_that_it_gave_have_run_out(node):
         return DEPARTED
 
     let_leave(node, deregister=deregister)
-    node.host.registry, node.host.limit = membership.Membership(node.host, 5), NOW + 60
+    node.host.limit = NOW + 60
     asyncio.run(node.leave())
     assert left_at[0] >= NOW + messages.LEASE_TIMEOUT
 
