@@ -45,7 +45,7 @@ def test_only_a_member_may_leave_and_only_the_view_that_it_knows(
     admit(registry, 2)
     departed = registry.deregister(messages.Departure(id, address, epoch))
     assert departed.success == (not reason) == (24 not in registry.view.by_id)
-    assert reason in departed.message
+    assert reason in departed.message and departed.view == registry.view
 
 
 def test_a_node_that_left_is_named_until_another_one_has_its_address(registry):

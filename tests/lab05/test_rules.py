@@ -11,7 +11,6 @@ from tests.lab05.parts import (
     KEY,
     NOW,
     Exit,
-    admit,
     chord,
     messages,
     node_in,
@@ -333,17 +332,6 @@ def test_uncertain_keys_are_decided_before_a_node_is_in_sync(node):
 
 
 # --- The registry's ---
-
-
-def test_a_node_leaves_from_the_view_in_which_its_heirs_have_its_keys(registry):
-    for port in (1, 2, 3):
-        admit(registry, port)
-    node = registry.view.members[0]
-    outdated = messages.Departure(node.id, node.address, registry.view.epoch - 1)
-    reply = registry.deregister(outdated)
-    assert not reply.success and reply.view == registry.view and node in registry.view.members
-    assert registry.deregister(outdated._replace(epoch=registry.view.epoch)).success
-    assert node not in registry.view.members
 
 
 def test_time_for_which_a_registry_did_not_run_is_no_time_of_listening(registry):
