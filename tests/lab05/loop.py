@@ -1,6 +1,7 @@
-"""Lab 5's AsyncioHost on an event loop in a thread, for tests that block."""
+"""Lab 5's AsyncioHost on an event loop in a thread, for tests that block; and fake servers."""
 
 import asyncio
+import contextlib
 import gc
 import threading
 
@@ -50,3 +51,16 @@ class Loop:
         self.loop.close()
         self.servers.clear()
         gc.collect()  # a thread of grpc.aio runs until its last object is gone
+
+
+@contextlib.contextmanager
+def serving(servicer, kind, server=None, port=0):
+    """Run a servicer of ours as a node or a registry; yield its port."""
+    server = server or wire.new_server()
+    getattr(wire.services, f"add_{kind}ServiceServicer_to_server")(servicer, server)
+    port = server.add_insecure_port(f"127.0.0.1:{port}")
+    server.start()
+    try:
+        yield port
+    finally:
+        server.stop(0).wait()

@@ -1,7 +1,6 @@
 """Lab 5's watch.py as its pages see it."""
 
 import contextlib
-import time
 
 from labtools.common.waiting import PATIENCE, wait_until
 from tests.support.live_page import Events, do
@@ -50,14 +49,3 @@ class Page:
 def states_in(picture):
     """Return {id: state} of all nodes of a picture."""
     return {node["id"]: node["state"] for node in picture["nodes"]}
-
-
-def shows(pictures, id, state, within=2.0):
-    """Tell whether one of the next pictures shows a node in a state, within so many seconds."""
-    deadline = time.monotonic() + within
-    for picture in pictures:
-        if states_in(picture).get(id) == state:
-            return True
-        if time.monotonic() > deadline:
-            return False
-    return False

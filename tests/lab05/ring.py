@@ -59,13 +59,10 @@ class Ring:
 
     def fingers(self):
         """Return {id: the lines of get_info at that node}, of all nodes."""
-        client = self.spawn("lab05_chord/Client.py")
+        lines = []
         for node in self.nodes:
-            client.send(f"connect 127.0.0.1:{node.port}")
-            client.send("get_info")
-        client.send("quit")
-        assert client.wait() == 0
-        texts = client.out.split("Connected to Node\n")[1:]
+            lines += [f"connect 127.0.0.1:{node.port}", "get_info"]
+        texts = "\n".join(self.ask(*lines)).split("Connected to Node\n")[1:]
         return {node.id: text.splitlines() for node, text in zip(self.nodes, texts, strict=True)}
 
 
@@ -127,7 +124,6 @@ class Load(threading.Thread):
         self.rpc, self.ring, self.name = rpc, ring, name
         self.dictionary, self.unknown, self.wrong, self.count = {}, set(), [], 0
         self.stopping = threading.Event()
-        self.stubs = {}
         self.start()
 
     def run(self):
@@ -135,8 +131,7 @@ class Load(threading.Thread):
             if self.stopping.wait(0.005):  # s: or a few clients are all that the machine does
                 return
             nodes = [node for node in list(self.ring.nodes) if node.running]
-            node = nodes[number % len(nodes)]
-            stub = self.stubs.setdefault(node.port, self.rpc.node(node))
+            stub = self.rpc.node(nodes[number % len(nodes)])
             key = f"{self.name} {number // 3}"
             try:
                 self.one(stub, key, ("save", "get", "remove")[number % 3], number)

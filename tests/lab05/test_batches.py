@@ -6,10 +6,8 @@ import contextlib
 import pytest
 
 from lab05_chord.chord_client import _batches as batches
-from labtools.catalog import ROOT
-from tests.support.harness import load
+from tests.lab05.loop import wire
 
-wire = load(ROOT / "lab05_chord/wire.py")
 grpc, protobuf, services = wire.grpc, wire.protobuf, wire.services
 Code = grpc.StatusCode
 
@@ -61,11 +59,11 @@ async def serving(has_stream=True):
     await asyncio.sleep(0.02)  # gRPC reports the end of the calls to this event loop
 
 
-def with_node(test):
+def with_node(test, has_stream=True):
     """Run a test with a node whose stream is open."""
 
     async def scene():
-        async with serving() as node:
+        async with serving(has_stream) as node:
             await node.stream.open(20)
             await test(node)
 
@@ -189,16 +187,14 @@ def test_a_stream_is_not_idle_while_a_caller_waits_for_its_greeting(monkeypatch)
             await context.write(protobuf.Replies())
             await asyncio.Event().wait()
 
-    async def scene():
-        async with serving(Late()) as node:
-            await node.stream.open(20)
-            while node.stream._is_open:
-                await asyncio.sleep(0)
-            await node.stream.open(20)  # in the very moment in which the idle one ends
-            assert node.stream._is_open
+    async def test(node):
+        while node.stream._is_open:
+            await asyncio.sleep(0)
+        await node.stream.open(20)  # in the very moment in which the idle one ends
+        assert node.stream._is_open
 
     monkeypatch.setattr(batches, "IDLE_TIMEOUT", 0.02)
-    asyncio.run(scene())
+    with_node(test, Late())
 
 
 def test_a_server_that_does_not_read_leaves_nothing_in_the_queue():
@@ -207,15 +203,13 @@ def test_a_server_that_does_not_read_leaves_nothing_in_the_queue():
             await context.write(protobuf.Replies())
             await asyncio.Event().wait()
 
-    async def scene():
-        async with serving(Deaf()) as node:
-            await node.stream.open(20)
-            calls = (node.ask("x" * 7000, timeout=0.1) for _ in range(2000))  # 14 MB
-            errors = await asyncio.gather(*calls, return_exceptions=True)
-            assert {error.code() for error in errors} == {Code.DEADLINE_EXCEEDED}
-            assert not node.stream._queue._items and not node.stream._waiting
+    async def test(node):
+        calls = (node.ask("x" * 7000, timeout=0.1) for _ in range(2000))  # 14 MB
+        errors = await asyncio.gather(*calls, return_exceptions=True)
+        assert {error.code() for error in errors} == {Code.DEADLINE_EXCEEDED}
+        assert not node.stream._queue._items and not node.stream._waiting
 
-    asyncio.run(scene())
+    with_node(test, Deaf())
 
 
 def test_a_server_stops_reading_while_its_replies_are_not_taken(monkeypatch):

@@ -2,7 +2,7 @@
 
 import contextlib
 import socket
-import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -43,25 +43,15 @@ def test_a_connection_that_a_tunnel_has_forgotten_fails_one_command(spawn):
 def test_many_clients_through_every_node_do_not_block_each_other(spawn, rpc):
     ring = Ring(spawn, 4)
     save_some(rpc, ring, 10)
-    answers, errors = [], []
 
     def client(number):
         stub = rpc.node(ring.nodes[number % 4])
-        try:
-            for i in range(5):
-                request = rpc.SaveRequest(key=f"{number} {i}", text="x")
-                answers.append(stub.save(request, timeout=20).success)
-                answers.append(stub.find(rpc.KeyRequest(key="key 3"), timeout=20).success)
-        except rpc.error as error:
-            errors.append(error)
+        for i in range(5):
+            assert stub.save(rpc.SaveRequest(key=f"{number} {i}", text="x"), timeout=20).success
+            assert stub.find(rpc.KeyRequest(key="key 3"), timeout=20).success
 
-    threads = [threading.Thread(target=client, args=(number,)) for number in range(80)]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    assert errors == []
-    assert len(answers) == 800 and all(answers)
+    with ThreadPoolExecutor(80) as threads:
+        list(threads.map(client, range(80)))  # raises the first failure of a client
 
 
 @pytest.mark.slow
@@ -156,19 +146,14 @@ def test_the_client_answers_every_line_until_the_end_of_its_input(spawn):
 
 @pytest.mark.slow
 def test_info_and_keys_tell_what_each_node_has(spawn):
-    registry = spawn("lab05_chord/Registry.py", "127.0.0.1:0", 5)
-    address = f"127.0.0.1:{registry.port()}"
-    ports = [free_port() for _ in range(4)]
-    nodes = []
-    for port in ports:  # with the ids 24, 26, 2 and 16
-        nodes.append(spawn("lab05_chord/Node.py", address, f"127.0.0.1:{port}"))
-        nodes[-1].expect("assigned")
+    ring = Ring(spawn, 4)  # with the ids 24, 26, 2 and 16
+    ports = [node.port for node in ring.nodes]
     client = spawn("lab05_chord/Client.py")
     for line in ("info", "keys", f"connect 127.0.0.1:{ports[1]}"):
         client.send(line)
     for key in ("Kazan", "Moscow", "Minsk", "gone"):  # on the nodes 24, 26 and 16
         client.send(f"save {key} text")
-    for line in ("remove gone", "keys", "info", f"connect {address}", "info", "keys"):
+    for line in ("remove gone", "keys", "info", f"connect {ring.address}", "info", "keys"):
         client.send(line)
     client.expect("Not connected: connect <ip:port> comes first\nNot connected to a node: ")
     client.expect("^True, gone is removed .*\nMoscow\n26: ")
@@ -180,6 +165,6 @@ def test_info_and_keys_tell_what_each_node_has(spawn):
     assert [int(line[1]) for line in lines] == [1, 1, 0, 1]
     assert sum(int(line[2]) for line in lines) == 6  # two of each key
     client.expect("Connected to the registry only: ")
-    nodes[2].kill()
+    ring.nodes[2].kill()
     client.send("info")
     client.expect(f"^127.0.0.1:{ports[2]} is unavailable\n16: ")

@@ -8,11 +8,11 @@ from unittest.mock import AsyncMock
 import pytest
 
 from labtools.catalog import ROOT
+from tests.lab05.loop import serving, wire
 from tests.lab05.parts import serving_node
 from tests.lab05.ring import Ring, wait_until
 from tests.support.harness import load
 
-wire = load(ROOT / "lab05_chord/wire.py")
 LARGEST = 2**63 - 1
 
 
@@ -177,19 +177,6 @@ def test_the_registry_shows_the_address_of_a_false_node_escaped(spawn, rpc):
     view = rpc.View(epoch=9, m=5, ring=r, members=[rpc.Node(id=1, address=HOSTILE)])
     assert registry.restore(view, timeout=5).success
     assert ring.registry.expect_err("node 1 at .* is silent, it is out")[0].isprintable()
-
-
-@contextlib.contextmanager
-def serving(servicer, kind, server=None):
-    """Run a servicer of ours as a node or a registry; yields its port."""
-    server = server or wire.new_server()
-    getattr(wire.services, f"add_{kind}ServiceServicer_to_server")(servicer, server)
-    port = server.add_insecure_port("127.0.0.1:0")
-    server.start()
-    try:
-        yield port
-    finally:
-        server.stop(0).wait()
 
 
 @pytest.mark.parametrize("options", [(), ("--pipeline",)])

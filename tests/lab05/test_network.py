@@ -9,14 +9,12 @@ from functools import partial
 
 import pytest
 
-from labtools.catalog import ROOT
 from labtools.common.ports import free_port
 from labtools.common.waiting import pass_time, wait_until
-from tests.lab05.loop import Loop, runtime
-from tests.support.harness import LOSSY, load
+from tests.lab05.loop import Loop, runtime, serving, wire
+from tests.support.harness import LOSSY
 from tests.support.relays import TcpRelay
 
-wire = load(ROOT / "lab05_chord/wire.py")
 values = wire.messages
 REGISTRY_PORT, NODE_PORT = 5000, 5001
 
@@ -52,14 +50,8 @@ def call_node(loop, port, method, request, timeout=5):
 @contextlib.contextmanager
 def relayed():
     """Yield a relay before a node, and what calls the node over it."""
-    server = wire.new_server()
-    wire.services.add_NodeServiceServicer_to_server(Obedient(), server)
-    with TcpRelay(server.add_insecure_port("127.0.0.1:0")) as relay, Loop() as loop:
-        server.start()
-        try:
-            yield relay, partial(call_node, loop, relay.port)
-        finally:
-            server.stop(0).wait()
+    with serving(Obedient(), "Node") as port, TcpRelay(port) as relay, Loop() as loop:
+        yield relay, partial(call_node, loop, relay.port)
 
 
 def copies(size):
@@ -91,12 +83,8 @@ def test_a_refusal_is_never_an_old_one(loop):
         port = free_port()
         with pytest.raises(values.Refused):
             call_node(loop, port, "replicate", copies(1))
-        server = wire.new_server()
-        wire.services.add_NodeServiceServicer_to_server(Obedient(), server)
-        server.add_insecure_port(f"127.0.0.1:{port}")
-        server.start()
-        assert call_node(loop, port, "replicate", copies(1)).accepted
-        server.stop(0).wait()
+        with serving(Obedient(), "Node", port=port):
+            assert call_node(loop, port, "replicate", copies(1)).accepted
 
 
 def test_a_connection_that_is_not_used_is_closed_and_comes_back_with_the_next_call(monkeypatch):

@@ -11,7 +11,7 @@ from labtools.clients import chord_client
 from tests.lab05.loop import runtime, wire
 from tests.lab05.parts import FIRST, KEY, Contact, chord, messages, serving_node
 from tests.lab05.ring import Ring
-from tests.lab05.test_batches import serving, until
+from tests.lab05.test_batches import until, with_node
 from tests.support.harness import load
 
 admission = load(ROOT / "lab05_chord/admission.py")
@@ -160,15 +160,13 @@ def test_many_failures_cause_one_heartbeat_at_a_time(node):
 
 
 def test_a_call_on_the_stream_does_not_time_out_while_the_peer_answers_others():
-    async def scene():
-        async with serving() as peer:
-            await peer.stream.open(20)
-            peer.calls, peer.heard = 1, math.inf
-            asyncio.get_running_loop().call_later(0.05, peer.go.set)
-            request = wire.protobuf.KeyRequest(key="wait")
-            assert (await runtime._call_small(peer, "get", None, request, 0.001)).text == "wait"
+    async def test(peer):
+        peer.calls, peer.heard = 1, math.inf
+        asyncio.get_running_loop().call_later(0.05, peer.go.set)
+        request = wire.protobuf.KeyRequest(key="wait")
+        assert (await runtime._call_small(peer, "get", None, request, 0.001)).text == "wait"
 
-    asyncio.run(scene())
+    with_node(test)
 
 
 # A node takes at most 100 records a second, on any machine.

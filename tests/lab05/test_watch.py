@@ -3,15 +3,16 @@
 import re
 import socket
 import zlib
+from contextlib import closing
 
 import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from tests.lab05.example import CLOCKWISE, FINGERS
-from tests.lab05.page import Page, shows
+from tests.lab05.page import Page, states_in
 from tests.lab05.ring import Ring
-from tests.support.live_page import HOSTILE, do
+from tests.support.live_page import HOSTILE, Events, do
 
 WELL = dict.fromkeys(CLOCKWISE, "in sync")
 
@@ -65,9 +66,10 @@ def test_it_counts_the_keys_that_a_node_owns_and_holds(watched):
 @pytest.mark.slow
 def test_a_killed_node_is_seen_at_once_and_then_dropped(example):
     ring, page = example
-    with page.reading() as pictures:
+    with closing(Events(page.port)) as events:
         ring.node(16).kill()
-        assert shows(pictures, 16, "gone")  # before the registry misses it
+        # It is seen before the registry misses it.
+        events.until(lambda picture: states_in(picture).get(16) == "gone", timeout=2)
     page.wait_for(WELL | {16: "dropped"})
     told = "node 16 was silent, so the registry has dropped it: its ids are node 24's now"
     assert told in page.texts()
@@ -78,9 +80,9 @@ def test_a_killed_node_is_seen_at_once_and_then_dropped(example):
 @pytest.mark.slow
 def test_a_hung_node_is_seen_as_silent_until_it_goes_on(example):
     ring, page = example
-    with page.reading() as pictures:
+    with closing(Events(page.port)) as events:
         ring.node(25).pause()
-        assert shows(pictures, 25, "silent")
+        events.until(lambda picture: states_in(picture).get(25) == "silent", timeout=2)
     ring.node(25).resume()
     page.wait_for(WELL)
 
@@ -220,9 +222,7 @@ def test_another_sites_page_can_remove_nothing(watched, header):
 
 
 def test_a_taken_port_is_one_line_and_a_signal_ends_it_at_once(spawn):
-    with socket.socket() as holder:
-        holder.bind(("127.0.0.1", 0))
-        holder.listen()
+    with socket.create_server(("127.0.0.1", 0)) as holder:
         port = holder.getsockname()[1]
         second = spawn("lab05_chord/watch.py", "127.0.0.1:1", "--port", port)
         assert second.wait() == 1

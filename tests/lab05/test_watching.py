@@ -9,7 +9,7 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.common.ports import listens
 from labtools.common.waiting import wait_until
-from tests.lab05.parts import FakeHost, chord, membership, messages
+from tests.lab05.parts import chord, membership, messages
 from tests.lab05.ring import Ring
 from tests.support.harness import load
 
@@ -197,9 +197,7 @@ def test_a_node_that_waits_for_its_registry_says_that_it_is_not_in_the_ring(spaw
     assert refused.value.code().name == "FAILED_PRECONDITION"
 
 
-def test_the_registry_lists_a_newcomer_as_long_as_its_id_is_kept():
-    host = FakeHost()
-    host.registry = registry = membership.Membership(host, 5)
+def test_the_registry_lists_a_newcomer_as_long_as_its_id_is_kept(registry):
     registry.open = True
     request = messages.Registration("host", 1, prepare=True)
     id = asyncio.run(registry.register(request)).id
@@ -207,7 +205,7 @@ def test_the_registry_lists_a_newcomer_as_long_as_its_id_is_kept():
     assert asyncio.run(registry.register(request._replace(wish=id, prepare=False))).id == id
     assert registry.joining() == []
     asyncio.run(registry.register(request._replace(port=2)))
-    host.time += membership.RESERVATION_TIMEOUT
+    registry.host.time += membership.RESERVATION_TIMEOUT
     assert registry.joining() == []
 
 
