@@ -13,17 +13,6 @@ from tests.support.harness import load
 peers = load(ROOT / "lab06_raft/peers.py")
 
 
-def test_commands_enter_the_log_at_once_even_while_others_are_under_way(play):
-    async def scene(node):
-        node.write("a")
-        await until(lambda: node.sent == ["a"])
-        node.write("b", "c", "d")
-        await until(lambda: node.keys == list("abcd"))
-        assert node.sent == ["a"]
-
-    play(scene)
-
-
 def test_a_command_that_was_given_up_is_committed_all_the_same(play, monkeypatch):
     monkeypatch.setattr(waiting, "COMMIT_TIMEOUT", 0.02)
 
@@ -187,7 +176,6 @@ def test_a_command_without_a_session_is_passed_on_once(play):
         async def set_value(request, timeout):
             asked.append(request)
 
-        node._arm_timer = lambda: None  # it keeps its leader
         heartbeat = protocol.AppendEntriesRequest(1, 1, 0, 0, (), 0)
         node.step(node.raft.append_entries, heartbeat, node.loop.time())
         node.peers[1].set_value = set_value

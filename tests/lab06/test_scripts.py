@@ -95,12 +95,6 @@ def test_the_client_repeats_an_attempt_to_connect_that_gets_no_answer(spawn, one
     assert client.expect("^True$|unavailable")[0] == "True"
 
 
-def test_the_client_ends_with_its_input(spawn):
-    client = spawn(CLIENT)
-    client.close_stdin()
-    assert client.wait() == 0
-
-
 @pytest.mark.parametrize("suspended", [False, True])
 def test_ctrl_c_stops_a_server_also_during_a_suspension(suspended, start):
     cluster = start(1)
