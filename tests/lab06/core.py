@@ -73,6 +73,21 @@ def answer(it, call, success=True, conflict=0, now=0.2):
     return it.take_outbox()
 
 
+def followed_by(*peers, **options):
+    """Return a new leader whose first calls these peers have answered."""
+    it, calls = leader(**options)
+    for peer in peers:
+        answer(it, calls[peer - 1])
+    return it
+
+
+def write_without_1(it, *keys):
+    """Commit each key with server 2 alone, and let the leader compact its log after each."""
+    for key in keys:
+        answer(it, propose(it, str(key))[-1])
+        it.compact()
+
+
 def come_back(it):
     """Lose the call under way to server 1, which then answers a heartbeat with an empty log.
 

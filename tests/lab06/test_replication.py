@@ -9,6 +9,7 @@ from tests.lab06.core import (
     Role,
     answer,
     append,
+    followed_by,
     leader,
     match_index,
     propose,
@@ -93,9 +94,7 @@ def test_commands_go_out_at_once_and_those_that_come_meanwhile_go_together():
 
 
 def test_a_command_is_in_the_log_at_once_and_goes_out_with_the_next_heartbeat():
-    it, calls = leader()
-    for call in calls:
-        answer(it, call)
+    it = followed_by(1, 2)
     place = it.leadership.propose(Command("a", "1"))
     assert (it.log.entries[-1], place) == (Entry(1, "a", "1"), (2, 1))
     assert it.take_outbox() == []
@@ -229,9 +228,7 @@ def test_what_has_to_be_saved_is_told_once():
 
 
 def test_a_leader_counts_an_entry_of_its_own_only_when_it_is_on_disk():
-    it, calls = leader(members=5)
-    for call in calls[:2]:
-        answer(it, call)
+    it = followed_by(1, 2, members=5)
     assert it.commit_index == 1
     it.leadership.propose(Command("a", "1"))
     it.leadership.replicate()
@@ -245,9 +242,7 @@ def test_a_leader_counts_an_entry_of_its_own_only_when_it_is_on_disk():
 
 
 def test_a_majority_of_followers_commits_an_entry_that_the_leader_has_not_saved():
-    it, calls = leader()
-    for call in calls:
-        answer(it, call)
+    it = followed_by(1, 2)
     it.leadership.propose(Command("a", "1"))
     it.leadership.replicate()
     calls = it.take_outbox()
@@ -285,9 +280,7 @@ def test_commands_that_wait_are_bounded_in_number_and_size(limits, size, room):
 
 def test_commands_that_only_the_followers_have_on_disk_are_bounded_as_well():
     """The disk of the leader hangs."""
-    it, calls = leader(waiting_entries=3)
-    for call in calls:
-        answer(it, call)
+    it = followed_by(1, 2, waiting_entries=3)
     for room in (True, True, True, False):
         assert bool(it.leadership.propose(Command("a", "1"))) == room
         it.leadership.broadcast()
@@ -299,8 +292,7 @@ def test_commands_that_only_the_followers_have_on_disk_are_bounded_as_well():
 
 
 def test_the_outcome_of_a_command_is_open_then_done_or_lost():
-    it, calls = leader()
-    answer(it, calls[0])
+    it = followed_by(1)
     place = it.leadership.propose(Command("a", "1"))
     assert it.replica.outcome(place) is None
     assert it.replica.outcome(place._replace(term=7)) is False

@@ -12,12 +12,14 @@ from tests.lab06.core import (
     answer,
     append,
     come_back,
+    followed_by,
     leader,
     propose,
     protocol,
     raft,
     save,
     server,
+    write_without_1,
 )
 from tests.lab06.sim_core.disk import write
 from tests.support.harness import load
@@ -31,13 +33,11 @@ def piece(term, index, values, offset=0, done=True):
 
 
 def committed(it, *keys):
-    """Have a leader commit commands; return the last calls that it made."""
-    calls = propose(it, *keys)
-    for call in calls[: it.quorum - 1]:
+    """Have a leader commit commands, and compact its log."""
+    for call in propose(it, *keys)[: it.quorum - 1]:
         answer(it, call)
     assert it.commit_index == it.log.last_index
     it.compact()
-    return calls
 
 
 def deliver(it, other, calls):
@@ -54,8 +54,7 @@ def deliver(it, other, calls):
 
 
 def test_a_long_log_is_compacted_and_a_tenth_stays():
-    it, calls = leader(snapshot_after=20)
-    answer(it, calls[0])
+    it = followed_by(1, snapshot_after=20)
     starts = []
     for n in range(2, 57):
         committed(it, str(n))
@@ -65,8 +64,7 @@ def test_a_long_log_is_compacted_and_a_tenth_stays():
 
 
 def test_a_log_of_large_values_is_compacted_by_its_size():
-    it, calls = leader(snapshot_after_size=100)
-    answer(it, calls[0])
+    it = followed_by(1, snapshot_after_size=100)
     starts = []
     for _ in range(191):  # commands of one byte
         answer(it, propose(it, "k", value="")[0])
@@ -146,17 +144,13 @@ def test_no_log_is_compacted_while_there_is_no_leader():
 
 
 def test_what_is_not_committed_or_not_on_disk_is_not_compacted():
-    it, calls = leader(snapshot_after=1)
-    for call in calls:
-        answer(it, call)
+    it = followed_by(1, 2, snapshot_after=1)
     it.compact()
     assert it.log.snapshot_index == 1
     propose(it, "a")
     it.compact()
     assert it.log.snapshot_index == 1
-    it, calls = leader(snapshot_after=1)
-    for call in calls:
-        answer(it, call)
+    it = followed_by(1, 2, snapshot_after=1)
     it.leadership.propose(Command("a", "1"))
     it.leadership.replicate()
     for call in it.take_outbox():
@@ -167,8 +161,7 @@ def test_what_is_not_committed_or_not_on_disk_is_not_compacted():
 
 
 def test_the_disk_is_told_what_the_compacted_entries_have_changed():
-    it, calls = leader(snapshot_after=4)
-    answer(it, calls[0])
+    it = followed_by(1, snapshot_after=4)
     save(it)
     committed(it, "a", "b", "a")
     assert it.take_unsaved().compacted == protocol.Snapshot(4, 1, {"a": "1", "b": "1"}, {})
@@ -182,12 +175,8 @@ def test_the_disk_is_told_what_the_compacted_entries_have_changed():
 
 
 def test_a_follower_behind_the_log_gets_the_snapshot_in_pieces_and_then_the_entries():
-    it, calls = leader(snapshot_after=10, batch_size=3)
-    answer(it, calls[1])
-    for n in range(12):
-        calls = propose(it, f"{n:02}")
-        answer(it, calls[-1])
-        it.compact()
+    it = followed_by(2, snapshot_after=10, batch_size=3)
+    write_without_1(it, *(f"{n:02}" for n in range(12)))
     assert it.log.snapshot_index > 0
     propose(it, "last")
     other = server()
@@ -202,24 +191,21 @@ def test_a_follower_behind_the_log_gets_the_snapshot_in_pieces_and_then_the_entr
 
 
 def test_a_log_is_compacted_for_as_long_as_a_follower_is_gone():
-    it, calls = leader(snapshot_after=10)
-    answer(it, calls[1])
+    it = followed_by(2, snapshot_after=10)
     lengths = []
     for n in range(200):
         if n == 50:  # server 1 is back, and goes before it has a piece of the snapshot
             piece = come_back(it)
             assert isinstance(piece.request, raft.InstallSnapshotRequest)
             it.call_lost(piece)
-        answer(it, propose(it, str(n))[-1])
-        it.compact()
+        write_without_1(it, n)
         lengths.append(len(it.log.entries))
     assert max(lengths) == 9
 
 
 def test_a_follower_that_has_got_a_snapshot_gets_what_follows_it_from_the_log():
     """The other one answers at once, so the log is long again before the next call."""
-    it, calls = leader(snapshot_after=10, batch_entries=5)
-    answer(it, calls[1])
+    it = followed_by(2, snapshot_after=10, batch_entries=5)
     pieces = 0
     for n in range(60):
         if n == 20:
@@ -234,8 +220,7 @@ def test_a_follower_that_has_got_a_snapshot_gets_what_follows_it_from_the_log():
             slow = it.leadership.followers[1].under_way
         if n == 36:  # it has the snapshot, and is busy with it for a moment
             it.call_lost(slow)
-        answer(it, propose(it, f"{n:02}")[-1])
-        it.compact()
+        write_without_1(it, f"{n:02}")
         if n == 38:
             it.tick(it.deadline)
             answer(it, next(call for call in it.take_outbox() if call.peer == 1))
@@ -256,11 +241,8 @@ def test_a_piece_of_a_snapshot_is_bounded_by_its_number_of_values_and_by_its_siz
 
 def test_a_follower_that_forgets_its_snapshot_before_the_leader_hears_of_it_gets_another():
     """It has no disk, and is killed right after the last piece."""
-    it, calls = leader(snapshot_after=10)
-    answer(it, calls[1])
-    for n in range(12):
-        answer(it, propose(it, f"{n:02}")[-1])
-        it.compact()
+    it = followed_by(2, snapshot_after=10)
+    write_without_1(it, *(f"{n:02}" for n in range(12)))
     last = come_back(it)
     other = server()
     assert last.request.done and other.install_snapshot(last.request, 0.2).installed
@@ -340,8 +322,7 @@ def test_entries_that_are_in_the_snapshot_already_are_skipped():
 
 
 def test_a_read_is_confirmed_although_the_entry_that_began_the_term_is_compacted():
-    it, calls = leader(snapshot_after=1)
-    answer(it, calls[0])
+    it = followed_by(1, snapshot_after=1)
     it.compact()
     assert it.log.entries == []
     read = it.start_read(0.3)
