@@ -84,6 +84,6 @@ def with_page(spawn, tmp_path):
 
     def start(size=3, **options):
         cluster = Cluster(spawn, tmp_path, size, **options)
-        return cluster, *watch(spawn, cluster)
+        return cluster, *watch(spawn, cluster.folders[0])
 
     return start

@@ -23,7 +23,7 @@ from itertools import permutations
 
 from tests.lab06.bitsets import bits, union
 from tests.lab06.core import protocol, raft
-from tests.lab06.explored import Step, timeout
+from tests.lab06.explored import Step, reports, timeout
 from tests.lab06.log_properties import LogViolation, Server, check_pair
 
 TIMER, COMMAND = "timer", "command"
@@ -235,10 +235,8 @@ class Exploration:
             if reply:
                 method(call, reply, 0)
             else:
-                source = getattr(call.request, "candidate_id", None)
-                source = call.request.leader_id if source is None else source
                 reply = method(call.request, 0)
-                return self._send(source, _summary(call, reply), reply)
+                return self._send(reports.sender(call.request), _summary(call, reply), reply)
         return 0
 
     def _send(self, target: int, call, reply) -> int:

@@ -21,7 +21,7 @@ from typing import NamedTuple
 
 from tests.lab06.bitsets import bits, union
 from tests.lab06.core import raft
-from tests.lab06.explored import Step, timeout
+from tests.lab06.explored import Step, reports, timeout
 from tests.lab06.sim_core.properties import Violation
 
 NAMES = ("a", "b", "c")  # of the servers; no other string in states or messages equals one of them
@@ -119,7 +119,7 @@ class TransitionTable:
         reply = (server.request_vote if vote else server.append_entries)(request, 0)
         # Replies to entries are left out. A refusal matters only if its term is higher.
         if (vote and reply.result) or reply.term > request.term:
-            return self._send(Message(_source(request), message.call, reply))
+            return self._send(Message(reports.sender(request), message.call, reply))
         return 0
 
     def _state(self, server) -> int:
@@ -163,11 +163,6 @@ class TransitionTable:
                 if after != state or more & ~sent:
                     others = world[:place], world[place + 1 : -1]
                     yield (*others[0], after, *others[1], sent | more), place, event
-
-
-def _source(request) -> str:
-    vote = isinstance(request, raft.RequestVoteRequest)
-    return request.candidate_id if vote else request.leader_id
 
 
 def _claim(message: Message) -> Claim | None:

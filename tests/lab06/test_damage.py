@@ -2,13 +2,13 @@
 
 import random
 import shutil
-import sqlite3
 import struct
 from contextlib import closing
 
 import pytest
 
 from tests.lab06.disks import MEMBERS, Disk, Entry, Snapshot, StorageError, unsaved
+from tests.lab06.test_migration import execute
 
 
 @pytest.fixture
@@ -62,10 +62,7 @@ def load_copy(path):
 )
 def test_a_changed_row_is_detected(statement, good):
     assert len(load_copy(good).log) == 100
-    db = sqlite3.connect(good)
-    with db:
-        db.execute(statement)
-    db.close()
+    execute(good, statement)
     with pytest.raises(StorageError, match="^it is damaged: [ -~]+$"):
         load_copy(good)
 
@@ -100,12 +97,9 @@ def test_a_file_with_changed_bytes_is_refused_or_read_as_it_was(good, tmp_path):
 
 def test_a_free_list_that_names_a_page_in_use_is_detected(good):
     """No row has changed yet, but a save would take that page for its own."""
-    db = sqlite3.connect(good)
-    with db:
-        db.execute("CREATE TABLE freed AS SELECT zeroblob(20000)")
-        db.execute("DROP TABLE freed")
-    (in_use,) = db.execute("SELECT rootpage FROM sqlite_master WHERE name = 'log'").fetchone()
-    db.close()
+    execute(good, "CREATE TABLE freed AS SELECT zeroblob(20000)")
+    execute(good, "DROP TABLE freed")
+    [(in_use,)] = execute(good, "SELECT rootpage FROM sqlite_master WHERE name = 'log'")
     data = bytearray(good.read_bytes())
     (trunk,) = struct.unpack_from(
         ">I", data, 32
@@ -167,12 +161,9 @@ def test_a_directory_without_one_of_its_files_is_refused_or_read_as_it_was(kille
     image, contents = killed
     (image / missing).unlink()
     try:
-        disk = Disk(image, 0, MEMBERS)
+        assert load_copy(image / "raft-0.sqlite3") == contents[-1]
     except StorageError as error:
         assert str(error) == "it is damaged: the latest saves are missing"
-    else:
-        assert disk.load() == contents[-1]
-        disk.close()
 
 
 @pytest.mark.parametrize("lock", [b"%020d" % 5, b"%020d" % 2, b"", b"\0" * 20])

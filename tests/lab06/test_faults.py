@@ -1,7 +1,6 @@
 """Lab 6, a real cluster whose servers are lost, cut off, stopped, deaf or slow."""
 
 import contextlib
-import threading
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
@@ -91,20 +90,6 @@ def test_a_suspended_follower_stands_for_no_election(start):
     assert server.lines[-1] == "Sleeping for 600 seconds"
 
 
-@contextlib.contextmanager
-def at_once(*calls):
-    """Make calls in threads of their own; yields a list that takes the results."""
-    results = []
-    threads = [threading.Thread(target=lambda c=call: results.append(c())) for call in calls]
-    for thread in threads:
-        thread.start()
-    try:
-        yield results
-    finally:
-        for thread in threads:
-            thread.join()
-
-
 def stop_the_followers(cluster) -> tuple[int, list[int]]:
     """Return a leader and its followers, which are stopped; try again after an election."""
 
@@ -125,8 +110,9 @@ def stop_the_followers(cluster) -> tuple[int, list[int]]:
 def test_commands_of_a_leader_without_followers_are_committed_when_a_majority_returns(start):
     cluster = start(3)
     leader, followers = stop_the_followers(cluster)
-    with at_once(*(lambda k=key: cluster.setval(leader, k, "1") for key in "abcd")) as results:
-        wait_until(lambda: results == [False] * 4, "the clients' answers")
+    with ThreadPoolExecutor(4) as clients:
+        answers = clients.map(lambda key: cluster.setval(leader, key, "1"), "abcd")
+    assert list(answers) == [False] * 4
     for follower in followers:
         cluster.servers[follower].resume()
     wait_until(lambda: all(cluster.value(leader, key) == "1" for key in "abcd"), "the values")

@@ -11,6 +11,7 @@ from labtools.common.ports import free_port
 from tests.lab06.cluster import CLIENT, SERVER, messages, rpc
 from tests.lab06.disks import MEMBERS, Disk
 from tests.lab06.driven import until
+from tests.lab06.sim_servers.network import Context
 from tests.support.harness import load
 from tests.support.readers import read_across
 from tests.support.releases import unpacked
@@ -20,11 +21,6 @@ service = load(ROOT / "lab06_raft/service.py")
 
 def addresses(cluster, *numbers):
     return [f"127.0.0.1:{cluster.ports[n]}" for n in numbers or range(len(cluster.ports))]
-
-
-class Context:
-    async def abort(self, code, details=""):
-        raise rpc.grpc.aio.AbortError(code, details)
 
 
 def set_all(node, keys, sequence=1, client_id=7, **more):
@@ -131,8 +127,10 @@ def test_only_a_server_that_has_timed_out_gets_more_time_for_the_next_attempt(th
     asyncio.run(scene())
 
 
-def applied(cluster, n):
-    """Return the keys of a stopped server's log, without the entries that its sessions skip."""
+def applied(cluster):
+    """Kill the leader; return the keys of its log, without the entries that its sessions skip."""
+    n = cluster.leader()
+    cluster.servers[n].kill()
     with contextlib.closing(Disk(cluster.folders[n] / "data", n, MEMBERS)) as disk:
         keys, last = [], {}
         for _, key, _, client_id, sequence in disk.load().log:
@@ -157,9 +155,7 @@ def test_writes_are_applied_once_and_in_order_although_the_leader_fails(start, f
             await asyncio.gather(*writes)
 
     asyncio.run(scene())
-    leader = cluster.leader()
-    cluster.servers[leader].kill()
-    assert applied(cluster, leader) == keys
+    assert applied(cluster) == keys
 
 
 @pytest.mark.slow
@@ -173,9 +169,7 @@ def test_servers_of_1_3_0_get_the_writes_one_by_one_and_in_order(start):
             assert await asyncio.gather(*map(client.get, keys)) == keys
 
     asyncio.run(scene())
-    leader = cluster.leader()
-    cluster.servers[leader].kill()
-    assert applied(cluster, leader) == keys
+    assert applied(cluster) == keys
 
 
 def test_with_pipeline_a_read_sees_the_writes_before_it_and_answers_keep_their_order(spawn, one):

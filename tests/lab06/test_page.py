@@ -149,7 +149,7 @@ def test_the_page_says_that_watch_py_is_gone_and_goes_on_when_it_is_back(spawn, 
     wait_until(lambda: "watch.py does not answer" in shown(browser, "#link.lost"))
     assert "Last known: Server 0 leads" in shown(browser, "#summary")
     before = shown(browser, "#story li")
-    watch(spawn, cluster, port)
+    watch(spawn, cluster.folders[0], port)
     wait_until(lambda: not shown(browser, "#link"), "the page to go on")
     wait_until(
         lambda: shown(browser, "#story li").endswith(before) and "leader" in card(browser, 0)

@@ -14,9 +14,8 @@ from tests.support.harness import load
 reports = load(ROOT / "lab06_raft/reports.py")
 
 
-def test_a_watcher_is_told_each_state_and_message_between_two_reports():
-    async def scene():
-        node = Driven()
+def test_a_watcher_is_told_each_state_and_message_between_two_reports(play):
+    async def scene(node):
         watcher = reports.Watcher(node)
         node.watchers = (watcher,)
         watcher.report()
@@ -36,21 +35,19 @@ def test_a_watcher_is_told_each_state_and_message_between_two_reports():
         again = watcher.report()
         assert len(again.states) == 1 and not again.traffic
 
-    asyncio.run(scene())
+    play(scene, leads=False)
 
 
-def test_a_watcher_is_told_where_the_log_begins():
-    async def scene():
-        node = Driven()
+def test_a_watcher_is_told_where_the_log_begins(play):
+    async def scene(node):
         node.raft.log.restart(3, 1, [])  # after a snapshot up to the entry 3
         assert reports.Watcher(node).report().states[-1].first_index == 4
 
-    asyncio.run(scene())
+    play(scene, leads=False)
 
 
-def test_a_watcher_that_does_not_read_costs_bounded_memory():
-    async def scene():
-        node = Driven()
+def test_a_watcher_that_does_not_read_costs_bounded_memory(play):
+    async def scene(node):
         watcher = reports.Watcher(node)
         node.watchers = (watcher,)
         request = protocol.AppendEntriesRequest(1, 1, 0, 0, (), 0)
@@ -58,7 +55,7 @@ def test_a_watcher_that_does_not_read_costs_bounded_memory():
             await node.answer(node.raft.append_entries, request)
         assert len(watcher.report().traffic) == reports.MAX_RECORDS
 
-    asyncio.run(scene())
+    play(scene, leads=False)
 
 
 def test_a_watcher_is_told_what_a_server_receives_and_what_it_answers():

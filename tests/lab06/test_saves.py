@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from tests.lab06.core import vote
 from tests.lab06.driven import protocol, until
 
 
@@ -34,10 +35,6 @@ def disk():
 def executor():
     with ThreadPoolExecutor(1) as pool:
         yield pool
-
-
-def vote(term, candidate=1):
-    return protocol.RequestVoteRequest(term, candidate, 0, 0)
 
 
 def test_a_vote_is_sent_only_when_it_is_on_disk(play, disk, executor):
@@ -125,7 +122,6 @@ def test_a_candidate_asks_for_votes_only_when_its_own_vote_is_on_disk(play, disk
 
 def test_the_time_for_votes_begins_when_they_are_asked_for(play, disk, executor):
     async def scene(node):
-        node._arm_timer = lambda: None
         node.raft.deadline = 0.0
         node.step(node.raft.tick, 0.0)
         await until(lambda: disk.begun)

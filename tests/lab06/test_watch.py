@@ -27,7 +27,7 @@ def listening():
 @pytest.fixture(scope="module")
 def page_of_three(shared_spawn, running_three):
     """Return the port of a watch.py of the shared cluster."""
-    return watch(shared_spawn, running_three)[1]
+    return watch(shared_spawn, running_three.folders[0])[1]
 
 
 def has_status(server: int, status: str):
@@ -114,8 +114,7 @@ def test_a_server_that_no_longer_reaches_the_others_is_shown_as_cut_off(
     (tmp_path / "direct").mkdir()
     lines = [f"{n} 127.0.0.1 {port}\n" for n, port in enumerate(cluster.ports)]
     (tmp_path / "direct/config.conf").write_text("".join(lines))
-    script = spawn("lab06_raft/watch.py", "--port", 0, cwd=tmp_path / "direct")
-    events = listening(int(script.expect(r":(\d+)$")[1]))
+    events = listening(watch(spawn, tmp_path / "direct")[1])
     leader = cluster.leader()
     cluster.isolate(leader)
     events.until(has_status(leader, "cut off"))
@@ -143,8 +142,7 @@ def test_many_pages_cost_a_server_one_stream(spawn, tmp_path, listening):
     server.start()
     try:
         (tmp_path / "config.conf").write_text(f"0 127.0.0.1 {port}\n")
-        script = spawn("lab06_raft/watch.py", "--port", 0, cwd=tmp_path)
-        page = int(script.expect(r":(\d+)$")[1])
+        _, page = watch(spawn, tmp_path)
         for events in [listening(page) for _ in range(10)]:
             event = events.until(has_status(0, ""))
             assert (event["servers"][0]["role"], event["servers"][0]["term"]) == (
@@ -249,7 +247,7 @@ def lone(shared_spawn, tmp_path_factory):
     """Return the port of a watch.py whose servers do not run."""
     folder = tmp_path_factory.mktemp("lone")
     (folder / "config.conf").write_text(f"0 127.0.0.1 {free_port()}\n")
-    return int(shared_spawn("lab06_raft/watch.py", "--port", 0, cwd=folder).expect(r":(\d+)$")[1])
+    return watch(shared_spawn, folder)[1]
 
 
 def test_a_foreign_page_suspends_no_server(three, page_of_three):
@@ -273,8 +271,8 @@ def test_a_server_that_does_not_run_is_named(lone):
 @pytest.mark.parametrize("signum", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
 def test_a_signal_ends_it_at_once_while_pages_are_open(spawn, tmp_path, listening, signum):
     (tmp_path / "config.conf").write_text(f"0 127.0.0.1 {free_port()}\n")
-    script = spawn("lab06_raft/watch.py", "--port", 0, cwd=tmp_path)
-    listening(int(script.expect(r":(\d+)$")[1])).until(lambda event: True)
+    script, port = watch(spawn, tmp_path)
+    listening(port).until(lambda event: True)
     script.signal(signum)
     assert script.wait(5) == 0
     assert script.err == ""

@@ -201,9 +201,6 @@ class Channel:
             path, request_serializer, lambda replies: [*map(response_deserializer, replies)]
         )
 
-    async def close(self, grace=None) -> None:
-        pass
-
 
 class Call:
     """One call, from the side of the caller."""
