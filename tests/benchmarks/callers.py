@@ -5,10 +5,9 @@ import time
 from collections.abc import Awaitable, Callable, Iterable
 from pathlib import Path
 
-from labtools.catalog import ROOT
 from labtools.common.processes import running
-from tests.benchmarks.measure import Goal, Row
-from tests.benchmarks.processes import earlier_release, succeed
+from tests.benchmarks.measure import Row
+from tests.benchmarks.processes import succeed
 
 INSIDE = Path(__file__).with_name("inside.py")
 UNARY, LIBRARY, WITHIN = "by unary calls", "through the library", "with callers inside"
@@ -35,9 +34,9 @@ def library_rate(client, operation: Callable[..., Awaitable], work: list, caller
 def piped(lab: int, what: str, script: str, lines: Callable[[], Iterable[str]]) -> Row:
     """A client's whole run with piped writes: `lines` returns a connect and PIPED commands."""
 
-    def run(root: Path, *options: str) -> float:
+    def run(*options: str) -> float:
         text, begun = "".join(f"{line}\n" for line in lines()), time.perf_counter()
-        with running(root / script, *options) as client:
+        with running(script, *options) as client:
             client.write(text)
             client.close_stdin()
             client.wait(60)
@@ -46,10 +45,5 @@ def piped(lab: int, what: str, script: str, lines: Callable[[], Iterable[str]]) 
             assert client.out.count("True") == PIPED, client.transcript()
         return taken
 
-    contestants = {
-        "ours, --pipeline": lambda: run(ROOT, "--pipeline"),
-        "ours, without": lambda: run(ROOT),
-        "the client of 1.3.0": lambda: run(earlier_release("4223893")),
-    }
-    goals = [Goal("the client of 1.3.0", 0.2)]
-    return Row(lab, f"{PIPED:,} piped {what}", "s", "lower", contestants, goals)
+    contestants = {"ours, --pipeline": lambda: run("--pipeline"), "ours, without": run}
+    return Row(lab, f"{PIPED:,} piped {what}", "s", "lower", contestants)

@@ -2,15 +2,13 @@
 
 import secrets
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from functools import partial
-from pathlib import Path
 
-from labtools.catalog import ROOT
 from labtools.common.processes import spawning
 from labtools.common.waiting import pass_time
 from tests.benchmarks.measure import Goal, Row, one_core
-from tests.benchmarks.processes import earlier_release, folder
+from tests.benchmarks.processes import folder
 from tests.lab05.ring import Ring
 from tests.lab06.cluster import Cluster
 
@@ -30,27 +28,23 @@ _CLIENTS = {5: ("lab05_chord/Client.py", "save"), 6: ("lab06_raft/client.py", "s
 
 def rows(lab: int) -> Iterator[Row]:
     few = f"ours, {_FEW} clients"
-    contestants = {
-        "ours": partial(_rate, lab, ROOT, _MANY),
-        few: partial(_rate, lab, ROOT, _FEW),
-        "release 1.5.0": lambda: _rate(lab, earlier_release("8452a99"), _MANY),
-    }
+    contestants = {"ours": partial(_rate, lab, _MANY), few: partial(_rate, lab, _FEW)}
     what = f"acknowledged writes under overload, {_MANY} clients"
     yield Row(lab, what, "1/s", "higher", contestants, [Goal(few, 0.8)], rounds=3)
 
 
-def _rate(lab: int, root: Path, count: int) -> float:
+def _rate(lab: int, count: int) -> float:
     """Return the acknowledged writes a second of so many clients, with new servers."""
     script, verb = _CLIENTS[lab]
     with folder() as place, spawning() as spawn:
-
-        def start(script: str, *arguments: object, **options: object) -> object:
-            return spawn(root / script, *arguments, **options)
-
         with one_core():
-            port = Ring(start, 3).nodes[0].port if lab == 5 else _leader_port(start, place)
+            if lab == 5:
+                port = Ring(spawn, 3).nodes[0].port
+            else:
+                cluster = Cluster(spawn, place, 3)
+                port = cluster.ports[cluster.leader()]
         with one_core(min):
-            clients = [spawn(root / script, "--pipeline") for _ in range(count)]
+            clients = [spawn(script, "--pipeline") for _ in range(count)]
         for client in clients:
             client.write(f"connect 127.0.0.1:{port}\nhelp\n")
             client.expect("commands")
@@ -67,8 +61,3 @@ def _rate(lab: int, root: Path, count: int) -> float:
             pass_time(0.05)
         done = sum(client.out.count("True") for client in clients)
         return max(done, 1) / (time.perf_counter() - begun)  # A ratio divides by it.
-
-
-def _leader_port(start: Callable, place: Path) -> int:
-    cluster = Cluster(start, place, 3)
-    return cluster.ports[cluster.leader()]

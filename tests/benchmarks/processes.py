@@ -18,7 +18,6 @@ BARE = Path(__file__).parent / "bare.py"
 BARE_GRPC = BARE.with_name("bare_grpc.py")
 PEERS = Path(__file__).parent / "peers.py"
 MEMORY = Path("/dev/shm")  # Linux's tmpfs
-RELEASE = "cab5e79"  # the earlier release that some rows compare with
 
 
 def program(name: str) -> Path:
@@ -36,7 +35,7 @@ def library(name: str) -> Path:
     return PEERS
 
 
-def earlier_release(commit: str = RELEASE) -> Path:
+def earlier_release(commit: str) -> Path:
     """Return a folder with a release; raise Missing if git's history does not have it."""
     try:
         return releases.unpacked(commit)

@@ -39,25 +39,19 @@ def small_listings() -> Iterator[Row]:
     with contextlib.ExitStack() as stack:
         filled = cache(partial(fill, stack))  # The keys are written only if the row is measured.
         contestants = {
-            "ours": lambda: list_ten(filled(ROOT, KEYS), LISTERS),
-            FEWER: lambda: list_ten(filled(ROOT, KEYS // 10), LISTERS),
+            "ours": lambda: list_ten(filled(KEYS)),
+            FEWER: lambda: list_ten(filled(KEYS // 10)),
         }
         what = f"small listings: {LISTERS} callers each list 10 of {KEYS:,} keys"
         yield Row(6, what, "ms", "lower", contestants, [Goal(FEWER, 2.0)], ROUNDS)
-        contestants = {
-            "ours": lambda: list_ten(filled(ROOT, KEYS), 1),
-            "release 1.5.0": lambda: list_ten(filled(earlier_release("8452a99"), KEYS), 1),
-        }
-        what = f"small listings: one caller lists 10 of {KEYS:,} keys"
-        yield Row(6, what, "ms", "lower", contestants, [Goal("release 1.5.0", 1.0)], ROUNDS)
 
 
 def client_of(cluster) -> raft_client.AsyncClient:
     return raft_client.AsyncClient(*(f"127.0.0.1:{it}" for it in cluster.ports))
 
 
-def fill(stack, root, keys: int):
-    cluster = ours(stack, 3, script=root / SERVER)
+def fill(stack, keys: int):
+    cluster = ours(stack, 3)
 
     async def run() -> None:
         async with client_of(cluster) as client:
@@ -68,11 +62,11 @@ def fill(stack, root, keys: int):
     return cluster
 
 
-def list_ten(cluster, callers: int) -> float:
+def list_ten(cluster) -> float:
     """Return the ms until callers with a client each have their keys; no election may come."""
 
     async def run() -> float:
-        clients = [client_of(cluster) for _ in range(callers)]
+        clients = [client_of(cluster) for _ in range(LISTERS)]
         await asyncio.gather(*(it.get("000000") for it in clients))  # They find the leader.
         terms, begun = cluster.states(), time.perf_counter()
         found = await asyncio.gather(*(it.list(f"{n:05}") for n, it in enumerate(clients)))

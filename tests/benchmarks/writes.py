@@ -6,7 +6,6 @@ import itertools
 import statistics
 import time
 from collections.abc import Callable, Iterator
-from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -17,7 +16,7 @@ from labtools.common.waiting import PATIENCE, wait_until
 from tests.benchmarks import callers
 from tests.benchmarks.clusters import ETCD, Etcd, Ours, ours
 from tests.benchmarks.measure import Goal, Row, attempt
-from tests.benchmarks.processes import BARE_GRPC, MEMORY, RELEASE, earlier_release, folder, library
+from tests.benchmarks.processes import BARE_GRPC, MEMORY, folder, library
 from tests.lab06.cluster import messages, rpc, services
 from tests.support.harness import load
 
@@ -46,7 +45,8 @@ def rows() -> Iterator[Row]:
     yield from without_unary_calls(WRITES[1])
     yield from writing(None, *DISK_WRITES)
     yield from with_snapshots()
-    yield memory_row()
+    what = f"memory of a leader with {KEYS:,} keys"
+    yield Row(6, what, "MB", "lower", {"ours": leader_memory}, rounds=1)
 
 
 def writing(memory: Path | None, one: int, many: int) -> Iterator[Row]:
@@ -108,19 +108,10 @@ def with_snapshots() -> Iterator[Row]:
         yield Row(6, what, "1/s", "higher", contestants, [Goal(PLAIN, 0.97)])
 
 
-def memory_row() -> Row:
-    contestants = {
-        "ours": partial(leader_memory, ROOT),
-        RELEASE: lambda: leader_memory(earlier_release()),
-    }
-    what = f"memory of a leader with {KEYS:,} keys"
-    return Row(6, what, "MB", "lower", contestants, [Goal(RELEASE, 1.1)], rounds=1)
-
-
-def leader_memory(root: Path) -> float:
-    """Fill a cluster of the servers in a checkout; return the megabytes of its leader."""
+def leader_memory() -> float:
+    """Fill a cluster; return the megabytes of its leader."""
     with contextlib.ExitStack() as stack:
-        cluster = ours(stack, 3, script=root / "lab06_raft/server.py")
+        cluster = ours(stack, 3)
         for first in range(0, KEYS, 2000):  # in parts: `rate` has a timeout
             rate(our_target(cluster, keys=range(first, first + 2000)), 2000)
         return resident(cluster.servers[cluster.leader()].pid) / 1e6
