@@ -2,6 +2,7 @@
 primality beside other libraries."""
 
 import contextlib
+import importlib
 import itertools
 import math
 import random
@@ -12,9 +13,9 @@ from collections.abc import Callable, Iterator
 from functools import partial
 
 from labtools.catalog import ROOT
-from tests.benchmarks.measure import Contestant, Goal, Missing, Row, attempt, one_core
-from tests.benchmarks.processes import BARE, serving
-from tests.lab02.clients import PRIME_24, PRIME_150, ask, pipelining
+from tests.benchmarks.measure import Contestant, Goal, Row, attempt, one_core
+from tests.benchmarks.processes import BARE, library, serving
+from tests.lab02.clients import PRIME_24, PRIME_150, ask, connected, pipelining
 from tests.support.harness import load
 
 REQUEST = b"15492781\n"
@@ -24,6 +25,7 @@ DIVISIONS = 1_000_000  # in a round
 OURS = "lab02_tcp_threads/server.py"
 NUMBERS = load(ROOT / "lab02_tcp_threads/client.py").NUMBERS
 BARE_NAME = "a thread for each, echoing"
+DIVIDED = "division up to n"
 P50 = [Goal(BARE_NAME, 1.3)]
 RATE = [Goal(BARE_NAME, 0.75)]
 
@@ -51,7 +53,7 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
             yield row("1 connection, requests", "1/s", lambda p: rate(p, 1), RATE)
             yield row("8 connections, requests", "1/s", lambda p: rate(p, 8), RATE)
             yield row("a connection for each request, requests", "1/s", connect_rate, RATE)
-    yield new_client("200 idle clients", partial(idle, clients=200))
+    yield new_client("200 idle clients", partial(connected, clients=200))
     for clients, number in ((50, PRIME_150), (200, PRIME_24)):
         what = f"{clients} clients that pipeline numbers of {len(number.strip())} digits"
         yield new_client(what, partial(pipelining, clients=clients, question=number))
@@ -120,14 +122,6 @@ def new_client(what: str, crowd: Callable[[int], contextlib.AbstractContextManag
     return Row(2, what, "ms", "lower", contestants, [Goal("100 ms", 1.0)])
 
 
-@contextlib.contextmanager
-def idle(port: int, clients: int) -> Iterator[None]:
-    with contextlib.ExitStack() as stack:
-        for _ in range(clients):
-            stack.enter_context(connect(port))
-        yield
-
-
 # --- Primality ---
 
 
@@ -138,46 +132,22 @@ def primality() -> Iterator[Row]:
     while len(large) < 20:
         if is_prime(n := chance.randrange(2**63, 2**64)):
             large.append(n)
-    yield Row(
-        2,
-        "primality of the 12 numbers, mean",
-        "us",
-        "lower",
-        {
-            "ours": test(is_prime, NUMBERS),
-            "sympy": attempt(lambda: test(sympy(), NUMBERS)),
-            "gmpy2": attempt(lambda: test(gmpy2(), NUMBERS)),
-            "division up to n": divided,
-        },
-        [Goal("division up to n", 1e-4), Goal("sympy", 1.0)],
-    )
-    yield Row(
-        2,
-        "primality of 20 primes of 64 bits, mean",
-        "us",
-        "lower",
-        {
-            "ours": test(is_prime, large),
-            "sympy": attempt(lambda: test(sympy(), large)),
-            "gmpy2": attempt(lambda: test(gmpy2(), large)),
-        },
-    )
+    contestants = {"ours": test(is_prime, NUMBERS), **libraries(NUMBERS), DIVIDED: divided}
+    goals = [Goal(DIVIDED, 1e-4), Goal("sympy", 1.0)]
+    yield Row(2, "primality of the 12 numbers, mean", "us", "lower", contestants, goals)
+    contestants = {"ours": test(is_prime, large), **libraries(large)}
+    yield Row(2, "primality of 20 primes of 64 bits, mean", "us", "lower", contestants)
 
 
-def sympy() -> Callable[[int], bool]:
-    try:
-        from sympy import isprime
-    except ImportError:
-        raise Missing("sympy is not installed") from None
-    return isprime
+def libraries(numbers: list[int]) -> dict[str, Contestant]:
+    """Return a contestant for the primality test of each other library."""
 
+    def start(name: str, function: str) -> Contestant:
+        library(name)
+        return test(getattr(importlib.import_module(name), function), numbers)
 
-def gmpy2() -> Callable[[int], bool]:
-    try:
-        from gmpy2 import is_prime
-    except ImportError:
-        raise Missing("gmpy2 is not installed") from None
-    return is_prime
+    functions = {"sympy": "isprime", "gmpy2": "is_prime"}
+    return {name: attempt(partial(start, name, functions[name])) for name in functions}
 
 
 def test(is_prime: Callable[[int], bool], numbers: list[int]) -> Contestant:

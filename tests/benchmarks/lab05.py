@@ -53,7 +53,7 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
         yield Row(5, what, "ms", "lower", contestants)
     with contextlib.ExitStack() as servers:
         ring, bare = Ring(servers, 16, 6, (callers.INSIDE, "chord")), Bare(servers, 16)
-        kademlia = attempt(lambda: Kademlia(servers, 16).rate)
+        kademlia = attempt(lambda: partial(rate_inside, Kademlia(servers, 16)))
         for clients in (1, CLIENTS):
             yield rate("sets", "save", ring, bare, kademlia, clients)
             yield rate("gets", "get", ring, bare, kademlia, clients)
@@ -247,10 +247,6 @@ class Kademlia:
             node.send("join")
             node.expect("joined")
         self.saved = 0
-
-    def rate(self, method: str, clients: int) -> float:
-        """Return the operations per second of the clients together."""
-        return rate_inside(self, method, clients)
 
 
 def rate_inside(ring: Ring | Kademlia, method: str, clients: int) -> float:

@@ -29,6 +29,13 @@ def connect(port):
     return socket.create_connection(("127.0.0.1", port), timeout=20)
 
 
+@contextlib.contextmanager
+def connected(port, clients):
+    """Keep so many connections open; yield their sockets."""
+    with contextlib.ExitStack() as stack:
+        yield [stack.enter_context(connect(port)) for _ in range(clients)]
+
+
 def receive(sock, lines=1):
     """Return what is received, up to a number of lines or the end of the connection."""
     text = b""
@@ -50,9 +57,6 @@ def ask(port, question=b"7\n"):
 def pipelining(port, clients, question):
     """Keep clients that ask all the time, without waiting for the answers."""
     ended = threading.Event()
-    sockets = [connect(port) for _ in range(clients)]
-    for sock in sockets:
-        sock.setblocking(False)
 
     def pipeline():
         while not ended.wait(0.005):
@@ -62,12 +66,13 @@ def pipelining(port, clients, question):
                 with contextlib.suppress(OSError):
                     sock.recv(65536)
 
-    thread = threading.Thread(target=pipeline)
-    thread.start()
-    try:
-        yield
-    finally:
-        ended.set()
-        thread.join()
+    with connected(port, clients) as sockets:
         for sock in sockets:
-            sock.close()
+            sock.setblocking(False)
+        thread = threading.Thread(target=pipeline)
+        thread.start()
+        try:
+            yield
+        finally:
+            ended.set()
+            thread.join()

@@ -19,6 +19,7 @@ from tests.lab02.clients import (
     SERVER,
     ask,
     connect,
+    connected,
     pipelining,
     receive,
 )
@@ -41,8 +42,7 @@ def test_a_new_client_is_answered_beside_clients_that_pipeline(server, clients, 
 def test_huge_numbers_do_not_delay_other_clients(spawn):
     server = spawn(SERVER, 0, "--workers", 2)
     port = server.port()
-    with contextlib.ExitStack() as stack:
-        greedy = [stack.enter_context(connect(port)) for _ in range(30)]
+    with connected(port, 30) as greedy:
         for sock in greedy:
             sock.sendall((PRIME_1000 + b"\n") * 10)  # a minute of work
         for _ in range(5):
@@ -81,9 +81,7 @@ def test_a_client_is_served_on_after_a_number_that_takes_long(server):
 
 @pytest.mark.linux
 def test_idle_clients_block_no_other_client_and_use_no_processor_time(server):
-    with contextlib.ExitStack() as stack:
-        for _ in range(200):
-            stack.enter_context(connect(server.port_number))
+    with connected(server.port_number, 200):
         wait_until(lambda: server.out.count(" connected") == 200)
         ask(server.port_number)
         wait_until(lambda: server.out.count(" disconnected") == 1)
@@ -189,10 +187,7 @@ def test_clients_that_have_gone_leave_no_descriptor_and_no_memory(server):
 
 def test_the_server_raises_a_low_limit_of_file_descriptors(spawn_after):
     server = spawn_after(FEW_DESCRIPTORS, SERVER, 0)
-    port = server.port()
-    with contextlib.ExitStack() as stack:
-        for _ in range(100):
-            stack.enter_context(connect(port))
+    with connected(server.port(), 100):
         wait_until(lambda: server.out.count(" connected") == 100)
 
 
@@ -201,9 +196,7 @@ def test_a_server_without_free_descriptors_serves_again_when_clients_go(server):
     import resource
 
     resource.prlimit(server.pid, resource.RLIMIT_NOFILE, (60, 60))
-    with contextlib.ExitStack() as stack:
-        for _ in range(100):
-            stack.enter_context(connect(server.port_number))
+    with connected(server.port_number, 100):
         wait_until(lambda: server.out.count(" connected") > 30)
     ask(server.port_number)
 

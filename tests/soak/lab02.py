@@ -10,7 +10,7 @@ import time
 from labtools.catalog import ROOT
 from labtools.common.processes import resident, spawning
 from labtools.common.waiting import pass_time, wait_until
-from tests.lab02.clients import ANSWERS, CLIENT, SERVER, connect, receive
+from tests.lab02.clients import ANSWERS, CLIENT, SERVER, ask, connect, connected, receive
 from tests.support.harness import load
 from tests.support.relays import TcpRelay, reset
 
@@ -21,7 +21,7 @@ MEMORY = 8 << 20  # bytes by which the server may grow
 # --- Many clients ---
 
 
-async def ask(port: int, k: int) -> None:
+async def ask_in_one_way(port: int, k: int) -> None:
     """Ask for all numbers in one of four ways and check the answers."""
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     writer.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -32,20 +32,16 @@ async def ask(port: int, k: int) -> None:
     await writer.wait_closed()
 
 
-async def one_by_one(reader, writer) -> bytes:
+async def one_by_one(reader, writer, end=b"\n") -> bytes:
     replies = b""
     for number in NUMBERS:
-        writer.write(number + b"\n")
+        writer.write(number + end)
         replies += await reader.readline()
     return replies
 
 
 async def bare_digits(reader, writer) -> bytes:
-    replies = b""
-    for number in NUMBERS:
-        writer.write(number)
-        replies += await reader.readline()
-    return replies
+    return await one_by_one(reader, writer, end=b"")
 
 
 async def in_one_segment(reader, writer) -> bytes:
@@ -62,7 +58,7 @@ async def byte_by_byte(reader, writer) -> bytes:
 
 
 async def ask_all(port: int, clients: int) -> None:
-    await asyncio.gather(*(ask(port, k) for k in range(clients)))
+    await asyncio.gather(*(ask_in_one_way(port, k) for k in range(clients)))
 
 
 def resets(port: int, count: int) -> None:
@@ -132,20 +128,14 @@ def crowd(scale: float) -> str:
 
 def idle(scale: float) -> str:
     """5,000 clients that say nothing while another one asks."""
-    clients, times = max(10, int(5000 * scale)), []
+    clients = max(10, int(5000 * scale))
     load(ROOT / "lab02_tcp_threads/cli").allow_open_files(clients + 100)  # here too
     with spawning() as spawn, contextlib.ExitStack() as stack:
         server = spawn(SERVER, 0)
         port = server.port()
-        for _ in range(clients):
-            stack.enter_context(connect(port))
+        stack.enter_context(connected(port, clients))
         wait_until(lambda: server.out.count(" connected\n") == clients, "all to be accepted")
-        for _ in range(100):
-            begun = time.monotonic()
-            with connect(port) as sock:
-                sock.sendall(b"15492781\n")
-                assert receive(sock) == b"15492781 is prime\n", "a wrong answer"
-            times.append(time.monotonic() - begun)
+        times = [ask(port, b"15492781\n") for _ in range(100)]
         memory = resident(server.pid) / clients
         begun = time.monotonic()
         server.interrupt()
