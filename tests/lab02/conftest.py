@@ -1,8 +1,10 @@
 """Fixtures of the tests of lab 2."""
 
+import socket
+
 import pytest
 
-from tests.lab02.clients import SERVER
+from tests.lab02.clients import CLIENT, SERVER
 
 
 def serving(spawn):
@@ -23,3 +25,14 @@ def server(spawn):
 def shared_server(shared_spawn):
     """The same, for the tests of a file that only ask it."""
     yield from serving(shared_spawn)
+
+
+@pytest.fixture
+def accepted(spawn):
+    """A client whose server is the test: (the client, the server's end of its connection)."""
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.settimeout(20)
+        client = spawn(CLIENT, f"127.0.0.1:{listener.getsockname()[1]}")
+        with listener.accept()[0] as sock:
+            sock.settimeout(20)
+            yield client, sock

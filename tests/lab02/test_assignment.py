@@ -2,7 +2,6 @@
 
 import os
 import re
-import socket
 
 import pytest
 
@@ -37,21 +36,17 @@ def test_the_client_prints_every_answer_in_the_order_of_its_list(shared_server, 
     assert lines[-1] == "Completed\n"
 
 
-def test_the_client_sends_the_next_number_only_after_the_reply(spawn):
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        client = spawn(CLIENT, f"127.0.0.1:{listener.getsockname()[1]}")
-        listener.settimeout(20)
-        sock, _ = listener.accept()
-        with sock:
-            sock.settimeout(20)
-            assert int(sock.recv(100)) == 15492781
-            sock.settimeout(0.2)
-            with pytest.raises(TimeoutError):
-                sock.recv(100)
-            sock.sendall(b"15492781 is prime\n")
-            sock.settimeout(20)
-            assert int(sock.recv(100)) == 15492787
-        client.wait()
+def test_the_client_sends_the_next_number_only_after_the_reply(accepted):
+    client, sock = accepted
+    assert int(sock.recv(100)) == 15492781
+    sock.settimeout(0.2)
+    with pytest.raises(TimeoutError):
+        sock.recv(100)
+    sock.sendall(b"15492781 is prime\n")
+    sock.settimeout(20)
+    assert int(sock.recv(100)) == 15492787
+    sock.close()
+    client.wait()
 
 
 def test_no_server_is_one_line_and_exit_1(spawn):
@@ -60,15 +55,12 @@ def test_no_server_is_one_line_and_exit_1(spawn):
     assert client.out == "" and client.err.count("\n") == 1 and "refused" in client.err
 
 
-def test_a_server_that_goes_away_ends_the_client(spawn):
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        listener.settimeout(20)
-        client = spawn(CLIENT, f"127.0.0.1:{listener.getsockname()[1]}")
-        sock, _ = listener.accept()
-        with sock:
-            sock.recv(100)
-            sock.sendall(b"15492781 is prime\n")
-            sock.recv(100)
+def test_a_server_that_goes_away_ends_the_client(accepted):
+    client, sock = accepted
+    sock.recv(100)
+    sock.sendall(b"15492781 is prime\n")
+    sock.recv(100)
+    sock.close()
     assert client.wait() != 0
     assert "15492781 is prime" in client.out and "Completed" not in client.out
 

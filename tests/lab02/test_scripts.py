@@ -111,45 +111,29 @@ def test_the_server_has_no_helper_process_whatever_the_start_method(spawn, patch
         assert children.read() == ""
 
 
-def test_a_reply_without_an_end_is_one_line_and_exit_1(spawn):
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        listener.settimeout(20)
-        address = f"127.0.0.1:{listener.getsockname()[1]}"
-        client = spawn(CLIENT, address)
-        sock, _ = listener.accept()
-        with sock:
-            sock.recv(100)
-            sock.sendall(b"15492781 is")
+def test_a_reply_without_an_end_is_one_line_and_exit_1(accepted):
+    client, sock = accepted
+    address = f"127.0.0.1:{sock.getsockname()[1]}"
+    sock.recv(100)
+    sock.sendall(b"15492781 is")
+    sock.close()
     assert client.wait() == 1
     assert client.err == f"client.py: {address}: the server has closed the connection\n"
 
 
-@pytest.fixture
-def replying(spawn):
-    """Start a client whose server sends `reply` to its first number; return the client."""
-    with socket.create_server(("127.0.0.1", 0)) as listener, contextlib.ExitStack() as stack:
-        listener.settimeout(20)
-
-        def start(reply):
-            client = spawn(CLIENT, f"127.0.0.1:{listener.getsockname()[1]}")
-            sock, _ = listener.accept()
-            stack.enter_context(sock)
-            sock.recv(100)
-            with contextlib.suppress(ConnectionError):
-                sock.sendall(reply)
-            return client
-
-        yield start
-
-
-def test_an_endless_reply_is_one_line_and_exit_1(replying):
-    client = replying(b"x" * 10_000_000)
+def test_an_endless_reply_is_one_line_and_exit_1(accepted):
+    client, sock = accepted
+    sock.recv(100)
+    with contextlib.suppress(ConnectionError):
+        sock.sendall(b"x" * 10_000_000)
     assert client.wait() == 1
     assert client.err.count("\n") == 1 and "endless" in client.err
 
 
-def test_control_characters_of_a_reply_are_escaped(replying):
-    client = replying(b"\x1b]0;mine\x07\xff\xd9\xa3 is prime\r\n")
+def test_control_characters_of_a_reply_are_escaped(accepted):
+    client, sock = accepted
+    sock.recv(100)
+    sock.sendall(b"\x1b]0;mine\x07\xff\xd9\xa3 is prime\r\n")
     assert client.expect(".* is prime")[0] == r"\x1b]0;mine\x07\xff\xd9\xa3 is prime"
 
 
@@ -164,26 +148,19 @@ def test_a_killed_server_is_one_line_and_exit_1(server, spawn):
     assert client.err.count("\n") == 1
 
 
-def test_the_client_understands_replies_without_line_ends(spawn):
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        listener.settimeout(20)
-        client = spawn(CLIENT, f"127.0.0.1:{listener.getsockname()[1]}")
-        sock, _ = listener.accept()
-        with sock:
-            while data := sock.recv(100):
-                number = data.strip()
-                verdict = (
-                    b"is prime" if number + b" is prime" in ANSWERS.encode() else b"is not prime"
-                )
-                sock.sendall(number + b" " + verdict)
-        assert client.wait() == 0
+def test_the_client_understands_replies_without_line_ends(accepted):
+    client, sock = accepted
+    while data := sock.recv(100):
+        number = data.strip()
+        verdict = b"is prime" if number + b" is prime" in ANSWERS.encode() else b"is not prime"
+        sock.sendall(number + b" " + verdict)
+    assert client.wait() == 0
     assert ANSWERS in client.out
 
 
-def test_ctrl_c_ends_the_client_with_130_and_one_line(spawn):
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        client = spawn(CLIENT, f"127.0.0.1:{listener.getsockname()[1]}")
-        client.expect("Connected")
-        client.interrupt()
-        assert client.wait(5) == 130
+def test_ctrl_c_ends_the_client_with_130_and_one_line(accepted):
+    client, _ = accepted
+    client.expect("Connected")
+    client.interrupt()
+    assert client.wait(5) == 130
     assert client.err == "client.py: interrupted\n"

@@ -11,6 +11,12 @@ from tests.support.harness import load
 from tests.support.relays import TcpRelay
 
 
+@pytest.fixture
+def sock(shared_server):
+    with connect(shared_server.port_number) as sock:
+        yield sock
+
+
 @pytest.mark.parametrize(
     "sent, replies",
     [
@@ -24,28 +30,25 @@ from tests.support.relays import TcpRelay
          + b" is prime\n7 is prime\n" + PRIME_1000 + b" is prime\n9 is not prime\n"),
     ],
 )  # fmt: skip
-def test_every_number_is_answered_in_order(shared_server, sent, replies):
-    with connect(shared_server.port_number) as sock:
-        sock.sendall(sent)
-        assert receive(sock, replies.count(b"\n")) == replies
+def test_every_number_is_answered_in_order(sock, sent, replies):
+    sock.sendall(sent)
+    assert receive(sock, replies.count(b"\n")) == replies
 
 
 @pytest.mark.parametrize(
     "bad", [b"abc", b"1.5", b"1_000", b"0x11", b"--7", b"\xd9\xa3", b"\xff\x00", b"1" * 1001]
 )
-def test_a_token_that_is_no_integer_gets_an_error_and_the_connection_goes_on(shared_server, bad):
-    with connect(shared_server.port_number) as sock:
-        sock.sendall(bad + b"\n7\n")
-        error, answer = receive(sock, 2).splitlines()
-        assert error.startswith(b"error: ")
-        assert answer == b"7 is prime"
+def test_a_token_that_is_no_integer_gets_an_error_and_the_connection_goes_on(sock, bad):
+    sock.sendall(bad + b"\n7\n")
+    error, answer = receive(sock, 2).splitlines()
+    assert error.startswith(b"error: ")
+    assert answer == b"7 is prime"
 
 
-def test_digits_without_white_space_are_answered_after_a_short_silence(shared_server):
-    with connect(shared_server.port_number) as sock:
-        for _ in range(3):
-            sock.sendall(b"7")
-            assert receive(sock) == b"7 is prime\n"
+def test_digits_without_white_space_are_answered_after_a_short_silence(sock):
+    for _ in range(3):
+        sock.sendall(b"7")
+        assert receive(sock) == b"7 is prime\n"
 
 
 def test_digits_that_arrive_one_by_one_are_one_number(shared_server):
@@ -56,70 +59,62 @@ def test_digits_that_arrive_one_by_one_are_one_number(shared_server):
 
 
 @pytest.mark.parametrize("sent, reply", [(b"7\n154", b"7 is prime\n"), (b"\n154", b"")])
-def test_short_silence_ends_no_number_if_the_client_sends_white_space(shared_server, sent, reply):
-    with connect(shared_server.port_number) as sock:
-        sock.sendall(sent)
-        assert receive(sock, reply.count(b"\n")) == reply
-        sock.settimeout(0.2)
-        with pytest.raises(TimeoutError):
-            sock.recv(100)
-        sock.settimeout(20)
-        sock.sendall(b"92781\n")
-        assert receive(sock) == b"15492781 is prime\n"
+def test_short_silence_ends_no_number_if_the_client_sends_white_space(sock, sent, reply):
+    sock.sendall(sent)
+    assert receive(sock, reply.count(b"\n")) == reply
+    sock.settimeout(0.2)
+    with pytest.raises(TimeoutError):
+        sock.recv(100)
+    sock.settimeout(20)
+    sock.sendall(b"92781\n")
+    assert receive(sock) == b"15492781 is prime\n"
 
 
-def test_long_silence_ends_the_last_number_of_a_list(shared_server):
-    with connect(shared_server.port_number) as sock:
-        sock.sendall(b"7 8 9")
-        assert receive(sock, 3) == b"7 is prime\n8 is not prime\n9 is not prime\n"
+def test_long_silence_ends_the_last_number_of_a_list(sock):
+    sock.sendall(b"7 8 9")
+    assert receive(sock, 3) == b"7 is prime\n8 is not prime\n9 is not prime\n"
 
 
 @pytest.mark.parametrize("last", [PRIME_1000, b"9" * 51, b"7"])
-def test_the_end_of_the_input_ends_the_last_number_and_then_the_connection(shared_server, last):
-    with connect(shared_server.port_number) as sock:
-        sock.sendall(b"4 " + last)
-        sock.shutdown(socket.SHUT_WR)
-        verdict = b" is not prime\n" if last[:1] == b"9" else b" is prime\n"
-        assert receive(sock, 9) == b"4 is not prime\n" + last + verdict
+def test_the_end_of_the_input_ends_the_last_number_and_then_the_connection(sock, last):
+    sock.sendall(b"4 " + last)
+    sock.shutdown(socket.SHUT_WR)
+    verdict = b" is not prime\n" if last[:1] == b"9" else b" is prime\n"
+    assert receive(sock, 9) == b"4 is not prime\n" + last + verdict
 
 
-def test_the_end_of_the_input_after_a_line_end_is_no_number(shared_server):
-    with connect(shared_server.port_number) as sock:
-        sock.sendall(b"7\n")
-        sock.shutdown(socket.SHUT_WR)
-        assert receive(sock, 9) == b"7 is prime\n"
+def test_the_end_of_the_input_after_a_line_end_is_no_number(sock):
+    sock.sendall(b"7\n")
+    sock.shutdown(socket.SHUT_WR)
+    assert receive(sock, 9) == b"7 is prime\n"
 
 
-def test_a_thousand_numbers_sent_at_once_are_answered_in_order(shared_server):
-    with connect(shared_server.port_number) as sock:
-        sock.sendall(b"".join(b"%d\n" % n for n in range(1000)))
-        replies = receive(sock, 1000).splitlines()
-        assert [int(reply.split()[0]) for reply in replies] == list(range(1000))
+def test_a_thousand_numbers_sent_at_once_are_answered_in_order(sock):
+    sock.sendall(b"".join(b"%d\n" % n for n in range(1000)))
+    replies = receive(sock, 1000).splitlines()
+    assert [int(reply.split()[0]) for reply in replies] == list(range(1000))
 
 
 @pytest.mark.parametrize("pieces", [[b"\xef\xbb\xbf7\r\n9\r\n"], [b"\xef\xbb", b"\xbf7\n9\n"]])
-def test_a_byte_order_mark_is_no_part_of_a_number(shared_server, pieces):
-    with connect(shared_server.port_number) as sock:
-        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        for piece in pieces:
-            sock.sendall(piece)
-        assert receive(sock, 2) == b"7 is prime\n9 is not prime\n"
+def test_a_byte_order_mark_is_no_part_of_a_number(sock, pieces):
+    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    for piece in pieces:
+        sock.sendall(piece)
+    assert receive(sock, 2) == b"7 is prime\n9 is not prime\n"
 
 
-def test_a_token_of_65536_bytes_leaves_the_connection_usable(shared_server):
-    with connect(shared_server.port_number) as sock:
-        sock.sendall(b"x" * 65536 + b"\n7\n")
-        error, answer = receive(sock, 2).splitlines()
-        assert error.startswith(b"error: ") and answer == b"7 is prime"
+def test_a_token_of_65536_bytes_leaves_the_connection_usable(sock):
+    sock.sendall(b"x" * 65536 + b"\n7\n")
+    error, answer = receive(sock, 2).splitlines()
+    assert error.startswith(b"error: ") and answer == b"7 is prime"
 
 
 @pytest.mark.parametrize("rest", [b"", b"\n7\n"])
-def test_a_longer_token_gets_an_error_and_ends_the_connection(shared_server, rest):
+def test_a_longer_token_gets_an_error_and_ends_the_connection(sock, rest):
     """At once if its end has not come, and also if its end comes with the byte that is too much."""
-    with connect(shared_server.port_number) as sock:
-        sock.sendall(b"3 " + b"1" * 65537 + rest)
-        answer, error = receive(sock, 9).splitlines()
-        assert answer == b"3 is prime" and error.startswith(b"error: ")
+    sock.sendall(b"3 " + b"1" * 65537 + rest)
+    answer, error = receive(sock, 9).splitlines()
+    assert answer == b"3 is prime" and error.startswith(b"error: ")
 
 
 def test_the_limit_holds_for_a_token_that_arrives_in_pieces(shared_server):

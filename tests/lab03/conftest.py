@@ -2,7 +2,13 @@
 
 import pytest
 
-from tests.lab03.parts import Parts
+from tests.lab03.parts import Parts, Peer
+
+
+@pytest.fixture
+def peer():
+    with Peer() as peer:
+        yield peer
 
 
 @pytest.fixture

@@ -10,7 +10,7 @@ import zmq
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
-from tests.lab03.parts import CLIENT, Peer
+from tests.lab03.parts import CLIENT
 from tests.support.harness import load
 
 ANSWERS = [
@@ -71,31 +71,30 @@ def test_from_a_pipe_every_line_is_answered_before_the_next_and_none_is_missing(
 @pytest.mark.parametrize(
     "line, other", [("isprime 7", "gcd for 14 7 is 7"), ("gcd 3 5", "gcd for 1 3 is 5 and more")]
 )
-def test_an_answer_to_another_client_is_not_taken_for_the_awaited_one(parts, line, other):
-    with Peer() as peer:
-        requests, inputs_port = peer.bind(zmq.REP)
-        outputs, outputs_port = peer.bind(zmq.XPUB)
-        client = parts.spawn(CLIENT, inputs_port, outputs_port)
-        client.write(f"{line}\nnext 1\nlast 2")
-        client.close_stdin()
-        assert requests.poll(20_000) and requests.recv() == line.encode()
-        requests.send(b"ok")
-        assert outputs.poll(20_000) and outputs.recv() == b"\x01"  # it is subscribed
-        outputs.send(other.encode())
-        client.expect(other)
-        assert not requests.poll(200)  # it still waits
-        own = "7 is prime" if line == "isprime 7" else "gcd for 3 5 is 1"
-        outputs.send(own.encode())
-        assert requests.poll(20_000) and requests.recv() == b"next 1"
-        requests.send_multipart([b"ok", b"next 1"])
-        outputs.send(b"2 is no answer")
-        client.expect("no answer")
-        assert not requests.poll(200)
-        outputs.send(b"1 was next")
-        assert requests.poll(20_000) and requests.recv() == b"last 2"
-        requests.send(b"ok")
-        outputs.send(b"2 was last")
-        assert client.wait() == 0
+def test_an_answer_to_another_client_is_not_taken_for_the_awaited_one(parts, line, other, peer):
+    requests, inputs_port = peer.bind(zmq.REP)
+    outputs, outputs_port = peer.bind(zmq.XPUB)
+    client = parts.spawn(CLIENT, inputs_port, outputs_port)
+    client.write(f"{line}\nnext 1\nlast 2")
+    client.close_stdin()
+    assert requests.poll(20_000) and requests.recv() == line.encode()
+    requests.send(b"ok")
+    assert outputs.poll(20_000) and outputs.recv() == b"\x01"  # it is subscribed
+    outputs.send(other.encode())
+    client.expect(other)
+    assert not requests.poll(200)  # it still waits
+    own = "7 is prime" if line == "isprime 7" else "gcd for 3 5 is 1"
+    outputs.send(own.encode())
+    assert requests.poll(20_000) and requests.recv() == b"next 1"
+    requests.send_multipart([b"ok", b"next 1"])
+    outputs.send(b"2 is no answer")
+    client.expect("no answer")
+    assert not requests.poll(200)
+    outputs.send(b"1 was next")
+    assert requests.poll(20_000) and requests.recv() == b"last 2"
+    requests.send(b"ok")
+    outputs.send(b"2 was last")
+    assert client.wait() == 0
     assert client.lines == [other, own, "2 is no answer", "1 was next", "2 was last"]
 
 

@@ -5,13 +5,7 @@ import zmq
 
 from labtools.common.ports import listens
 from labtools.common.waiting import wait_until
-from tests.lab03.parts import CLIENT, GCD, PRIME, Peer
-
-
-@pytest.fixture
-def peer():
-    with Peer() as peer:
-        yield peer
+from tests.lab03.parts import CLIENT, GCD, PRIME
 
 
 @pytest.fixture
@@ -53,36 +47,34 @@ def test_the_server_binds_the_four_ports_of_its_command_line(shared_ports):
     assert [listens(port) for port in shared_ports] == [True] * 4
 
 
-def test_a_worker_of_any_author_gets_its_lines_and_its_answers_are_published(parts):
+def test_a_worker_of_any_author_gets_its_lines_and_its_answers_are_published(parts, peer):
     parts.server()
     client = parts.client()
-    with Peer() as peer:
-        inputs = peer.connect(zmq.SUB, parts.ports[2], b"upper")
-        outputs = peer.connect(zmq.PUB, parts.ports[3])
+    inputs = peer.connect(zmq.SUB, parts.ports[2], b"upper")
+    outputs = peer.connect(zmq.PUB, parts.ports[3])
 
-        def passed():
-            client.send("upper abc")
-            return inputs.poll(300)
+    def passed():
+        client.send("upper abc")
+        return inputs.poll(300)
 
-        wait_until(passed, "the line to reach the worker")
-        assert inputs.recv() == b"upper abc"
+    wait_until(passed, "the line to reach the worker")
+    assert inputs.recv() == b"upper abc"
 
-        def printed():
-            outputs.send(b"upper for abc is ABC")
-            return "upper for abc is ABC" in client.out
+    def printed():
+        outputs.send(b"upper for abc is ABC")
+        return "upper for abc is ABC" in client.out
 
-        wait_until(printed, "the answer to reach the client")
+    wait_until(printed, "the answer to reach the client")
 
 
-def test_a_client_of_any_author_gets_its_answer(shared_pipeline):
-    with Peer() as peer:
-        outputs = peer.connect(zmq.SUB, shared_pipeline.ports[1])
+def test_a_client_of_any_author_gets_its_answer(shared_pipeline, peer):
+    outputs = peer.connect(zmq.SUB, shared_pipeline.ports[1])
 
-        def answered():
-            peer.ask(shared_pipeline.ports[0], b"isprime 13")
-            return outputs.poll(200) and outputs.recv() == b"13 is prime"
+    def answered():
+        peer.ask(shared_pipeline.ports[0], b"isprime 13")
+        return outputs.poll(200) and outputs.recv() == b"13 is prime"
 
-        wait_until(answered, "an answer on client_outputs")
+    wait_until(answered, "an answer on client_outputs")
 
 
 # --- The workers ---

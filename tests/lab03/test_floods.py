@@ -36,35 +36,33 @@ def exchange(sender, lines, pause=0):
 
 
 @pytest.mark.slow
-def test_every_accepted_line_is_answered_however_many_there_are(pipeline):
+def test_every_accepted_line_is_answered_however_many_there_are(pipeline, peer):
     """The first take long, so that the others have to wait somewhere."""
     slow = 10**990 + 1_000_003  # without a small factor
     lines = [b"isprime %d" % (slow if k < 10 else 10**990 + 2 * k) for k in range(12_000)]
-    with Peer() as peer:
-        outputs = peer.connect(zmq.SUB, pipeline.ports[1], mark=0)
-        wait_until(lambda: peer.ask(pipeline.ports[0], b"isprime 7") and outputs.poll(200))
+    outputs = peer.connect(zmq.SUB, pipeline.ports[1], mark=0)
+    wait_until(lambda: peer.ask(pipeline.ports[0], b"isprime 7") and outputs.poll(200))
+    outputs.recv()
+    accepted = flood(peer, pipeline.ports[0], lines).count(b"accepted")
+    answers = 0
+    while answers < accepted:
+        assert outputs.poll(20_000), f"{answers} answers to {accepted} accepted lines"
         outputs.recv()
-        accepted = flood(peer, pipeline.ports[0], lines).count(b"accepted")
-        answers = 0
-        while answers < accepted:
-            assert outputs.poll(20_000), f"{answers} answers to {accepted} accepted lines"
-            outputs.recv()
-            answers += 1
+        answers += 1
     assert accepted > 1000
 
 
 @pytest.mark.slow
-def test_a_client_that_sends_first_and_reads_later_gets_every_confirmation(parts):
+def test_a_client_that_sends_first_and_reads_later_gets_every_confirmation(parts, peer):
     parts.server()
-    with Peer() as peer:
-        stranger = peer.connect(zmq.SUB, parts.ports[2], b"00" * 25)
-        for number in range(1, 20):
-            stranger.subscribe(b"%02d" % number * 25)
-        wait_until(lambda: len(peer.ask(parts.ports[0], b"foo")) > 1000)  # it names all of them
-        sender = peer.socket(zmq.DEALER)
-        sender.sndhwm, sender.rcvhwm, sender.rcvbuf = 0, 1, 10_000
-        sender.connect(f"tcp://127.0.0.1:{parts.ports[0]}")
-        exchange(sender, [b"foo"] * 5_000, pause=5)
+    stranger = peer.connect(zmq.SUB, parts.ports[2], b"00" * 25)
+    for number in range(1, 20):
+        stranger.subscribe(b"%02d" % number * 25)
+    wait_until(lambda: len(peer.ask(parts.ports[0], b"foo")) > 1000)  # it names all of them
+    sender = peer.socket(zmq.DEALER)
+    sender.sndhwm, sender.rcvhwm, sender.rcvbuf = 0, 1, 10_000
+    sender.connect(f"tcp://127.0.0.1:{parts.ports[0]}")
+    exchange(sender, [b"foo"] * 5_000, pause=5)
 
 
 ANSWER = b"x" * 5000
@@ -104,28 +102,27 @@ def test_answers_wait_for_a_client_that_was_held_up(broker):
         publishing.result()
 
 
-def test_a_worker_waits_while_the_queue_of_its_answers_is_full():
+def test_a_worker_waits_while_the_queue_of_its_answers_is_full(peer):
     """Its server may be waiting for a slow client."""
     worker = load(ROOT / "lab03_zmq/worker.py")
-    with Peer() as peer:
-        outputs, port = peer.bind(zmq.SUB)
-        outputs.subscribe(b"")
-        full = worker.Worker(None, peer.context, "127.0.0.1", port, port)
-        full.outputs.connect(f"tcp://{full.outputs_address}")
-        wait_until(lambda: outputs.poll(10) or worker.has_message(full.outputs), "the subscription")
-        followed = []
+    outputs, port = peer.bind(zmq.SUB)
+    outputs.subscribe(b"")
+    full = worker.Worker(None, peer.context, "127.0.0.1", port, port)
+    full.outputs.connect(f"tcp://{full.outputs_address}")
+    wait_until(lambda: outputs.poll(10) or worker.has_message(full.outputs), "the subscription")
+    followed = []
 
-        def follow(socket, timeout):
-            """Stop at the second attempt; the worker itself would go on."""
-            followed.append(timeout)
-            if len(followed) == 2:
-                raise EOFError
+    def follow(socket, timeout):
+        """Stop at the second attempt; the worker itself would go on."""
+        followed.append(timeout)
+        if len(followed) == 2:
+            raise EOFError
 
-        full.follow_connections = follow
-        with pytest.raises(EOFError):
-            for _ in range(3 * MANY):
-                full.send("x" * 5000)
-        assert followed == [10, 10]  # ms
+    full.follow_connections = follow
+    with pytest.raises(EOFError):
+        for _ in range(3 * MANY):
+            full.send("x" * 5000)
+    assert followed == [10, 10]  # ms
 
 
 def publish(broker):
@@ -148,24 +145,23 @@ def test_answers_wait_once_for_a_client_that_does_not_read_and_again_after_it_ha
 
 
 @pytest.mark.slow
-def test_a_stranger_that_subscribes_and_does_not_read_stops_lines_for_a_moment_only(pipeline):
+def test_a_stranger_that_subscribes_and_does_not_read_stops_lines_for_a_moment_only(pipeline, peer):
     """Its queue fills, so lines are refused as too many; then its connection counts as dead."""
-    with Peer() as peer:
-        peer.connect(zmq.SUB, pipeline.ports[2], b"isprime 1", mark=1)
-        line = b"isprime 1" + b"0" * 10_000
+    peer.connect(zmq.SUB, pipeline.ports[2], b"isprime 1", mark=1)
+    line = b"isprime 1" + b"0" * 10_000
 
-        def busy():
-            confirmations = set(flood(peer, pipeline.ports[0], [line] * 1000))
-            assert all(one == b"accepted" or one.startswith(b"busy") for one in confirmations)
-            return confirmations - {b"accepted"}
+    def busy():
+        confirmations = set(flood(peer, pipeline.ports[0], [line] * 1000))
+        assert all(one == b"accepted" or one.startswith(b"busy") for one in confirmations)
+        return confirmations - {b"accepted"}
 
-        wait_until(busy, "a confirmation that says busy")
-        assert peer.ask(pipeline.ports[0], b"gcd 4 6") == b"accepted"
-        outputs = peer.connect(zmq.SUB, pipeline.ports[1], b"13 is prime")
-        wait_until(
-            lambda: peer.ask(pipeline.ports[0], b"isprime 13") and outputs.poll(200),
-            "an answer",
-        )
+    wait_until(busy, "a confirmation that says busy")
+    assert peer.ask(pipeline.ports[0], b"gcd 4 6") == b"accepted"
+    outputs = peer.connect(zmq.SUB, pipeline.ports[1], b"13 is prime")
+    wait_until(
+        lambda: peer.ask(pipeline.ports[0], b"isprime 13") and outputs.poll(200),
+        "an answer",
+    )
 
 
 SENDER = """
@@ -183,7 +179,7 @@ while True:
 
 
 @pytest.mark.slow
-def test_senders_that_are_killed_in_full_flow_end_no_server(parts):
+def test_senders_that_are_killed_in_full_flow_end_no_server(parts, peer):
     """With its own heartbeats libzmq aborts the process: github.com/zeromq/libzmq/issues/4364."""
     server = parts.server()
     pass_time(2.0)  # in which lines wait for their workers
@@ -193,8 +189,7 @@ def test_senders_that_are_killed_in_full_flow_end_no_server(parts):
             assert sender.wait(20) == 0
     pass_time(1.5)
     assert server.running
-    with Peer() as peer:
-        assert peer.ask(parts.ports[0], b"isprime 7").startswith(b"no worker")
+    assert peer.ask(parts.ports[0], b"isprime 7").startswith(b"no worker")
 
 
 @pytest.mark.slow
@@ -218,25 +213,23 @@ def test_a_client_whose_output_was_held_up_goes_on(pipeline):
     wait_until(answered, "an answer")
 
 
-def test_the_client_reports_that_the_workers_are_busy(parts):
-    with Peer() as peer:
-        requests, inputs_port = peer.bind(zmq.REP)
-        _, outputs_port = peer.bind(zmq.XPUB)
-        client = parts.spawn(CLIENT, inputs_port, outputs_port)
-        client.send("isprime 7")
-        assert requests.poll(20_000) and requests.recv() == b"isprime 7"
-        requests.send(load(ROOT / "lab03_zmq/server.py").BUSY)
-        client.expect("^isprime 7: busy: ")
+def test_the_client_reports_that_the_workers_are_busy(parts, peer):
+    requests, inputs_port = peer.bind(zmq.REP)
+    _, outputs_port = peer.bind(zmq.XPUB)
+    client = parts.spawn(CLIENT, inputs_port, outputs_port)
+    client.send("isprime 7")
+    assert requests.poll(20_000) and requests.recv() == b"isprime 7"
+    requests.send(load(ROOT / "lab03_zmq/server.py").BUSY)
+    client.expect("^isprime 7: busy: ")
 
 
-def test_a_worker_with_a_full_backlog_answers_that_it_is_busy(pipeline):
+def test_a_worker_with_a_full_backlog_answers_that_it_is_busy(pipeline, peer):
     slow = 10**990 + 1_000_003
     lines = [b"isprime %d" % (slow + 2 * k) for k in range(1300)]
-    with Peer() as peer:
-        outputs = peer.connect(zmq.SUB, pipeline.ports[1])
-        outputs.poll(200)
-        assert set(flood(peer, pipeline.ports[0], lines)) == {b"accepted"}
-        wait_until(lambda: outputs.poll(1000) and b" : isprime is busy" in outputs.recv())
+    outputs = peer.connect(zmq.SUB, pipeline.ports[1])
+    outputs.poll(200)
+    assert set(flood(peer, pipeline.ports[0], lines)) == {b"accepted"}
+    wait_until(lambda: outputs.poll(1000) and b" : isprime is busy" in outputs.recv())
 
 
 def test_lines_that_are_not_utf_8_cost_no_other_client_an_answer(shared_pipeline):
@@ -252,38 +245,36 @@ def test_lines_that_are_not_utf_8_cost_no_other_client_an_answer(shared_pipeline
     assert "No answer" not in client.out
 
 
-def test_the_longest_line_gets_its_answer_which_is_longer(shared_pipeline):
+def test_the_longest_line_gets_its_answer_which_is_longer(shared_pipeline, peer):
     line = b"gcd " + b"x" * ((1 << 16) - 4)
-    with Peer() as peer:
-        outputs = peer.connect(zmq.SUB, shared_pipeline.ports[1], b"gcd x")
-        wait_until(lambda: peer.ask(shared_pipeline.ports[0], b"gcd x") and outputs.poll(200))
-        assert peer.ask(shared_pipeline.ports[0], line) == b"accepted"
-        wait_until(lambda: outputs.poll(1000) and outputs.recv().startswith(line))
+    outputs = peer.connect(zmq.SUB, shared_pipeline.ports[1], b"gcd x")
+    wait_until(lambda: peer.ask(shared_pipeline.ports[0], b"gcd x") and outputs.poll(200))
+    assert peer.ask(shared_pipeline.ports[0], line) == b"accepted"
+    wait_until(lambda: outputs.poll(1000) and outputs.recv().startswith(line))
 
 
 READY = b"\x04\x19\x05READY\x0bSocket-Type\0\0\0\x03SUB"
 
 
-def test_a_client_that_has_just_connected_misses_no_answer(pipeline):
+def test_a_client_that_has_just_connected_misses_no_answer(pipeline, peer):
     """While others are answered: the server then need not look after newcomers to send.
 
     The newcomer is a bare TCP connection: what it has sent has arrived when its line is sent.
     """
     asker = pipeline.client()
     asker.write("".join(f"gcd 7 {n}\n" for n in range(5_000)))
-    with Peer() as peer:
-        requests = peer.connect(zmq.REQ, pipeline.ports[0])
-        requests.send(b"gcd 5 5")
-        assert requests.recv() == b"accepted"
-        for number in range(100):
-            with socket.create_connection(("127.0.0.1", pipeline.ports[1]), 20) as newcomer:
-                newcomer.sendall(GREETING + READY)
-                receive_until(newcomer, b"READY")
-                topic = b"gcd for 5 "
-                newcomer.sendall(bytes([0, 1 + len(topic), 1]) + topic)
-                requests.send(b"gcd 5 %d" % number)
-                assert requests.recv() == b"accepted"
-                receive_until(newcomer, b"gcd for 5 %d is " % number)
+    requests = peer.connect(zmq.REQ, pipeline.ports[0])
+    requests.send(b"gcd 5 5")
+    assert requests.recv() == b"accepted"
+    for number in range(100):
+        with socket.create_connection(("127.0.0.1", pipeline.ports[1]), 20) as newcomer:
+            newcomer.sendall(GREETING + READY)
+            receive_until(newcomer, b"READY")
+            topic = b"gcd for 5 "
+            newcomer.sendall(bytes([0, 1 + len(topic), 1]) + topic)
+            requests.send(b"gcd 5 %d" % number)
+            assert requests.recv() == b"accepted"
+            receive_until(newcomer, b"gcd for 5 %d is " % number)
     assert "gcd for 7 4999 is" not in asker.out  # it still asked
 
 

@@ -53,16 +53,15 @@ def test_a_peer_with_heartbeats_that_dies_in_full_flow_ends_no_server(parts):
     assert server.running
 
 
-def test_a_line_in_many_frames_that_is_too_long_ends_no_workers_connection(shared_pipeline):
-    with Peer() as peer:
-        with peer.connect(zmq.REQ, shared_pipeline.ports[0]) as requests:
-            requests.send_multipart([b"gcd", *[b"1" * 60_000] * 4])
-            assert requests.poll(20_000)
-            assert requests.recv().startswith(b"no worker takes a line of more than")
-        outputs = peer.connect(zmq.SUB, shared_pipeline.ports[1])
-        wait_until(lambda: peer.ask(shared_pipeline.ports[0], b"isprime 7") and outputs.poll(200))
-        assert peer.ask(shared_pipeline.ports[0], b"gcd 4 6") == b"accepted"
-        wait_until(lambda: outputs.poll(1000) and outputs.recv() == b"gcd for 4 6 is 2")
+def test_a_line_in_many_frames_that_is_too_long_ends_no_workers_connection(shared_pipeline, peer):
+    with peer.connect(zmq.REQ, shared_pipeline.ports[0]) as requests:
+        requests.send_multipart([b"gcd", *[b"1" * 60_000] * 4])
+        assert requests.poll(20_000)
+        assert requests.recv().startswith(b"no worker takes a line of more than")
+    outputs = peer.connect(zmq.SUB, shared_pipeline.ports[1])
+    wait_until(lambda: peer.ask(shared_pipeline.ports[0], b"isprime 7") and outputs.poll(200))
+    assert peer.ask(shared_pipeline.ports[0], b"gcd 4 6") == b"accepted"
+    wait_until(lambda: outputs.poll(1000) and outputs.recv() == b"gcd for 4 6 is 2")
 
 
 def test_a_malformed_message_of_a_client_that_left_costs_no_other_a_confirmation(pipeline):
@@ -81,37 +80,30 @@ def test_a_malformed_message_of_a_client_that_left_costs_no_other_a_confirmation
             assert honest.poll(2000) and honest.recv() == b"accepted"
 
 
-def test_a_message_that_is_not_a_subscription_removes_no_worker(pipeline):
-    with Peer() as peer:
-        stranger = peer.connect(zmq.XSUB, pipeline.ports[2])
-        stranger.send(b"xisprime")
-        stranger.send(b"\x01seen")
+def test_a_message_that_is_not_a_subscription_removes_no_worker(pipeline, peer):
+    stranger = peer.connect(zmq.XSUB, pipeline.ports[2])
+    stranger.send(b"xisprime")
+    stranger.send(b"\x01seen")
 
-        def seen():
-            return b"seen" in peer.ask(pipeline.ports[0], b"foo")
+    def seen():
+        return b"seen" in peer.ask(pipeline.ports[0], b"foo")
 
-        wait_until(seen, "the server to hear the stranger")
-        assert peer.ask(pipeline.ports[0], b"isprime 7") == b"accepted"
+    wait_until(seen, "the server to hear the stranger")
+    assert peer.ask(pipeline.ports[0], b"isprime 7") == b"accepted"
 
 
 @pytest.mark.parametrize("index, kind", [*enumerate([zmq.REQ, zmq.XSUB, zmq.XSUB, zmq.PUB])])
-def test_a_message_too_large_ends_its_connection_on_every_socket(shared_ports, index, kind):
-    with Peer() as peer:
-        stranger = peer.context.socket(kind)
-        monitor = stranger.get_monitor_socket(
-            zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_DISCONNECTED
-        )
-        stranger.connect(f"tcp://127.0.0.1:{shared_ports[index]}")
-        assert (
-            monitor.poll(20_000)
-            and recv_monitor_message(monitor)["event"] != zmq.EVENT_DISCONNECTED
-        )
+def test_a_message_too_large_ends_its_connection_on_every_socket(shared_ports, index, kind, peer):
+    stranger = peer.context.socket(kind)
+    monitor = stranger.get_monitor_socket(zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_DISCONNECTED)
+    stranger.connect(f"tcp://127.0.0.1:{shared_ports[index]}")
+    assert monitor.poll(20_000) and recv_monitor_message(monitor)["event"] != zmq.EVENT_DISCONNECTED
 
-        def dropped():
-            with contextlib.suppress(zmq.ZMQError):  # a REQ sends only once
-                stranger.send(b"x" * 200_000, zmq.NOBLOCK)
-            return monitor.poll(20)
+    def dropped():
+        with contextlib.suppress(zmq.ZMQError):  # a REQ sends only once
+            stranger.send(b"x" * 200_000, zmq.NOBLOCK)
+        return monitor.poll(20)
 
-        wait_until(dropped, "the connection to be dropped")
-        assert recv_monitor_message(monitor)["event"] == zmq.EVENT_DISCONNECTED
-        stranger.disable_monitor()
+    wait_until(dropped, "the connection to be dropped")
+    assert recv_monitor_message(monitor)["event"] == zmq.EVENT_DISCONNECTED
+    stranger.disable_monitor()

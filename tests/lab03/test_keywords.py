@@ -5,7 +5,6 @@ import zmq
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
-from tests.lab03.parts import Peer
 from tests.support.harness import load
 
 
@@ -79,28 +78,26 @@ def test_a_line_is_taken_if_a_subscription_ends_where_a_word_does(topic, line, t
     assert load(ROOT / "lab03_zmq/server.py").begins_with(line, topic) == taken
 
 
-def test_a_refused_line_still_reaches_a_subscriber_to_a_part_of_its_first_word(parts):
+def test_a_refused_line_still_reaches_a_subscriber_to_a_part_of_its_first_word(parts, peer):
     parts.server()
-    with Peer() as peer:
-        worker = peer.connect(zmq.SUB, parts.ports[2], b"upper")
-        wait_until(lambda: peer.ask(parts.ports[0], b"upper") == b"accepted")
-        assert peer.ask(parts.ports[0], b"uppercase abc").startswith(b"no worker")
-        wait_until(lambda: worker.poll(100) and worker.recv() == b"uppercase abc")
+    worker = peer.connect(zmq.SUB, parts.ports[2], b"upper")
+    wait_until(lambda: peer.ask(parts.ports[0], b"upper") == b"accepted")
+    assert peer.ask(parts.ports[0], b"uppercase abc").startswith(b"no worker")
+    wait_until(lambda: worker.poll(100) and worker.recv() == b"uppercase abc")
 
 
 @pytest.mark.slow
-def test_a_refusal_names_twenty_keywords_however_many_there_are(pipeline):
-    with Peer() as peer:
-        stranger = peer.connect(zmq.XSUB, pipeline.ports[2], mark=0)
-        for number in range(20_000):
-            stranger.send(b"\x01stranger%d" % number)
-        stranger.send(b"\x01" + b"long" * 1000)
+def test_a_refusal_names_twenty_keywords_however_many_there_are(pipeline, peer):
+    stranger = peer.connect(zmq.XSUB, pipeline.ports[2], mark=0)
+    for number in range(20_000):
+        stranger.send(b"\x01stranger%d" % number)
+    stranger.send(b"\x01" + b"long" * 1000)
 
-        def refusal():
-            text = peer.ask(pipeline.ports[0], b"foo")
-            return text if b" and 19983 more" in text else None
+    def refusal():
+        text = peer.ask(pipeline.ports[0], b"foo")
+        return text if b" and 19983 more" in text else None
 
-        text = wait_until(refusal, "the server to hear of all")
-        assert len(text) < 1000
-        assert text.startswith(b"no worker takes such a line; now taken: gcd, isprime, stranger")
-        assert peer.ask(pipeline.ports[0], b"isprime 7") == b"accepted"
+    text = wait_until(refusal, "the server to hear of all")
+    assert len(text) < 1000
+    assert text.startswith(b"no worker takes such a line; now taken: gcd, isprime, stranger")
+    assert peer.ask(pipeline.ports[0], b"isprime 7") == b"accepted"

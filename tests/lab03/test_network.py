@@ -7,7 +7,7 @@ import pytest
 import zmq
 
 from labtools.common.waiting import wait_until
-from tests.lab03.parts import CLIENT, PRIME, SERVER, Peer
+from tests.lab03.parts import CLIENT, PRIME, SERVER
 from tests.support.namespaces import with_file
 
 PORTS = [5555, 5556, 5557, 5558]
@@ -70,15 +70,14 @@ def test_a_worker_that_has_vanished_is_no_worker_any_more(hosts):
     wait_until(told, "the server to notice")
 
 
-def test_a_client_ends_although_its_last_line_could_not_be_sent(parts):
+def test_a_client_ends_although_its_last_line_could_not_be_sent(parts, peer):
     """The answers' port is there, the one for lines is not."""
-    with Peer() as peer:
-        _, outputs_port = peer.bind(zmq.XPUB)
-        client = parts.spawn(CLIENT, parts.ports[0], outputs_port)
-        client.send("isprime 7")
-        client.expect("does not confirm: isprime 7")
-        client.close_stdin()
-        assert client.wait(5) == 0
+    _, outputs_port = peer.bind(zmq.XPUB)
+    client = parts.spawn(CLIENT, parts.ports[0], outputs_port)
+    client.send("isprime 7")
+    client.expect("does not confirm: isprime 7")
+    client.close_stdin()
+    assert client.wait(5) == 0
 
 
 def test_all_parts_meet_at_a_name_that_has_only_an_ipv6_address(network, spawn, tmp_path):

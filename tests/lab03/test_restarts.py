@@ -8,7 +8,7 @@ import pytest
 import zmq
 
 from labtools.common.waiting import pass_time, wait_until
-from tests.lab03.parts import GCD, PRIME, SERVER, Parts, Peer
+from tests.lab03.parts import GCD, PRIME, SERVER
 
 
 @pytest.mark.parametrize(
@@ -19,8 +19,7 @@ from tests.lab03.parts import GCD, PRIME, SERVER, Parts, Peer
         if order.index("gcd") == order.index("prime") + 1  # one program but for the keyword
     ],
 )
-def test_the_first_commands_are_answered_whatever_the_order_of_starting(spawn, order):
-    parts = Parts(spawn)
+def test_the_first_commands_are_answered_whatever_the_order_of_starting(spawn, parts, order):
     started = {}
     for name in order:
         if name == "server":
@@ -34,79 +33,74 @@ def test_the_first_commands_are_answered_whatever_the_order_of_starting(spawn, o
     assert client.out == "gcd for 12 18 is 6\n7 is prime\n"
 
 
-def test_a_worker_keeps_its_answers_until_they_are_subscribed_to(parts):
+def test_a_worker_keeps_its_answers_until_they_are_subscribed_to(parts, peer):
     """Some servers subscribe only when they have sent the first line."""
-    with Peer() as peer:
-        inputs, inputs_port = peer.bind(zmq.XPUB)
-        outputs, outputs_port = peer.bind(zmq.SUB)
-        parts.spawn(PRIME, inputs_port, outputs_port)
-        assert inputs.poll(20_000) and inputs.recv() == b"\x01isprime"
-        inputs.send(b"isprime 7")
-        pass_time(0.3)
-        outputs.subscribe(b"")
-        assert outputs.poll(20_000) and outputs.recv() == b"7 is prime"
+    inputs, inputs_port = peer.bind(zmq.XPUB)
+    outputs, outputs_port = peer.bind(zmq.SUB)
+    parts.spawn(PRIME, inputs_port, outputs_port)
+    assert inputs.poll(20_000) and inputs.recv() == b"\x01isprime"
+    inputs.send(b"isprime 7")
+    pass_time(0.3)
+    outputs.subscribe(b"")
+    assert outputs.poll(20_000) and outputs.recv() == b"7 is prime"
 
 
-def test_a_worker_is_ready_only_when_it_hears_the_server_as_well(parts):
-    with Peer() as peer:
-        outputs, outputs_port = peer.bind(zmq.SUB)
-        outputs.subscribe(b"")
-        worker = parts.spawn(PRIME, parts.ports[2], outputs_port)
-        worker.expect_err("waiting for a server")
-        assert not outputs.poll(500) and worker.lines == []
-        inputs = peer.context.socket(zmq.XPUB)
-        inputs.bind(f"tcp://127.0.0.1:{parts.ports[2]}")
-        wait_until(lambda: outputs.poll(10) or "Ready" in worker.out)
+def test_a_worker_is_ready_only_when_it_hears_the_server_as_well(parts, peer):
+    outputs, outputs_port = peer.bind(zmq.SUB)
+    outputs.subscribe(b"")
+    worker = parts.spawn(PRIME, parts.ports[2], outputs_port)
+    worker.expect_err("waiting for a server")
+    assert not outputs.poll(500) and worker.lines == []
+    inputs = peer.context.socket(zmq.XPUB)
+    inputs.bind(f"tcp://127.0.0.1:{parts.ports[2]}")
+    wait_until(lambda: outputs.poll(10) or "Ready" in worker.out)
 
 
-def test_a_very_long_line_from_a_server_of_any_author_ends_no_worker(parts):
-    with Peer() as peer:
-        inputs, inputs_port = peer.bind(zmq.XPUB)
-        outputs, outputs_port = peer.bind(zmq.SUB)
-        outputs.subscribe(b"")
-        parts.spawn(GCD, inputs_port, outputs_port)
-        wait_until(lambda: outputs.poll(10) or inputs.poll(10), "the worker to subscribe")
-        line = b"gcd " + b"x" * 1_000_000
-        inputs.send(line)
-        assert outputs.poll(20_000) and outputs.recv().startswith(line)
-        inputs.send(b"gcd 4 6")
-        assert outputs.poll(20_000) and outputs.recv() == b"gcd for 4 6 is 2"
+def test_a_very_long_line_from_a_server_of_any_author_ends_no_worker(parts, peer):
+    inputs, inputs_port = peer.bind(zmq.XPUB)
+    outputs, outputs_port = peer.bind(zmq.SUB)
+    outputs.subscribe(b"")
+    parts.spawn(GCD, inputs_port, outputs_port)
+    wait_until(lambda: outputs.poll(10) or inputs.poll(10), "the worker to subscribe")
+    line = b"gcd " + b"x" * 1_000_000
+    inputs.send(line)
+    assert outputs.poll(20_000) and outputs.recv().startswith(line)
+    inputs.send(b"gcd 4 6")
+    assert outputs.poll(20_000) and outputs.recv() == b"gcd for 4 6 is 2"
 
 
-def test_a_server_that_does_one_thing_after_the_other_loses_no_line(parts):
+def test_a_server_that_does_one_thing_after_the_other_loses_no_line(parts, peer):
     """It is the assignment's list of steps, word for word: it subscribes when it first receives."""
-    with Peer() as peer:
-        inputs, inputs_port = peer.bind(zmq.XPUB)
-        outputs, outputs_port = peer.bind(zmq.SUB)
-        outputs.subscribe(b"")
-        outputs.rcvtimeo = 20_000
-        parts.spawn(PRIME, inputs_port, outputs_port).expect("Ready")
-        assert inputs.poll(20_000) and inputs.recv() == b"\x01isprime"
-        for number in (7, 11):
-            inputs.send(b"isprime %d" % number)
-            assert outputs.recv() == b"%d is prime" % number
+    inputs, inputs_port = peer.bind(zmq.XPUB)
+    outputs, outputs_port = peer.bind(zmq.SUB)
+    outputs.subscribe(b"")
+    outputs.rcvtimeo = 20_000
+    parts.spawn(PRIME, inputs_port, outputs_port).expect("Ready")
+    assert inputs.poll(20_000) and inputs.recv() == b"\x01isprime"
+    for number in (7, 11):
+        inputs.send(b"isprime %d" % number)
+        assert outputs.recv() == b"%d is prime" % number
 
 
-def test_an_answer_waits_until_the_server_is_subscribed_again(parts):
-    with Peer() as peer:
-        inputs, inputs_port = peer.bind(zmq.XPUB)
-        outputs, outputs_port = peer.bind(zmq.SUB)
-        outputs.subscribe(b"")
-        parts.spawn(PRIME, inputs_port, outputs_port)
-        wait_until(lambda: outputs.poll(10) or inputs.poll(10), "the worker to subscribe")
-        assert inputs.recv() == b"\x01isprime"
-        outputs.unsubscribe(b"")
-        for _ in range(20):  # some of the first come before the worker knows
-            outputs.poll(10)
-            inputs.send(b"isprime 4")
-        inputs.send(b"isprime 7")
-        outputs.poll(200)
-        outputs.subscribe(b"")
+def test_an_answer_waits_until_the_server_is_subscribed_again(parts, peer):
+    inputs, inputs_port = peer.bind(zmq.XPUB)
+    outputs, outputs_port = peer.bind(zmq.SUB)
+    outputs.subscribe(b"")
+    parts.spawn(PRIME, inputs_port, outputs_port)
+    wait_until(lambda: outputs.poll(10) or inputs.poll(10), "the worker to subscribe")
+    assert inputs.recv() == b"\x01isprime"
+    outputs.unsubscribe(b"")
+    for _ in range(20):  # some of the first come before the worker knows
+        outputs.poll(10)
+        inputs.send(b"isprime 4")
+    inputs.send(b"isprime 7")
+    outputs.poll(200)
+    outputs.subscribe(b"")
 
-        def arrived():
-            return outputs.poll(0) and outputs.recv() == b"7 is prime"
+    def arrived():
+        return outputs.poll(0) and outputs.recv() == b"7 is prime"
 
-        wait_until(arrived, "the answer that has waited")
+    wait_until(arrived, "the answer that has waited")
 
 
 def test_a_missing_worker_is_reported_at_once(parts):
@@ -119,21 +113,20 @@ def test_a_missing_worker_is_reported_at_once(parts):
     client.expect("gcd 1 2: no worker takes such a line; now taken: isprime$")
 
 
-def test_a_line_that_waits_for_its_worker_holds_up_no_other_client(parts):
+def test_a_line_that_waits_for_its_worker_holds_up_no_other_client(parts, peer):
     begun = time.monotonic()
     parts.server()
     parts.prime().expect("Ready")
-    with Peer() as peer:
-        early = peer.connect(zmq.REQ, parts.ports[0])
-        early.send(b"gcd 4 6")
-        asked = time.monotonic()
-        assert peer.ask(parts.ports[0], b"isprime 7") == b"accepted"
-        if asked - begun < 1.0:  # the server gives the other worker a second more at least
-            assert not early.poll(0)
-        parts.gcd()
-        assert early.poll(20_000)
-        if asked - begun < 1.0:
-            assert early.recv() == b"accepted"
+    early = peer.connect(zmq.REQ, parts.ports[0])
+    early.send(b"gcd 4 6")
+    asked = time.monotonic()
+    assert peer.ask(parts.ports[0], b"isprime 7") == b"accepted"
+    if asked - begun < 1.0:  # the server gives the other worker a second more at least
+        assert not early.poll(0)
+    parts.gcd()
+    assert early.poll(20_000)
+    if asked - begun < 1.0:
+        assert early.recv() == b"accepted"
 
 
 def test_a_killed_worker_is_reported_and_its_successor_answers(pipeline):

@@ -9,7 +9,7 @@ import zmq
 
 from labtools.common.ports import free_port
 from labtools.common.waiting import PATIENCE, pass_time, wait_until
-from tests.lab03.parts import CLIENT, GCD, PRIME, SERVER, Peer
+from tests.lab03.parts import CLIENT, GCD, PRIME, SERVER
 
 
 def test_a_client_whose_output_has_no_reader_ends_with_an_answer_to_any_client(
@@ -62,12 +62,11 @@ def test_all_parts_meet_over_ipv6(spawn):
 
 
 @pytest.mark.parametrize("taken", range(4))
-def test_each_taken_port_is_one_line_naming_it_and_exit_1(parts, taken):
-    with Peer() as peer:
-        _, parts.ports[taken] = peer.bind(zmq.PULL)
-        server = parts.spawn(SERVER, *parts.ports)
-        assert server.wait() == 1 and server.out == ""
-        assert server.err.count("\n") == 1 and f"127.0.0.1:{parts.ports[taken]}:" in server.err
+def test_each_taken_port_is_one_line_naming_it_and_exit_1(parts, taken, peer):
+    _, parts.ports[taken] = peer.bind(zmq.PULL)
+    server = parts.spawn(SERVER, *parts.ports)
+    assert server.wait() == 1 and server.out == ""
+    assert server.err.count("\n") == 1 and f"127.0.0.1:{parts.ports[taken]}:" in server.err
 
 
 def test_the_same_port_given_twice_is_one_line_naming_it_and_exit_1(parts):
@@ -193,15 +192,14 @@ def test_a_client_with_a_wrong_first_port_answers_every_command(parts):
     client.expect("does not confirm: isprime 11")
 
 
-def test_an_answer_of_an_unknown_worker_need_not_repeat_the_line(parts):
+def test_an_answer_of_an_unknown_worker_need_not_repeat_the_line(parts, peer):
     parts.server()
-    with Peer() as peer:
-        lines = peer.connect(zmq.SUB, parts.ports[2], b"upper")
-        answers = peer.connect(zmq.PUB, parts.ports[3])
-        client = parts.spawn(CLIENT, *parts.ports[:2], "-c", "upper abc")
-        assert lines.poll(20_000) and lines.recv() == b"upper abc"
-        answers.send(b"ABC")
-        assert client.wait() == 0
+    lines = peer.connect(zmq.SUB, parts.ports[2], b"upper")
+    answers = peer.connect(zmq.PUB, parts.ports[3])
+    client = parts.spawn(CLIENT, *parts.ports[:2], "-c", "upper abc")
+    assert lines.poll(20_000) and lines.recv() == b"upper abc"
+    answers.send(b"ABC")
+    assert client.wait() == 0
     assert client.out == "ABC\n"
 
 
