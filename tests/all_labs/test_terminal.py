@@ -1,6 +1,7 @@
 """Interactive clients: commands, help, history, and text that could control the terminal."""
 
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -107,11 +108,11 @@ def hostile():
     def start(lab, proto, service, **answers):
         rpc = load(ROOT / lab / "rpc.py")
         messages, services = rpc.compile_proto(proto)
-        base = getattr(services, f"{service}Servicer")
-        methods = {name: make_method(messages, answer) for name, answer in answers.items()}
+        servicer = getattr(services, f"{service}Servicer")()
+        for name, answer in answers.items():
+            setattr(servicer, name, partial(answer, messages))
         server = grpc.server(pool)
-        add = getattr(services, f"add_{service}Servicer_to_server")
-        add(type("Hostile", (base,), methods)(), server)
+        getattr(services, f"add_{service}Servicer_to_server")(servicer, server)
         port = server.add_insecure_port("127.0.0.1:0")
         server.start()
         servers.append(server)
@@ -123,24 +124,15 @@ def hostile():
     pool.shutdown()
 
 
-def make_method(messages, answer):
-    """Return a servicer's method that returns `answer(messages, context)`."""
-
-    def method(self, request, context):
-        return answer(messages, context)
-
-    return method
-
-
-def refuse(messages, context):
+def refuse(messages, request, context):
     context.abort(grpc.StatusCode.INVALID_ARGUMENT, HOSTILE)
 
 
 def test_no_text_of_lab_4s_server_controls_the_terminal(hostile, spawn):
     port = hostile(
         *("lab04_grpc", "service.proto", "TextTools"),
-        isprime=lambda messages, context: iter([messages.IsPrimeReply(text=HOSTILE)]),
-        reverse=lambda messages, context: messages.ReverseReply(message=HOSTILE),
+        isprime=lambda messages, *_: iter([messages.IsPrimeReply(text=HOSTILE)]),
+        reverse=lambda messages, *_: messages.ReverseReply(message=HOSTILE),
         split=refuse,
     )
     client = spawn("lab04_grpc/client.py", f"127.0.0.1:{port}")
@@ -157,8 +149,8 @@ def test_no_text_of_lab_4s_server_controls_the_terminal(hostile, spawn):
 def test_no_text_of_lab_6s_server_controls_the_terminal(hostile, spawn):
     port = hostile(
         *("lab06_raft", "raft.proto", "Raft"),
-        GetLeader=lambda messages, context: messages.GetLeaderReply(leader_id=0, address=HOSTILE),
-        GetVal=lambda messages, context: messages.GetValReply(success=True, value=HOSTILE),
+        GetLeader=lambda messages, *_: messages.GetLeaderReply(leader_id=0, address=HOSTILE),
+        GetVal=lambda messages, *_: messages.GetValReply(success=True, value=HOSTILE),
         SetVal=refuse,
     )
     client = spawn("lab06_raft/client.py")

@@ -4,7 +4,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from tests.lab01.memory import Uploads
-from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawServer
+from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient, RawServer
 from tests.support.harness import load
 
 core = load(ROOT / "lab01_udp/stop_and_wait.py")
@@ -26,6 +26,13 @@ def receiver(uploads):
 def server(spawn, tmp_path):
     """A server that stores into tmp_path and offers a buf_size of 1000."""
     return spawn(SERVER, 0, "--dir", tmp_path, "--buf-size", 1000)
+
+
+@pytest.fixture
+def client(server):
+    """A RawClient of that server."""
+    with RawClient(server.port()) as client:
+        yield client
 
 
 @pytest.fixture

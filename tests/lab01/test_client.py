@@ -132,40 +132,35 @@ def test_a_file_that_shrinks_during_the_upload_ends_the_client_with_one_line(
 
 
 @pytest.mark.parametrize("change", ["grows", "goes", "is replaced"])
-def test_a_file_that_grows_or_goes_arrives_as_it_was_at_the_start(spawn, tmp_path, change):
-    path = tmp_path / "a"
-    path.write_bytes(b"abcdef")
-    with RawServer() as server:
-        client = spawn(CLIENT, f"127.0.0.1:{server.port}", "a", "a", cwd=tmp_path)
-        assert server.receive() == b"s | 0 | a | 6"
-        if change == "grows":
-            path.write_bytes(b"abcdefghi")
-        else:
-            path.unlink()
-        if change == "is replaced":
-            path.write_bytes(b"another")
-        server.answer(b"a | 1 | 100")
-        assert server.receive() == b"d | 1 | abcdef"
-        server.answer(b"a | 2")
-        assert server.end(client) == 0
+def test_a_file_that_grows_or_goes_arrives_as_it_was_at_the_start(
+    raw_server, upload, tmp_path, change
+):
+    client, path = upload(b"abcdef"), tmp_path / "a"
+    if change == "grows":
+        path.write_bytes(b"abcdefghi")
+    else:
+        path.unlink()
+    if change == "is replaced":
+        path.write_bytes(b"another")
+    raw_server.answer(b"a | 1 | 100")
+    assert raw_server.receive() == b"d | 1 | abcdef"
+    raw_server.answer(b"a | 2")
+    assert raw_server.end(client) == 0
 
 
-def test_a_client_that_was_suspended_continues_the_upload(spawn, tmp_path):
-    (tmp_path / "a").write_bytes(b"abc")
-    with RawServer() as server:
-        client = spawn(CLIENT, f"127.0.0.1:{server.port}", "a", "a", cwd=tmp_path)
-        server.receive()
-        client.pause()
-        server.answer(b"a | 1 | 100")
-        server.sock.settimeout(0.3)
-        with pytest.raises(TimeoutError):
-            server.receive()
-        server.sock.settimeout(20)
-        client.resume()
-        while server.receive() != b"d | 1 | abc":
-            pass  # the start message again, if it was late
-        server.answer(b"a | 2")
-        assert server.end(client) == 0
+def test_a_client_that_was_suspended_continues_the_upload(raw_server, upload):
+    client = upload(b"abc")
+    client.pause()
+    raw_server.answer(b"a | 1 | 100")
+    raw_server.sock.settimeout(0.3)
+    with pytest.raises(TimeoutError):
+        raw_server.receive()
+    raw_server.sock.settimeout(20)
+    client.resume()
+    while raw_server.receive() != b"d | 1 | abc":
+        pass  # the start message again, if it was late
+    raw_server.answer(b"a | 2")
+    assert raw_server.end(client) == 0
 
 
 def test_an_ack_that_came_while_the_client_was_suspended_counts_also_at_the_last_moment(

@@ -14,13 +14,12 @@ from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient, saved, unfinis
 from tests.support.harness import load
 
 
-def test_the_file_appears_only_when_it_is_complete(server, tmp_path):
-    with RawClient(server.port()) as client:
-        client.start(b"a", 4)
-        client.ask(b"d | 1 | ab")
-        assert not (tmp_path / "a").exists() and len(unfinished(tmp_path)) == 1
-        client.ask(b"d | 2 | cd")
-        assert (tmp_path / "a").read_bytes() == b"abcd" and not unfinished(tmp_path)
+def test_the_file_appears_only_when_it_is_complete(client, tmp_path):
+    client.start(b"a", 4)
+    client.ask(b"d | 1 | ab")
+    assert not (tmp_path / "a").exists() and len(unfinished(tmp_path)) == 1
+    client.ask(b"d | 2 | cd")
+    assert (tmp_path / "a").read_bytes() == b"abcd" and not unfinished(tmp_path)
 
 
 @pytest.mark.linux
@@ -71,12 +70,11 @@ def test_kill_at_any_moment_leaves_no_file_or_the_whole_file(spawn, tmp_path, fo
     assert not unfinished(folder)
 
 
-def test_ctrl_c_removes_unfinished_files(server, tmp_path):
-    with RawClient(server.port()) as client:
-        client.start(b"a", 4)
-        client.ask(b"d | 1 | ab")
-        server.interrupt()
-        assert server.wait(5) == 0
+def test_ctrl_c_removes_unfinished_files(server, tmp_path, client):
+    client.start(b"a", 4)
+    client.ask(b"d | 1 | ab")
+    server.interrupt()
+    assert server.wait(5) == 0
     assert list(tmp_path.iterdir()) == []
 
 

@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from labtools.catalog import ROOT
-from tests.lab01.peers import SERVER, RawClient
+from tests.lab01.peers import SERVER
 from tests.support.harness import load
 
 
@@ -17,12 +17,6 @@ def server(request, spawn, folder):
         return spawn(SERVER, 0, cwd=folder)
     path = folder if request.param == "absolute" else folder.name
     return spawn(SERVER, 0, "--dir", path, cwd=folder.parent)
-
-
-@pytest.fixture
-def client(server):
-    with RawClient(server.port()) as client:
-        yield client
 
 
 def test_a_folder_that_is_made_again_gets_the_next_upload(client, folder):

@@ -72,15 +72,14 @@ def test_memory_does_not_grow_with_the_file(spawn, tmp_path):
 
 
 @pytest.mark.linux
-def test_many_sessions_that_only_start_do_not_prevent_an_upload(server, spawn, tmp_path):
+def test_many_sessions_that_only_start_do_not_prevent_an_upload(server, spawn, source, tmp_path):
     port = server.port()
-    (tmp_path / "source").write_bytes(CONTENT)
     with contextlib.ExitStack() as stack:
         for k in range(600):
             client = stack.enter_context(RawClient(port))
             client.sock.send(b"s | 0 | x%d | 5" % k)
         wait_until(lambda: len(unfinished(tmp_path)) == 500)  # and no more
-        client = spawn(CLIENT, f"127.0.0.1:{port}", "source", "copy", cwd=tmp_path)
+        client = spawn(CLIENT, f"127.0.0.1:{port}", source, "copy")
         assert client.wait() == 0
     assert (tmp_path / "copy").read_bytes() == CONTENT
 

@@ -3,17 +3,16 @@
 import os
 
 from labtools.catalog import ROOT
-from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient, saved, unfinished
+from tests.lab01.peers import CLIENT, CONTENT, SERVER, saved, unfinished
 
 
 def test_a_second_server_in_the_folder_keeps_the_unfinished_files_of_the_first(
-    server, spawn, tmp_path
+    server, spawn, tmp_path, client
 ):
-    with RawClient(server.port()) as client:
-        client.start(b"a", 4)
-        client.ask(b"d | 1 | ab")
-        spawn(SERVER, 0, "--dir", tmp_path).port()
-        assert client.ask(b"d | 2 | cd") == b"a | 3"
+    client.start(b"a", 4)
+    client.ask(b"d | 1 | ab")
+    spawn(SERVER, 0, "--dir", tmp_path).port()
+    assert client.ask(b"d | 2 | cd") == b"a | 3"
     assert (tmp_path / "a").read_bytes() == b"abcd"
 
 

@@ -33,9 +33,8 @@ def test_the_buf_size_on_loopback_is_that_of_the_largest_datagram(spawn, tmp_pat
 
 
 def test_no_datagram_is_longer_than_the_buf_size_and_all_but_the_last_fill_it(
-    server, spawn, tmp_path
+    server, spawn, source
 ):
-    (tmp_path / "source").write_bytes(CONTENT)
     sizes = {}  # by what a message begins with, its number included
 
     def fate(direction, k, datagram):
@@ -44,7 +43,7 @@ def test_no_datagram_is_longer_than_the_buf_size_and_all_but_the_last_fill_it(
         return [0.0]
 
     with UdpRelay(server.port(), fate=fate) as relay:
-        client = spawn(CLIENT, f"127.0.0.1:{relay.port}", "source", "copy", cwd=tmp_path)
+        client = spawn(CLIENT, f"127.0.0.1:{relay.port}", source, "copy")
         assert client.wait() == 0
     _, *full, last = sizes.values()
     assert set(full) == {1000} and last <= 1000
@@ -83,27 +82,24 @@ def test_the_buf_size_is_the_largest_that_needs_no_fragments(
         assert module.path_buf_size(loopback) == 9216
 
 
-def test_a_server_that_was_suspended_continues_the_upload(server):
-    with RawClient(server.port()) as client:
-        client.start(b"a", 4)
-        server.pause()
-        assert client.ask(b"d | 1 | ab", timeout=0.3) is None
-        server.resume()
-        wait_until(lambda: client.ask(b"d | 2 | cd") == b"a | 3")  # perhaps after another a | 2
+def test_a_server_that_was_suspended_continues_the_upload(server, client):
+    client.start(b"a", 4)
+    server.pause()
+    assert client.ask(b"d | 1 | ab", timeout=0.3) is None
+    server.resume()
+    wait_until(lambda: client.ask(b"d | 2 | cd") == b"a | 3")  # perhaps after another a | 2
 
 
 @pytest.mark.slow
-def test_sixteen_uploads_at_once_are_all_identical(server, spawn, tmp_path):
-    (tmp_path / "source").write_bytes(CONTENT)
+def test_sixteen_uploads_at_once_are_all_identical(server, spawn, source, tmp_path):
     target = f"127.0.0.1:{server.port()}"
-    clients = [spawn(CLIENT, target, "source", f"copy{k}", cwd=tmp_path) for k in range(16)]
+    clients = [spawn(CLIENT, target, source, f"copy{k}") for k in range(16)]
     assert [client.wait() for client in clients] == [0] * 16
     assert all((tmp_path / f"copy{k}").read_bytes() == CONTENT for k in range(16))
 
 
-def test_ipv6_works_when_asked_for(spawn, tmp_path):
-    (tmp_path / "source").write_bytes(CONTENT)
+def test_ipv6_works_when_asked_for(spawn, source, tmp_path):
     server = spawn(SERVER, 0, "--host", "::1", "--dir", tmp_path)
     port = server.port()
-    assert spawn(CLIENT, f"[::1]:{port}", "source", "copy", cwd=tmp_path).wait() == 0
+    assert spawn(CLIENT, f"[::1]:{port}", source, "copy").wait() == 0
     assert (tmp_path / "copy").read_bytes() == CONTENT

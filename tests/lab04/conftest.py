@@ -1,6 +1,7 @@
 """Fixtures of the tests of lab 4: servers of several kinds, and a way to call ours."""
 
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 import grpc
 import pytest
@@ -52,12 +53,10 @@ def fake(proto):
     servers, pool = [], ThreadPoolExecutor(8)
 
     def start(**functions):
-        def method(function):
-            return lambda self, request, context: function(messages, request, context)
-
-        methods = {name: method(function) for name, function in functions.items()}
+        servicer = services.TextToolsServicer()
+        for name, function in functions.items():
+            setattr(servicer, name, partial(function, messages))
         servers.append(grpc.server(pool))
-        servicer = type("Fake", (services.TextToolsServicer,), methods)()
         services.add_TextToolsServicer_to_server(servicer, servers[-1])
         port = servers[-1].add_insecure_port("127.0.0.1:0")
         servers[-1].start()
