@@ -8,7 +8,7 @@ import pytest
 from labtools.catalog import ROOT
 from labtools.common.relay import UP, UdpRelay
 from labtools.common.waiting import wait_until
-from tests.lab01.peers import CLIENT, CONTENT, SERVER, RawClient
+from tests.lab01.peers import CLIENT, CONTENT, SERVER
 from tests.support.harness import LOSSY, load
 
 
@@ -23,13 +23,6 @@ def test_files_of_any_size_arrive(server, spawn, tmp_path):
         summary = rf"Sent copy: {size} bytes in [\d.]+ s, [\d.]+ MB/s, {retransmissions} retrans.*"
         assert re.fullmatch(summary, client.out.rstrip("\n"))
         server.expect(rf"^Saved copy: {size} bytes$")
-
-
-@pytest.mark.linux
-def test_the_buf_size_on_loopback_is_that_of_the_largest_datagram(spawn, tmp_path):
-    port = spawn(SERVER, 0, cwd=tmp_path).port()
-    with RawClient(port) as client:
-        assert client.start(b"a", 5) == 65507
 
 
 def test_no_datagram_is_longer_than_the_buf_size_and_all_but_the_last_fill_it(

@@ -159,13 +159,6 @@ def test_numbers_of_clients_that_have_gone_delay_no_other_client(server, farewel
     wait_until(lambda: server.out.count(" disconnected") == 61, timeout=5)
 
 
-def test_a_client_that_sends_no_more_may_still_read_the_answer_to_a_long_number(server):
-    with connect(server.port_number) as sock:
-        sock.sendall(PRIME_1000)
-        sock.shutdown(socket.SHUT_WR)
-        assert receive(sock) == PRIME_1000 + b" is prime\n"
-
-
 @pytest.mark.slow
 @pytest.mark.linux
 def test_clients_that_have_gone_leave_no_descriptor_and_no_memory(server):

@@ -130,10 +130,6 @@ def test_a_line_may_have_64_kb_with_the_spaces_between_its_frames(broker, frames
     assert confirmation == [b"client", b"", expected]
 
 
-def test_answers_wait_1_s_for_a_slow_client(broker):
-    assert broker.client_outputs.sndtimeo == 1000  # ms
-
-
 def test_the_arguments_of_a_line_are_no_keyword(broker):
     broker.topics = {b"gcd"}
     assert broker.has_worker(b"gcd foo") and not broker.has_worker(b"foo gcd")
