@@ -158,8 +158,9 @@ def test_a_finished_session_is_kept_for_a_second_and_then_removed(port):
 # --- Both ---
 
 
-def test_a_file_survives_a_network_that_loses_doubles_and_reorders(port, store, spawn, source):
+def test_a_file_survives_a_network_that_loses_doubles_and_reorders(port, store, spawn, tmp_path):
+    (tmp_path / "source").write_bytes(CONTENT)
     with UdpRelay(port, loss=0.02, duplicate=0.1, reorder=0.2, seed=7) as relay:
-        client = spawn(CLIENT, f"127.0.0.1:{relay.port}", source, "copy")
+        client = spawn(CLIENT, f"127.0.0.1:{relay.port}", "source", "copy", cwd=tmp_path)
         assert client.wait(60) == 0, client.transcript()
     assert wait_until(lambda: saved(store / "copy")) == CONTENT

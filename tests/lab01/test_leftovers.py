@@ -7,7 +7,7 @@ from tests.lab01.peers import CLIENT, CONTENT, SERVER, saved, unfinished
 
 
 def test_a_second_server_in_the_folder_keeps_the_unfinished_files_of_the_first(
-    server, spawn, tmp_path, client
+    client, spawn, tmp_path
 ):
     client.start(b"a", 4)
     client.ask(b"d | 1 | ab")

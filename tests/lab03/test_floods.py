@@ -102,27 +102,28 @@ def test_answers_wait_for_a_client_that_was_held_up(broker):
         publishing.result()
 
 
-def test_a_worker_waits_while_the_queue_of_its_answers_is_full(peer):
+def test_a_worker_waits_while_the_queue_of_its_answers_is_full():
     """Its server may be waiting for a slow client."""
     worker = load(ROOT / "lab03_zmq/worker.py")
-    outputs, port = peer.bind(zmq.SUB)
-    outputs.subscribe(b"")
-    full = worker.Worker(None, peer.context, "127.0.0.1", port, port)
-    full.outputs.connect(f"tcp://{full.outputs_address}")
-    wait_until(lambda: outputs.poll(10) or worker.has_message(full.outputs), "the subscription")
-    followed = []
+    with Peer() as peer:
+        outputs, port = peer.bind(zmq.SUB)
+        outputs.subscribe(b"")
+        full = worker.Worker(None, peer.context, "127.0.0.1", port, port)
+        full.outputs.connect(f"tcp://{full.outputs_address}")
+        wait_until(lambda: outputs.poll(10) or worker.has_message(full.outputs), "the subscription")
+        followed = []
 
-    def follow(socket, timeout):
-        """Stop at the second attempt; the worker itself would go on."""
-        followed.append(timeout)
-        if len(followed) == 2:
-            raise EOFError
+        def follow(socket, timeout):
+            """Stop at the second attempt; the worker itself would go on."""
+            followed.append(timeout)
+            if len(followed) == 2:
+                raise EOFError
 
-    full.follow_connections = follow
-    with pytest.raises(EOFError):
-        for _ in range(3 * MANY):
-            full.send("x" * 5000)
-    assert followed == [10, 10]  # ms
+        full.follow_connections = follow
+        with pytest.raises(EOFError):
+            for _ in range(3 * MANY):
+                full.send("x" * 5000)
+        assert followed == [10, 10]  # ms
 
 
 def publish(broker):

@@ -93,17 +93,23 @@ def test_a_message_that_is_not_a_subscription_removes_no_worker(pipeline, peer):
 
 
 @pytest.mark.parametrize("index, kind", [*enumerate([zmq.REQ, zmq.XSUB, zmq.XSUB, zmq.PUB])])
-def test_a_message_too_large_ends_its_connection_on_every_socket(shared_ports, index, kind, peer):
-    stranger = peer.context.socket(kind)
-    monitor = stranger.get_monitor_socket(zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_DISCONNECTED)
-    stranger.connect(f"tcp://127.0.0.1:{shared_ports[index]}")
-    assert monitor.poll(20_000) and recv_monitor_message(monitor)["event"] != zmq.EVENT_DISCONNECTED
+def test_a_message_too_large_ends_its_connection_on_every_socket(shared_ports, index, kind):
+    with Peer() as peer:
+        stranger = peer.context.socket(kind)
+        monitor = stranger.get_monitor_socket(
+            zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_DISCONNECTED
+        )
+        stranger.connect(f"tcp://127.0.0.1:{shared_ports[index]}")
+        assert (
+            monitor.poll(20_000)
+            and recv_monitor_message(monitor)["event"] != zmq.EVENT_DISCONNECTED
+        )
 
-    def dropped():
-        with contextlib.suppress(zmq.ZMQError):  # a REQ sends only once
-            stranger.send(b"x" * 200_000, zmq.NOBLOCK)
-        return monitor.poll(20)
+        def dropped():
+            with contextlib.suppress(zmq.ZMQError):  # a REQ sends only once
+                stranger.send(b"x" * 200_000, zmq.NOBLOCK)
+            return monitor.poll(20)
 
-    wait_until(dropped, "the connection to be dropped")
-    assert recv_monitor_message(monitor)["event"] == zmq.EVENT_DISCONNECTED
-    stranger.disable_monitor()
+        wait_until(dropped, "the connection to be dropped")
+        assert recv_monitor_message(monitor)["event"] == zmq.EVENT_DISCONNECTED
+        stranger.disable_monitor()

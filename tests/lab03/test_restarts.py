@@ -51,7 +51,7 @@ def test_a_worker_is_ready_only_when_it_hears_the_server_as_well(parts, peer):
     worker = parts.spawn(PRIME, parts.ports[2], outputs_port)
     worker.expect_err("waiting for a server")
     assert not outputs.poll(500) and worker.lines == []
-    inputs = peer.context.socket(zmq.XPUB)
+    inputs = peer.socket(zmq.XPUB)
     inputs.bind(f"tcp://127.0.0.1:{parts.ports[2]}")
     wait_until(lambda: outputs.poll(10) or "Ready" in worker.out)
 

@@ -10,7 +10,8 @@ import time
 from labtools.catalog import ROOT
 from labtools.common.processes import resident, spawning
 from labtools.common.waiting import pass_time, wait_until
-from tests.lab02.clients import ANSWERS, CLIENT, SERVER, ask, connect, connected, receive
+from tests.lab02.clients import ANSWERS, CLIENT, SERVER, connect, connected, receive
+from tests.lab02.clients import ask as time_answer
 from tests.support.harness import load
 from tests.support.relays import TcpRelay, reset
 
@@ -21,7 +22,7 @@ MEMORY = 8 << 20  # bytes by which the server may grow
 # --- Many clients ---
 
 
-async def ask_in_one_way(port: int, k: int) -> None:
+async def ask(port: int, k: int) -> None:
     """Ask for all numbers in one of four ways and check the answers."""
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     writer.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -58,7 +59,7 @@ async def byte_by_byte(reader, writer) -> bytes:
 
 
 async def ask_all(port: int, clients: int) -> None:
-    await asyncio.gather(*(ask_in_one_way(port, k) for k in range(clients)))
+    await asyncio.gather(*(ask(port, k) for k in range(clients)))
 
 
 def resets(port: int, count: int) -> None:
@@ -135,7 +136,7 @@ def idle(scale: float) -> str:
         port = server.port()
         stack.enter_context(connected(port, clients))
         wait_until(lambda: server.out.count(" connected\n") == clients, "all to be accepted")
-        times = [ask(port, b"15492781\n") for _ in range(100)]
+        times = [time_answer(port, b"15492781\n") for _ in range(100)]
         memory = resident(server.pid) / clients
         begun = time.monotonic()
         server.interrupt()
