@@ -92,7 +92,7 @@ def attempt(start: Callable[[], Contestant]) -> Contestant:
     except Missing as reason:
         message = str(reason)
 
-    def absent() -> float:
+    def absent(*arguments) -> float:
         raise Missing(message)
 
     return absent
