@@ -7,6 +7,9 @@ import pytest
 from labtools.grading.commands import cli
 from labtools.grading.term import similarity
 from tests.grading.scripted import ScriptedMachine, lab1, write_rubric
+from tests.tools.twice import only_this_test_knows_its_labs
+
+__all__ = ["only_this_test_knows_its_labs"]
 
 
 @pytest.fixture

@@ -219,8 +219,7 @@ def starts(scene):
 """
 
 
-def test_a_teacher_s_extension_without_its_word_is_graded_and_noted(tmp_path, monkeypatch):
-    monkeypatch.setattr(known, "_loaded", dict(known._loaded))
+def test_a_teacher_s_extension_without_its_word_is_graded_and_noted(tmp_path):
     known.load(put(tmp_path / "snap", {"checks.py": EXTENSION}))
     top = put(tmp_path / "ann", lab_files(6, "lab6/"))
     assert find(top)["snap"].notes == ["The folder lab6 may have only lab 6"]

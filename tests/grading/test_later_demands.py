@@ -198,8 +198,7 @@ def test_a_file_that_is_no_task_waives_nothing(content, tmp_path):
 
 
 @pytest.mark.parametrize("setting, waived", [("task_edition", 0), ("# task_edition", 2)])
-def test_a_variation_s_words_decide_only_without_an_edition(setting, waived, monkeypatch, tmp_path):
-    monkeypatch.setattr(known, "_loaded", dict(known._loaded))
+def test_a_variation_s_words_decide_only_without_an_edition(setting, waived, tmp_path):
     folder = shutil.copytree(TASKS.parent / "examples/raft", tmp_path / "raft")
     checks = (folder / "checks.py").read_text("utf-8").replace("task_edition", setting)
     lab = known.load(put(folder, {"checks.py": checks}))

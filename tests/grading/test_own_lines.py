@@ -94,7 +94,6 @@ def traced(**fields):
 
 @pytest.fixture
 def folders(tmp_path, monkeypatch):
-    monkeypatch.setattr(known, "_loaded", dict(known._loaded))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     put(tmp_path, {"lab/checks.py": CHECKS, "work/store.proto": PROTO, "work/server.py": THREADS})
     return [str(tmp_path / "lab"), str(tmp_path / "work")]

@@ -58,8 +58,7 @@ class ByScenario(ScriptedMachine):
 
 
 @pytest.fixture
-def graded(tmp_path, monkeypatch):
-    monkeypatch.setattr(known, "_loaded", dict(known._loaded))
+def graded(tmp_path):
     put(tmp_path, {"lab/checks.py": CHECKS, "work/server.py": "print()"})
     lab, work = known.load(tmp_path / "lab"), tmp_path / "work"
 
@@ -191,9 +190,8 @@ def retries(scene):
     ],
 )
 def test_a_row_that_relies_on_another_check_is_excused_or_left_out_and_the_others_decide(
-    tmp_path, monkeypatch, bugs, dropped, status, shown
+    tmp_path, bugs, dropped, status, shown
 ):
-    monkeypatch.setattr(known, "_loaded", dict(known._loaded))
     put(tmp_path, {"lab/checks.py": RELYING, "work/server.py": f"# {bugs}"})
     lab, work = known.load(tmp_path / "lab"), tmp_path / "work"
     options = grade.Options([lab.id], [it for it in lab.rubric() if it.test != dropped])

@@ -9,9 +9,8 @@ from labtools.common.ports import free_port
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.runner import fixed_ports
 from tests.tools.commands import python, score
-from tests.tools.twice import change, only_this_test_knows_its_labs, solved, write_lab
+from tests.tools.twice import change, solved, write_lab
 
-__all__ = ["only_this_test_knows_its_labs"]
 pytestmark = pytest.mark.linux
 WITHOUT_SANDBOX = """
 import sys

@@ -23,9 +23,8 @@ from labtools.grading.submissions import find, pack
 from labtools.grading.term import similarity
 from tests.grading.scripted import scores
 from tests.tools.commands import labs, python, score
-from tests.tools.twice import LABS, C, change, only_this_test_knows_its_labs, solved, write_lab
+from tests.tools.twice import LABS, C, change, solved, write_lab
 
-__all__ = ["only_this_test_knows_its_labs"]
 pytestmark = pytest.mark.linux
 SECRET = "return n + n + 0 * SIZE;"
 

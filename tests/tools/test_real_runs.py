@@ -6,7 +6,7 @@ from labtools.catalog import plain_folder
 from labtools.clients import raft_client
 from labtools.common.waiting import wait_until
 from tests.tools.commands import labs, score
-from tests.tools.watched import plain, watching
+from tests.tools.watched import plain
 
 # These checks are short. One with a long walk would take many seconds.
 CHECKS = {
@@ -29,25 +29,23 @@ def test_a_plain_solution_passes_the_gate_and_a_check(lab):
     assert points == most > 0
 
 
-def test_the_live_page_shows_a_server_s_output_and_a_client_s_call(spawn, tmp_path):
-    with watching(spawn) as watch:
-        run = watch("cluster", plain(tmp_path, "lab6"), count=1)
-        run.shows("rows", f"The server starts at 127.0.0.1:{run.port}")
-        run.client(0).send("getleader")
-        run.shows("rows", "client calls server 0")
+def test_the_live_page_shows_a_server_s_output_and_a_client_s_call(watch, tmp_path):
+    run = watch("cluster", plain(tmp_path, "lab6"), count=1)
+    run.shows("rows", f"The server starts at 127.0.0.1:{run.port}")
+    run.client(0).send("getleader")
+    run.shows("rows", "client calls server 0")
 
 
-def test_the_library_works_with_a_watched_cluster(spawn):
-    with watching(spawn) as watch:
-        run = watch("cluster", None)
-        run.shows("state", "follows.*follows")
-        addresses = (f"127.0.0.1:{run.port + n}" for n in range(3))
-        with raft_client.Client(*addresses, timeout=30) as cluster:
-            cluster.set("city", "Kazan")
-            steps = ("Kazan", "Perm"), ("Kazan", "Tver"), ("Perm", None), (None, "")
-            assert [cluster.compare_and_set("city", *it) for it in steps] == [1, 0, 1, 1]
-            assert cluster.list() == {"city": ""}
-            assert [cluster.delete("city"), cluster.delete("city")] == [True, False]
-            wait_until(lambda: all(it.is_level for it in cluster.status()))
-        run.shows("rows", "Delete")
-        assert not run.text("findings")
+def test_the_library_works_with_a_watched_cluster(watch):
+    run = watch("cluster", None)
+    run.shows("state", "follows.*follows")
+    addresses = (f"127.0.0.1:{run.port + n}" for n in range(3))
+    with raft_client.Client(*addresses, timeout=30) as cluster:
+        cluster.set("city", "Kazan")
+        steps = ("Kazan", "Perm"), ("Kazan", "Tver"), ("Perm", None), (None, "")
+        assert [cluster.compare_and_set("city", *it) for it in steps] == [1, 0, 1, 1]
+        assert cluster.list() == {"city": ""}
+        assert [cluster.delete("city"), cluster.delete("city")] == [True, False]
+        wait_until(lambda: all(it.is_level for it in cluster.status()))
+    run.shows("rows", "Delete")
+    assert not run.text("findings")

@@ -1,20 +1,17 @@
 """`labs cluster FOLDER`: the addresses in config.conf, and scripts that leave a child behind."""
 
-import contextlib
 import errno
 import socket
-import sys
 from unittest import mock
 
 import psutil
 import pytest
 
-from labtools.catalog import ROOT
 from labtools.common.ports import free_port, listens
 from labtools.common.waiting import wait_until
 from labtools.course.files import write_missing
 from labtools.launcher import cli, lab_folder, rehearsal
-from tests.tools.watched import plain, watching
+from tests.tools.watched import plain
 
 pytestmark = pytest.mark.linux  # macOS has no 127.0.0.2.
 
@@ -33,18 +30,12 @@ def config(port, *hosts):
 
 
 @pytest.fixture
-def start(spawn, tmp_path):
-    with contextlib.ExitStack() as stack:
+def start(start, tmp_path):
+    def cluster(server, config):
+        write_missing({"server.py": server, "config.conf": config}, tmp_path)
+        return start("cluster", tmp_path)
 
-        def start(server, config):
-            write_missing({"server.py": server, "config.conf": config}, tmp_path)
-            words = sys.executable, "-m", "labtools", "cluster", tmp_path
-            cluster = spawn(*words, interpreter=(), cwd=ROOT)
-            stack.callback(cluster.wait)
-            stack.callback(cluster.interrupt)
-            return cluster
-
-        yield start
+    return cluster
 
 
 @pytest.fixture
@@ -140,7 +131,6 @@ def test_a_crash_is_reported_although_the_child_has_left_the_process_group(start
 
 
 @pytest.mark.slow
-def test_the_page_shows_the_exit_status_of_a_script_that_leaves_a_child(spawn, tmp_path):
+def test_the_page_shows_the_exit_status_of_a_script_that_leaves_a_child(watch, tmp_path):
     crash = "server.py", "    server.start()", "    os.system('sleep 60 &'); os._exit(3)"
-    with watching(spawn) as watch:
-        watch("cluster", plain(tmp_path, "lab6", crash), 1).shows("rows", "ended with status 3")
+    watch("cluster", plain(tmp_path, "lab6", crash), 1).shows("rows", "ended with status 3")

@@ -3,13 +3,11 @@
 import shutil
 import signal
 import socket
-import sys
 
 import psutil
 import pytest
 
 from labtools.__main__ import main
-from labtools.catalog import ROOT
 from labtools.common.ports import free_port, listens
 from labtools.common.waiting import wait_until
 from labtools.course.files import write_missing
@@ -29,20 +27,6 @@ try:
 except KeyboardInterrupt:
     print("bye")
 """
-
-
-@pytest.fixture
-def start(spawn):
-    started = []
-
-    def start(*arguments, cwd=ROOT):
-        started.append(spawn(sys.executable, "-m", "labtools", *arguments, interpreter=(), cwd=cwd))
-        return started[-1]
-
-    yield start
-    for process in started:  # After kill -9 its children end only a moment later.
-        process.interrupt()
-        process.wait()
 
 
 @pytest.mark.parametrize("case", [str, str.lower])

@@ -10,10 +10,7 @@ from tests.tools.commands import labs, score
 
 
 @pytest.fixture
-def vary(tmp_path, monkeypatch):
-    known.every()
-    monkeypatch.setattr(known, "_loaded", dict(known._loaded))
-
+def vary(tmp_path):
     def write(variation, programs='{"server": "node.py ID"}', more=""):
         (tmp_path / "lab").mkdir()
         source = f'lab = Lab("varied", programs={programs}, varies={variation})\n{more}'

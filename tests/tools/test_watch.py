@@ -10,15 +10,9 @@ from labtools.__main__ import main
 from labtools.common.ports import free_port, listens
 from labtools.common.waiting import pass_time, wait_until
 from tests.support.live_page import do
-from tests.tools.watched import PASSES_THE_ID, VOTES_TWICE, plain, watching
+from tests.tools.watched import PASSES_THE_ID, VOTES_TWICE, plain
 
 pytestmark = pytest.mark.slow
-
-
-@pytest.fixture
-def watch(spawn):
-    with watching(spawn) as watch:
-        yield watch
 
 
 def test_in_a_kit_the_client_uses_the_usual_ports_and_ctrl_c_ends_everything(watch, tmp_path):

@@ -7,7 +7,7 @@ import pytest
 from labtools.common.waiting import pass_time, wait_until
 from tests.support import chromium
 from tests.support.live_page import HOSTILE
-from tests.tools.watched import PASSES_THE_ID, VOTES_TWICE, plain, watching
+from tests.tools.watched import PASSES_THE_ID, VOTES_TWICE, plain
 
 pytestmark = [pytest.mark.slow, chromium.needs_browser()]
 
@@ -51,14 +51,12 @@ class Page:
 
 
 @pytest.fixture
-def open_page(spawn, browser, tmp_path):
-    with watching(spawn) as watch:
+def open_page(browser, watch, tmp_path):
+    def open_page(lab, *edits, count=3):
+        what = "ring" if lab == "lab5" else "cluster"
+        return Page(browser, watch(what, plain(tmp_path, lab, *edits), count))
 
-        def open_page(lab, *edits, count=3):
-            what = "ring" if lab == "lab5" else "cluster"
-            return Page(browser, watch(what, plain(tmp_path, lab, *edits), count))
-
-        yield open_page
+    return open_page
 
 
 def test_a_leader_is_killed_and_restarted_and_the_next_one_paused_and_resumed(open_page):

@@ -9,10 +9,8 @@ import pytest
 from labtools.author import Call
 from labtools.grading.common.trace import Event
 from labtools.launcher.live.timeline import MAX_ROWS, PAGE_ROWS, Timeline
-from tests.tools import test_watch
 from tests.tools.watched import plain
 
-watch = test_watch.watch
 LANES = ["client", "server 0", "server 1"]
 
 

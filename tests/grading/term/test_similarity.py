@@ -12,7 +12,6 @@ from labtools.course import gaps
 from labtools.course.starter import starter
 from labtools.grading.common import files
 from labtools.grading.common.results import LabResult
-from labtools.grading.loader import known
 from labtools.grading.submissions import Student
 from labtools.grading.submissions.exports import Receipt
 from labtools.grading.term import similarity
@@ -198,9 +197,7 @@ def test_a_solution_that_the_teacher_adds_is_compared_too(teacher):
     assert likenesses(teacher) == {"ann": "the solution old"}
 
 
-def test_a_copy_of_the_solution_of_a_teacher_s_own_lab_links_to_its_page(teacher, monkeypatch):
-    known.every()
-    monkeypatch.setattr(known, "_loaded", dict(known._loaded))  # Other tests must not know it.
+def test_a_copy_of_the_solution_of_a_teacher_s_own_lab_links_to_its_page(teacher):
     lab = shutil.copytree(ROOT / "labtools/course/examples/nim", teacher.folder / "nim")
     source = (lab / "solution/server.py").read_text("utf-8")
     put(teacher.folder / "subs", {"ann/server.py": renamed(source)})
