@@ -1,10 +1,14 @@
-"""A small class and rubric, for the tests of the grader's commands."""
+"""A small class and rubric for the tests of the grader's commands, and a scene for its harness."""
 
 import contextlib
 
 import pytest
 
+from labtools.author import Scene
 from labtools.grading.commands import cli
+from labtools.grading.common.jobs import Job
+from labtools.grading.harness.protos import Services
+from labtools.grading.sandbox.plain import Sandbox
 from labtools.grading.term import similarity
 from tests.grading.scripted import ScriptedMachine, lab1, write_rubric
 from tests.tools.twice import only_this_test_knows_its_labs
@@ -35,3 +39,23 @@ def machine(monkeypatch):
     scripted = ScriptedMachine()
     monkeypatch.setattr(cli, "this_machine", lambda args: contextlib.nullcontext(scripted))
     return scripted
+
+
+@pytest.fixture
+def job(tmp_path):
+    return Job(1, "check", "", home=str(tmp_path))
+
+
+@pytest.fixture
+def scene(job):
+    with Scene(Sandbox(job), job) as scene:
+        scene.folder.mkdir()
+        yield scene
+
+
+@pytest.fixture(scope="module")
+def services(request, tmp_path_factory):
+    """Return the services of the test file's PROTO."""
+    folder = tmp_path_factory.mktemp("proto")
+    (folder / "lab.proto").write_text(request.module.PROTO, "utf-8")
+    return Services(folder)

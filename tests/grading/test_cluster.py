@@ -2,9 +2,7 @@
 
 import pytest
 
-from labtools.author import Cluster, Datagram, Failed, Scene, Segment, wait
-from labtools.grading.common.jobs import Job
-from labtools.grading.sandbox.plain import Sandbox
+from labtools.author import Cluster, Datagram, Failed, Segment, wait
 
 # It greets each peer on a typed line, and answers a greeting at the address that it came from.
 GREETS = """
@@ -36,13 +34,12 @@ else:
 
 
 @pytest.fixture
-def scene(tmp_path):
-    job = Job(1, "check", "", {"udp": "udp.py", "tcp": "tcp.py"}, home=str(tmp_path))
-    with Scene(Sandbox(job), job, {"udp": "udp.py ID", "tcp": "tcp.py PORT PEERS"}) as scene:
-        scene.folder.mkdir()
-        (scene.folder / "udp.py").write_text(GREETS)
-        (scene.folder / "tcp.py").write_text(CONNECTS)
-        yield scene
+def scene(scene):
+    scene.scripts.update(udp="udp.py", tcp="tcp.py")
+    scene.command_lines = {"udp": "udp.py ID", "tcp": "tcp.py PORT PEERS"}
+    (scene.folder / "udp.py").write_text(GREETS)
+    (scene.folder / "tcp.py").write_text(CONNECTS)
+    return scene
 
 
 def test_udp_peers_know_each_other_by_their_addresses_and_meet_the_faults(scene):

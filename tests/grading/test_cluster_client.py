@@ -4,20 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from labtools.author import (
-    FOREVER,
-    IMPOSSIBLE,
-    ClusterClient,
-    Failed,
-    GrpcPeer,
-    Scene,
-    Unsafe,
-    fill,
-)
-from labtools.grading.common.jobs import Job
+from labtools.author import FOREVER, IMPOSSIBLE, ClusterClient, Failed, GrpcPeer, Unsafe, fill
 from labtools.grading.harness.linearizability import conflicting
-from labtools.grading.harness.protos import Services
-from labtools.grading.sandbox.plain import Sandbox
 
 PROTO = """
 syntax = "proto3";
@@ -42,19 +30,10 @@ class FakeCluster(list):
             self.append(SimpleNamespace(lane=lane, running=True, crashed=False, err="", tail=str))
 
 
-@pytest.fixture(scope="module")
-def services(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("proto")
-    (folder / "counter.proto").write_text(PROTO)
-    return Services(folder)
-
-
 @pytest.fixture
-def scene(tmp_path, services):
-    job = Job(1, "check", "", {}, home=str(tmp_path))
-    with Scene(Sandbox(job), job) as scene:
-        scene.services = services
-        yield scene
+def scene(scene, services):
+    scene.services = services
+    return scene
 
 
 def add(operation, total):

@@ -8,13 +8,11 @@ import grpc
 import pytest
 from google.protobuf.message_factory import GetMessageClass
 
-from labtools.author import Caller, History
+from labtools.author import Caller
 from labtools.common.ports import free_port
 from labtools.grading.checks.lab05.answers import Result, ids_in, peers_in, replied, verdict
 from labtools.grading.checks.lab06.programs.messages import agrees, build, numbers
-from labtools.grading.common.trace import Trace
 from labtools.grading.harness.grpc_relay import Call, Relay, serve
-from labtools.grading.harness.network import Network
 from labtools.grading.harness.protos import Services, fill, show, unfold
 
 PROTO = """syntax = "proto3";
@@ -25,13 +23,6 @@ message Table { repeated int32 ids = 1; repeated string addresses = 2; }
 message Outcome { enum Status { FAILURE = 0; } Status status = 1; bytes text = 2; }
 service Raft { rpc Vote(Ballot) returns (Reply); }
 """
-
-
-@pytest.fixture(scope="module")
-def services(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("proto")
-    (folder / "raft.proto").write_text(PROTO)
-    return Services(folder)
 
 
 @pytest.mark.parametrize(
@@ -128,16 +119,14 @@ def test_a_mistake_in_a_proto_is_reported_with_its_line(tmp_path):
     assert "raft.proto:3" in Services(tmp_path).complaint
 
 
-def test_a_relay_draws_what_it_passes_on_and_what_it_loses(services):
+def test_a_relay_draws_what_it_passes_on_and_what_it_loses(scene, services):
     (vote,) = services.methods
     reply = build(vote.output_type, 7, True).SerializeToString()
-    with contextlib.ExitStack() as scene:
-        scene.services, scene.trace, port = services, Trace(), free_port()
-        scene.history, scene.network, scene.executor = History(), Network("", print), None
-        serve(scene, port, {vote: grpc.unary_unary_rpc_method_handler(lambda *_: reply)})
-        relay = Relay(scene, free_port(), port, "a", "b")
-        relay.loses_request = lambda call: call.request.term == 8
-        caller = scene.enter_context(contextlib.closing(Caller(f"127.0.0.1:{relay.port}")))
+    scene.services, port = services, free_port()
+    serve(scene, port, {vote: grpc.unary_unary_rpc_method_handler(lambda *_: reply)})
+    relay = Relay(scene, free_port(), port, "a", "b")
+    relay.loses_request = lambda call: call.request.term == 8
+    with scene, contextlib.closing(Caller(f"127.0.0.1:{relay.port}")) as caller:
         assert caller.call(vote, 2, 7) == [True, 7]
         with pytest.raises(grpc.RpcError, match="UNAVAILABLE"):
             caller.call(vote, 2, 8)

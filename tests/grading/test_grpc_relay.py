@@ -1,6 +1,5 @@
 """A gRPC relay changes nothing that no fault asks for: each test also runs without the relay."""
 
-import contextlib
 import queue
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -8,11 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 import grpc
 import pytest
 
-from labtools.author import GrpcRelay, History, wait
+from labtools.author import GrpcRelay, wait
 from labtools.common.ports import free_port
-from labtools.grading.common.trace import Trace
-from labtools.grading.harness.network import Network
-from labtools.grading.harness.protos import Services
+from labtools.common.waiting import PATIENCE
 
 PROTO = """syntax = "proto3";
 message Blob { bytes data = 1; }
@@ -24,22 +21,12 @@ OPTIONS = [
     ("grpc.max_metadata_size", 100_000),
 ]
 METADATA = [("token", "a"), ("token", "b"), ("raw-bin", b"\0\xff"), ("long", "x" * 50_000)]
-PATIENCE = 20  # s
-
-
-@pytest.fixture(scope="module")
-def services(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("proto")
-    (folder / "store.proto").write_text(PROTO)
-    return Services(folder)
 
 
 @pytest.fixture
-def scene(services):
-    with contextlib.ExitStack() as scene:
-        scene.services, scene.trace, scene.executor = services, Trace(), None
-        scene.history, scene.network = History(), Network("", print)
-        yield scene
+def scene(scene, services):
+    scene.services = services
+    return scene
 
 
 def listen(scene, answer):

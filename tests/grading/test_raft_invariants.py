@@ -10,7 +10,6 @@ from labtools.catalog import plain_folder
 from labtools.grading.checks.lab06 import invariants as elections
 from labtools.grading.checks.lab06.programs.runs import Formed, Killed, Restarted
 from labtools.grading.checks.lab06b import invariants as log
-from labtools.grading.harness.protos import Services
 
 RULES = [
     *elections.ELECTIONS,
@@ -26,13 +25,7 @@ RULES = [
 ]
 A, B, C, D = ((letter * 7, str(k) * 7) for k, letter in enumerate("abcd", 1))
 A2 = A[0], "9999999"
-
-
-@pytest.fixture(scope="module")
-def methods(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("raft")
-    (folder / "raft.proto").write_bytes((plain_folder("6b") / "raft.proto").read_bytes())
-    return {method.name: method for method in Services(folder).methods}
+PROTO = (plain_folder("6b") / "raft.proto").read_text("utf-8")
 
 
 class Story:
@@ -98,8 +91,8 @@ class Story:
 
 
 @pytest.fixture
-def story(methods):
-    return Story(methods)
+def story(services):
+    return Story({method.name: method for method in services.methods})
 
 
 @pytest.fixture

@@ -5,11 +5,10 @@ from socket import AF_INET, AF_INET6, SOCK_STREAM
 
 import pytest
 
-from labtools.author import Failed, Scene, Unobservable
+from labtools.author import Failed, Unobservable
 from labtools.grading.common.jobs import Job
 from labtools.grading.harness import patience, ports, program
 from labtools.grading.runner import judge
-from labtools.grading.sandbox.plain import Sandbox
 
 NEVER = 3600  # s; a wait that takes its whole timeout hangs the test
 LISTENS = "import socket, sys; s = socket.create_server(('127.0.0.1', int(sys.argv[1]))); input(1)"
@@ -21,12 +20,10 @@ def job(tmp_path):
 
 
 @pytest.fixture
-def scene(job, monkeypatch):
+def scene(scene, monkeypatch):
     for module in (program, patience):
         monkeypatch.setattr(module, "GRACE_TIME", 0)
-    with Scene(Sandbox(job), job) as scene:
-        scene.folder.mkdir()
-        yield scene
+    return scene
 
 
 def start(scene, role, source, *args):

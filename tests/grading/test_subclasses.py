@@ -6,11 +6,9 @@ import sys
 
 import pytest
 
-from labtools.author import Failed, Scene
+from labtools.author import Failed
 from labtools.catalog import ROOT
-from labtools.grading.common.jobs import Job
 from labtools.grading.runner import judge
-from labtools.grading.sandbox.plain import Sandbox
 from tests.grading import members
 from tests.support.releases import since, unpacked
 
@@ -43,10 +41,8 @@ def test_a_class_neither_guards_nor_uses_a_name_that_was_free_in_a_release(relea
 
 
 @pytest.mark.parametrize("own", [[(0, 1)], {1: "mine"}, len])
-def test_a_failure_may_have_spans_of_its_own_kind(tmp_path, own):
+def test_a_failure_may_have_spans_of_its_own_kind(scene, own):
     class Overlap(Failed):
         spans = own
 
-    job = Job(1, "check", "", {}, home=str(tmp_path))
-    with Scene(Sandbox(job), job) as scene:
-        assert judge._outcome_of(scene, Overlap("a", "b", steps=["c"])).failure.steps == ["c"]
+    assert judge._outcome_of(scene, Overlap("a", "b", steps=["c"])).failure.steps == ["c"]

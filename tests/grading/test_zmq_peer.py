@@ -5,12 +5,10 @@ import textwrap
 import pytest
 import zmq
 
-from labtools.author import Failed, Scene, wait
+from labtools.author import Failed, wait
 from labtools.grading.checks.lab03 import peers as lab3
-from labtools.grading.common.jobs import Job
 from labtools.grading.harness import patience
 from labtools.grading.harness.zmq_peer import ZmqMessage, ZmqPeer
-from labtools.grading.sandbox.plain import Sandbox
 
 NEVER = 3600  # s; a wait that takes its whole timeout hangs the test
 OPENS = """
@@ -22,13 +20,9 @@ PRINTS = "while True: print(s.recv_multipart())"
 either_way = pytest.mark.parametrize("binds", [True, False], ids=["binds", "connects"])
 
 
-@pytest.fixture
-def scene(tmp_path, monkeypatch):
+@pytest.fixture(autouse=True)
+def no_grace_time(monkeypatch):
     monkeypatch.setattr(patience, "GRACE_TIME", 0)
-    job = Job(1, "gate", "", home=str(tmp_path))
-    with Scene(Sandbox(job), job) as scene:
-        scene.folder.mkdir()
-        yield scene
 
 
 def start(scene, kind, verb, port, source):

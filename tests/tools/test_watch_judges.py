@@ -1,15 +1,16 @@
 """The judges of `--watch`, on calls whose order a real run could not be made to keep."""
 
 import itertools
+import shutil
 
 import pytest
-from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
-from grpc_tools import protoc
+from google.protobuf import message_factory
 
 from labtools.author import Call
 from labtools.catalog import plain_folder
 from labtools.grading.checks.lab05.steps import Ask, Key
 from labtools.grading.checks.lab06.programs.runs import sent
+from labtools.grading.harness.protos import Services
 from labtools.launcher.live.chord_keys import Keys
 from labtools.launcher.live.raft_entries import Entries
 from labtools.launcher.live.raft_logs import Logs
@@ -22,24 +23,14 @@ from labtools.launcher.live.recording import Batch
 @pytest.fixture(scope="module")
 def call(tmp_path_factory):
     """Return a function that makes a call, which begins after the last one has ended."""
-    out, pool = tmp_path_factory.mktemp("protos") / "set", descriptor_pool.DescriptorPool()
-    protoc.main(
-        [
-            "",
-            f"-I{plain_folder(5)}",
-            f"-I{plain_folder('6c')}",
-            f"-o{out}",
-            "chord.proto",
-            "raft.proto",
-        ]
-    )
-    for file in descriptor_pb2.FileDescriptorSet.FromString(out.read_bytes()).file:
-        pool.Add(file)
+    folder = tmp_path_factory.mktemp("protos")
+    shutil.copy(plain_folder(5) / "chord.proto", folder)
+    shutil.copy(plain_folder("6c") / "raft.proto", folder)
+    methods = {method.name: method for method in Services(folder).methods}
     clock = itertools.count(1)
 
     def call(name, request, sender="client", receiver="server 0", **reply):
-        service = "chord.NodeService" if name.islower() else "raft.Raft"
-        it = Call(pool.FindMethodByName(f"{service}.{name}"), done=True)
+        it = Call(methods[name], done=True)
         it.requests = [message_factory.GetMessageClass(it.method.input_type)(**request)]
         it.replies = [message_factory.GetMessageClass(it.method.output_type)(**reply)]
         it.sender, it.receiver = sender, receiver
