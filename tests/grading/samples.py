@@ -29,6 +29,11 @@ def put(folder, files):
     return folder
 
 
+def contents(folder):
+    """Return {path: bytes} of all files below a folder."""
+    return {p.relative_to(folder): p.read_bytes() for p in folder.rglob("*") if p.is_file()}
+
+
 def zipped(files):
     buffer = io.BytesIO()
     with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:

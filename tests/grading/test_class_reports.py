@@ -1,13 +1,11 @@
 """From a platform's download to the reports, with real programs."""
 
 import re
-import subprocess
-import sys
 
 import pytest
 
-from labtools.catalog import ROOT
 from tests.grading.samples import lab_files, put, zipped
+from tests.tools.commands import labs
 
 pytestmark = pytest.mark.slow
 NO_RETRY = """
@@ -23,8 +21,7 @@ sock.recv(100)
 def grade(folder, export, test):
     put(folder, {"submissions.zip": zipped(export), "rubric.csv": f"lab;test;points\n1;{test};10"})
     paths = folder / "submissions.zip", folder / "out", "--rubric", folder / "rubric.csv"
-    command = [sys.executable, "-m", "labtools", "grade", *paths, "--labs", "1"]
-    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=200)
+    done = labs("grade", *paths, "--labs", "1")
     assert done.returncode == 0, done.stderr
     return (folder / "out/gradebook.csv").read_text().splitlines()[1:]
 

@@ -14,9 +14,7 @@ from labtools.grading.submissions.finding import lab_in_name
 from tests.grading.samples import lab_files, put
 
 LAYOUTS = {
-    "as here": {
-        lab: folder for lab, folder in enumerate(sorted(p.name for p in ROOT.glob("lab0*")), 1)
-    },
+    "as here": dict(enumerate(sorted(ROOT.glob("lab0*")), 1)),
     "plain": {lab: plain_folder(lab) for lab in REQUIRED},
 }
 
@@ -26,7 +24,7 @@ def test_every_lab_is_found_with_all_its_programs(layout, tmp_path):
     for lab, folder in LAYOUTS[layout].items():
         target = tmp_path / "any" / f"Week {lab}" / "src"
         target.mkdir(parents=True)
-        for path in (ROOT / folder).iterdir():
+        for path in folder.iterdir():
             if path.suffix in (".py", ".proto", ".conf"):
                 (target / path.name).write_bytes(path.read_bytes())
     found = find(tmp_path)
@@ -41,11 +39,7 @@ def test_every_lab_is_found_with_all_its_programs(layout, tmp_path):
 
 def test_a_lab_is_found_by_its_source_alone(tmp_path):
     for lab in REQUIRED:
-        target = tmp_path / "abcdef"[lab - 1]
-        target.mkdir()
-        for path in plain_folder(lab).iterdir():
-            if path.is_file():
-                (target / path.name).write_bytes(path.read_bytes())
+        put(tmp_path / "abcdef"[lab - 1], lab_files(lab))
     found = find(tmp_path)
     assert {lab: hit.folder.name for lab, hit in found.items()} == dict(enumerate("abcdef", 1))
 

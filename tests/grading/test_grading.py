@@ -2,7 +2,6 @@
 
 import platform
 import shlex
-import signal
 import subprocess
 import sys
 from functools import partial
@@ -14,6 +13,7 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from labtools.grading.commands import grade_class as grading
 from labtools.grading.common.jobs import Outcome
+from tests.grading.samples import contents
 from tests.grading.scripted import HANGS, lab1, python, running, scores
 
 
@@ -25,10 +25,6 @@ def out(tmp_path):
 @pytest.fixture
 def arguments(subs, out, rubric):
     return [str(subs), str(out), "--labs", "1", "--rubric", str(rubric)]
-
-
-def files(folder):
-    return {p.relative_to(folder): p.read_bytes() for p in folder.rglob("*") if p.is_file()}
 
 
 @pytest.mark.slow
@@ -102,10 +98,10 @@ def test_the_record_of_a_newer_grader_stays(machine, arguments, out, capsys):
     grading.main(arguments)
     stored = out / "record/ann.json"
     stored.write_text(stored.read_text().replace('"format": ', '"format": 9'))
-    before = files(out)
+    before = contents(out)
     assert grading.main(arguments) == 2
     assert "is from a newer grader" in capsys.readouterr().err
-    assert files(out) == before
+    assert contents(out) == before
 
 
 @pytest.mark.parametrize(
@@ -145,19 +141,14 @@ def test_make_takes_paths_with_blanks(tmp_path):
 
 
 @pytest.mark.slow
-def test_ctrl_c_ends_the_grader_and_its_programs(arguments, subs, out):
+def test_ctrl_c_ends_the_grader_and_its_programs(spawn, arguments, subs, out):
     for name in ("ann", "bob"):
         lab1(subs / name / "week 1", HANGS)
-    command = [sys.executable, "-m", "tests.grading", *arguments]
-    with subprocess.Popen(command, cwd=ROOT, stderr=subprocess.PIPE, text=True) as grader:
-        try:
-            family = partial(psutil.Process(grader.pid).children, recursive=True)
-            wait_until(lambda: set(family()) & set(running("server.py")), "a test runs", 60)
-            children = family()
-            grader.send_signal(signal.SIGINT)
-            _, errors = grader.communicate(timeout=20)
-        finally:
-            grader.kill()
-    assert errors.endswith("\ninterrupted; the same command goes on where it stopped\n")
-    assert (grader.returncode, list(scores(out))) == (130, [])
+    grader = spawn(sys.executable, "-m", "tests.grading", *arguments, interpreter=(), cwd=ROOT)
+    family = partial(psutil.Process(grader.pid).children, recursive=True)
+    wait_until(lambda: set(family()) & set(running("server.py")), "a test runs", 60)
+    children = family()
+    grader.interrupt()
+    assert (grader.wait(), list(scores(out))) == (130, [])
+    assert grader.err.endswith("\ninterrupted; the same command goes on where it stopped\n")
     assert children and not any(child.is_running() for child in children)

@@ -1,15 +1,16 @@
 """The grader and the many forms in which submissions arrive."""
 
 import shutil
-import subprocess
 import sys
 import tarfile
+from pathlib import Path
 
 import pytest
 
-from labtools.catalog import ROOT, plain_folder
+from labtools.catalog import plain_folder
 from labtools.grading.submissions import Unusable, archives, collect, digest, find, pack, unpack
 from tests.grading.samples import lab_files, put, tarred, zipped
+from tests.grading.scripted import python
 
 
 @pytest.mark.parametrize("outer", ["folder", "archive"])
@@ -44,13 +45,9 @@ def test_a_folder_and_an_archive_of_one_name_are_two_submissions(tmp_path):
 def test_what_cannot_be_read_is_named_and_not_judged(tmp_path):
     subs, out = tmp_path / "subs", tmp_path / "out"
     whole = shutil.make_archive(str(tmp_path / "whole"), "gztar", plain_folder("6c"))
-    subs.mkdir()
-    with open(whole, "rb") as file:
-        (subs / "gil.tar.gz").write_bytes(file.read(4000))
-    for name in ("dora.rar", "mia_server.py", ".hidden"):
-        (subs / name).write_text("Rar!")
-    command = [sys.executable, "-m", "tests.grading", subs, out, "--labs", "1"]
-    result = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
+    put(subs, {"gil.tar.gz": Path(whole).read_bytes()[:4000]})
+    put(subs, dict.fromkeys(["dora.rar", "mia_server.py", ".hidden"], "Rar!"))
+    result = python("tests.grading", subs, out, "--labs", "1")
     assert result.returncode == 2
     assert "not graded, no folder or archive: mia_server.py\n" in result.stderr
     assert "not judged, see the reports: dora, gil\n" in result.stderr

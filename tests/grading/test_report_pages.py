@@ -5,15 +5,9 @@ import pytest
 from labtools.grading.common.trace import Event
 from tests.grading.failures import logs, routing_loop
 from tests.grading.samples import a_class, lab, result, write_reports
-from tests.support.chromium import browsing, look, needs_browser, texts
+from tests.support.chromium import look, needs_browser, texts
 
 pytestmark = [needs_browser(), pytest.mark.slow, pytest.mark.ci]
-
-
-@pytest.fixture(scope="module")
-def browser(tmp_path_factory):
-    with browsing(tmp_path_factory.mktemp("profile")) as browser:
-        yield browser
 
 
 def element(browser, selector):

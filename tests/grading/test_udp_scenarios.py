@@ -99,9 +99,9 @@ def run_check(world, name, dropped=()):
         world.run(CHECKS[name].steps(number), dropped)
 
 
-def failure_of(monkeypatch, name, edit):
+def failure_of(monkeypatch, name, *edits):
     with pytest.raises(Failed) as caught:
-        run_check(World(monkeypatch, edit), name)
+        run_check(World(monkeypatch, *edits), name)
     return caught.value
 
 
@@ -138,9 +138,8 @@ def test_a_bug_costs_the_check_of_its_rule(monkeypatch, name, edit, is_harmful):
 def test_a_stall_is_one_that_the_duplicates_have_caused(monkeypatch, edit, stalls):
     """The second bug stalls only a transfer beside others, and so only the row of the first."""
     forgets = OPENS, f"{OPENS} or len(sessions) > 2 and sessions[client].next_seqno == 3"
-    with pytest.raises(Failed) as caught:
-        run_check(World(monkeypatch, edit, *[forgets] * stalls), "files_survive_a_bad_network")
-    assert caught.value.harm == (STALLED if stalls else "")
+    failed = failure_of(monkeypatch, "files_survive_a_bad_network", edit, *[forgets] * stalls)
+    assert failed.harm == (STALLED if stalls else "")
 
 
 def test_a_failure_shows_only_the_steps_of_its_row(monkeypatch):

@@ -47,6 +47,11 @@ class Counter:
         return answer
 
 
+class Broken(Counter):
+    def start(self, state):
+        raise Failed("it listens", "it has ended")
+
+
 @dataclass
 class World:
     state: int = 0
@@ -148,10 +153,6 @@ def test_a_failure_in_a_step_without_a_case_is_the_reason_for_an_untried_rule(mo
 
 
 def test_a_program_that_does_not_start_fails_every_rule():
-    class Broken(Counter):
-        def start(self, state):
-            raise Failed("it listens", "it has ended")
-
     assert verdict(walked(Broken()), REFUSES).seen.startswith("it has ended")
 
 
@@ -216,10 +217,6 @@ def test_a_wrong_answer_without_a_case_may_decline_a_name_for_its_cause():
 
 
 def test_a_start_that_fails_after_right_steps_costs_one_check():
-    class Broken(Counter):
-        def start(self, state):
-            raise Failed("it listens", "it has ended")
-
     walk = walked(Counter())
     walk.leg(Model(), Broken(), lambda ignored: World(), [lambda world: [1]])
     assert verdict(walk, ADDS).seen == "it has ended" and verdict(walk, REFUSES) is None

@@ -3,11 +3,11 @@
 import os
 import subprocess
 
-import psutil
 import pytest
 
 from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
+from tests.grading.scripted import running
 from tests.tools.commands import python
 
 HANGS = """
@@ -70,11 +70,7 @@ def test_tests_that_hang_are_ended_and_named_and_leave_no_process(last_screen, t
     end = last_screen(HANGS, "-n", 1).partition("to repeat the failed tests")[2]
     assert all(f"::test_{name}" in end for name in ("waits", "fails", "joins"))
     assert "1 passed" in end
-
-    def is_left(process):
-        return str(tmp_path / "test_it.py") in (process.info["cmdline"] or ())
-
-    wait_until(lambda: not any(map(is_left, psutil.process_iter(["cmdline"]))), "the child's end")
+    wait_until(lambda: not running(str(tmp_path / "test_it.py")), "the child's end")
 
 
 @pytest.mark.parametrize("root", [".", pytest.param("..", marks=pytest.mark.slow)])

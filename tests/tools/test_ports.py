@@ -1,11 +1,9 @@
 """The free ports that tests get: each once, and for one process only."""
 
 import socket
-import subprocess
-import sys
 
-from labtools.catalog import ROOT
 from labtools.common.ports import free_port
+from tests.tools.commands import python
 
 
 def test_free_port_gives_each_port_once_and_to_one_process_only():
@@ -15,5 +13,4 @@ def test_free_port_gives_each_port_once_and_to_one_process_only():
         sock.bind(("127.0.0.1", ports[0]))
     code = "from labtools.common.ports import _ports; "
     code += f"print([p for p in {ports} if _ports()._lock(p)])"
-    other = subprocess.run([sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True)
-    assert other.stdout == "[]\n"
+    assert python("-c", code).stdout == "[]\n"

@@ -117,8 +117,9 @@ def test_a_signal_at_any_moment_of_the_start_ends_everything(start, what, signum
 @pytest.mark.slow
 def test_a_child_that_ends_by_itself_is_named_and_the_others_go_on(start):
     cluster = start("cluster", 3)
-    cluster.expect("I am a leader")
-    kill(r"lab06_raft/server\.py 1 --config \S+", cluster)
+    pid = int(cluster.expect(r"server 1 \| process (\d+)")[1])
+    wait_until(lambda: "I am a leader" in cluster.out, "a leader")
+    os.kill(pid, signal.SIGKILL)
     cluster.expect(r"^ *server 1 \| ended with exit status -9$")
     assert cluster.running
     cluster.interrupt()
@@ -182,16 +183,6 @@ def test_only_a_later_ctrl_c_is_a_further_request(monkeypatch):
         requests.handle(signal.Signals[name], None)
         counts.append(events.qsize())
     assert counts == [1, 1, 1, 1, 2]
-
-
-def kill(pattern: str, parent) -> None:
-    """Send SIGKILL to the child of a process whose command line matches."""
-    listing = subprocess.run(
-        ["ps", "-ww", "-eo", "pid=,ppid=,args="], capture_output=True, text=True
-    )
-    (pid,) = [int(pid) for pid, ppid, *args in map(str.split, listing.stdout.splitlines())
-              if int(ppid) == parent.pid and re.search(pattern, " ".join(args))]  # fmt: skip
-    subprocess.run(["kill", "-9", str(pid)], check=True)
 
 
 @pytest.mark.slow

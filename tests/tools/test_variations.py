@@ -7,6 +7,7 @@ from labtools.catalog import DURABILITY, plain_folder
 from labtools.grading.common.files import Unusable
 from labtools.grading.loader import known
 from tests.tools.commands import labs, score
+from tests.tools.twice import change
 
 
 @pytest.fixture
@@ -76,9 +77,8 @@ def test_our_checks_start_the_teacher_s_file_with_the_teacher_s_command_line(var
 def raft(tmp_path):
     """Return the example, with shorter timeouts that are still not those of lab 6."""
     assert main(["author", "new", str(tmp_path / "election"), "--example", "raft"]) == 0
-    for path in tmp_path / "election/checks.py", tmp_path / "election/solution/node.py":
-        assert "(2, 4), 0.5" in (source := path.read_text())
-        path.write_text(source.replace("(2, 4), 0.5", "(0.4, 0.8), 0.1"))
+    for name in "checks.py", "solution/node.py":
+        change(tmp_path / "election" / name, "(2, 4), 0.5", "(0.4, 0.8), 0.1")
     return tmp_path / "election"
 
 
@@ -90,20 +90,15 @@ def test_the_varied_raft_gives_its_solution_all_points(raft):
 
 @pytest.mark.slow
 def test_the_varied_raft_may_have_another_line_in_its_configuration(raft):
-    for name, old, new in [
-        ("checks.py", "{id} {host} {port}", "{id}={host}={port}"),
-        ("solution/node.py", "[0].split()", '[0].split("=")'),
-    ]:
-        assert old in (source := (raft / name).read_text())
-        (raft / name).write_text(source.replace(old, new))
+    change(raft / "checks.py", "{id} {host} {port}", "{id}={host}={port}")
+    change(raft / "solution/node.py", "[0].split()", '[0].split("=")')
     done = labs("check", raft, raft / "solution", "--only", "one_leader_is_elected")
     assert score(done) == (10, 10), done.stdout
 
 
 @pytest.mark.slow
 def test_the_varied_raft_finds_a_double_vote(raft):
-    node = raft / "solution/node.py"
-    node.write_text(node.read_text().replace("self.term and is_free", "self.term"))
+    change(raft / "solution/node.py", "self.term and is_free", "self.term")
     done = labs("check", raft, raft / "solution", "--only", "R2", "--milestone", 1)
     words = " ".join(done.stdout.split())
     assert score(done) == (0, 15) and "False: it has voted for" in words, done.stdout

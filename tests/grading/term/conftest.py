@@ -14,7 +14,7 @@ from labtools.grading.commands import cli
 from labtools.grading.commands import grade_class as grading
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.term import basis, similarity
-from tests.grading.samples import put, zipped
+from tests.grading.samples import contents, put, zipped
 from tests.grading.scripted import ScriptedMachine
 from tests.grading.term.works import RUBRIC, canvas
 from tests.support.releases import unpacked
@@ -76,9 +76,7 @@ class Teacher:
 
     def killed_at_each_write(self, subs, *more):
         """Yield after each run that has gone on from one that had ended at its next write."""
-        files = {
-            p.relative_to(self.out): p.read_bytes() for p in self.out.rglob("*") if p.is_file()
-        }
+        files = contents(self.out)
         for writes in itertools.count():
             self.out = put(self.folder / f"out{writes}", files)
             effects = [mock.DEFAULT] * writes + [Killed] * 100

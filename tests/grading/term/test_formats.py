@@ -7,7 +7,7 @@ from unittest import mock
 import pytest
 
 from labtools.catalog import ROOT
-from tests.grading.term.test_migration import files
+from tests.grading.samples import contents
 from tests.grading.term.works import RUBRIC, canvas, moodle, work
 from tests.support.releases import LATEST, unpacked
 from tests.tools.commands import python
@@ -73,10 +73,10 @@ def test_three_releases_in_turn_lose_no_mark(teacher):
     assert "(1.5.0 for ann_1, bob_2; " in said and "(1.4.0 or earlier for ann_1; " in said
     marks = [["60", "100"], ["100", "60"], ["40", "100"], ["", "100"]]
     assert list(teacher.marks().values()) == marks
-    before = files(teacher.out)
+    before = contents(teacher.out)
     for release in V1_4, V1_5:
         assert "from a newer grader" in teacher.grade_with(release, "late.zip", status=2)
-    assert files(teacher.out) == before
+    assert contents(teacher.out) == before
 
 
 @pytest.mark.slow

@@ -5,13 +5,14 @@ import os
 
 import pytest
 
-from tests.grading.samples import put, zipped
+from tests.grading.samples import contents, put, zipped
 from tests.grading.scripted import python
 from tests.grading.term.works import canvas, moodle, work
 from tests.support import releases
 from tests.tools import commands
 
 pytestmark = [pytest.mark.slow, pytest.mark.ci]
+FORMAT_2, FORMAT_3 = "fd99408", "6aaaec8"  # releases that write them
 # A release with the machine of its own tests, on which every check passes.
 SCRIPTED = """
 import contextlib, sys
@@ -22,26 +23,18 @@ sys.exit(grading.main())
 """
 
 
-def files(folder):
-    return {p.relative_to(folder): p.read_bytes() for p in folder.rglob("*") if p.is_file()}
-
-
-def grade_in_format_2(teacher, subs):
-    return grade_by_release("fd99408", teacher, subs)
-
-
 def grade_by_release(commit, teacher, subs):
     words = teacher.folder / subs, teacher.out, "--rubric", teacher.folder / "rubric.csv"
     release = releases.unpacked(commit)
     done = commands.python("-c", SCRIPTED, *words, "--labs", "1,2", cwd=release)
     assert done.returncode == 0, done.stderr
-    return files(teacher.out)
+    return contents(teacher.out)
 
 
 def test_format_2_keeps_its_marks_ids_and_overrides_while_the_term_goes_on(teacher):
     teacher.download("week1.zip", canvas("ann_1", 10, 1, 60), canvas("bob_2", 11))
     teacher.decide("bob,1,,-10,Late", columns="points,adjust,comment")
-    before = grade_in_format_2(teacher, "week1.zip")
+    before = grade_by_release(FORMAT_2, teacher, "week1.zip")
     teacher.download("week2.zip", canvas("ann_1", 20, 2), canvas("bob_2", 21, 2))
     assert "an older grader's results of 2 submissions" in teacher.grade("week2.zip")
     assert [row[1:] for row in teacher.table()[1:]] == [
@@ -53,13 +46,13 @@ def test_format_2_keeps_its_marks_ids_and_overrides_while_the_term_goes_on(teach
     said = teacher.grade("week1.zip", "--new-marks")
     assert "ann_1: Lab 1: changed from 100 to 60 (grader)" in said and "older" not in said
     assert teacher.marks()["bob_2"] == ["90", "100"]
-    assert files(teacher.out / "grader-version-2") == before
+    assert contents(teacher.out / "grader-version-2") == before
 
 
 def test_an_override_of_format_2_stays_only_if_the_work_is_the_same(teacher):
     teacher.download("week1.zip", moodle("Ann_1"), moodle("Bob_2"))
     teacher.decide("Ann,1,40", "Bob,1,40", columns="points")
-    grade_in_format_2(teacher, "week1.zip")
+    grade_by_release(FORMAT_2, teacher, "week1.zip")
     os.utime(teacher.download("again.zip", moodle("Ann_1"), moodle("Bob_2", 1, 60)))
     assert "changed from 40 to 60 (new submission" in teacher.grade("again.zip")
     assert list(teacher.marks().values()) == [["40"], ["60"]]
@@ -70,7 +63,7 @@ def test_a_gradescope_group_of_format_2_becomes_its_members_also_if_the_run_is_k
     metadata = {"submission_metadata.yml": f"submission_7:\n  :submitters:\n{people}"}
     teacher.download("week1.zip", metadata, work("submission_7/", 1, 40))
     teacher.decide("A,1,,-5", columns="points,adjust")
-    grade_in_format_2(teacher, "week1.zip")
+    grade_by_release(FORMAT_2, teacher, "week1.zip")
     for _ in teacher.killed_at_each_write("week1.zip", "--new-marks"):
         assert teacher.marks() == {"A": ["35"], "B": ["35"]}
         assert teacher.section("changes").count("<td>95</td>") == 2
@@ -78,7 +71,7 @@ def test_a_gradescope_group_of_format_2_becomes_its_members_also_if_the_run_is_k
 
 def test_work_of_format_2_does_not_undo_an_appeal_when_it_is_downloaded_again(teacher):
     teacher.download("week1.zip", moodle("Ann_1", 1, 0))
-    grade_in_format_2(teacher, "week1.zip")
+    grade_by_release(FORMAT_2, teacher, "week1.zip")
     teacher.grade(put(teacher.folder / "appeal", work("Ann/", 1, 60)))
     os.utime(teacher.download("again.zip", moodle("Ann_1", 1, 0)))
     teacher.grade("again.zip")
@@ -89,8 +82,8 @@ def test_format_3_keeps_its_appeal_and_gets_back_the_sources_that_it_erased(teac
     first = canvas("ann_1", 10, 1, 0) | {"ann_1_11_writeup.pdf": ""}
     teacher.download("week1.zip", first, canvas("bob_2", 12), {"bob_2_13_writeup.pdf": ""})
     teacher.decide("bob,1,,-10")
-    grade_by_release("6aaaec8", teacher, "week1.zip")
-    grade_by_release("6aaaec8", teacher, put(teacher.folder / "appeal", work("ann/")))
+    grade_by_release(FORMAT_3, teacher, "week1.zip")
+    grade_by_release(FORMAT_3, teacher, put(teacher.folder / "appeal", work("ann/")))
     os.utime(teacher.download("again.zip", first, canvas("cy_3", 14)))
     assert "feedback.zip leaves out ann_1, bob_2" in teacher.grade("again.zip")
     assert teacher.marks() == {"ann_1": ["100"], "bob_2": ["90"], "cy_3": ["100"]}
@@ -105,9 +98,9 @@ def test_a_canvas_folder_of_format_1_is_recognised(teacher):
     options = "--labs", "1", "--rubric", teacher.write("rubric.json", json.dumps(rubric))
     subs = put(teacher.folder / "subs", {"ann_LATE_1_10_lab.zip": zipped(work(""))})
     assert python("tests.grading", subs, teacher.out, *options, cwd=release).returncode == 0
-    before = files(teacher.out)
+    before = contents(teacher.out)
     assert "Kept 1 mark" in teacher.grade("subs", *options)
     said = teacher.grade("subs", *options, "--new-marks")
     assert f"ann_1: Lab 1: changed from 0 to {rubric[0]['points']} (grader)" in said
     assert [path.parent.name for path in teacher.out.glob("*/results.json")] == ["ann_1"]
-    assert files(teacher.out / "grader-version-1") == before
+    assert contents(teacher.out / "grader-version-1") == before

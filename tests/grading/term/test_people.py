@@ -7,15 +7,7 @@ import pytest
 from tests.grading.samples import put
 from tests.grading.term.test_gradebooks import worksheet
 from tests.grading.term.works import moodle, work
-from tests.support.releases import unpacked
-from tests.tools.commands import python
 
-OLD_TEACHER = """
-import contextlib
-from tests.grading.term.conftest import ReadingMachine, cli, grading
-cli.this_machine = lambda args: contextlib.nullcontext(ReadingMachine())
-grading.main()
-"""
 BEFORE, SWAPPED = "red red blue blue", "red blue red blue"
 MARKS = {"Ann": ["100"], "Bob": ["100"], "Cy": ["0"], "Di": ["0"]}
 
@@ -42,10 +34,9 @@ def test_a_change_of_groups_moves_no_mark_and_is_named(week1):
 
 @pytest.mark.slow
 def test_the_groups_in_a_record_of_1_3_0_keep_their_marks(teacher):
-    subs = put(teacher.folder / "subs", work("red/") | work("blue/", 1, 0))
-    words = subs, teacher.out, "--rubric", teacher.folder / "rubric.csv", *teams(teacher, BEFORE)
-    done = python("-c", OLD_TEACHER, *words, cwd=unpacked("4223893"))
-    assert teacher.marks() == MARKS, done.stderr
+    put(teacher.folder / "subs", work("red/") | work("blue/", 1, 0))
+    teacher.grade_with("4223893", "subs", *teams(teacher, BEFORE))
+    assert teacher.marks() == MARKS
     teacher.grade("subs", *teams(teacher, SWAPPED))
     assert teacher.marks() == MARKS and "new submission" not in teacher.section("marks")
 

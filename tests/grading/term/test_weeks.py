@@ -1,7 +1,7 @@
 """Downloads add up in one OUT, and no mark changes unseen."""
 
 import os
-import subprocess
+import shutil
 import sys
 from functools import partial
 
@@ -204,9 +204,7 @@ def test_a_regrade_that_cannot_judge_keeps_the_mark(week1):
 
 
 def test_deleting_a_student_s_folder_grades_again_and_keeps_the_history(week1):
-    for path in (week1.out / "ann_1").iterdir():
-        path.unlink()
-    (week1.out / "ann_1").rmdir()
+    shutil.rmtree(week1.out / "ann_1")
     week1.machine.outcomes["file_is_saved"] = [Outcome("failed", certain=True)]
     assert "from 100 to 60 (graded again)" in week1.grade("week1.zip")
 
@@ -244,15 +242,13 @@ def test_a_run_that_is_killed_at_any_write_loses_no_mark(week1):
 
 
 @pytest.mark.slow
-def test_a_second_run_on_the_same_out_is_refused(week1):
+def test_a_second_run_on_the_same_out_is_refused(week1, spawn):
     hold = (
         "import sys, pathlib, labtools.grading.term.record as r\n"
-        "with r.Term(pathlib.Path(sys.argv[1])): print(flush=True); sys.stdin.read()"
+        "with r.Term(pathlib.Path(sys.argv[1])): print('held', flush=True); sys.stdin.read()"
     )
-    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-    with subprocess.Popen([sys.executable, "-c", hold, week1.out], cwd=ROOT, **pipes) as other:
-        other.stdout.readline()
-        assert "another run is writing" in week1.grade("week1.zip", status=2)
+    spawn(sys.executable, "-c", hold, week1.out, interpreter=(), cwd=ROOT).expect("held")
+    assert "another run is writing" in week1.grade("week1.zip", status=2)
 
 
 def test_of_two_runs_on_a_new_out_the_one_that_writes_later_is_refused(teacher, monkeypatch):
