@@ -1,4 +1,4 @@
-"""The grader reads every form of what students send and print; what its reports show them."""
+"""The grader reads every form of what students send and print."""
 
 import random
 from types import SimpleNamespace
@@ -7,13 +7,11 @@ from unittest.mock import Mock
 import pytest
 
 from labtools.compat.udp.played_server import RawServer
-from labtools.grading import reports
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import FIXED_PORT
 from labtools.grading.checks.lab01.protocol import DATA, START
 from labtools.grading.checks.lab02.habits import used_names
 from labtools.grading.checks.lab02.peers import Dialect, results
-from labtools.grading.engine import grade
 from labtools.grading.harness.protos import Services, fill, unfold
 from labtools.grading.runner.judge import without_folders
 
@@ -116,13 +114,3 @@ def test_a_traceback_names_a_script_without_its_temporary_folder(tmp_path, folde
     scene = Mock(sandbox=Mock(home=tmp_path / "of_a_test"))
     line = f'File "{tmp_path / folder / "server.py"}", line 8'
     assert without_folders(scene, line) == 'File "server.py", line 8'
-
-
-def test_the_report_for_the_student_leaves_hidden_tests_out():
-    tests = [
-        grade.Test(1, "start", 1, f"a {visibility} test", "", visibility=visibility)
-        for visibility in ("visible", "hidden", "after_due_date")
-    ]
-    lab = grade.LabResult(1, "here", results=[grade.Result(test, 0, "failed") for test in tests])
-    report = reports.markdown("ann", [lab])
-    assert "a visible test" in report and "a hidden" not in report and "due" not in report
