@@ -19,9 +19,8 @@ from labtools.grading.engine.grade import Options
 from labtools.grading.loader import known
 from labtools.grading.submissions import find, pack
 from tests.tools.commands import labs, python, score
-from tests.tools.twice import change, only_this_test_knows_its_labs, solved
+from tests.tools.twice import change, solved
 
-__all__ = ["only_this_test_knows_its_labs"]
 PAGE = (ROOT / "docs/authoring.md").read_text("utf-8")
 WALK = textwrap.dedent(re.search(r"(?ms)^    from labtools.*?(?=^\S)", inspect.getdoc(Walk))[0])
 FILES = dict(re.findall(r"(?ms)^`counter/(\S+)`.*?\n\n```\w+\n(.*?)^```", PAGE))
