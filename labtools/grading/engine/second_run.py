@@ -1,6 +1,7 @@
 """Run a failed scenario once more, with tracing, to show the student's own lines.
 
 Tracing slows a program down. So such a run gives no mark, and changes only `Failure.code`.
+An open TODO of the starter and the finding of a random test are not traced.
 """
 
 import math

@@ -21,7 +21,10 @@ _BY_TIME = "visible", "after_due_date", "after_published", "hidden"  # at which 
 
 
 def gradescope(sheet: Sheet, fingerprint: str) -> dict[str, Any]:
-    """Return the content of results.json. Its extra_data has the results without overrides."""
+    """Return the content of results.json. Its extra_data has the results without overrides.
+
+    `score` is the real mark. By its manual, Gradescope hides that while any test is hidden.
+    """
     marks = sheet.marks.values()
     return {
         "score": sheet.score,

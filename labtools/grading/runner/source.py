@@ -1,6 +1,7 @@
 """What a student's source tells of each line: its function, and the state that it reads and writes.
 
 State is known only by its name: `self.log`, a global `log` and `state["log"]` are all "log".
+So a write through an alias is missed, as in `entries = self.log; entries.append(entry)`.
 """
 
 import ast

@@ -1,4 +1,8 @@
-"""The student's frames in the stack trace of a crash, or of all threads after a timeout."""
+"""The student's frames in the stack trace of a crash, or of all threads after a timeout.
+
+The grader asks for the stacks with SIGURG. So it gets none on Windows, from a paused program, or
+from one that handles SIGURG itself.
+"""
 
 import contextlib
 import itertools

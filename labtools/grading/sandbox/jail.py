@@ -2,6 +2,7 @@
 
 Programs run as another user, in a root folder (chroot) that has copies of Python and of the labs'
 packages, and nothing else. No file outside of that temporary folder is changed.
+The checks of one run share that folder, and so its /tmp.
 """
 
 import ctypes
