@@ -1,5 +1,21 @@
 """The tables of a server's SQLite file, and the migration of earlier formats to them.
 
+Today's format is 6, which `PRAGMA user_version` shows. Each row has a `checksum`, a CRC-32, and:
+
+    state     One row: node_id, members, current_term, voted_for, snapshot_index, snapshot_term and
+              last_index. `saves` counts the disk writes. `snapshot_sum` has the number of rows and
+              the sum of checksums of `snapshot`, and then of `session`. For guard.py, `directories`
+              has the known ids, such as "0:5f3a91c2 2:7e44d1b0", `is_recovering` marks a lost disk,
+              and `committed` is the commit index.
+    log       `position`, and the `entry` as a serialized message Entry of raft.proto.
+    snapshot  `key` and `value`. A key of more than 200 characters is in `long_key`, and `key` is
+              then its SHA-256.
+    session   `client_id`, its last `sequence`, its `position` in the order of use, and the
+              `results` of its last 500 commands (state_machine.py).
+    versions  Each `word` says which commands a peer knows (_versions.py).
+
+SCHEMA is format 3, and each later format changes it:
+
     format 1   term, vote and log; no snapshot, no checksums
     format 2   as format 3, but `snapshot` has its values inside its index
     format 3   SCHEMA; the first one with its number in PRAGMA user_version

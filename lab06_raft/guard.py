@@ -14,8 +14,15 @@ That is safe: in elections it counts as a server that is down, which Raft tolera
 it has every committed entry that it can have acknowledged before the loss.
 This assumes that no call or election lasts from before the loss until after the new start.
 
-A loss goes unnoticed if no running peer knows the old id. The servers may then begin a second
-history. One that has the first history refuses their leader, so that its entries survive.
+A loss goes unnoticed if no running peer knows the old id: the peers are emptied too, have been down
+since before that server got its first entry, have no data directory, or are older than 1.6.0. The
+servers may then begin a second history. One that has the first history refuses their leader, so
+that its entries survive. It recognises an emptied majority by the new ids. Otherwise it compares
+the logs, and can miss three cases:
+  * It was killed within 0.1 s of a commit, and only those last writes are missing.
+  * Its file was just migrated from 1.5.0 or earlier, so it does not know what is committed.
+  * It gets a snapshot, which shows only the number of each client's last command. That says nothing
+    about writes without a client id, or once the cluster has had MAX_SESSIONS clients.
 
 Like raft.py, this has no clock, network or disk. node.py drives it.
 """

@@ -12,7 +12,9 @@ queued while one message is written share the next:
 
 The .proto says which methods may go this way: `Call` and `Reply` have a field of each one's name.
 A call is still made alone, as a unary one, if its request or its reply is large, if no stream is
-open, or if the server is of a release without the stream.
+open, or if the server is of a release without the stream. The libraries open the stream at once.
+A Chord node opens one only when two of its calls to the same peer overlap, so a ring with one user
+at the prompt makes only unary calls.
 
 Neither side's queue grows without bound when the other does not read. A caller takes its call out
 of the queue when it gives up, and a server stops reading while it owes too many replies.

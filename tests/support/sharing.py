@@ -1,4 +1,10 @@
-"""Servers that a worker of pytest keeps from one test to the next; see the fixture `shared`."""
+"""Servers that a worker of pytest keeps from one test to the next.
+
+A test takes one from the fixture `shared` of conftest.py, as `shared(start, *arguments)`. Each
+worker calls `start(spawn, *arguments)` once for the tests of a folder. If that server ends or
+prints a traceback, the test fails and the next one gets a new server. For scripts that only the
+tests of one file share, write a fixture on `shared_spawn`.
+"""
 
 import contextlib
 

@@ -1,4 +1,7 @@
-"""The page's form for a request, which takes the place of a client that is not written yet."""
+"""The page's form for a request, which takes the place of a client that is not written yet.
+
+An empty input leaves an optional field unset, so the form cannot send "" in such a field.
+"""
 
 import contextlib
 from collections.abc import Iterable
