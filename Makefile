@@ -71,13 +71,14 @@ test-short: $(VENV)/ready
 	$(RUN) -m pytest -q $(SHORT)
 
 # A new environment each time, with pytest and the labs' packages. The whole suite must load there.
+# The constraints are not requirements.txt, because pip would install all that its `-r` line names.
 BARE ?= $(SHORT)
 LAB_PACKAGES := pyzmq grpcio grpcio-tools protobuf
 ## The same, or BARE=tests, with only five packages
 test-bare:
 	$(PYTHON) -m venv --clear .venv-bare
 	.venv-bare/bin/python -m pip install --quiet --disable-pip-version-check --no-compile \
-		--constraint requirements.txt $(LAB_PACKAGES) pytest
+		--constraint labtools/requirements.txt $(LAB_PACKAGES) pytest
 	.venv-bare/bin/python -m pytest -qq --collect-only -W error::pytest.PytestWarning
 	.venv-bare/bin/python -m pytest -q $(BARE)
 
