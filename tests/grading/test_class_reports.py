@@ -41,6 +41,6 @@ def test_overrides_start_an_odd_program_and_survive_regrading(tmp_path):
 def test_the_diagram_of_a_client_without_retry_ends_with_the_lost_ack(tmp_path):
     export = {"doe_12_34_lab.zip": zipped(lab_files(1) | {"client.py": NO_RETRY})}
     grade(tmp_path, export, "client_repeats_what_is_not_acked")
-    page = (tmp_path / "out/doe_12/report.html").read_text("utf-8")
+    page = (tmp_path / "out/doe_12/report.html").read_text("utf-8").partition("The whole run")[0]
     events = re.findall(r'class="event (message lost|message|failure)', page)
     assert events == ["message", "message lost", "failure"]
