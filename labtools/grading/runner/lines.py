@@ -24,7 +24,7 @@ from labtools.grading.runner.source import Function, Statement
 _MOST, _FEW = 40, 12  # statements in all, and lines on one screen
 _FUNCTIONS = 4  # on one screen
 _SENDS = re.compile(r"send.*|write.*")
-# Distances from the wrong step. docs/performance.md tells how often they lead to the bug.
+# Distances from the wrong step.
 _HOP, _OWN = 0.25, 1.0  # to a line before; to any line that the handler ran in the step
 _OTHER = 2.0  # to another program, thread or call that bears on the step
 _STEP, _OLD = 0.5, 4  # for each step since a write, up to so many
