@@ -1,6 +1,7 @@
-"""Check your own solution of a lab, and explain the failure to fix first.
+"""Check your own solution of a lab, and explain the failure that you should fix first.
 
-If the output is not a terminal, it begins with a row for each check: `ok`, `FAIL` or `--`.
+If the output is not a terminal, it begins with a line for each check: `ok`, `FAIL`, or `--`
+for any other result, such as excused or not judged.
 The exit status is 0 if every check passes, 1 if one fails, and 2 if one could not be judged.
 """
 
@@ -191,9 +192,11 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     parser = Parser("check", __doc__, "4 lab4 --milestone 1")
     add = parser.add_argument
     add("lab", type=known.parse_lab, help=known.HELP)
-    add("path", nargs="?", default=".", type=cli.parse_path, help="its folder (default: here)")
+    path = "the folder with your solution (default: the current folder)"
+    add("path", nargs="?", default=".", type=cli.parse_path, help=path)
     add("--milestone", type=cli.parse_count, metavar="K", help="run milestones 1 to K only")
-    only = "explain this check in full: its name, a part of it, or R3; may be repeated"
+    only = "run only this check, and explain it in full; you can give several. NAME is a name from"
+    only += " --list, a part of that name, or a requirement such as R3"
     add("--only", action="append", default=[], metavar="NAME", help=only)
     first = "stop at a failure; the checks that failed last time (see ~/.cache/labs) run first"
     add("-x", "--exitfirst", action="store_true", help=first)
@@ -201,7 +204,8 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("--repeat", type=cli.parse_count, metavar="N", help=repeat)
     verbose = "explain every failure in full; with --list, also how the lab is checked"
     add("-v", "--verbose", action="store_true", help=verbose)
-    add("--attach", action="store_true", help="with --only: use a server in your own debugger")
+    debug = "you start your server yourself, for example in a debugger; needs --only"
+    add("--attach", action="store_true", help=debug)
     add("--list", action="store_true", help="list the checks, and run none")
     forms = "write a report: FILE ends in .html (with diagrams) or .md; may be repeated"
     add("--report", type=parse_report, action="append", default=[], metavar="FILE", help=forms)

@@ -46,7 +46,8 @@ def add_task_edition(parser: argparse.ArgumentParser) -> None:
         except ValueError as error:
             raise argparse.ArgumentTypeError(str(error)) from None
 
-    had = "the release whose tasks the class had, such as 1.4.0; later rules cost no points"
+    had = "use this if your tasks came from an older release of this project, such as 1.4.0;"
+    had += " requirements that were added later then cost no points"
     parser.add_argument("--task-edition", type=parse, metavar="RELEASE", help=had)
 
 
@@ -58,13 +59,13 @@ def task_edition(args: argparse.Namespace) -> str:
 def add_options(parser: argparse.ArgumentParser) -> None:
     """Add the options that every command of the grader has."""
     add = parser.add_argument
-    rubric = "your own choice of checks and points; `labs rubric FILE` writes the default to edit"
+    rubric = "a file of checks and points; `labs rubric FILE` writes ours, which you can edit"
     add("--rubric", type=parse_path, default=DEFAULT_RUBRIC, metavar="FILE", help=rubric)
-    jobs = "most checks at a time (default: 8 per core, 1 on Windows; fewer if memory is short)"
+    jobs = "run at most N checks at once (default: 8 per core, or 1 on Windows, if memory allows)"
     add("--jobs", type=parse_count, metavar="N", help=jobs)
     seed = "seed of ports, numbers and keys; each report names its seed"
     add("--seed", type=int, metavar="N", help=seed)
-    deadline = "after this time, leave the remaining checks unjudged"
+    deadline = "a time limit for the whole run; checks that are left over are not judged"
     add("--deadline", type=parse_count, metavar="SECONDS", help=deadline)
     more = "install these packages for the programs, for this run; needs pip or uv"
     add("--with", dest="packages", nargs="+", default=[], metavar="PACKAGE", help=more)

@@ -207,7 +207,8 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add = parser.add_argument
     add("subs", nargs="?", type=parse_path, help="a folder of submissions, or a platform's export")
     add("out", nargs="?", type=parse_path, help="where the reports go")
-    add("--labs", type=parse_labs, default=list(REQUIRED), help="such as 1,3,6b (default: 1 to 6)")
+    labs = "such as 1,3,6b, or your own lab's folder (default: 1 to 6)"
+    add("--labs", type=parse_labs, default=list(REQUIRED), help=labs)
     listed = "the list of your class, such as an export of Moodle or Canvas, to fill the marks into"
     add("--roster", type=parse_path, metavar="FILE", help=listed)
     named = "the roster's column for a lab, by its title or Canvas's number; may be repeated"
@@ -218,8 +219,8 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
     add("--overrides", type=parse_path, metavar="FILE", help=decisions)
     add("--new-marks", action="store_true", help="regrade unchanged work with today's checks")
     cli.add_options(parser)
-    add("--scheduler", metavar="HOST:PORT", help="grade on the machines of a Dask cluster")
-    add("--lab", metavar="N=PATH", help="the same as `labs check N PATH -v`")
+    add("--scheduler", metavar="tls://HOST:PORT", help="grade on the machines of a Dask cluster")
+    add("--lab", metavar="N=PATH", help="grade no class, but run `labs check N PATH -v`")
     args = parser.parse_intermixed_args(argv)
     if not args.lab and not (args.subs and args.out):
         parser.error("expected SUBS and OUT, or --lab N=PATH")

@@ -37,7 +37,8 @@ class Cluster:
         scene.network.isolate("node 0")
         nodes.grpc(1).call("Add", 2)
 
-    The ids begin at 0, and `nodes[0]` is the `Program` in the lane "node 0". The role's command
+    A relay is a proxy of the grader, which records messages and can drop them. The ids begin at 0.
+    `nodes[0]` is a `Program`, which faults and diagrams know as "node 0". The role's command
     line may have ID, PORT and PEERS, which is `host:port,...` of all nodes in the order of their
     ids. It may also have DATA, a folder that the node finds again after a restart: see `data`.
 
@@ -105,12 +106,12 @@ class Cluster:
 
     @replaceable
     def operations(self) -> list[Any]:
-        """The operations of all its clients; see ClusterClient."""
+        """A property: the operations of all its clients; see ClusterClient."""
         return self.__operations
 
     @replaceable
     def alive(self) -> list[int]:
-        """The ids of the programs that the check has started, and has not killed."""
+        """A property: the ids of the programs that the check has started, and has not killed."""
         return sorted(number for number, it in self._programs.items() if not it.stopped)
 
     def kill_at(
@@ -135,7 +136,7 @@ class Cluster:
         return self._scene.network.once(kill, f"the sender of {what} will be killed", replies)
 
     def start(self, *ids: int) -> None:
-        """Start programs, as after `kill`, and wait until they listen."""
+        """Start the nodes with these ids, as after `nodes[0].kill()`; wait until they listen."""
         for number in ids:
             self._launch(number)
         with self._scene.essential():
@@ -162,9 +163,9 @@ class Cluster:
     def data(self, number: int) -> Path:
         """Return the folder that a node gets for DATA. At first it is empty.
 
-        So that the grader's disk costs no points, `os.fsync` and SQLite's syncs return at once in
-        Python programs that have DATA. In other languages, syncs are that fast only in the sandbox
-        with namespaces, which keeps all files in memory.
+        A slow disk on the grading machine must not make a program time out. Therefore `os.fsync`
+        and SQLite's syncs return at once in Python programs that have DATA. In other languages,
+        syncs are that fast only in the sandbox with namespaces, which keeps all files in memory.
         """
         if number not in self.__data:
             self.__data[number] = self._scene.new_folder() / f"data-{number}"
@@ -173,7 +174,7 @@ class Cluster:
         return self.__data[number]
 
     def ports_for(self, number: int) -> list[int]:
-        """Return the ports by which a program knows all, itself included."""
+        """Return the port at which this node reaches each node, including itself."""
         return [self._port_for(self.lanes[number], port) for port in self.ports]
 
     def id_at(self, port: int) -> int | None:

@@ -52,12 +52,14 @@ class Variation:
             requirement in your task (default: all checks as they are).
         task_edition: the release whose task you have copied, such as "1.6.0". A rule that came
             later costs no points.
-        settings: only lab 6 has any; they follow with their defaults.
+        settings: the following keyword arguments, shown with their defaults, for lab 6 only.
         election_timeout=(0.15, 0.3), heartbeat=0.05: in seconds. With timeouts of 2 to 4 s, a run
             takes minutes.
-        config="config.conf", config_line="{id} {host} {port}": the list of servers, and one line.
+        config="config.conf", config_line="{id} {host} {port}": the name of the file that lists the
+            servers, and the format of each of its lines.
         rpcs={}: your names for our RPCs, as in {"Suspend": "Pause"}.
-        leader_address=True: False if GetLeader returns only an id, negative or unset for no leader.
+        leader_address=True: set it to False if your GetLeader returns an id without an address. A
+            negative or unset id then means that there is no leader.
     """
 
     def __init__(
@@ -91,12 +93,13 @@ class Lab:
         varies: a `Variation` of one of our labs, whose start-up check and checks this lab takes.
         settings: in one of our labs, a dataclass with what a variation may change. Its checks read
             it through `scene.known`.
-        exceptions_are_final: take a program's exception for its answer, even if it keeps running. A
-            wait then ends soon after a thread has died, and the failure is not tried again.
+        exceptions_are_final: if True, a program's traceback counts as a failure at once, even if
+            the program keeps running, and the check is not run again.
         walk: the random test, a function of a scene that takes random steps and raises Failed at
-            the first wrong one. It runs only when all checks do, and its `scene.random` varies only
-            with --repeat. Its failure is reported, and costs no points. But if the failure's
-            `causes` name a check, and no check has failed, that check loses its points.
+            the first wrong one. It is skipped when only some checks run, as with --only. Its
+            `scene.random` varies only with `labs check --repeat`. It has no points of its own. You
+            may name a check in the `causes` of its failure, which our labs never do. If all checks
+            have passed, that check then loses its points.
     """
 
     name: str
@@ -196,7 +199,7 @@ def check(
         invariants: functions that judge the `History` of every check of the lab. A violation
             anywhere fails this check, and no other.
         outcome: the harm that a violation does, such as "a corrupt file". It caps the lab's points.
-        batch: checks with the same name here run one after another in one scene, so they can share
+        batch: checks with the same `batch` run one after another in one scene, so they can share
             programs or a `Walk` through `Scene.once`.
         starts_early: start it with the first checks, so that its failure shows soon. This suits the
             basic check of a later milestone.

@@ -41,7 +41,10 @@ _Kind = TypeVar("_Kind", bound=Record)
 
 
 class Scene(contextlib.ExitStack):
-    """What one try of a check works with: its own copy of the submission, programs and network.
+    """What a check works with: its own copy of the submission, its programs and their network.
+
+    A check gets a new scene each time that it runs. The test cases of `each_row` share that scene,
+    and so do checks with the same `batch`. A *lane* is a program's column in the report's diagram.
 
         server = scene.serve_udp("server")
         client = scene.run("client", PORT=server.port)
@@ -62,15 +65,16 @@ class Scene(contextlib.ExitStack):
         milestone: the value of --milestone, or 0. Use it to leave out steps that need later work.
         is_in_doubt: set it to True if load may have caused a pass, for example by stretching a
             short timeout. The check is then tried again, and later failures can overrule the pass.
-        is_attached: whether --attach is on, so that the student may stop the server in a debugger.
+        is_attached: whether `labs check --attach` lets the student stop the server in a debugger.
             Calls and `receive` then have no deadline. See also `wait` and `allow`.
-        expects_failure: whether -x is repeating a check that failed last time.
+        expects_failure: whether `labs check -x` is repeating a check that failed last time.
         scripts, command_lines: by role, the submission's file and the lab's command line.
         broken: the roles whose programs the start-up check (see `Lab`) could not start.
         rubric: the names of the checks that count.
         services: the RPCs of the submission's .proto files. `services.find("append", "the RPC
-            AppendEntries")` returns the one with "append" in its name. If several match, it prefers
-            the one named by the last word of the second argument, and otherwise the shortest name.
+            AppendEntries")` returns the one with "append" in its name. The second argument
+            describes the RPC in the report. If several RPCs match, the last word of that
+            description decides, and otherwise the shortest name wins.
     """
 
     services: Services
@@ -129,7 +133,7 @@ class Scene(contextlib.ExitStack):
         self.network.heal()
 
     def begin_again(self, why: Spoiled) -> None:
-        """Forget the programs and steps of a test case. The grader calls this after a Spoiled."""
+        """Forget the programs and steps. The grader calls this when a check raises `Spoiled`."""
         self.stop_programs()
         self.tried.clear()
         self.trace.clear()
@@ -175,7 +179,7 @@ class Scene(contextlib.ExitStack):
             self.notes.append(text)
 
     def waives(self, demand: str) -> bool:
-        """Tell whether a broken demand is free, since the student's task lacked it; then remark it.
+        """Return True if the student's task lacked this requirement, and then add a remark.
 
         This is for our own checks. `demand` quotes words that a release has added to a task, as
         common/editions.py lists them.
@@ -235,7 +239,7 @@ class Scene(contextlib.ExitStack):
         self._job.findings.time_limit = seconds
 
     def known(self, kind: type[_T]) -> _T:
-        """Return the one instance of your dataclass, with what the start-up check has stored in it.
+        """Pass a dataclass. The start-up check fills in an instance, and later checks get that.
 
         In this way all checks learn about a choice that the task leaves open. For example, a
         start-up check that gets a reply with CRLF sets `scene.known(Choices).line_end` to that.
@@ -245,13 +249,16 @@ class Scene(contextlib.ExitStack):
         return self._known[kind]  # type: ignore[no-any-return]
 
     def pack_known(self) -> str:
-        """Return what `known` holds as text, which the grader passes on to the checks."""
+        """Return what `known` holds as text. Only the grader calls this."""
         return base64.b64encode(pickle.dumps(self._known)).decode()
 
     # Ports and files
 
     def port(self, number: int, kind: socket.SocketKind = socket.SOCK_STREAM) -> int:
-        """Return the assignment's port; without a sandbox, a free one, unless the lab fixes it."""
+        """Return `number` if the check has its own network, or if the lab lists it in `ports`.
+
+        Otherwise return a free port, and the same one at each call.
+        """
         if self.sandbox.isolated or number in self._job.ports:
             return number
         if number not in self._ports:
@@ -259,7 +266,7 @@ class Scene(contextlib.ExitStack):
         return self._ports[number]
 
     def new_port(self, kind: socket.SocketKind = socket.SOCK_STREAM) -> int:
-        """Return a free port of five digits that no example has and the check has not used."""
+        """Return a free port of five digits that neither a task's example nor the check uses."""
         last = self._last_port or self.random.randrange(13_000, 30_000)
         self._last_port = last + self.random.randint(2, 9)
         while self._last_port in self._job.ports:
@@ -267,7 +274,7 @@ class Scene(contextlib.ExitStack):
         return self.port(self._last_port, kind)
 
     def note_ports(self, program: Program) -> None:
-        """Let the start-up check find out whether checks in a shared network would share a port."""
+        """Note whether the programs use fixed ports. Only our own start-up checks call this."""
         if self._job.test == GATE and not self.sandbox.isolated:
             udp = {port for port in program.ports(socket.SOCK_DGRAM) if port < EPHEMERAL}
             if (program.ports() | udp) - set(self._ports.values()):
@@ -405,7 +412,7 @@ class Scene(contextlib.ExitStack):
     # Waiting
 
     def allow(self, seconds: float) -> float:
-        """Return the timeout for something that must come: this one, or with --attach a week."""
+        """Return the given timeout, or with --attach a week, so that a debugger can stop."""
         return 7 * 24 * 3600 if self.is_attached else seconds
 
     def _waits_on(self) -> bool:
@@ -420,7 +427,7 @@ class Scene(contextlib.ExitStack):
         *show: Program,
         every: float = 0.02,
     ) -> _T:
-        """Do `wait` with `expected`. It is kept for checks that were written for version 1.2.0."""
+        """An older form of `wait`, for checks that were written for version 1.2.0."""
         return wait_for(fact, expected, *show, timeout=timeout, every=every)
 
     def wait_for_port(
@@ -430,7 +437,7 @@ class Scene(contextlib.ExitStack):
         expected: str,
         kind: socket.SocketKind = socket.SOCK_STREAM,
     ) -> set[int]:
-        """Wait until a program listens on this port, or else on others; return the ports."""
+        """Wait until a program listens on this port. If it chooses others, return those."""
         looks, is_tcp = itertools.count(1), kind == socket.SOCK_STREAM
 
         def listening() -> set[int]:

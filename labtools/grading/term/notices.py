@@ -28,7 +28,7 @@ def of_lab(term: Term, run: Run, lab: LabId) -> Iterator[str]:
         )
     yield from _waivers(lab, works)
     if lines := [*_different_checks(lab, works), *_kept(lab, works)]:
-        text = ". ".join([*lines, "To regrade them with today's checks, run:"])
+        text = ". ".join([*lines, "To regrade with today's checks, run:"])
         yield "\n    ".join([text, *run.to_regrade([*works.values()])])
 
 
@@ -64,7 +64,7 @@ def _different_checks(lab: LabId, works: _Works) -> Iterator[str]:
         groups[work.result.release, work.checks if is_one_release else ""].append(name)
     given = "; ".join(f"{key[0]} for {some(groups[key])}" for key in sorted(groups))
     settings = " or settings" if is_one_release else ""
-    yield f"Lab {label(lab)} has marks of different checks{settings} ({given})"
+    yield f"Lab {label(lab)} was graded with different versions of the checks{settings} ({given})"
 
 
 def _kept(lab: LabId, works: _Works) -> Iterator[str]:

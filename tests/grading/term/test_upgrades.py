@@ -43,17 +43,17 @@ def regrade(said):
 def test_marks_of_different_checks_are_named_with_the_command_that_levels_them(upgraded, lab):
     upgraded.grade(upgraded.download("late work.zip", work("bob/")))
     said = upgraded.grade(upgraded.download("more.zip", work("cy/", lab)))
-    assert "Lab 1 has marks of different checks" in said and "Lab 2 has" not in said
+    assert "Lab 1 was graded with different" in said and "Lab 2 was graded" not in said
     assert "--new-marks" in upgraded.section("review") and regrade(said)
     assert upgraded.marks()["ann_1"][0] == "100"
-    assert "different checks" not in upgraded.section("review")
+    assert "different versions" not in upgraded.section("review")
 
 
 def test_the_command_names_the_archive_around_a_download(teacher, monkeypatch):
     teacher.grade(teacher.download("all of it.zip", {"a.zip": zipped(moodle("Ann_1"))}))
     monkeypatch.setattr(basis, "edition", lambda: "next")
     assert regrade(teacher.grade(teacher.download("late.zip", work("bob/")))) == 1
-    assert "different checks" not in teacher.section("review")
+    assert "different versions" not in teacher.section("review")
 
 
 def test_the_command_has_a_placeholder_for_each_file_that_this_run_lacks(teacher, monkeypatch):
