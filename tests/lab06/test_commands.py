@@ -11,7 +11,7 @@ from labtools.catalog import ROOT
 from tests.lab06.cluster import SERVER, messages
 from tests.lab06.core import append, leader
 from tests.lab06.disks import MEMBERS, Disk, unsaved
-from tests.lab06.test_operators import await_level, fill, stop
+from tests.lab06.test_operators import await_catch_up, fill, stop
 from tests.lab06.test_store import client_of
 from tests.support.harness import load
 from tests.support.marks import seeds
@@ -62,18 +62,18 @@ def test_a_new_command_waits_for_all_servers_and_survives_restarts(start, tmp_pa
     with client_of(cluster, import_module("counting.raft_client").Client) as store:
         count = store.delete
         for n, script in (0, lab), (1, ROOT / "lab06_raft"), (2, lab), (1, lab):
-            await_level(cluster)
+            await_catch_up(cluster)
             with pytest.raises(ConnectionError, match="needs an upgrade of all servers"):
                 count("n")
             assert store.compare_and_set("free", None, None)
             cluster.script = script / "server.py"
             cluster.break_down(n, "kill")()
-        await_level(cluster)
+        await_catch_up(cluster)
         assert count("n") and count("n")
         fill(cluster, dict.fromkeys("abcdef", "x" * 900_000))  # The log is compacted.
         stop(cluster, 0, empty=True)
         cluster.start(0)  # It gets a snapshot.
-        await_level(cluster)
+        await_catch_up(cluster)
         stop(cluster, 0, 1, 2)
         cluster.start(0), cluster.start(1)  # They know the version of server 2 from their disks.
         assert count("n") and store.get("n") == "3"

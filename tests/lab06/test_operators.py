@@ -29,7 +29,7 @@ def status(cluster, n, cwd=None):
     return client.wait(), client.lines[1:-1]
 
 
-def await_level(cluster, n=0):
+def await_catch_up(cluster, n=0):
     wait_until(lambda: status(cluster, n)[0] == 0, "all servers to catch up")
 
 
@@ -61,7 +61,7 @@ def move(cluster, n, port):
 @pytest.fixture
 def cluster(start):
     cluster = start(3, "--data-dir", "data")
-    await_level(cluster)
+    await_catch_up(cluster)
     return cluster
 
 
@@ -86,7 +86,7 @@ def test_status_fails_if_another_cluster_s_server_has_one_of_our_addresses(
 ):
     (tmp_path / "other").mkdir()
     ours, other = start(3, *options), Cluster(spawn, tmp_path / "other", size, *options)
-    await_level(other)
+    await_catch_up(other)
     stop(ours, 0, 1, 2)
     move(ours, 0, other.ports[0])
     ours.start(1), ours.start(2)
@@ -96,7 +96,7 @@ def test_status_fails_if_another_cluster_s_server_has_one_of_our_addresses(
 
 
 def test_status_knows_a_peer_under_two_addresses(start, relay):
-    await_level(start(3, relay=relay))
+    await_catch_up(start(3, relay=relay))
 
 
 def test_status_fails_for_two_leaders_of_one_term():
@@ -117,7 +117,7 @@ def test_a_new_disk_loses_no_write_although_a_stale_server_starts_first(cluster)
     assert code == 1 and dead.endswith("does not answer") and " recovering, " in emptied
     assert stale.endswith("follows no leader") and not cluster.setval(2, "new", "1")
     cluster.start(0)
-    await_level(cluster)
+    await_catch_up(cluster)
     stop(cluster, 0)
     assert has(cluster)
 
@@ -131,7 +131,7 @@ def test_one_good_directory_is_kept_and_makes_a_cluster_again(start, spawn, rele
     cluster = start(3, "--data-dir", "data", script=others)
     cluster.script = SERVER
     cluster.break_down(0, "kill")()
-    await_level(cluster)
+    await_catch_up(cluster)
     stop(cluster, 2)
     fill(cluster)
     stop(cluster, 0, 1)
@@ -150,7 +150,7 @@ def test_one_good_directory_is_kept_and_makes_a_cluster_again(start, spawn, rele
     cluster.start(2), cluster.start(1)
     assert has(cluster)
     cluster.start(0)
-    await_level(cluster)
+    await_catch_up(cluster)
 
 
 def test_a_server_that_is_stopped_right_after_a_commit_remembers_it(start):
@@ -199,7 +199,7 @@ def test_a_trial_copy_that_names_a_server_of_the_original_does_it_no_harm(cluste
     trial.start(0), trial.start(1)
     trial.write("first", "trial", through=[0, 1])
     wait_until(lambda: "another cluster" in cluster.servers[2].err)
-    await_level(cluster)
+    await_catch_up(cluster)
     assert has(cluster, {**VALUES, "first": "1"})
 
 
@@ -218,7 +218,7 @@ def test_a_server_moves_to_a_new_address(cluster):
         cluster.break_down(n, "kill")()
         wait_until(lambda: sum(", 0 behind" in line for line in status(cluster, 0)[1]) == 2)
     cluster.start(2)
-    await_level(cluster)
+    await_catch_up(cluster)
     stop(cluster, 0)
     assert has(cluster)
 
@@ -233,7 +233,7 @@ def test_a_rollback_of_each_server_and_a_new_upgrade_lose_nothing(cluster, relea
         for n in range(3):
             stop(cluster, n, empty=script != SERVER)
             cluster.start(n)
-            await_level(cluster)
+            await_catch_up(cluster)
         assert has(cluster, values)
         if script != SERVER and release not in since("1.6.0"):
             code, lines = status(cluster, 0, cwd=tmp_path)

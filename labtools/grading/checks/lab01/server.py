@@ -45,7 +45,7 @@ _check = partial(check, milestone=2, outcome=CORRUPT)
     outcome="",
 )
 def start_is_acked(scene: Scene) -> None:
-    """The server answers a start message with a | seqno0 + 1 | buf_size."""
+    """The server answers a start message with `a | seqno0 + 1 | buf_size`."""
     server = Server(scene, is_basic=True)
     client = FakeClient(server)
     client.send(START)
@@ -60,7 +60,7 @@ def start_is_acked(scene: Scene) -> None:
     outcome="",
 )
 def data_is_acked(scene: Scene) -> None:
-    """The server answers the data message that it awaits with a | next_seqno."""
+    """When the expected data message arrives, the server answers `a | next_seqno`."""
     server = Server(scene, is_basic=bool(scene.known(Habits).first_acks))
     client = FakeClient(server)
     client.send(START)
