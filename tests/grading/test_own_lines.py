@@ -304,8 +304,8 @@ def test_a_fault_far_from_the_reply_is_shown(unhurried, tmp_path, lab, name, che
 def test_a_write_that_is_applied_twice_is_marked_at_its_retry(unhurried, tmp_path):
     work = planted(tmp_path, "6c", "server.py", "if entry.client_id:", "if False:")
     out = " ".join(unhurried("6c", work, "--only", "retry_gets_the_first").split())
-    first, marked = re.findall(r"(>? ?)\d+\. client calls SetVal", out)[:2]
-    assert ">" in marked and ">" not in first and "the retry was applied again" in out
+    write = re.search(r"> \d+\. (client calls SetVal\(.*?\))", out)
+    assert out[: write.start()].count(write[1]) == 1 and "the retry was applied again" in out
 
 
 @pytest.mark.slow
