@@ -108,7 +108,7 @@ class Walk:
     replies. The report shows at most the last twelve steps. The walk then goes on without the steps
     of the failed case, unless `scene.expects_failure`. It may take half of `scene.time_limit`.
 
-    To try the example, plant a rare bug, like `+ (request.n > 90)` after `self.total += request.n`.
+    To try the example, plant a rare bug: let the server add one too many if n is above 90.
     The report then has one step instead of 200, such as `Add(93) -> 94`.
 
     Args:
