@@ -19,10 +19,11 @@ from tests.lab06.disks import MEMBERS, Disk, Snapshot, StorageError, protocol, s
 from tests.lab06.released import LATER_VALUES, VALUES, printed, swap, unpack
 
 pytestmark = pytest.mark.ci
-FILES = dict.fromkeys(["format1", "format3/0", "format4/0", "format5/0"], "raft-0.sqlite3")
+EARLIER_FORMATS = ["format1", "format2/0", "format3/0", "format4/0", "format5/0"]
+FILES = dict.fromkeys([*EARLIER_FORMATS, "format6/0"], "raft-0.sqlite3")
 FILES["format2/0"] = "raft.sqlite3"
 STORED = dict.fromkeys(FILES, LATER_VALUES) | {"format1": VALUES}
-each_earlier_format = pytest.mark.parametrize("name", FILES)
+each_earlier_format = pytest.mark.parametrize("name", EARLIER_FORMATS)
 
 
 def opened(directory, server=0):
@@ -54,7 +55,7 @@ def test_term_vote_and_values_are_there_at_each_start(name, merged, tmp_path):
     assert execute(path, "PRAGMA user_version") == [(6,)]
 
 
-@pytest.mark.parametrize("name", ["format2/0", "format3/0", "format5/0"])
+@pytest.mark.parametrize("name", ["format2/0", "format3/0", "format5/0", "format6/0"])
 def test_a_released_snapshot_has_its_sessions_and_takes_changes(name, tmp_path):
     with closing(Disk(unpack(name, tmp_path), 0, MEMBERS)) as disk:
         before = disk.load()
@@ -75,7 +76,7 @@ def test_a_cluster_goes_on_in_the_shared_directory_of_format_1(start, tmp_path):
         assert ({key: cluster.value(n, key) for key in VALUES}, server.err) == (VALUES, "")
 
 
-@pytest.mark.parametrize("name", ["format4", "format5"])
+@pytest.mark.parametrize("name", ["format4", "format5", "format6"])
 def test_a_cluster_goes_on_with_the_values_and_the_results_of_a_release(start, name, tmp_path):
     for n in range(3):
         unpack(f"{name}/{n}", tmp_path / "data")

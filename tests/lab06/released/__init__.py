@@ -5,6 +5,7 @@
     format3/N/   16cfb94: the same
     format4/N/   8452a99: the same, and SWAPS of client 8 in its snapshot and of client 9 in its log
     format5/N/   b9e0069: the same
+    format6/N/   1255a9c: the same
     idle2/N/     cab5e79: after an election, without any value
 
 All servers were killed, so their write-ahead logs are not merged. The JSON files have the term and

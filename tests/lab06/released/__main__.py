@@ -58,6 +58,7 @@ def main() -> None:
         "format3": ("16cfb94", ".", commands),
         "format4": ("8452a99", ".", commands),
         "format5": ("b9e0069", ".", commands),
+        "format6": ("1255a9c", ".", commands),
         "idle2": ("cab5e79", ".", []),
     }
     with zipfile.ZipFile(ARCHIVE, "a", zipfile.ZIP_DEFLATED, compresslevel=9) as archive:
