@@ -110,7 +110,7 @@ class Shell(cmd.Cmd):
             self.show("")
 
     def preloop(self) -> None:
-        editing.set_up(self.redraw, self.complete)
+        editing.set_up(self.redraw, self.complete, lambda: self.at_prompt)
         self.history_file = editing.open_history()
         self.at_prompt = True
 

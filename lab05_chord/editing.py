@@ -15,6 +15,7 @@ from pathlib import Path
 try:
     import readline
     import termios
+    import tty
 except ImportError:
     AVAILABLE = False
 else:
@@ -25,11 +26,15 @@ FOREGROUND_POLL = 0.05  # s; a shell sends no signal when `fg` brings back a job
 
 
 def set_up(
-    redraw: Callable[[], None], complete: Callable[[str, int], str | None] | None = None
+    redraw: Callable[[], None],
+    complete: Callable[[str, int], str | None] | None = None,
+    is_at_prompt: Callable[[], bool] = lambda: False,
 ) -> None:
     """Let Tab call `complete`; after Ctrl-Z and `fg`, go on editing and call `redraw`."""
 
     def suspend(number: int, frame: object) -> None:
+        if is_libedit() and is_at_prompt():
+            _take_over_from_libedit()
         restore_mode, was_editing = save_mode(), is_editing()
         signal.signal(signal.SIGTSTP, signal.SIG_DFL)
         signal.raise_signal(signal.SIGTSTP)  # returns when the process is continued
@@ -44,6 +49,20 @@ def set_up(
         readline.set_completer(complete)
         readline.set_completer_delims(" \t")
         readline.parse_and_bind("bind ^I rl_complete" if is_libedit() else "tab: complete")
+
+
+def _take_over_from_libedit() -> None:
+    """Leave signals and terminal as GNU readline has them at Ctrl-Z, for the rest of this line.
+
+    While it reads a line, libedit has signal handlers of its own, which change the terminal's mode.
+    The one for Ctrl-Z has just ended the editing. The others would stop a job in the background,
+    at `bg` and even at `kill`.
+    """
+    for number in (signal.SIGCONT, signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM):
+        signal.signal(number, signal.getsignal(number))  # the handler that Python has set
+    if not is_in_background():
+        with contextlib.suppress(termios.error):  # the window has been closed
+            tty.setcbreak(0, termios.TCSANOW)  # With the next key, libedit sets its own mode.
 
 
 def is_editing() -> bool:

@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import ctypes.util
 import gc
 import random
 import shutil
@@ -161,6 +162,17 @@ def patched(tmp_path_factory):
         return {"PYTHONPATH": str(folder)}
 
     return environment
+
+
+@pytest.fixture(params=["Python's own", "libedit"])
+def line_editor(request):
+    """Return the environment of a script whose module `readline` uses this library (Linux)."""
+    if request.param != "libedit":
+        return {}
+    library = ctypes.util.find_library("edit")
+    if not library:
+        pytest.skip("needs libedit")
+    return {"LD_PRELOAD": library}
 
 
 @pytest.fixture

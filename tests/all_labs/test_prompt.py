@@ -56,7 +56,10 @@ def test_tab_completes_commands_and_all_else_arrives_as_it_was_typed(spawn, scri
 
 @pytest.mark.linux
 @pytest.mark.skipif(not shutil.which("bash"), reason="needs bash")
-def test_a_prompt_comes_back_from_the_background_and_can_be_ended_there(spawn, script):
+@pytest.mark.parametrize("same_line", [False, True])
+def test_a_prompt_comes_back_from_the_background_and_can_be_ended_there(
+    spawn, script, line_editor, same_line
+):
     need("psutil")
     import psutil
 
@@ -68,7 +71,8 @@ def test_a_prompt_comes_back_from_the_background_and_can_be_ended_there(spawn, s
         bash.expect(r"&\s")
         wait_until(lambda: client.status() == psutil.STATUS_SLEEPING, "it to run")
 
-    options = {"tty": True, "env": {"PS1": "$ ", "HISTFILE": os.devnull, "LC_ALL": "C"}}
+    environment = {"PS1": "$ ", "HISTFILE": os.devnull, "LC_ALL": "C", **line_editor}
+    options = {"tty": True, "env": environment}
     bash = spawn(shutil.which("bash"), "--norc", interpreter=(), cwd=script.parent, **options)
     bash.send(f"'{sys.executable}' {script.name}")
     bash.expect("> ")
@@ -79,8 +83,11 @@ def test_a_prompt_comes_back_from_the_background_and_can_be_ended_there(spawn, s
     bash.send("fg")
     bash.expect("> get k")
     assert not termios.tcgetattr(bash.out_stream.fd)[3] & termios.ICANON
-    bash.send("ey")
-    bash.expect(r"got 'get key'\s+> ")
+    bash.write("ey")
+    bash.expect("ey")
+    if not same_line:
+        bash.send("")
+        bash.expect(r"got 'get key'\s+> ")
     send_to_background()
     client.send_signal(signal.SIGTERM)
     bash.expect("goodbye")

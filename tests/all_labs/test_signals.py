@@ -63,10 +63,10 @@ def test_ctrl_c_and_ctrl_d_at_the_prompt_end_an_interactive_client_with_0(
 @pytest.mark.parametrize("script, arguments", PROMPTS)
 @pytest.mark.linux
 def test_a_client_suspended_with_ctrl_z_comes_back_and_can_be_told_to_end(
-    spawn, tmp_path, script, arguments
+    spawn, tmp_path, script, arguments, line_editor
 ):
     (tmp_path / "shell.py").write_text(JOB_CONTROL)
-    shell = spawn(tmp_path / "shell.py", ROOT / script, *arguments, tty=True)
+    shell = spawn(tmp_path / "shell.py", ROOT / script, *arguments, tty=True, env=line_editor)
     shell.expect("> ")
     shell.write("\x1a")
     shell.expect("suspended")
