@@ -1,11 +1,17 @@
 """What the record of any check of lab 1 can prove: a corrupt file, a skipped piece, a stall."""
 
-import os
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from labtools.author import Box, Datagram, History, Record, RowsPicture, Unsafe
-from labtools.grading.checks.lab01.protocol import ABANDON_AFTER, DATA, START, ack_number, show
+from labtools.grading.checks.lab01.protocol import (
+    ABANDON_AFTER,
+    DATA,
+    START,
+    ack_number,
+    common_length,
+    show,
+)
 
 _MOST_BOXES = 20
 
@@ -58,7 +64,7 @@ def acknowledged_files_are_whole(history: History) -> Unsafe | None:
         may_be_unfinished = saved.older is not None or sent.startswith(found.rstrip(b"\0"))
         if found in (sent, saved.older) or (may_be_unfinished and not saved.is_final):
             continue
-        same = len(os.path.commonprefix([sent, found]))
+        same = common_length(sent, found)
         return Unsafe(
             f"{saved.name} has the {len(sent)} bytes of the file that was sent",
             f"it has {len(found)} bytes, of which the first {same} are right",

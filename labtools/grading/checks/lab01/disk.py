@@ -1,14 +1,19 @@
 """The files that the submission's server saves."""
 
 import contextlib
-from os.path import commonprefix
 from pathlib import Path
 
 import psutil
 
 from labtools.author import Program, Scene, wait
 from labtools.grading.checks.lab01.peers import SOURCE_DATE, has_caught_up, wrong
-from labtools.grading.checks.lab01.protocol import CORRUPT, OWN_NAME, SAVE_TIME, Habits
+from labtools.grading.checks.lab01.protocol import (
+    CORRUPT,
+    OWN_NAME,
+    SAVE_TIME,
+    Habits,
+    common_length,
+)
 
 _MOST_READ = 2_000_000  # bytes of a wrong file; more than any check sends
 _PROOF = 16  # bytes that are not equal by chance
@@ -57,7 +62,7 @@ class Target:
         is_final = is_due and path and self._is_done_with(path)
         if (found := _read(path)) is None or found in (self._older, self.data):
             return
-        same = len(commonprefix([self.data, found]))
+        same = common_length(self.data, found)
         # A file that is being written is a beginning of the data, perhaps in reserved space.
         if is_final or (self._older is None and same < len(found.rstrip(b"\0"))):
             seen = f"the file has {len(found)} bytes, of which the first {same} are right"

@@ -5,7 +5,6 @@ The client's timer may run out at any time, so a retry of the message in flight 
 
 import socket
 import time
-from os.path import commonprefix
 
 from labtools.author import GRADER, HOST, Failed, Scene, UdpPeer, failure
 from labtools.grading.checks.lab01 import peers, protocol
@@ -139,7 +138,8 @@ class FakeServer:
 
     def _expect_bytes(self, sent: bytes, offset: int, harm: str = "") -> None:
         if not self._data.startswith(sent, offset):
-            same = len(commonprefix([sent, due := self._data[offset:]]))
+            due = self._data[offset:]
+            same = protocol.common_length(sent, due)
             expected = f"the file's bytes; from offset {offset + same} on: {due[same:][:20]!r}"
             raise self.wrong(expected, repr(sent[same:][:20]), harm=harm)
 

@@ -92,6 +92,14 @@ def show(datagram: bytes) -> str:
     return repr(datagram[:160])[2:-1] or "an empty datagram"
 
 
+def common_length(first: bytes, second: bytes) -> int:
+    """Return how many bytes at the beginning of the two are equal."""
+    for offset, (one, other) in enumerate(zip(first, second, strict=False)):
+        if one != other:
+            return offset
+    return min(len(first), len(second))
+
+
 def content(scene: Scene, size: int) -> bytes:
     """Return random letters: only the checks about raw data need more than text."""
     return scene.random.randbytes(size).translate((string.ascii_letters.encode() * 5)[:256])
