@@ -2,7 +2,8 @@
 """Compile the .proto of this folder in place, when its stubs are missing or stale.
 
 For service.proto that does the same as this command, and then adds a last line to each stub. The
-line tells from which text, and for which versions of the compiler and of protobuf, it was made.
+line has a checksum of the .proto and of the stub itself, and the versions of the compiler and of
+protobuf. A stub whose last line does not fit is written anew, so do not edit one.
 
     python3 -m grpc_tools.protoc -I. --python_out=. --grpc_python_out=. --pyi_out=. service.proto
 """
@@ -25,6 +26,8 @@ _FOLDER = Path(__file__).resolve().parent
 _ENDINGS = "_pb2.py", "_pb2_grpc.py", "_pb2.pyi"
 _OUTPUTS = "--python_out", "--grpc_python_out", "--pyi_out"
 _IMPORT = re.compile(rb"""\bimport[\w\s]*["'](.+?)["']""")
+_STRING_OR_COMMENT = re.compile(rb"""(?s)((["'])(?:\\.|[^\\])*?\2)|//[^\n]*|/\*.*?\*/""")
+_ROOM = 200_000  # bytes; three times what the stubs of any lab need
 _FIRST_WITH_PYI = [1, 49]  # of grpcio-tools; an older one cannot work at all
 _LOCK = threading.RLock()  # The working directory and sys.path belong to all threads.
 _UPGRADE = "in a virtual environment, run `python3 -m pip install --upgrade grpcio-tools`"
@@ -45,6 +48,8 @@ def up_to_date(filename: str) -> Iterator[None]:
             cleanup.callback(sys.path.remove, folder)
         except (OSError, ValueError) as error:
             raise ImportError(f"cannot compile {filename}: {error}", path=filename) from None
+        # Python may have listed the folder before this script, or another one, wrote the stubs.
+        importlib.invalidate_caches()
         try:
             yield
         except Exception as error:  # A stub refuses a grpcio or protobuf older than its compiler.
@@ -56,19 +61,18 @@ def _folder_with_stubs(filename: str, cleanup: contextlib.ExitStack) -> Path:
     sources, version = _sources(filename), _compiler_version()
     if [int(number) for number in version.split(".")[:2]] < _FIRST_WITH_PYI:
         raise ValueError(f"needs grpcio-tools 1.66 or later, not {version}; {_UPGRADE}")
-    digest = hashlib.sha256(b"".join(sources.values())).hexdigest()[:16]
-    stamp = f"# From {digest}, by grpcio-tools {version}, protobuf {google.protobuf.__version__}\n"
+    source = b"".join(sources.values())
     names = [name.removesuffix(".proto") + ending for name in sources for ending in _ENDINGS]
-    if all(_ends_with(_FOLDER / name, stamp) for name in names):
+    if all(_is_fresh(_FOLDER / name, source, version) for name in names):
         return _FOLDER
-    temporary = Path(cleanup.enter_context(tempfile.TemporaryDirectory()))
+    temporary = _temporary_folder(cleanup)
     _compile(list(sources), temporary)
     try:
         for name in names:
-            _replace(_FOLDER / name, (temporary / name).read_bytes() + stamp.encode())
+            code = (temporary / name).read_bytes()
+            _replace(_FOLDER / name, code + _stamp(code, source, version))
     except OSError:
         return temporary
-    importlib.invalidate_caches()
     return _FOLDER
 
 
@@ -77,8 +81,10 @@ def _sources(filename: str) -> dict[str, bytes]:
     sources, waiting = {}, [filename]
     for name in waiting:
         sources[name] = (_FOLDER / name).read_bytes()
-        imported = map(os.fsdecode, _IMPORT.findall(sources[name]))
-        waiting += [it for it in imported if it not in waiting and (_FOLDER / it).is_file()]
+        without_comments = _STRING_OR_COMMENT.sub(rb"\1 ", sources[name])
+        for imported in map(os.fsdecode, _IMPORT.findall(without_comments)):
+            if imported not in waiting and (_FOLDER / imported).is_file():
+                waiting.append(imported)
     return sources
 
 
@@ -92,11 +98,36 @@ def _compiler_version() -> str:
     return VERSION
 
 
-def _ends_with(path: Path, stamp: str) -> bool:
+def _stamp(code: bytes, source: bytes, version: str) -> bytes:
+    """Return the last line for a stub with this code, which the compiler has made of `source`."""
+    checksum = hashlib.sha256(source + code).hexdigest()[:16]
+    tools = f"grpcio-tools {version}, protobuf {google.protobuf.__version__}"
+    return f"# Checksum {checksum}, by {tools}\n".encode()
+
+
+def _is_fresh(stub: Path, source: bytes, version: str) -> bool:
     try:
-        return path.read_text("utf-8", "replace").endswith(stamp)
+        lines = stub.read_bytes().splitlines(keepends=True)
     except OSError:
         return False
+    code = b"".join(lines[:-1])
+    return lines[-1:] == [_stamp(code, source, version)]
+
+
+def _temporary_folder(cleanup: contextlib.ExitStack) -> Path:
+    """Return an empty folder with room for the stubs: in the system's place, or else in this one.
+
+    The room is tried out first, since the compiler fails alike for a full disk and for a typo.
+    """
+    for parent in (None, _FOLDER):
+        try:
+            folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory(dir=parent)))
+            with tempfile.TemporaryFile(dir=folder) as probe:
+                probe.write(bytes(_ROOM))
+            return folder
+        except OSError as error:
+            reason = error.strerror
+    raise OSError(f"neither the temporary folder nor {_FOLDER} can take the stubs ({reason})")
 
 
 def _compile(names: list[str], target: Path) -> None:

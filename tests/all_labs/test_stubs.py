@@ -81,12 +81,25 @@ def test_stubs_are_made_anew_for_another_version(folder, name):
 
 
 @pytest.mark.parametrize("stub", STUBS)
-def test_a_stub_that_is_cut_short_is_made_anew(folder, stub):
+def test_a_stub_that_is_cut_short_or_edited_is_made_anew(folder, stub):
     output(folder, "import server")
     whole = (folder / stub).read_bytes()
-    (folder / stub).write_bytes(whole[:300])
-    output(folder, "import server")
-    assert (folder / stub).read_bytes() == whole
+    for damaged in (whole[:300], b"", whole.replace(b"import", b"imprt", 1)):
+        (folder / stub).write_bytes(damaged)
+        output(folder, "import server")
+        assert (folder / stub).read_bytes() == whole
+
+
+def test_stubs_that_another_script_has_written_within_the_same_second_are_found(folder):
+    code = """if True:
+        import os, subprocess, sys
+        import proto_stubs  # Python lists the folder, which has no stubs yet.
+        before = os.stat(".")
+        subprocess.run([sys.executable, "-c", "import server"], check=True)
+        os.utime(".", ns=(before.st_atime_ns, before.st_mtime_ns))
+    """
+    (folder / "__pycache__").mkdir(exist_ok=True)
+    assert output(folder, f"{code}\n{FIELDS}", PYTHONPATH=str(folder)) == "number parts"
 
 
 def test_stubs_from_protoc_itself_do_not_hide_a_later_edit(folder):
@@ -111,6 +124,49 @@ def test_a_proto_may_import_well_known_types_and_files_of_its_own(folder):
     assert output(folder, code) == "hour"
     edit(folder / "more/clock.proto", "hour", "minute")
     assert output(folder, code) == "minute"
+
+
+def test_an_import_in_a_comment_does_not_count_and_a_string_begins_no_comment(folder):
+    (folder / "draft.proto").write_text("This does not compile.")
+    (folder / "clock.proto").write_text('syntax = "proto3"; message Time { int32 hour = 1; }')
+    with open(folder / "service.proto", "a") as proto:
+        proto.write(r"""
+            // We don't import "draft.proto";
+            /* Nor here:
+               import 'draft.proto'; */
+            option go_package = "a\"//b/*"; import /* "draft.proto" */ "clock.proto";
+            message Alarm { Time time = 1; }  // */
+        """)
+    assert output(folder, FIELDS) == "number parts"
+    assert stubs_in(folder) == ["clock_pb2.py", "clock_pb2.pyi", "clock_pb2_grpc.py", *STUBS]
+
+
+def test_stubs_are_written_although_the_temporary_folder_is_missing(folder):
+    before = set(os.listdir(folder))
+    code = f"import tempfile; tempfile.tempdir = 'missing'; {FIELDS}"
+    assert output(folder, code) == "number parts"
+    assert set(os.listdir(folder)) - before - {"__pycache__"} == set(STUBS)
+
+
+@pytest.mark.linux
+@pytest.mark.parametrize("is_read_only", [False, True])
+def test_a_full_temporary_folder_stops_only_a_script_in_a_read_only_folder(
+    folder, tmp_path_factory, is_read_only
+):
+    own_mounts = ["unshare", "--map-root-user", "--mount"]
+    if not shutil.which("unshare") or python(folder, "-V", before=own_mounts).returncode:
+        pytest.skip("needs a mount namespace")
+    mount = 'mount -t tmpfs -o size=8k tmpfs "$TMPDIR" && exec "$@"'
+    before = [*own_mounts, "sh", "-c", mount, "sh", "setpriv", "--bounding-set=-dac_override"]
+    if is_read_only:
+        folder.chmod(0o555)
+    temporary = str(tmp_path_factory.mktemp("temporary"))
+    done = python(folder, "server.py", "--help", before=before, TMPDIR=temporary)
+    if is_read_only:
+        assert done.returncode == 1 and done.stderr.count("\n") == 1
+        assert "neither the temporary folder nor" in done.stderr
+    else:
+        assert (done.returncode, done.stderr, stubs_in(folder)) == (0, "", STUBS)
 
 
 @pytest.mark.linux
