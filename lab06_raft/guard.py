@@ -79,6 +79,12 @@ class Guard:
             self._committed = self._log.snapshot_index or next(writes, 0)
         self._text = ids_to_text(self._ids)
 
+    def restore_commit_index(self) -> None:
+        """Apply the entries that were committed before this start, without waiting for a leader."""
+        # While an id is unknown, the saved index may be no more than the assumption above.
+        if _UNKNOWN not in self._ids.values():
+            self._raft.replica.commit(self._committed)
+
     def tell(self) -> str:
         """Return the ids that go with a message."""
         if self._log.last_index or self.is_recovering:
@@ -203,7 +209,7 @@ class Guard:
 
     @property
     def _commit_index(self) -> int:
-        """Unlike the core's, it outlasts a restart."""
+        """The core's, or the saved one if the core has not taken that over."""
         return max(self._committed, self._raft.commit_index)
 
     # The disk

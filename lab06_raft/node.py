@@ -102,7 +102,9 @@ class Node:
         self._after_next: dict[Callable, None] = {}
 
     def start(self) -> None:
-        """Announce the first state and let the timer run."""
+        """Apply what is known to be committed, announce the first state, and let the timer run."""
+        if self._guard:
+            self._guard.restore_commit_index()
         state = self._announced()
         self._announce(state._replace(role=None), state)
         self.raft.restart_timer(self.loop.time())

@@ -97,6 +97,10 @@ class Peer:
         method = getattr(stub, type(request).__name__.removesuffix("Request"))
         return await self._answer(method(message, timeout=timeout))
 
+    async def get_value(self, request: Any, timeout: float) -> Any:
+        """Pass a client's GetVal on; return the reply, which may be large, or None."""
+        return await self._answer(self._large.GetVal(request, timeout=timeout))
+
     async def _send(self, method: str, message):
         """Make one of a leader's calls, and let the pace learn from it; None if it is muted."""
         if self.is_muted:

@@ -15,7 +15,7 @@ from peer_service import MAX_INDEX, Context, Message, PeerServicer
 from peers import messages
 from reports import state_of, watch
 from rpc import grpc
-from waiting import COMMIT_TIMEOUT
+from waiting import COMMIT_TIMEOUT, READ_TIMEOUT
 
 logger = logging.getLogger(__name__)
 
@@ -35,6 +35,7 @@ class RaftServicer(PeerServicer):
         self.addresses = addresses
         self.printer = printer
         self._listing_turn = asyncio.Lock()
+        self._last_forwarded = 0  # index of the latest write that a leader has committed for it
 
     async def GetLeader(self, request: Message, context: Context) -> Message:
         await self._check(context)
@@ -209,24 +210,46 @@ class RaftServicer(PeerServicer):
                 task.cancel()
 
     async def _copied(self, reply: Message, timeout: float) -> Message:
-        """Return the leader's reply once the entry is here, so that the client can read it here."""
+        """Return the leader's reply once the entry is here, so that the client can read it here.
+
+        A server that is far behind cannot wait for that. It passes reads on until it has the entry.
+        """
+        if not reply.success:
+            return reply
         place = protocol.Place(reply.index, reply.term)
-        raft = self.raft
-        is_here = lambda: raft.commit_index >= place.index or raft.log.holds(*place)  # noqa: E731
-        if reply.success and await self.node.waiting.until(is_here, timeout):
-            self.node.step(raft.learn_commit, place)
+
+        def is_here() -> bool:
+            return self.raft.commit_index >= place.index or self.raft.log.holds(*place)
+
+        if await self.node.waiting.until(is_here, timeout):
+            self.node.step(self.raft.learn_commit, place)
+        self._last_forwarded = max(self._last_forwarded, place.index)
         return reply
 
     async def GetVal(self, request: Message, context: Context) -> Message:
         await self._check(context)
         logger.info("%s: getval %s", context.peer(), request.key)
         leads = bool(self.raft.leadership)
+        if not leads and self.raft.commit_index < self._last_forwarded:
+            return await self._read_at_leader(request, context)
         confirmed = leads and await self.node.waiting.confirm_read()
         await self._check(context)
         value = self.raft.values.get(request.key)
         return messages.GetValReply(
             success=value is not None, value=value, confirmed=confirmed, asked_as_leader=leads
         )
+
+    async def _read_at_leader(self, request: Message, context: Context) -> Message:
+        """Answer with the leader's value, since this server lacks a write that went through it."""
+        reply = None
+        if self.raft.leader_id is not None:
+            reply = await self.node.peers[self.raft.leader_id].get_value(request, READ_TIMEOUT)
+        await self._check(context)
+        if not (reply and reply.confirmed):
+            reason = "this server is catching up, and no leader has answered the read for it"
+            await context.abort(grpc.StatusCode.UNAVAILABLE, reason)
+        # Without `confirmed`, or a client would take this server for the leader.
+        return messages.GetValReply(success=reply.success, value=reply.value)
 
     async def List(self, request: Message, context: Context) -> AsyncIterator[Message]:
         await self._check(context)

@@ -179,6 +179,16 @@ def test_a_file_of_an_earlier_format_keeps_its_first_write_but_not_its_last(entr
     assert guard._contradicts(append(2, (1, 1), [entry]))
 
 
+def test_the_first_write_of_an_earlier_format_is_not_applied_on_that_assumption():
+    core = server(log=[Entry(1), Entry(1, "a", "1")], term=1)
+    record = protocol.Record({})
+    for _ in range(2):  # The second start finds the assumption on the disk.
+        guard = Guard(core, record, 7)
+        guard.restore_commit_index()
+        record = guard.add_record(core.take_unsaved()).record
+        assert (record.committed, core.values) == (2, {})
+
+
 def test_a_snapshot_may_lack_a_session_that_has_made_room():
     it = server(log=[Entry(1, "a", "1", 7, 1)], term=1)
     sessions = tuple((client, 1) for client in range(100, 10_100))

@@ -63,6 +63,17 @@ def test_a_value_survives_the_loss_of_the_leader_that_committed_it(start):
     wait_until(lambda: cluster.value(old, "a") == "1", "the value at the restarted server")
 
 
+def test_a_follower_that_is_stopped_and_started_alone_shows_a_write_that_went_through_it(start):
+    cluster = start(3, "--data-dir", "data")
+    follower = cluster.followers()[0]
+    cluster.write("a", "1", through=[follower])
+    for server in cluster.servers:
+        server.interrupt()
+    assert [server.wait() for server in cluster.servers] == [0, 0, 0]
+    cluster.start(follower).expect("The server starts")
+    assert cluster.value(follower, "a") == "1"
+
+
 def test_a_write_passed_on_to_a_hung_leader_is_answered_before_the_client_gives_up(three):
     leader, (follower, *_) = three.roles()
     three.servers[leader].pause()
