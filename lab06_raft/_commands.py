@@ -6,7 +6,9 @@ of them another value than its default. Raft, the network and the disk never loo
 
 `apply` gets the value of the key, or None if the key is absent. It returns the result, True or
 False, and the new value, or None to delete the key. After False, the value stays as it is. Every
-server runs `apply` on its own, so it must not raise, nor depend on a clock or on chance.
+server runs `apply` on its own, so it must not depend on a clock or on chance. If it raises, the
+server exits: it cannot skip a committed entry without the risk that its values differ from those
+of the others. So answer False where a command does not fit the value.
 """
 
 from typing import Any, NamedTuple, TypeAlias
@@ -51,6 +53,10 @@ AnyEntry: TypeAlias = Any  # of one of these kinds
 
 class UnknownCommand(Exception):
     """An entry has fields that no kind of this server has."""
+
+
+class CommandFailed(Exception):
+    """A committed entry could not be applied; `__cause__` is the exception of its command."""
 
 
 def entry_of(common: tuple, more: dict[str, Any]) -> AnyEntry:

@@ -17,9 +17,10 @@ from collections.abc import Awaitable, Callable
 from concurrent.futures import Executor
 from functools import cache, partial
 from types import SimpleNamespace
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import cli
+from _commands import CommandFailed
 from _versions import Versions
 from guard import Guard, OtherCluster, OtherHistory
 from protocol import Call, InstallSnapshotReply, RequestVoteReply, RequestVoteRequest, Unsaved
@@ -47,6 +48,19 @@ _OTHER_HISTORY = (
     "the leader, server {}, lacks entries that count as committed here; perhaps a majority has"
     ' forgotten them. The files are kept: see "Two histories" in docs/raft.md'
 )
+_COMMAND_FAILED = (
+    "{}. The command is committed, so every server will fail at it: mend its `apply` in"
+    " _commands.py, and restart all servers"
+)
+
+
+def _call_core(action: Callable, *args: object) -> Any:
+    """Call a method of the core that may commit entries; end the process if a command raises."""
+    try:
+        return action(*args)
+    except CommandFailed as failure:
+        traceback.print_exception(failure.__cause__)
+        os._exit(cli.complain(_COMMAND_FAILED.format(failure)))
 
 
 class Announced(NamedTuple):
@@ -104,7 +118,7 @@ class Node:
     def start(self) -> None:
         """Apply what is known to be committed, announce the first state, and let the timer run."""
         if self._guard:
-            self._guard.restore_commit_index()
+            _call_core(self._guard.restore_commit_index)
         state = self._announced()
         self._announce(state._replace(role=None), state)
         self.raft.restart_timer(self.loop.time())
@@ -113,7 +127,7 @@ class Node:
     def step(self, action: Callable, *args):
         """Call a method of the core; save and announce the change, and make the core's calls."""
         before = self._announced()
-        result = action(*args)
+        result = _call_core(action, *args)
         self._begin_save()
         if (after := self._announced()) != before:
             self._when_saved(partial(self._announce, before, after))
@@ -204,7 +218,7 @@ class Node:
             unsaved = self._guard.add_record(unsaved)
         if self._executor is None:
             self._save(unsaved)
-            self.raft.mark_saved(unsaved)
+            _call_core(self.raft.mark_saved, unsaved)
         else:
             self._is_saving, self._save_began = True, self.loop.time()
             saved = self.loop.run_in_executor(self._executor, self._save, unsaved)

@@ -17,6 +17,7 @@ entries that leave the log have changed.
 
 from typing import NamedTuple
 
+from _commands import CommandFailed
 from log import Log
 from protocol import Entry, Place, Saved, Snapshot, UnsavedUpgrade
 from state_machine import MAX_SESSIONS, StateMachine
@@ -79,11 +80,19 @@ class Replica:
         return True
 
     def commit(self, index: int) -> None:
-        """Advance the commit index and apply what it has passed (§5.3)."""
+        """Advance the commit index and apply what it has passed (§5.3).
+
+        Raises:
+            CommandFailed: a command has raised an exception; the index stays before its entry.
+        """
         machine, start = self.machine, self.log.snapshot_index
         for entry in self.log.entries[self.commit_index - start : max(index - start, 0)]:
+            try:
+                value = machine.apply(self.commit_index + 1, entry)[1]
+            except Exception as error:
+                command = f"{type(entry).__name__} to the key {entry.key[:100]!r}"
+                raise CommandFailed(f"cannot apply {command}") from error
             self.commit_index += 1
-            value = machine.apply(self.commit_index, entry)[1]
             if value and value is not entry.value:  # A computed value takes memory beside the log.
                 self._peak_size += len(value)  # So it counts as space that a compaction frees.
             if machine.size > self._peak_size:

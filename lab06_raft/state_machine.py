@@ -61,6 +61,9 @@ class StateMachine:
             self._changes[index] = _NOTHING
             return _NOTHING
         result, value = entry.apply(old := self.values.get(key))
+        if result and not (value is None or isinstance(value, str)):
+            kind = type(value).__name__
+            raise TypeError(f"the new value from `apply` must be str or None, not {kind}")
         if client_id:
             if (has_result := version_of(entry)) or client_id in self.results:
                 self._keep_result(entry, bool(result) if has_result else None)

@@ -8,6 +8,7 @@ from importlib import import_module
 import pytest
 
 from labtools.catalog import ROOT
+from labtools.common.waiting import wait_until
 from tests.lab06.cluster import SERVER, messages
 from tests.lab06.core import append, leader
 from tests.lab06.disks import MEMBERS, Disk, unsaved
@@ -18,6 +19,7 @@ from tests.support.marks import seeds
 from tests.support.releases import unpacked
 
 commands, peers = load(ROOT / "lab06_raft/_commands.py"), load(ROOT / "lab06_raft/peers.py")
+replica = load(ROOT / "lab06_raft/replica.py")
 TEXTS = ["", "0", "k", "\0'\"", "я\U0001fae8", "x" * 70_000]
 SAMPLES = {int: [0, 1, 2**63 - 1], bool: [False, True], str: TEXTS, str | None: [None, *TEXTS]}
 COUNTER = """
@@ -46,18 +48,30 @@ def test_a_leader_appends_as_many_commands_of_a_request_as_may_wait():
     assert not it.leadership.propose(*[commands.Entry(key="k")] * 9) and it.log.last_index == 4
 
 
-@pytest.mark.slow
-@pytest.mark.ci
-def test_a_new_command_waits_for_all_servers_and_survives_restarts(start, tmp_path, monkeypatch):
+def edit(path, old, new):
+    text = path.read_text("utf-8")
+    assert old in text
+    path.write_text(text.replace(old, new), "utf-8")
+
+
+@pytest.fixture
+def lab(tmp_path):
+    """A copy of the lab with the command of COUNTER, which its library has in place of `delete`."""
     lab = shutil.copytree(ROOT / "lab06_raft", tmp_path / "counting")
-    monkeypatch.syspath_prepend(tmp_path)
     for file, old, new in [
         ("raft.proto", "bool deletes = 8;", "bool deletes = 8; bool counts = 9;"),
         ("_commands.py", "\n# The version", f"{COUNTER}# The version"),
         ("_commands.py", "SwapEntry: 1}", "SwapEntry: 1, CountEntry: 2}"),
         ("raft_client/_cluster.py", '""), deletes=True', '""), counts=True'),  # in `delete`
     ]:
-        (lab / file).write_text((lab / file).read_text("utf-8").replace(old, new), "utf-8")
+        edit(lab / file, old, new)
+    return lab
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+def test_a_new_command_waits_for_all_servers_and_survives_restarts(start, lab, monkeypatch):
+    monkeypatch.syspath_prepend(lab.parent)
     cluster = start(3, "--data-dir", "data", script=unpacked("b9e0069") / SERVER)
     with client_of(cluster, import_module("counting.raft_client").Client) as store:
         count = store.delete
@@ -80,3 +94,56 @@ def test_a_new_command_waits_for_all_servers_and_survives_restarts(start, tmp_pa
     stop(cluster, 0)
     cluster.script = SERVER
     assert cluster.start(0).wait() == 1 and "does not know" in cluster.servers[0].err
+
+
+def count_at(cluster, lab, key):
+    """Start a program that sends the command of COUNTER."""
+    addresses = [f"127.0.0.1:{port}" for port in cluster.ports]
+    code = f"import raft_client; raft_client.Client(*{addresses}).delete({key!r})"
+    (lab / "count.py").write_text(code)
+    return cluster.spawn(lab / "count.py")
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+def test_a_command_that_raises_ends_the_servers_until_its_code_is_mended(start, lab):
+    cluster = start(3, "--data-dir", "data", script=lab / "server.py")
+    cluster.write("n", "abc")
+    await_catch_up(cluster)
+    counting = count_at(cluster, lab, "n")
+    wait_until(lambda: sum(server.running for server in cluster.servers) < 2, "the servers' end")
+    counting.kill()
+    for server in [server for server in cluster.servers if not server.running]:
+        assert server.wait() == 1
+        *traceback, exception, advice = server.err.splitlines()
+        assert "    return True, str(int(old or 0) + 1)" in traceback
+        assert exception == "ValueError: invalid literal for int() with base 10: 'abc'"
+        assert advice.startswith("server.py: cannot apply CountEntry to the key 'n'.")
+    stop(cluster, 0, 1, 2)
+    edit(lab / "_commands.py", "int(old or 0)", "int(old or '0', 16)")
+    for n in range(3):
+        cluster.start(n)
+    fill(cluster, dict.fromkeys("abcdef", "x" * 900_000))  # The log is compacted.
+    await_catch_up(cluster)
+    assert [cluster.value(n, "n") for n in range(3)] == [str(0xABC + 1)] * 3
+    assert [server.err for server in cluster.servers] == [""] * 3
+
+
+def test_a_command_that_raises_ends_a_single_server_without_a_disk(start, lab):
+    cluster = start(1, script=lab / "server.py")
+    cluster.write("n", "abc")
+    count_at(cluster, lab, "n")
+    assert cluster.servers[0].wait() == 1 and "ValueError" in cluster.servers[0].err
+
+
+@pytest.mark.parametrize("answer", [(True, 1), (True, b"1"), (True, ["1"]), "1", None], ids=repr)
+def test_a_command_that_answers_in_another_form_fails_and_changes_nothing(answer):
+    class Odd(commands.Entry):
+        def apply(self, old):
+            return answer
+
+    log = [commands.Entry(1, "n", "0"), Odd(1, "n", client_id=7, sequence=1)]
+    copy = replica.Replica(replica.Saved(log=log), replica.Limits())
+    with pytest.raises(commands.CommandFailed, match="cannot apply Odd to the key 'n'"):
+        copy.commit(2)
+    assert (copy.commit_index, copy.machine.values, copy.machine.sessions) == (1, {"n": "0"}, {})
