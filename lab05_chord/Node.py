@@ -156,6 +156,11 @@ class Servicer(services.NodeServiceServicer):
             return await self._admission.run(operation, rule, _HOP_WAIT, _STREAM)
         return await rule()  # It waits for nothing, so it costs no more than a refusal.
 
+    @handler
+    async def probe(self, request):
+        """Call another node for the registry."""
+        return await self.member.probe(request)
+
     digest = rpc_of(Member.digest)
     fetch = rpc_of(Member.fetch)
     replicate = rpc_of(Member.replicate)

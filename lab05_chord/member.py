@@ -6,7 +6,7 @@ Each of its RPCs is a method of the same name. Each of its parts has a file of i
 import math
 
 import messages
-from chord import REPLICAS, View
+from chord import REPLICAS, Node, View
 from host import Host, try_call
 from lookup import Lookup
 from place import Contact, Entry, Exit, Place
@@ -298,6 +298,13 @@ class Member:
             self.place.check_ring(view.ring)
         self.adopt(view)
         return messages.Ack(True, process=self.process)
+
+    async def probe(self, request: messages.Probe) -> messages.Ack:
+        """Tell the registry which process answers this node at an address, see _reachability.py."""
+        empty = View(ring=request.ring)  # To install it changes nothing, but checks the ring.
+        self.install(empty)
+        reply = await try_call(self.host, Node(-1, request.address), "install", empty)
+        return reply or messages.Ack(False)
 
     def grant_lease(self, request: messages.LeaseRequest) -> messages.Ack:
         """Let a predecessor serve, see place.py."""

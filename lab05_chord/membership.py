@@ -2,9 +2,10 @@
 
 Changes
     A newcomer first gets an id reserved and copies its records. It is admitted when it answers at
-    its address, and all nodes that the last change affected are in sync. So the records of an arc
-    are never more than one change away from where they are looked for. A node that is silent for
-    SILENCE_TIMEOUT is dropped, if that is safe: failure_detector.py decides.
+    its address, can work with the members (_reachability.py), and all nodes that the last change
+    affected are in sync. So the records of an arc are never more than one change away from where
+    they are looked for. A node that is silent for SILENCE_TIMEOUT is dropped, if that is safe:
+    failure_detector.py decides.
 
 A registry that is restarted
     Nodes serve on without it (see place.py) and tell a new one the newest view. It gives no lease
@@ -20,6 +21,7 @@ A registry that is restarted
 from collections.abc import Iterable
 
 import messages
+from _reachability import why_cut_off
 from chord import MAX_EPOCH, Node, View
 from failure_detector import FailureDetector
 from host import Host, try_call
@@ -122,26 +124,32 @@ class Membership:
         return await try_call(self.host, node, "grant_lease", messages.LeaseRequest(-1)) is None
 
     async def _find_problem(self, address: str, process: int) -> messages.Registered | None:
-        """Refuse a newcomer that does not answer at its address: no other node would reach it.
+        """Refuse a newcomer that the registry or a member cannot reach, or that cannot reach one.
 
         A node of another program may not say which process it is; it need not answer.
         """
         if not process:
             return None
+        if await self._answers(address, process):
+            heard = [node for node in self.view.members if node not in self.detector.late]
+            reason = await why_cut_off(self.host, self.view.ring, address, heard)
+        else:
+            reason = f"this node does not answer at {address}: announce an address at which it does"
+        return messages.Registered(-1, reason=reason) if reason else None
+
+    async def _answers(self, address: str, process: int) -> bool:
+        """Tell whether this process, and no other, answers at an address."""
         began = self.host.now()
         while self.host.now() - began < ANSWER_TIMEOUT:
             try:
                 reply = await self.host.call(address, "install", self.view, messages.CALL_TIMEOUT)
             except messages.Refused:
-                break
+                return False
             except messages.Unreachable:  # it is slow, or a message was lost
                 await self.host.sleep(RETRY_INTERVAL)
                 continue
-            if reply.process == process:
-                return None
-            break  # another node answers
-        reason = f"this node does not answer at {address}: announce an address at which it does"
-        return messages.Registered(-1, reason=reason)
+            return reply.process == process
+        return False
 
     def _make_room_for(self, address: str) -> bool:
         """Take out the node that had an address before; tell whether the ring is ready for one."""

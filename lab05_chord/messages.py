@@ -111,6 +111,13 @@ class HeartbeatReply(NamedTuple):
     view: View | None = None  # if the node has another one
 
 
+class Probe(NamedTuple):
+    """Call the node at this address, and pass its answer on."""
+
+    address: str = ""
+    ring: int = 0
+
+
 # --- between two nodes ---
 
 

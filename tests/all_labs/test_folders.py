@@ -14,6 +14,7 @@ from tests.all_labs.scripts import SERVERS
 CORES = [
     "lab01_udp/messages.py",
     "lab01_udp/stop_and_wait.py",
+    "lab05_chord/_reachability.py",
     "lab05_chord/chord.py",
     "lab05_chord/failure_detector.py",
     "lab05_chord/host.py",

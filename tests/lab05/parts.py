@@ -61,6 +61,9 @@ class FakeHost:
             raise messages.Refused
         return messages.Ack(True, process=self.processes.get(address, 0))
 
+    async def gather(self, *awaitables):
+        return [await awaitable for awaitable in awaitables]
+
     def spawn(self, awaitable):
         self.in_spawned = True
         try:
@@ -118,9 +121,6 @@ class ScriptedHost(FakeHost):
         self.asked.append(address)
         self.request = request
         return self.answers[method](address)
-
-    async def gather(self, *awaitables):
-        return [await awaitable for awaitable in awaitables]
 
     def spawn(self, awaitable):
         awaitable.close()

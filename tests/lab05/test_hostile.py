@@ -114,6 +114,8 @@ def test_no_call_of_a_stranger_stops_a_ring(spawn, rpc):
         (node.replicate, rpc.Copies(to=24, epoch=3, records=records, ring=r)),
         (node.fetch, rpc.FetchRequest(keys=["", "nowhere"], ring=r)),
         (node.grant_lease, rpc.LeaseRequest(epoch=LARGEST, ring=r)),
+        (node.probe, rpc.Probe(ring=r)),
+        (node.probe, rpc.Probe(address="127.0.0.1:99999", ring=r)),
         (node.route, rpc.Operation(kind=77, ring=r)),
         (node.route, rpc.Operation(kind=2, ring=r)),
         (node.route, rpc.Operation(kind=0, avoid=[-1, LARGEST], ring=r)),

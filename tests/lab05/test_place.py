@@ -36,6 +36,7 @@ STRANGE = view_of([2, 16, 24], epoch=2, ring=9)
         ("replicate", messages.Copies(16, 1, (messages.Record("Minsk", 2**40, "x"),), ring=9)),
         ("grant_lease", messages.LeaseRequest(1, ring=9)),
         ("route", messages.Operation(messages.Kind.GET, "Kazan", ring=9)),
+        ("probe", messages.Probe("host:2", ring=9)),
     ],
 )
 def test_a_node_refuses_every_message_of_another_ring(method, request_):
@@ -44,7 +45,7 @@ def test_a_node_refuses_every_message_of_another_ring(method, request_):
     node.place.contact = Contact.GONE
     with pytest.raises(messages.WrongRing):
         result = getattr(node, method)(request_)
-        if method == "route":
+        if method in ("route", "probe"):
             asyncio.run(result)
     assert (node.place.view.ring, node.place.granted) == (1, {})
     assert list(node.store.records) == ["Kazan"]
