@@ -215,6 +215,19 @@ def test_a_newcomer_takes_the_place_of_a_node_that_does_not_answer_at_the_same_a
     assert "host:1" in {node.address for node in ring.view.members}
 
 
+@pytest.mark.parametrize("heard, newcomers", [([25], 3), ([], 6)])
+def test_newcomers_must_replace_all_silent_nodes_but_two_and_all_if_no_node_is_heard(
+    ring, heard, newcomers
+):
+    """The first newcomers are refused, but have shown that their old nodes are dead."""
+    ring.host.silent, ring.host.limit = set(EXAMPLE) - set(heard), 200
+    advance(ring, 10, heard=heard)
+    are_admitted = [admit(ring, port).id >= 0 for port in range(1, newcomers + 1)]
+    assert are_admitted == [False] * (newcomers - 1) + [True]
+    ring.host.silent.clear()
+    assert admit(ring, 1).id >= 0
+
+
 def test_a_newcomer_shows_that_its_old_node_is_dead_also_from_the_end_of_the_queue(ring):
     ring.host.silent = {24, 25, 26}
     advance(ring, 10, heard=[2, 16, 31])
