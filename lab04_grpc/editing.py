@@ -95,7 +95,8 @@ def is_libedit() -> bool:
 
 def typed() -> str:
     """Return the line that is being edited."""
-    return readline.get_line_buffer() if AVAILABLE else ""
+    line = readline.get_line_buffer() if AVAILABLE else ""
+    return "" if line.endswith("\n") else line  # Until the first key, libedit has the last line.
 
 
 def save_mode() -> Callable[[], bool]:

@@ -88,6 +88,11 @@ def test_a_prompt_comes_back_from_the_background_and_can_be_ended_there(
     if not same_line:
         bash.send("")
         bash.expect(r"got 'get key'\s+> ")
+        send_to_background()
+        bash.send("fg")
+        bash.expect("> ")
+        bash.write("!")
+        assert bash.expect("([^!]*)!")[1] == ""  # The line is empty, and not the last one.
     send_to_background()
     client.send_signal(signal.SIGTERM)
     bash.expect("goodbye")
