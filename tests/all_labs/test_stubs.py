@@ -149,24 +149,26 @@ def test_stubs_are_written_although_the_temporary_folder_is_missing(folder):
 
 
 @pytest.mark.linux
-@pytest.mark.parametrize("is_read_only", [False, True])
+@pytest.mark.parametrize(
+    "size, is_read_only, starts", [("8k", False, True), ("8k", True, False), ("64k", True, True)]
+)
 def test_a_full_temporary_folder_stops_only_a_script_in_a_read_only_folder(
-    folder, tmp_path_factory, is_read_only
+    folder, tmp_path_factory, size, is_read_only, starts
 ):
     own_mounts = ["unshare", "--map-root-user", "--mount"]
     if not shutil.which("unshare") or python(folder, "-V", before=own_mounts).returncode:
         pytest.skip("needs a mount namespace")
-    mount = 'mount -t tmpfs -o size=8k tmpfs "$TMPDIR" && exec "$@"'
+    mount = f'mount -t tmpfs -o size={size} tmpfs "$TMPDIR" && exec "$@"'
     before = [*own_mounts, "sh", "-c", mount, "sh", "setpriv", "--bounding-set=-dac_override"]
     if is_read_only:
         folder.chmod(0o555)
     temporary = str(tmp_path_factory.mktemp("temporary"))
     done = python(folder, "server.py", "--help", before=before, TMPDIR=temporary)
-    if is_read_only:
-        assert done.returncode == 1 and done.stderr.count("\n") == 1
-        assert "neither the temporary folder nor" in done.stderr
+    if starts:
+        assert (done.returncode, done.stderr) == (0, "")
     else:
-        assert (done.returncode, done.stderr, stubs_in(folder)) == (0, "", STUBS)
+        assert done.returncode == 1 and "No space left" in done.stderr and temporary in done.stderr
+    assert stubs_in(folder) == ([] if is_read_only else STUBS)
 
 
 @pytest.mark.linux
