@@ -49,8 +49,8 @@ _OTHER_HISTORY = (
     ' forgotten them. The files are kept: see "Two histories" in docs/raft.md'
 )
 _COMMAND_FAILED = (
-    "{}. The command is committed, so every server will fail at it: mend its `apply` in"
-    " _commands.py, and restart all servers"
+    "{}. The command is committed, so no server can get past it: mend its `apply` in"
+    " _commands.py, and restart all servers, also those that still run"
 )
 
 
