@@ -19,30 +19,40 @@ _RETRY_INTERVAL = 0.5  # s between two of these calls
 _ADVICE = "give each node an address that all others can reach; on several machines, not 127.0.0.1"
 
 
-async def why_cut_off(host: Host, ring: int, address: str, members: Iterable[Node]) -> str:
-    """Return why the newcomer at an address cannot work with these members, or "" if it can."""
-    newcomer = Node(-1, address)
-    reasons = {}  # by (caller, target)
-    for member in _worth_testing(newcomer, members):
-        name = f"node {member.id} at {member.address}"
-        reasons[newcomer, member] = f"this node cannot reach {name}"
-        reasons[member, newcomer] = f"{name} cannot reach this node at {address}"
-    are_cut = await host.gather(*(_is_cut(host, ring, *link) for link in reasons))
-    for reason, is_cut in zip(reasons.values(), are_cut, strict=True):
-        if is_cut:
-            return f"{reason}: {_ADVICE}"
-    return ""
+class Reachability:
+    """Tests the newcomer at an address with each member once."""
 
+    def __init__(self, host: Host, address: str) -> None:
+        self._host = host
+        self._newcomer = Node(-1, address)
+        self._tested: set[Node] = set()
 
-def _worth_testing(newcomer: Node, members: Iterable[Node]) -> list[Node]:
-    """Return all members on other machines, and one that stands for the newcomer's machine."""
-    near, far = [], []
-    for member in members:
-        if _machine(member) != _machine(newcomer):
-            far.append(member)
-        elif member.address != newcomer.address:  # else the newcomer replaces it
-            near.append(member)
-    return far + near[:1]
+    async def why_cut_off(self, ring: int, members: Iterable[Node]) -> str:
+        """Return why the newcomer cannot work with these members, or "" if it can."""
+        newcomer = self._newcomer
+        reasons = {}  # by (caller, target)
+        for member in self._worth_testing(members):
+            if member not in self._tested:
+                self._tested.add(member)
+                name = f"node {member.id} at {member.address}"
+                reasons[newcomer, member] = f"this node cannot reach {name}"
+                reasons[member, newcomer] = f"{name} cannot reach this node at {newcomer.address}"
+        are_cut = await self._host.gather(*(_is_cut(self._host, ring, *link) for link in reasons))
+        for reason, is_cut in zip(reasons.values(), are_cut, strict=True):
+            if is_cut:
+                return f"{reason}: {_ADVICE}"
+        return ""
+
+    def _worth_testing(self, members: Iterable[Node]) -> list[Node]:
+        """Return all members on other machines, and one that stands for the newcomer's machine."""
+        near: list[Node] = []
+        far: list[Node] = []
+        for member in members:
+            if _machine(member) != _machine(self._newcomer):
+                far.append(member)
+            elif member.address != self._newcomer.address:  # else the newcomer replaces it
+                near.append(member)
+        return far + near[:1]
 
 
 def _machine(node: Node) -> str:

@@ -21,7 +21,7 @@ A registry that is restarted
 from collections.abc import Iterable
 
 import messages
-from _reachability import why_cut_off
+from _reachability import Reachability
 from chord import MAX_EPOCH, Node, View
 from failure_detector import FailureDetector
 from host import Host, try_call
@@ -85,9 +85,17 @@ class Membership:
         if not request.process and await self._is_outdated(address):
             reason = "this Node.py is too old to exchange keys with this ring: update it"
             return messages.Registered(-1, reason=reason)
+        links = Reachability(self.host, address)
         if request.prepare:
             problem = await self._find_problem(address, request.process)
+            problem = problem or await self._find_cut(links, request.process)
             return problem or await self._reserve(address, request.wish)
+        return await self._admit_in_turn(address, request, links)
+
+    async def _admit_in_turn(
+        self, address: str, request: messages.Registration, links: Reachability
+    ) -> messages.Registered:
+        """Keep a newcomer in the queue until it is admitted or refused, or its time is up."""
         ticket, began = (address, object()), self.host.now()
         self.waiting = [other for other in self.waiting if other[0] != address] + [ticket]
         try:
@@ -101,6 +109,9 @@ class Membership:
                 ready = self.open and self.waiting[0] is ticket and self._make_room_for(address)
                 if ready and answers:
                     return self._admit(address, request.wish)
+                # Also before its turn: refusals take long, and must not wait for each other.
+                if problem := await self._find_cut(links, request.process):
+                    return problem
                 if not ready:
                     await self.host.sleep(QUEUE_INTERVAL)
                 elif problem := await self._find_problem(address, request.process):
@@ -124,32 +135,34 @@ class Membership:
         return await try_call(self.host, node, "grant_lease", messages.LeaseRequest(-1)) is None
 
     async def _find_problem(self, address: str, process: int) -> messages.Registered | None:
-        """Refuse a newcomer that the registry or a member cannot reach, or that cannot reach one.
+        """Refuse a newcomer that does not answer at its address: no other node would reach it.
 
         A node of another program may not say which process it is; it need not answer.
         """
         if not process:
             return None
-        if await self._answers(address, process):
-            heard = [node for node in self.view.members if node not in self.detector.late]
-            reason = await why_cut_off(self.host, self.view.ring, address, heard)
-        else:
-            reason = f"this node does not answer at {address}: announce an address at which it does"
-        return messages.Registered(-1, reason=reason) if reason else None
-
-    async def _answers(self, address: str, process: int) -> bool:
-        """Tell whether this process, and no other, answers at an address."""
         began = self.host.now()
         while self.host.now() - began < ANSWER_TIMEOUT:
             try:
                 reply = await self.host.call(address, "install", self.view, messages.CALL_TIMEOUT)
             except messages.Refused:
-                return False
+                break
             except messages.Unreachable:  # it is slow, or a message was lost
                 await self.host.sleep(RETRY_INTERVAL)
                 continue
-            return reply.process == process
-        return False
+            if reply.process == process:
+                return None
+            break  # another node answers
+        reason = f"this node does not answer at {address}: announce an address at which it does"
+        return messages.Registered(-1, reason=reason)
+
+    async def _find_cut(self, links: Reachability, process: int) -> messages.Registered | None:
+        """Refuse a newcomer that cannot reach a member, or that a member cannot reach."""
+        if not process:
+            return None
+        heard = [node for node in self.view.members if node not in self.detector.late]
+        reason = await links.why_cut_off(self.view.ring, heard)
+        return messages.Registered(-1, reason=reason) if reason else None
 
     def _make_room_for(self, address: str) -> bool:
         """Take out the node that had an address before; tell whether the ring is ready for one."""

@@ -77,6 +77,15 @@ def test_one_member_stands_for_all_on_the_machine_of_the_newcomer(registry, node
     assert nodes.probed == there | back
 
 
+def test_a_newcomer_is_refused_without_waiting_for_its_turn(registry, nodes):
+    """Else several would hold up the queue one after the other, until all behind them time out."""
+    registry.waiting = [("far:9", object())]
+    nodes.replies[NEWCOMER, "far:1"] = messages.Ack(False)
+    began = registry.host.time
+    assert register(registry, nodes).reason.startswith("this node cannot reach node 2 at far:1")
+    assert registry.host.time - began < 7
+
+
 def test_a_link_that_comes_back_in_time_keeps_no_node_out(registry, nodes):
     nodes.replies[NEWCOMER, "far:1"] = messages.Ack(False)
     mended = registry.host.time + 5
