@@ -8,7 +8,7 @@ import shutil
 
 import pytest
 
-from tests.support.releases import labs_since, since, unpacked
+from tests.support.releases import labs_since, plain_of, since, unpacked
 from tests.tools.commands import labs, score
 
 pytestmark = pytest.mark.slow
@@ -41,7 +41,7 @@ def teacher_s_lab(release, lab, folder):
 
 @pytest.mark.parametrize("lab, release", labs_since("1.2.0"))
 def test_the_checks_of_a_release_give_its_plain_solution_all_points(lab, release, tmp_path):
-    plain = unpacked(release) / f"labtools/course/plain/lab{lab}"
+    plain = plain_of(release, lab)
     done = labs("check", teacher_s_lab(release, lab, tmp_path / "copied"), plain, "--seed", 1)
     assert done.returncode == 0, done.stdout + done.stderr
     assert score(done) == (100, 100) and "excused" not in done.stdout, done.stdout

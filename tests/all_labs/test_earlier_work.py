@@ -10,7 +10,7 @@ from labtools.grading.submissions import read_rubric
 from tests.grading.samples import put
 from tests.grading.scripted import scores
 from tests.grading.term.works import RUBRIC, canvas
-from tests.support.releases import labs_since, since, unpacked
+from tests.support.releases import labs_since, plain_of, since, unpacked
 from tests.tools.commands import labs, python, score
 
 pytestmark = pytest.mark.slow
@@ -24,10 +24,6 @@ sys.exit(grading.main())
 """
 
 
-def plain(release, lab):
-    return unpacked(release) / f"labtools/course/plain/lab{lab}"
-
-
 def rubric_of(release, folder):
     assert labs("rubric", folder / "rubric.json", cwd=unpacked(release)).returncode == 0
     return folder / "rubric.json"
@@ -37,7 +33,7 @@ def rubric_of(release, folder):
 def test_a_plain_solution_has_all_points_of_its_first_milestone(lab, release, tmp_path):
     folder = unpacked(release) / "labtools/grading/rubric"  # Later ones have no such folder.
     rubric = rubric_of(release, tmp_path) if release in since("1.2.0") else folder
-    done = labs("check", lab, plain(release, lab), "--rubric", rubric, "--milestone", 1)
+    done = labs("check", lab, plain_of(release, lab), "--rubric", rubric, "--milestone", 1)
     points, most = score(done)
     assert done.returncode == 0 and points == most > 0, done.stdout
 
@@ -57,7 +53,7 @@ def test_work_in_a_kit_gets_the_same_mark_from_the_kit_and_from_today_s_grader(r
     rows = [{"lab": 4, "test": f"{side}_reverses", "points": 3} for side in ("server", "client")]
     (tmp_path / "short.json").write_text(json.dumps(rows))
     assert labs("kit", kit, "--rubric", tmp_path / "short.json", cwd=old).returncode == 0
-    shutil.copytree(plain(release, 4), kit / "lab4", dirs_exist_ok=True)
+    shutil.copytree(plain_of(release, "4"), kit / "lab4", dirs_exist_ok=True)
     assert score(labs("check", 4, "lab4", cwd=kit)) == (6, 6)
     rubric = kit / "labtools/grading/rubric/rubric.json"
     done = labs("grade", kit.parent, tmp_path / "out", "--labs", 4, "--rubric", rubric)

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from labtools.catalog import ROOT
+from labtools.catalog import ROOT, plain_folder
 
 RELEASES = {
     "a784c89": "1.0.0",
@@ -52,3 +52,12 @@ def unpacked(commit: str, *paths: str) -> Path:
     with zipfile.ZipFile(io.BytesIO(archive)) as files:
         files.extractall(folder)
     return Path(folder)
+
+
+def plain_of(commit: str, lab: str) -> Path:
+    """Return a temporary folder with a release's plain solution of a lab, such as "6b"."""
+    if commit in since("1.7.0"):  # The old path is a symbolic link there, which zipfile drops.
+        path = plain_folder(lab).relative_to(ROOT).as_posix()
+    else:
+        path = f"labtools/course/plain/lab{lab}"
+    return unpacked(commit, path) / path

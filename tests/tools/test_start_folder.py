@@ -13,7 +13,7 @@ from labtools.common.waiting import wait_until
 from labtools.course.files import write_missing
 from labtools.course.starter import starter
 from labtools.launcher import cli, lab_folder
-from tests.support.releases import unpacked
+from tests.support.releases import plain_of
 
 # In place of a registry, a node or a server. It never flushes, and prints no line of the task.
 LISTENS = """
@@ -219,7 +219,7 @@ def test_a_kit_runs_a_solved_starter(start, tmp_path, release, what, lab, count)
     main(["kit", str(tmp_path), "--labs", str(lab)])
     assert f"python -m labtools {what} lab{lab}" in (tmp_path / "README.md").read_text()
     if release:
-        shutil.copytree(unpacked(release) / f"labtools/course/plain/lab{lab}", tmp_path / "mine")
+        shutil.copytree(plain_of(release, lab), tmp_path / "mine")
     else:
         write_missing(starter(lab, 9), tmp_path / "mine")
     port = free_port(count=count)

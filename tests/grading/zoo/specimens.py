@@ -31,7 +31,7 @@ from labtools.catalog import DURABILITY, full_folder, label, plain_folder
 from labtools.course import gaps
 from labtools.grading.common.results import LOST, PASSED
 from labtools.grading.reports.words import by_urgency
-from tests.support.releases import unpacked
+from tests.support.releases import plain_of, unpacked
 
 HERE = Path(__file__).parent
 BASE = "fd99408"
@@ -50,8 +50,7 @@ def plant(row: dict, folder: Path) -> Path:
     """Return a copy of the plain lab with a row's edits; raise ValueError if one does not apply."""
     target = folder / f"lab{label(row['lab'])}"
     base = row.get("base", BASE)
-    old = f"labtools/course/plain/{target.name}"
-    plain = plain_folder(row["lab"]) if base == "today" else unpacked(base, old) / old
+    plain = plain_folder(row["lab"]) if base == "today" else plain_of(base, label(row["lab"]))
     shutil.copytree(plain, target)
     for path in target.glob("*.py"):
         path.write_text(_solved(path.read_text("utf-8")), "utf-8")
