@@ -9,6 +9,7 @@ import pytest
 
 from labtools.catalog import ROOT
 from tests.all_labs.scripts import SCRIPTS
+from tests.support.edits import change
 
 STUBS = ["service_pb2.py", "service_pb2.pyi", "service_pb2_grpc.py"]
 WITH_GRPC = [script for script, _ in SCRIPTS if script >= "lab04"]
@@ -38,12 +39,6 @@ def stubs_in(folder):
     return sorted(path.name for path in folder.glob("*_pb2*"))
 
 
-def edit(path, old, new):
-    text = path.read_text()
-    assert old in text
-    path.write_text(text.replace(old, new))
-
-
 def test_six_scripts_that_start_at_once_leave_stubs_for_any_program(spawn, folder):
     servers = [spawn(folder / "server.py", 0) for _ in range(6)]
     assert len({server.port() for server in servers}) == 6
@@ -63,7 +58,7 @@ def test_an_edit_counts_whatever_the_times_and_sizes_of_the_files(folder):
     assert output(folder, FIELDS) == "number parts"
     proto, stub = folder / "service.proto", folder / STUBS[0]
     times = {path: path.stat().st_mtime for path in (proto, stub)}
-    edit(proto, "parts =", "words =")
+    change(proto, "parts =", "words =")
     os.utime(proto, (times[proto], times[proto]))
     output(folder, "import sys; sys.dont_write_bytecode = True; import server")
     os.utime(stub, (times[stub], times[stub]))  # as if all had happened within a second
@@ -106,7 +101,7 @@ def test_stubs_from_protoc_itself_do_not_hide_a_later_edit(folder):
     outputs = "--python_out=.", "--grpc_python_out=.", "--pyi_out=."
     assert not python(folder, "-m", "grpc_tools.protoc", "-I.", *outputs, "service.proto").stderr
     assert stubs_in(folder) == STUBS
-    edit(folder / "service.proto", "parts =", "words =")
+    change(folder / "service.proto", "parts =", "words =")
     assert output(folder, FIELDS) == "number words"
 
 
@@ -122,7 +117,7 @@ def test_a_proto_may_import_well_known_types_and_files_of_its_own(folder):
     code = "import rpc; print(*rpc.compile_proto('service.proto')[0].DESCRIPTOR.pool"
     code += ".FindMessageTypeByName('Time').fields_by_name)"
     assert output(folder, code) == "hour"
-    edit(folder / "more/clock.proto", "hour", "minute")
+    change(folder / "more/clock.proto", "hour", "minute")
     assert output(folder, code) == "minute"
 
 
@@ -174,7 +169,7 @@ def test_a_full_temporary_folder_stops_only_a_script_in_a_read_only_folder(
 @pytest.mark.linux
 def test_in_a_read_only_folder_stale_stubs_give_way_to_temporary_ones(folder, tmp_path_factory):
     output(folder, "import server")
-    edit(folder / "service.proto", "parts =", "words =")
+    change(folder / "service.proto", "parts =", "words =")
     old, temporary = (folder / STUBS[0]).read_bytes(), tmp_path_factory.mktemp("temporary")
     folder.chmod(0o555)
     before = ["setpriv", "--bounding-set=-dac_override"] if os.geteuid() == 0 else []
@@ -211,7 +206,7 @@ def test_the_working_directory_may_be_one_that_cannot_be_read(folder):
 
 def test_a_typo_gives_the_message_of_the_compiler_and_keeps_the_stubs(folder):
     output(folder, "import server")
-    edit(folder / "service.proto", "repeated string", "repeated strnig")
+    change(folder / "service.proto", "repeated string", "repeated strnig")
     done = python(folder, "server.py", "0")
     compiler, ours = done.stderr.splitlines()
     assert compiler.startswith("service.proto:") and '"strnig" is not defined' in compiler

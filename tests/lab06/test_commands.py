@@ -14,6 +14,7 @@ from tests.lab06.core import append, leader
 from tests.lab06.disks import MEMBERS, Disk, unsaved
 from tests.lab06.test_operators import await_catch_up, fill, stop
 from tests.lab06.test_store import client_of
+from tests.support.edits import change
 from tests.support.harness import load
 from tests.support.marks import seeds
 from tests.support.releases import unpacked
@@ -48,12 +49,6 @@ def test_a_leader_appends_as_many_commands_of_a_request_as_may_wait():
     assert not it.leadership.propose(*[commands.Entry(key="k")] * 9) and it.log.last_index == 4
 
 
-def edit(path, old, new):
-    text = path.read_text("utf-8")
-    assert old in text
-    path.write_text(text.replace(old, new), "utf-8")
-
-
 @pytest.fixture
 def lab(tmp_path):
     """A copy of the lab with the command of COUNTER, which its library has in place of `delete`."""
@@ -64,7 +59,7 @@ def lab(tmp_path):
         ("_commands.py", "SwapEntry: 1}", "SwapEntry: 1, CountEntry: 2}"),
         ("raft_client/_cluster.py", '""), deletes=True', '""), counts=True'),  # in `delete`
     ]:
-        edit(lab / file, old, new)
+        change(lab / file, old, new)
     return lab
 
 
@@ -120,7 +115,7 @@ def test_a_command_that_raises_ends_the_servers_until_its_code_is_mended(start, 
         assert exception == "ValueError: invalid literal for int() with base 10: 'abc'"
         assert advice.startswith("server.py: cannot apply CountEntry to the key 'n'.")
     stop(cluster, 0, 1, 2)
-    edit(lab / "_commands.py", "int(old or 0)", "int(old or '0', 16)")
+    change(lab / "_commands.py", "int(old or 0)", "int(old or '0', 16)")
     for n in range(3):
         cluster.start(n)
     fill(cluster, dict.fromkeys("abcdef", "x" * 900_000))  # The log is compacted.

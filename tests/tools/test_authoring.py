@@ -18,8 +18,9 @@ from labtools.grading.common.files import Unusable
 from labtools.grading.engine.grade import Options
 from labtools.grading.loader import known
 from labtools.grading.submissions import find, pack
+from tests.support.edits import change
 from tests.tools.commands import labs, python, score
-from tests.tools.twice import change, solved
+from tests.tools.twice import solved
 
 PAGE = (ROOT / "docs/authoring.md").read_text("utf-8")
 WALK = textwrap.dedent(re.search(r"(?ms)^    from labtools.*?(?=^\S)", inspect.getdoc(Walk))[0])

@@ -8,8 +8,9 @@ import pytest
 from labtools.common.ports import free_port
 from labtools.grading.common.jobs import Outcome
 from labtools.grading.runner import fixed_ports
+from tests.support.edits import change
 from tests.tools.commands import python, score
-from tests.tools.twice import change, solved, write_lab
+from tests.tools.twice import solved, write_lab
 
 pytestmark = pytest.mark.linux
 WITHOUT_SANDBOX = """

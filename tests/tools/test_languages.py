@@ -22,8 +22,9 @@ from labtools.grading.runner import building, judge
 from labtools.grading.submissions import find, pack
 from labtools.grading.term import similarity
 from tests.grading.scripted import scores
+from tests.support.edits import change
 from tests.tools.commands import labs, python, score
-from tests.tools.twice import LABS, C, change, solved, write_lab
+from tests.tools.twice import LABS, C, solved, write_lab
 
 pytestmark = pytest.mark.linux
 SECRET = "return n + n + 0 * SIZE;"

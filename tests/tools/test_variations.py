@@ -6,8 +6,8 @@ from labtools.__main__ import main
 from labtools.catalog import DURABILITY, plain_folder
 from labtools.grading.common.files import Unusable
 from labtools.grading.loader import known
+from tests.support.edits import change
 from tests.tools.commands import labs, score
-from tests.tools.twice import change
 
 
 @pytest.fixture

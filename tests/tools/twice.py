@@ -119,11 +119,6 @@ def solved(lab, folder, milestone=9):
     return folder
 
 
-def change(path, old, new):
-    assert old in path.read_text()
-    path.write_text(path.read_text().replace(old, new))
-
-
 @pytest.fixture(autouse=True)
 def only_this_test_knows_its_labs(monkeypatch):
     known.every()
