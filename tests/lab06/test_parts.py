@@ -7,7 +7,7 @@ from labtools.common.waiting import wait_until
 from tests.lab06.cluster import messages, rpc, services
 from tests.lab06.sim_servers.faults import violation
 from tests.lab06.sim_servers.network import server
-from tests.lab06.test_simulated_servers import followers, led
+from tests.lab06.sim_servers.scenes import followers, led
 from tests.support.harness import load
 
 parts = load(ROOT / "lab06_raft/parts.py")

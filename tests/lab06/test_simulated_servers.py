@@ -1,6 +1,5 @@
 """Lab 6's servers in virtual time: clients see one register, whatever befalls servers and disks."""
 
-import contextlib
 import subprocess
 import sys
 
@@ -11,6 +10,7 @@ from tests.lab06.sim_servers import clients
 from tests.lab06.sim_servers.cluster import Cluster, replica
 from tests.lab06.sim_servers.faults import run, violation
 from tests.lab06.sim_servers.network import messages
+from tests.lab06.sim_servers.scenes import followers, led
 from tests.support.marks import seeds
 
 pytestmark = pytest.mark.ci
@@ -58,22 +58,6 @@ def test_the_seeds_notice_a_batch_whose_commands_all_get_the_last_result(monkeyp
 
 
 # Scenes: one fault at a time
-
-
-@contextlib.contextmanager
-def led(seed: int, **limits):
-    """Yield a cluster with a leader that all follow, and the leader's id."""
-    cluster = Cluster(seed)
-    cluster.limits = cluster.limits._replace(waiting_entries=100, **limits)
-    with cluster.simulated():
-        cluster.begin(clients=6, until=0.0)
-        cluster.wait(cluster.agreed, 3.0, "no leader")
-        (leader,) = (member for member, process in cluster.processes.items() if process.leads)
-        yield cluster, leader
-
-
-def followers(cluster: Cluster, leader: int) -> list:
-    return [process for member, process in cluster.processes.items() if member != leader]
 
 
 def writes(cluster: Cluster, member: int, keys: str) -> list:
@@ -275,71 +259,6 @@ def test_a_command_is_answered_in_time_by_a_server_that_becomes_leader_meanwhile
         cluster.wait(lambda: set(cluster.leaders.values()) != {leader}, 0.6, "no leader")
         cluster.processes[hung[-1]].loop.pause()
         cluster.advance(4.0)  # the simulation measures how long the answer takes
-
-
-def answer_to(cluster: Cluster, member: int, method: str, request):
-    """Return a server's reply, or None if it is unavailable."""
-    client = cluster.clients[0]
-    call = client.call(client.stubs[member], method, request, 5.0)
-    task = cluster.world.outside.create_task(call)
-    cluster.wait(task.done, 5.0, "no answer")
-    return task.result()
-
-
-def write_through_a_follower_that_is_behind(cluster: Cluster, leader: int):
-    """Set "a" to "new" at a follower whose disk hangs for 10 s; return that follower."""
-    follower = followers(cluster, leader)[0]
-    cluster.disks[follower.member].duration = lambda: 10.0
-    # The leader sends it no further entry until it has saved this one.
-    request = messages.SetValRequest(key="a", value="old")
-    assert answer_to(cluster, leader, "SetVal", request).success
-    request = messages.SetValRequest(key="a", value="new")
-    assert answer_to(cluster, follower.member, "SetVal", request).success
-    assert follower.raft.values.get("a") != "new"
-    return follower
-
-
-@pytest.mark.parametrize("seed", seeds(5))
-def test_a_follower_that_is_behind_shows_a_write_that_went_through_it(seed):
-    with led(seed) as (cluster, leader):
-        follower = write_through_a_follower_that_is_behind(cluster, leader)
-        reply = answer_to(cluster, follower.member, "GetVal", messages.GetValRequest(key="a"))
-        assert reply == messages.GetValReply(success=True, value="new")
-        reply = answer_to(cluster, follower.member, "GetVal", messages.GetValRequest(key="b"))
-        assert reply == messages.GetValReply(success=False)
-
-
-@pytest.mark.parametrize("has_caught_up", [False, True])
-@pytest.mark.parametrize("seed", seeds(3))
-def test_without_a_leader_a_follower_answers_only_if_it_has_such_a_write(seed, has_caught_up):
-    with led(seed) as (cluster, leader):
-        follower = write_through_a_follower_that_is_behind(cluster, leader)
-        if has_caught_up:
-            cluster.wait(cluster.agreed, 30.0, "it does not catch up")
-        for member in cluster.addresses.keys() - {follower.member}:
-            cluster.kill(member)
-        reply = answer_to(cluster, follower.member, "GetVal", messages.GetValRequest(key="a"))
-        assert (reply and reply.value) == ("new" if has_caught_up else None)
-
-
-@pytest.mark.parametrize("seed", seeds(5))
-def test_a_server_that_restarts_alone_shows_what_was_committed_and_no_more(seed):
-    with led(seed, snapshot_after=100) as (cluster, leader):
-        follower = followers(cluster, leader)[0].member
-        request = messages.SetValRequest(key="a", value="committed")
-        assert answer_to(cluster, follower, "SetVal", request).success
-        cluster.advance(0.11)
-        for process in followers(cluster, leader):
-            cluster.kill(process.member)
-        request = messages.SetValRequest(key="a", value="only in the leader's log")
-        assert not answer_to(cluster, leader, "SetVal", request).success
-        cluster.kill(leader)
-        for member in (leader, follower):
-            cluster.start(member)
-            cluster.advance(0.5)
-            reply = answer_to(cluster, member, "GetVal", messages.GetValRequest(key="a"))
-            assert reply.value == "committed"
-            cluster.kill(member)
 
 
 @pytest.mark.parametrize("seed", seeds(5))
