@@ -1,6 +1,7 @@
 """Print the members of the exported classes as JSON, for the release in the current folder.
 
-A member is claimed if a subclass cannot have its own: our methods use it, or it cannot be set.
+A member is claimed if a subclass cannot have its own: our methods use it, it cannot be set, or it
+is a class's default value, which our code may read and write from anywhere.
 """
 
 import ast
@@ -13,6 +14,9 @@ def claimed(kind):
     names = {name for name, it in inspect.getmembers(kind) if inspect.isdatadescriptor(it)}
     names.update(getattr(kind, "__dataclass_fields__", ()))
     for base in (base for base in kind.__mro__ if base.__module__.startswith("lab")):
+        for name, value in vars(base).items():
+            if not hasattr(value, "__get__"):
+                names.add(name)
         for node in ast.walk(ast.parse(inspect.getsource(base))):
             if isinstance(node, ast.Attribute) and ast.unparse(node.value) in ("self", "cls"):
                 names.add(node.attr)

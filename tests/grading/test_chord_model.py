@@ -84,10 +84,12 @@ def test_the_small_rings_have_a_node_at_each_end(m):
 def test_a_bug_costs_its_check_and_no_other(old, new, check, is_harmful, read):
     failed = failures(changed(old, new), OF_KEYS + OF_TABLES, read)
     own = failed.pop(check)
-    assert isinstance(own, Unsafe) == is_harmful and own.certain and not own._set_up_by
+    assert (
+        isinstance(own, Unsafe) == is_harmful and own.certain and not own._labtools_notes.set_up_by
+    )
     assert len(own.steps) <= 9
     for other, failure in failed.items():
-        assert check.__name__ in failure._set_up_by, (other.__name__, failure.steps)
+        assert check.__name__ in failure._labtools_notes.set_up_by, (other.__name__, failure.steps)
 
 
 @pytest.mark.parametrize(
@@ -116,12 +118,14 @@ def test_a_wrong_predecessor_is_found_even_if_no_node_uses_it():
 def test_a_lookup_that_fails_for_far_keys_costs_save_find_and_remove():
     ring = changed("return route", "return route * 2 if len(route) > 2 else route")
     failed = failures(ring, [SAVES, FINDS, REMOVES])
-    assert [it._set_up_by for it in failed.values()] == [None] * 3
+    assert [it._labtools_notes.set_up_by for it in failed.values()] == [None] * 3
 
 
 def test_a_ring_that_saves_nothing_earns_nothing_for_keys_and_fails_the_example():
     failed = failures(changed("if key in texts:", "if True:"), OF_KEYS + OF_SEVERAL_RULES)
-    assert [it for it in failed if not failed[it]._set_up_by] == OF_KEYS + OF_SEVERAL_RULES
+    assert [
+        it for it in failed if not failed[it]._labtools_notes.set_up_by
+    ] == OF_KEYS + OF_SEVERAL_RULES
     assert [it.harm for it in failed.values() if it.harm] == [model.EXAMPLE_FAILS]
 
 

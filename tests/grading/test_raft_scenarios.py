@@ -210,14 +210,16 @@ def test_a_role_that_never_ends_can_be_excused_in_every_check_of_the_log(old, ro
     new = f"if self.role is Role.{role}: return {refusal}\n        {old}"
     found = dict(failures(REPLICATION, core((old, new))))
     assert found.pop(ELECTIONS) and found
-    assert all(ELECTIONS in (it._set_up_by or ()) for it in found.values()), told(found.items())
+    assert all(ELECTIONS in (it._labtools_notes.set_up_by or ()) for it in found.values()), told(
+        found.items()
+    )
 
 
 def test_a_server_that_never_leads_earns_nothing_for_the_rules_of_a_leader():
     found = dict(failures(6, core(("len(self.votes) < self.quorum", "True"))))
     for name in "five_servers_need_three", "late_votes_do_not_count":
-        assert not found[name]._set_up_by
-    assert found["one_vote_in_a_term"]._set_up_by == ["five_servers_need_three"]
+        assert not found[name]._labtools_notes.set_up_by
+    assert found["one_vote_in_a_term"]._labtools_notes.set_up_by == ["five_servers_need_three"]
 
 
 def test_a_crash_does_harm_once_it_takes_confirmed_entries_with_it():

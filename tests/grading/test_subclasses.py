@@ -3,12 +3,15 @@
 import json
 import subprocess
 import sys
+from types import SimpleNamespace
 
 import pytest
 
-from labtools.author import Failed
+from labtools.author import Failed, each_row, relying_on, setting_up
 from labtools.catalog import ROOT
+from labtools.grading.loader import known
 from labtools.grading.runner import judge
+from labtools.grading.runner.leads import Leads
 from tests.grading import members
 from tests.support.releases import since, unpacked
 
@@ -18,6 +21,8 @@ MADE_BY_US = "author.Scene.", "author.Program."
 SETTINGS = {"author.Lab.walk", "author.Variation.task_edition"}
 # Only a lab with DATA in its command line reaches it, and that came in the same release.
 SETTINGS |= {"author.Cluster.data"}
+# The grader ignores a value of another kind: see the test of spans below.
+SETTINGS |= {"author.Failed.spans", "author.Unsafe.spans"}
 # Students read the libraries, so their private names keep a single underscore.
 PRIVATE = "raft_client.AsyncClient._", "chord_client.AsyncClient._"
 
@@ -46,3 +51,24 @@ def test_a_failure_may_have_spans_of_its_own_kind(scene, own):
         spans = own
 
     assert judge._outcome_of(scene, Overlap("a", "b", steps=["c"])).failure.steps == ["c"]
+
+
+@pytest.mark.parametrize(
+    "name", ["_data", "_tried", "_others", "_relies", "_wrong_step", "_has_a_reply", "_hung"]
+)
+def test_a_failure_may_have_private_attributes_of_its_own(scene, job, name):
+    def take(row):
+        scene.tried.append(f"row {row}")
+        failed = Failed("a", "b")
+        setattr(failed, name, b"mine")
+        with relying_on(scene, "other"), setting_up():
+            raise failed
+
+    scene.services = SimpleNamespace(methods=[])
+    leads = Leads(scene, job, known.get(1), lambda failure: None)
+    outcome = judge.verdict(scene, lambda scene: each_row(scene, [1, 2], take), leads)
+    (failed, _), _ = leads.failures
+    leads.add()
+    assert (outcome.status, outcome.failure.steps) == ("failed", ["row 1"])
+    assert (outcome.failure.wrong_step, outcome.failure.hung, len(outcome.others)) == (0, "", 1)
+    assert getattr(failed, name) == b"mine"

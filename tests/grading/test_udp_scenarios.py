@@ -123,7 +123,7 @@ def test_the_right_programs_of_a_task_pass(monkeypatch, dropped):
 )
 def test_a_bug_costs_the_check_of_its_rule(monkeypatch, name, edit, is_harmful):
     failed = failure_of(monkeypatch, name, edit)
-    assert (isinstance(failed, Unsafe), failed._set_up_by) == (is_harmful, None)
+    assert (isinstance(failed, Unsafe), failed._labtools_notes.set_up_by) == (is_harmful, None)
 
 
 @pytest.mark.parametrize("stalls", [False, True])

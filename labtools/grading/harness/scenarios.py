@@ -3,6 +3,7 @@
 import contextlib
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import TypeVar
 
 from labtools.grading.common.results import LOST
@@ -37,14 +38,14 @@ def setting_up(*checks: Callable[..., object] | str) -> Iterator[None]:
     try:
         yield
     except Failed as cause:
-        if cause._set_up_by is not None:
+        if cause._labtools_notes.set_up_by is not None:
             raise
         # The checks of a batch can share one failure, so this one is a copy.
         failed = (Spoiled if isinstance(cause, Spoiled) else Failed)(cause.expected, cause.seen)
         vars(failed).update(vars(cause), harm="")
         failed.expected = f"to set this check up, {cause.expected}"
         failed.certain |= isinstance(cause, Unsafe)
-        failed._set_up_by = names
+        failed._labtools_notes = replace(cause._labtools_notes, set_up_by=names)
         raise failed from cause
 
 
@@ -64,7 +65,9 @@ def relying_on(scene: Scene, *checks: Callable[..., object] | str) -> Iterator[N
         yield
     except Failed as failed:
         if names:
-            failed._relies, failed._set_up_by = True, [*names, *(failed._set_up_by or ())]
+            notes = failed._labtools_notes
+            notes.relies = True
+            notes.set_up_by = [*names, *(notes.set_up_by or ())]
         raise
 
 
@@ -97,15 +100,16 @@ def each_row(
         except LeftOut:
             count["all"] -= 1
         except Unobservable:
-            if all(it._relies and not isinstance(it, Unsafe) for it in failures):
+            if not any(_is_own(each) or isinstance(each, Unsafe) for each in failures):
                 raise
             break
         except Failed as failed:
             if isinstance(failed, Spoiled) and not failures:
                 raise
             count["failed"] += 1
-            failures += [_with_its_report(scene, failed), *failed._others]  # Tables may nest.
-            own = [it for it in failures if not it._relies]
+            failures.append(_with_its_report(scene, failed))
+            failures += failed._labtools_notes.others  # Tables may nest.
+            own = [each for each in failures if _is_own(each)]
             is_slow = 0 < most_failures <= sum(it.may_be_late for it in own)
             if is_slow or any(isinstance(it, Unsafe) for it in own) or scene.is_attached:
                 break
@@ -113,8 +117,14 @@ def each_row(
         scene.steps.end_last()
     if failures:
         gravest, *others = sorted(failures, key=_gravity, reverse=True)
-        gravest._others = others if gravest._set_up_by else ()
+        notes = gravest._labtools_notes
+        notes.others = others if notes.set_up_by else []
         raise gravest
+
+
+def _is_own(failed: Failed) -> bool:
+    """Tell whether a failure has come outside `relying_on`."""
+    return not failed._labtools_notes.relies
 
 
 def _with_its_report(scene: Scene, failed: Failed) -> Failed:
@@ -128,7 +138,7 @@ def _with_its_report(scene: Scene, failed: Failed) -> Failed:
 
 def steps_of(scene: Scene, failed: Failed) -> tuple[list[str], dict[int, Span]]:
     """Return the steps of a failure, and their spans by their numbers."""
-    steps = failed.steps or failed._tried or list(scene.tried)
+    steps = failed.steps or failed._labtools_notes.tried or list(scene.tried)
     # A teacher's subclass may be older than `spans`, and mean something else by it.
     given = failed.spans.items() if isinstance(failed.spans, dict) else ()
     return steps, {k: it for k, it in given if isinstance(it, Span)} or scene.steps.spans(steps)
@@ -144,4 +154,4 @@ def trace_of(scene: Scene, failed: Failed) -> list[Event]:
 
 
 def _gravity(failed: Failed) -> tuple[bool, bool, bool]:
-    return isinstance(failed, Unsafe), not failed._set_up_by, failed.certain
+    return isinstance(failed, Unsafe), not failed._labtools_notes.set_up_by, failed.certain

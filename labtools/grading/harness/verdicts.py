@@ -1,12 +1,28 @@
 """The ways in which a check ends without passing."""
 
-from collections.abc import Iterable, Sequence
+import functools
+from collections.abc import Iterable
+from dataclasses import dataclass, field
 
 from labtools.grading.common.failures import Failure
 from labtools.grading.common.trace import Event
 from labtools.grading.harness.history import Record
 from labtools.grading.harness.pictures import Picture
 from labtools.grading.harness.steps import Span
+
+
+@dataclass
+class Notes:
+    """What the grader itself notes about a Failed."""
+
+    set_up_by: list[str] | None = None  # see setting_up and relying_on; otherwise None
+    relies: bool = False  # on another requirement
+    others: list["Failed"] = field(default_factory=list)  # as in an Outcome
+    examined: Failure | None = None  # taken while its programs still ran; see runner/leads.py
+    tried: list[str] | None = None  # the scene's steps at that time
+    wrong_step: int = 0  # as in a Failure
+    hung: str = ""  # as in a Failure
+    has_a_reply: bool = False  # The check has waited for a better one, so nothing hangs.
 
 
 class Failed(Exception):
@@ -24,13 +40,6 @@ class Failed(Exception):
     If you set its `causes` to names of checks, only those of the check's `excused_by` excuse it.
     """
 
-    _set_up_by: list[str] | None = None  # see setting_up and relying_on; otherwise None
-    _relies = False  # on another requirement
-    _others: Sequence["Failed"] = ()  # as in an Outcome
-    _data: Failure | None = None  # taken while its programs still ran; see runner/leads.py
-    _tried: list[str] | None = None  # the scene's steps at that time
-    _wrong_step, _hung = 0, ""  # as in a Failure
-    _has_a_reply = False  # The check has waited for a better one, so nothing hangs.
     excusable = True  # see Scene.essential
     causes: tuple[str, ...] = ()  # if any: only these checks of `excused_by` explain what was seen
     fault = ""  # names its cause; of the checks that fail by the same one, only one pays
@@ -61,6 +70,11 @@ class Failed(Exception):
         self.picture = picture
         self.steps = list(steps)
         self.harm = harm
+
+    @functools.cached_property
+    def _labtools_notes(self) -> Notes:
+        """The grader's own state, under one name that no teacher's subclass is likely to have."""
+        return Notes()
 
 
 class Unsafe(Failed):

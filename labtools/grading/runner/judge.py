@@ -256,7 +256,8 @@ def verdict(
         if sys.platform == "win32" and any(p.interrupted and p.running for p in scene.programs):
             why = "on Windows, Ctrl-C does not interrupt a call that waits without a timeout"
             return Outcome("unjudged", seen=f"{UNOBSERVED}: {why}", certain=True)
-        outcome, *others = (_outcome_of(scene, it, leads) for it in (failure, *failure._others))
+        outcome = _outcome_of(scene, failure, leads)
+        others = [_outcome_of(scene, other, leads) for other in failure._labtools_notes.others]
         # A violation is never tried again, so what load may have caused beside it does not count.
         others = [it for it in others if it.certain or outcome.status != "unsafe"]
         outcome.others = [replace(it, seen=without_folders(scene, it.seen)) for it in others]
@@ -272,17 +273,19 @@ def _outcome_of(scene: Scene, failure: Failed, leads: Leads | None = None) -> Ou
     trace = trace_of(scene, failure)
     for event in trace:
         event.text = without_folders(scene, event.text)
+    notes = failure._labtools_notes
     # The checks of a batch may share a failure, whose programs are gone for the later ones.
-    failure._hung = failure._hung or "".join(it.method.name for it in stacks.unanswered(scene)[:1])
+    if not notes.hung and (unanswered := stacks.unanswered(scene)):
+        notes.hung = unanswered[0].method.name
     is_unsafe, (steps, spans) = isinstance(failure, Unsafe), steps_of(scene, failure)
     data = Failure(
         harm=failure.harm,
         steps=[without_folders(scene, step) for step in steps],
-        wrong_step=failure._wrong_step,
+        wrong_step=notes.wrong_step,
         printed=[_printed(scene, spans.get(k + 1, Span())) for k in range(len(steps))],
-        set_up_by=failure._set_up_by,
+        set_up_by=notes.set_up_by,
         causes=list(failure.causes),
-        hung=failure._hung,
+        hung=notes.hung,
         # With a name for its fault, a failure has no result until all other checks have ended.
         fault="" if scene.expects_failure else failure.fault,
         faults=list(failure.faults),

@@ -26,7 +26,8 @@ class Found(BaseException):
 
 def with_leads(outcome: Outcome, failure: Failed) -> Outcome:
     """Add to an outcome what the examination of its failure has found."""
-    own, found = outcome.failure, failure._data or Failure()
+    own = outcome.failure
+    found = failure._labtools_notes.examined or Failure()
     if own.kind in (Kind.WRONG, Kind.GAP):  # Otherwise the judge knows the cause already.
         own.error, own.stacks, own.code = found.error, found.stacks, found.code
         own.wrong_step = own.wrong_step or found.wrong_step
@@ -63,7 +64,8 @@ class Leads:
             with_leads(outcome, failure)
 
     def _go_on_after(self, failure: Failed) -> None:
-        failure._tried = failure._tried or list(self._scene.tried)
+        notes = failure._labtools_notes
+        notes.tried = notes.tried or list(self._scene.tried)
         found = self._examine(failure)
         if self._log and outline(failure.expected) == self._job.sought:
             raise Found(failure)
@@ -75,10 +77,11 @@ class Leads:
     def _examine(self, failure: Failed) -> Failure:
         """Look at the programs, unless that was done at the time of the failure."""
         scene = self._scene
-        if failure._data or scene.is_attached:
-            return failure._data or Failure()
-        found = failure._data = Failure(Kind.WRONG)
-        is_wrong = failure._has_a_reply or isinstance(failure, Unsafe) or not failure.may_be_late
+        notes = failure._labtools_notes
+        if notes.examined or scene.is_attached:
+            return notes.examined or Failure()
+        found = notes.examined = Failure(Kind.WRONG)
+        is_wrong = notes.has_a_reply or isinstance(failure, Unsafe) or not failure.may_be_late
         has_waited = scene.steps.duration() > _WAIT and not is_wrong
         has_the_place = False
         # Without its leads a failure is still judged, as when the student's code recurses deeply.

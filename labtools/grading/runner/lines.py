@@ -40,7 +40,7 @@ class _Lead(NamedTuple):
 def behind(failure: Failed, scene: Scene, log: LineLog, has_timed_out: bool) -> list[Excerpt]:
     """Return `Failure.code`."""
     steps, spans = steps_of(scene, failure)
-    number = failure._wrong_step or len(steps)
+    number = failure._labtools_notes.wrong_step or len(steps)
     if not log.read() or not (span := spans.get(number)):
         return []
     span = Span(span.began, min(span.ended, time.perf_counter()))

@@ -70,7 +70,7 @@ class Target:
             if self.odd_step and again >= 0 and len(found) > same + _PROOF:
                 seen += f"; then those from {again} on come again: a duplicate was stored"
             corrupt = wrong(self._server, self._expected(), seen, harm=CORRUPT)
-            corrupt._wrong_step = self.odd_step
+            corrupt._labtools_notes.wrong_step = self.odd_step
             raise corrupt
 
     def expect_nothing_left(self) -> None:

@@ -218,7 +218,7 @@ class FakeClient:
         expected = f"an ack with next_seqno {self._seqno0 + number + 1} to {self._shown(number)}"
         seen = self._answer() + ("; 5 retries get no such ack either" if harm else "")
         failed = self._server.wrong(expected, seen, certain or not self._habits.acks_a_file, harm)
-        failed._has_a_reply = bool(self.reply)
+        failed._labtools_notes.has_a_reply = bool(self.reply)
         if number:  # It may have taken the file for complete, and saved it.
             self.file.expect_no_damage(is_due=False)
         raise failed

@@ -45,7 +45,8 @@ def table(scene: Scene, new: Callable[[Scene], _Server], *parts: Iterable[Row[_S
         except Failed as failed:
             server.is_spent = True
             repeats += not isinstance(failed, Spoiled)
-            is_proof = isinstance(failed, Unsafe) or failed.certain and failed._set_up_by is None
+            is_deciding = failed._labtools_notes.set_up_by is None
+            is_proof = isinstance(failed, Unsafe) or (failed.certain and is_deciding)
             if is_proof or not passed or repeats > _MOST_REPEATS:
                 raise
             take(row)
