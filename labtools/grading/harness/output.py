@@ -10,13 +10,18 @@ from collections import deque
 from collections.abc import Callable
 from typing import IO
 
+from labtools.grading.harness.tracebacks import Traceback
+
 MAX_TEXT = 4_000_000  # bytes of a stream that are kept; the rest is read and dropped
 MAX_LINE = 100_000  # characters after which a line counts as complete
 CATCH_UP_TIME = 0.5  # s; some programs never pause
 LAST_LINES = 15  # that a report shows
 TRACEBACK = "Traceback (most recent call last)"
 RPC_ERROR = "RPC that terminated with:"  # this exception goes on for some lines
-_BREAKS = "Exception in thread", "NotImplementedError"
+_THREAD_ENDS = "Exception in thread"
+_BREAKS = _THREAD_ENDS, "NotImplementedError"
+# Python prints one of these between two tracebacks that belong to one exception.
+_CHAINS = "During handling of the above exception", "The above exception was the direct cause"
 # The line above a stack trace, which Node, Java, Go and Rust print first. A frame has "(" or ".".
 _ERROR = re.compile(r"(?i)(?!\s).*(error|exception|panic|panicked)\b(?![(.])")
 TERMINAL_CODE = re.compile(r"\x1b\[[\d;?]*[A-Za-z]")  # such as a colour; its digits are no answer
@@ -44,7 +49,8 @@ class Output:
     ) -> None:
         self.text = self.errors = ""
         self.traceback: list[str] = []  # the lines of the last one
-        self._raised_at = 0.0  # by time.perf_counter: when that began
+        self._tracebacks: list[Traceback] = []
+        self._line_before = ""  # the last line of stderr outside a traceback that is not blank
         self.broke_at = 0.0  # by time.monotonic: when a thread has died, or a gap was reached
         self.cursor = 0  # expect() searches from here
         self.changed = threading.Condition()
@@ -77,9 +83,15 @@ class Output:
         """Forget the text, and take about so many more bytes; tell whether any were dropped."""
         with self.changed:
             self.text = self.errors = ""
+            del self._tracebacks[:-1]
             self._room = dict.fromkeys(self._room, room)
             has_dropped, self._has_dropped = self._has_dropped, False
         return has_dropped
+
+    def tracebacks(self) -> list[Traceback]:
+        """Return the exceptions that it has printed, in their order."""
+        with self.changed:
+            return [traceback for traceback in self._tracebacks if traceback.error]
 
     def last_lines(self) -> list[str]:
         """Return the last lines of both streams that are not blank, and the last error."""
@@ -164,14 +176,25 @@ class Output:
         if line.startswith(_BREAKS):
             self.broke_at = time.monotonic()
         if TRACEBACK in line:
-            self._in_traceback, self.traceback = True, [line]
-            self._raised_at = time.perf_counter()
+            self._begin_traceback(line)
             return False
         if self._in_traceback:
             self._in_traceback = line.startswith((" ", "\t")) or line.endswith(RPC_ERROR)
             self.traceback.append(line)
             return False
+        if line.strip():
+            self._line_before = line
         return not LIBRARY_LOG.match(line)
+
+    def _begin_traceback(self, line: str) -> None:
+        ends_a_thread = self._line_before.startswith(_THREAD_ENDS)
+        if self._tracebacks and self._line_before.startswith(_CHAINS):
+            # The program has caught the exception before this one.
+            ends_a_thread = self._tracebacks.pop().ends_a_thread
+        self._line_before = ""
+        self._in_traceback = True
+        self.traceback = [line]
+        self._tracebacks.append(Traceback(self.traceback, time.perf_counter(), ends_a_thread))
 
 
 def _readable(pipes: list[IO[bytes]], timeout: float | None) -> list[IO[bytes]]:

@@ -22,6 +22,7 @@ from labtools.grading.harness.history import History
 from labtools.grading.harness.network import Network
 from labtools.grading.harness.output import Output
 from labtools.grading.harness.steps import Steps
+from labtools.grading.harness.tracebacks import OF_LOAD
 from labtools.grading.harness.verdicts import Failed
 from labtools.grading.sandbox.plain import Sandbox, family
 
@@ -32,8 +33,6 @@ KEY_TIME = 0.3  # s before Ctrl-C, since a program that listens may not have rea
 GRACE_TIME = 1.0  # s that a wait goes on after the program that it depends on has died
 READS_STDIN = "0 0x0 ", "63 0x0 "  # read(0, ...) in /proc/PID/syscall, on x86-64 and on ARM
 LAST_WORDS_TIME = 1.0  # s to read what a program wrote before its end
-# Exceptions that a late or missing answer causes.
-_OF_LOAD = re.compile(r"(?i)time ?out|timed out|RpcError|RPC that|Rendezvous|Again|Connection")
 _T = TypeVar("_T")
 
 
@@ -133,7 +132,7 @@ class Program:
     def has_own_error(self) -> bool:
         """Whether it has raised an exception that a busy machine does not explain."""
         lines = self.out_stream.traceback
-        return bool(lines) and not self.stopped and not _OF_LOAD.search("\n".join(lines[-6:]))
+        return bool(lines) and not self.stopped and not OF_LOAD.search("\n".join(lines[-6:]))
 
     def has_broken(self, since: float) -> bool:
         """Tell whether `has_own_error` has ended a thread, since about this `time.monotonic`.

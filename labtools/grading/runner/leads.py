@@ -89,8 +89,11 @@ class Leads:
             if self._log:
                 found.code = lines.behind(failure, scene, self._log, has_waited)
             elif crash := self._stacks.of_crash(failure.lane):
-                found.kind, (found.error, found.stacks, time) = Kind.CRASH, crash
-                found.wrong_step = step_at(time, steps_of(scene, failure)[1])
+                found.kind = Kind.CRASH
+                found.error = crash.error
+                found.stacks = crash.rows
+                found.code = [crash.later] if crash.later else []
+                found.wrong_step = step_at(crash.time, steps_of(scene, failure)[1])
                 has_the_place = bool(found.stacks)
             elif (owed := unanswered(scene, _WAIT)) or has_waited:
                 # With asyncio, gRPC cancels a handler at its deadline, so the stacks may lack it.

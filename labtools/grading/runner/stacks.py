@@ -13,14 +13,17 @@ import sys
 import time
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
 from pathlib import Path
 
 import psutil
 
+from labtools.grading.common.failures import Excerpt
 from labtools.grading.harness.calls import Call
 from labtools.grading.harness.patience import wait
 from labtools.grading.harness.program import Program
 from labtools.grading.harness.scene import Scene
+from labtools.grading.harness.tracebacks import OF_LOAD, Traceback
 from labtools.grading.runner.source import Sources, Statement
 from labtools.grading.sandbox import python
 
@@ -28,12 +31,21 @@ _ANSWER_TIME = 1.0  # s for the stacks; a process that is paused, or is no Pytho
 _HANG = 2.5  # s without an answer; a write of Raft may wait for 2, and many checks give up at 3
 _MAX_LOG = 4 << 20  # bytes
 _FRAMES, _STACKS, _WIDTH = 3, 8, 200  # that are shown: of a stack, of a program, and of a line
-_FRAME = re.compile(r'  File "(.*)", line (\d+)')  # of a traceback
 _NO_SYNTAX = re.compile(
     r'File "(?P<file>.*)", line (?P<line>\d+)\s+(?P<code>.*)[\s^~]+'
     r"(?P<error>(Syntax|Indentation|Tab)Error: .*)"
 )
 _Stack = tuple[str, tuple[Statement, ...]]  # "thread" or "task", and its frames from the innermost
+
+
+@dataclass
+class Crash:
+    """The exceptions of the program that is behind a failure."""
+
+    error: str  # the first one
+    rows: list[str]  # its stack trace
+    time: float  # of the last one, which is the one that the check has noticed
+    later: Excerpt | None = None  # where the last one was raised, if that is another place
 
 
 def unanswered(scene: Scene, seconds: float = _HANG) -> list[Call]:
@@ -56,36 +68,60 @@ class Stacks:
     def __init__(self, scene: Scene, sources: Sources) -> None:
         self._scene, self._sources, sandbox = scene, sources, scene.sandbox
         self._log = scene.enter_context(python.add_probe("stacks", sandbox.environment))
-        self._told: list[list[str]] = []  # tracebacks that belong to earlier failures
+        self._told: set[Traceback] = set()  # that belong to earlier failures
 
-    def of_crash(self, suspect: str) -> tuple[str, list[str], float] | None:
-        """Return the exception behind a failure, if there is one, with its frames and its time."""
-        programs = [it for it in self._scene.programs if not it.stopped]
-        for program in (it for it in programs if it.crashed):
-            # Python prints this without a traceback, and its file has no statements.
-            if hit := _NO_SYNTAX.search(program.err[-2000:]):
-                frame = f"  > {Path(hit['file']).name}:{hit['line']}  {hit['code']}"
-                return hit["error"], [f"{program.title} cannot start:", frame], program._started
-        raised = list(filter(self._has_raised, programs))
-        self._told += [it.out_stream.traceback for it in raised]
-        # A client's exception often only echoes that of its server.
-        raised.sort(key=lambda it: (not it.has_own_error, it.role == "client", it.lane != suspect))
-        for program in raised[:1]:
-            output, name = program.out_stream, self._scene.trace.name(program.lane)
-            places = (":".join(it.groups()) for it in map(_FRAME.match, output.traceback) if it)
-            frames = self._frames(reversed([*places]))[: _FRAMES + 1]
-            rows = [f"  {' ' if k else '>'} {_frame(it)}" for k, it in enumerate(frames)]
-            rows += [f"Stack trace of {name}:"] if frames else []
-            return _error(output.traceback), rows[::-1], output._raised_at
-        return None
+    def of_crash(self, suspect: str) -> Crash | None:
+        """Return the exception behind a failure, if there is one."""
+        programs = [program for program in self._scene.programs if not program.stopped]
+        for program in programs:
+            if crash := _syntax_error(program):
+                return crash
+        news = {program: self._new_exceptions(program) for program in programs}
+        for exceptions in news.values():
+            self._told.update(exceptions)
 
-    def _has_raised(self, program: Program) -> bool:
-        """Tell whether its last exception is news. Most Raft servers print failed calls."""
+        def rank(program: Program) -> tuple[bool, bool, bool]:
+            """A client's exception often only echoes that of its server."""
+            only_waited = all(OF_LOAD.search(each.error) for each in news[program])
+            return only_waited, program.role == "client", program.lane != suspect
+
+        raised = [program for program in programs if news[program]]
+        if not raised:
+            return None
+        culprit = min(raised, key=rank)
+        return self._crash(culprit, news[culprit])
+
+    def _new_exceptions(self, program: Program) -> list[Traceback]:
+        """Return those that no earlier failure has shown. Most Raft servers print failed calls."""
         program.out_stream.catch_up()
-        traceback = program.out_stream.traceback
-        error, is_told = _error(traceback), any(it is traceback for it in self._told)
-        is_harmless = program.running and (is_told or "RpcError" in error or "Rendezvous" in error)
-        return bool(error) and not is_harmless and not error.startswith("KeyboardInterrupt")
+        printed = program.out_stream.tracebacks()
+        fatal = [] if program.running else printed[-1:]
+        news = [
+            traceback
+            for traceback in printed
+            if traceback in fatal or not (traceback in self._told or traceback.is_failed_call)
+        ]
+        return [each for each in news if not each.error.startswith("KeyboardInterrupt")]
+
+    def _crash(self, program: Program, exceptions: list[Traceback]) -> Crash:
+        """Show the first exception in the student's code: the later ones are often effects."""
+        last = exceptions[-1]
+        faults = (each for each in exceptions if not each.may_be_routine)
+        first = next((each for each in faults if self._frames(each.places)), last)
+        frames = self._frames(first.places)[: _FRAMES + 1]
+        crash = Crash(first.error[:_WIDTH], [], last.time)
+        if not frames:
+            return crash
+        innermost, *callers = frames
+        last_frames = self._frames(last.places)
+        if last_frames and last_frames[0] is not innermost:
+            crash.later = _later_exception(last, last_frames[0])
+        name = self._scene.trace.name(program.lane)
+        which = ", at its first exception" if crash.later else ""
+        crash.rows.append(f"Stack trace of {name}{which}:")
+        crash.rows += [f"    {_frame(caller)}" for caller in reversed(callers)]
+        crash.rows.append(f"  > {_frame(innermost)}")
+        return crash
 
     def of_threads(self, owed: list[Call], suspect: str) -> tuple[list[str], bool]:
         """Ask the programs for their stacks; also tell whether one is in an unanswered RPC.
@@ -140,8 +176,21 @@ class Stacks:
         return None
 
 
-def _error(traceback: list[str]) -> str:
-    return next((line[:_WIDTH] for line in traceback[1:] if not line[:1].isspace()), "")
+def _syntax_error(program: Program) -> Crash | None:
+    """Python prints it without a traceback, and its file has no statements."""
+    hit = _NO_SYNTAX.search(program.err[-2000:]) if program.crashed else None
+    if not hit:
+        return None
+    frame = f"  > {Path(hit['file']).name}:{hit['line']}  {hit['code']}"
+    return Crash(hit["error"], [f"{program.title} cannot start:", frame], program._started)
+
+
+def _later_exception(traceback: Traceback, statement: Statement) -> Excerpt:
+    function = statement.function
+    why = f"Later, {function} in {function.file} raised {traceback.error[:_WIDTH]}"
+    numbers = list(statement.numbers)
+    text = list(function.text)
+    return Excerpt(function.file, function.first, text, why, lines=numbers, few=numbers)
 
 
 def _frame(it: Statement) -> str:

@@ -7,6 +7,7 @@ import os
 import signal
 import socket
 import sys
+import threading
 from importlib import import_module
 from importlib.machinery import ModuleSpec, PathFinder
 from types import ModuleType
@@ -48,6 +49,30 @@ def show_errors_of_handlers() -> None:
     handler.addFilter(lambda record: bool(record.exc_info) and not logging.root.handlers)
     handler.setFormatter(logging.Formatter("%(message).0s"))  # the traceback alone
     logging.getLogger("grpc").handlers = [handler]
+
+
+def keep_tracebacks_whole() -> None:
+    """Let no log record, and no other thread's traceback, come out inside that of a thread.
+
+    Python prints it piece by piece, just when the threads that waited for this one fail too.
+    """
+    print_traceback = threading.excepthook
+    printing = threading.Lock()
+
+    def print_alone(exception: threading.ExceptHookArgs) -> None:
+        handlers = []
+        if logging := sys.modules.get("logging"):
+            handlers = [*logging.getLogger("grpc").handlers, *logging.root.handlers]
+        with printing:
+            for handler in handlers:
+                handler.acquire()
+            try:
+                print_traceback(exception)
+            finally:
+                for handler in handlers:
+                    handler.release()
+
+    threading.excepthook = print_alone
 
 
 def forget_installed_packages() -> None:
@@ -122,6 +147,7 @@ def tell_stacks_on_request(log: str, lane: str) -> None:
 if __name__ == "sitecustomize":
     # A program may bind its machine's name, and the checks reach it on the loopback only.
     socket.gethostname = lambda: "localhost"
+    keep_tracebacks_whole()
     if "LABS_PACKAGES" in os.environ:  # `labs ring` leaves programs the user's own packages.
         forget_installed_packages()
         sys.meta_path.insert(0, LabPackages(os.environ["LABS_PACKAGES"]))

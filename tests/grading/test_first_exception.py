@@ -1,0 +1,85 @@
+"""Of a program's exceptions, the report shows the first, since later ones are often its effects."""
+
+import pytest
+
+from tests.grading import test_own_lines
+from tests.grading.samples import put
+from tests.grading.test_own_lines import planted
+
+folders, unhurried = test_own_lines.folders, test_own_lines.unhurried
+
+CHECKS = """
+from labtools.author import *
+
+lab = Lab("orders", programs={"server": "server.py"})
+
+@check(points=1)
+def obeys(scene):
+    server = scene.run("server")
+    for word in WORDS.split():
+        server.ask(word, "done", "done")
+    require(False, "a total", "none", certain=True)
+"""
+SERVER = """import logging, threading, traceback
+logging.basicConfig()
+totals = {}
+def cause():
+    totals["sum"] = 1 / 0
+def effect():
+    return totals["sum"]
+def waits():
+    try:
+        raise TimeoutError("timed out")
+    except TimeoutError:
+        traceback.print_exc()
+def is_reset():
+    raise ConnectionResetError("by the peer")
+def chained():
+    try:
+        int("x")
+    except ValueError:
+        return undefined
+class Slow(Exception):
+    def __str__(self):
+        (logger := threading.Thread(target=logging.error, args=["in between"])).start()
+        logger.join(0.2)
+        return "whole"
+def interleaved():
+    raise Slow
+while word := input():
+    (thread := threading.Thread(target=globals()[word])).start()
+    thread.join()
+    print("done")
+"""
+
+
+@pytest.mark.parametrize(
+    "words, first, has_later",
+    [
+        ("cause effect effect", 'totals["sum"] = 1 / 0\n      ZeroDivisionError', True),
+        ("waits cause effect", 'totals["sum"] = 1 / 0\n      ZeroDivisionError', True),
+        ("is_reset effect", '("by the peer")\n      ConnectionResetError', True),
+        ("effect effect", 'return totals["sum"]\n      KeyError', False),
+        ("chained", "return undefined\n      NameError", False),
+        ("interleaved", "raise Slow\n      Slow: whole", False),
+    ],
+)
+def test_the_first_exception_has_the_stack_trace_and_the_last_one_a_line(
+    folders, tmp_path, unhurried, words, first, has_later
+):
+    put(tmp_path, {"lab/checks.py": CHECKS.replace("WORDS", repr(words)), "work/server.py": SERVER})
+    out = unhurried(*folders)
+    later = "Later, effect() in server.py raised KeyError: 'sum':\n      7  return totals"
+    assert first in out
+    assert (later in out, "Later" in out) == (has_later, has_later)
+
+
+@pytest.mark.slow
+def test_a_handler_that_fails_after_a_thread_does_not_hide_it(tmp_path, unhurried):
+    right = "self.values.pop(entry.key, None)"
+    work = planted(tmp_path, "6c", "server.py", right, "del self.values[entry.key]")
+    source = (work / "server.py").read_text("utf-8")
+    source = source.replace("index in self.results", "self.commit_index >= index")
+    put(work, {"server.py": source})
+    out = unhurried("6c", work, "--only", "swaps_only_the_expected_value")
+    assert "in execute  del self.values[entry.key]" in out and "Later, write()" in out
