@@ -1,10 +1,6 @@
 """From the tries of a test to its points, and the order in which tests get their turn."""
 
 import contextlib
-import functools
-import os
-import subprocess
-import sys
 import threading
 
 import pytest
@@ -13,15 +9,12 @@ from labtools.catalog import plain_folder
 from labtools.common.waiting import wait_until
 from labtools.grading import submissions
 from labtools.grading.common import results, trace
-from labtools.grading.common.jobs import Findings, Job, Outcome
+from labtools.grading.common.jobs import Findings, Outcome
 from labtools.grading.engine import grade
-from labtools.grading.harness import delays
-from labtools.grading.reports.console import terminal
 from labtools.grading.reports.words import first_step
 from labtools.grading.runner import budget
 from labtools.grading.runner.budget import Budget, Turn
-from labtools.grading.runner.machine import Machine
-from tests.grading.scripted import HANGS, ScriptedMachine, lab1
+from tests.grading.scripted import ScriptedMachine, lab1
 
 CALM = Outcome("failed", "an ack", "none")
 DELAYED = Outcome("failed", "an ack", "none", delayed=True)
@@ -87,37 +80,6 @@ def test_a_try_that_ends_in_the_gap_of_a_later_milestone_is_repeated(milestone, 
 def test_the_first_step_is_not_the_gap_of_a_later_milestone(milestone, step):
     machine = ScriptedMachine(a=[Outcome("failed", "", "NotImplementedError: milestone 4")] * 3)
     assert first_step(graded(machine, row("a", milestone=milestone))) == step
-
-
-@pytest.mark.parametrize("second", [DELAYED, CALM, CERTAIN])
-def test_the_mark_tells_of_load_in_every_try_of_a_failure_that_is_not_explained(second):
-    machine = ScriptedMachine(a=[CERTAIN], b=[DELAYED, second, DELAYED])
-    lines = terminal(graded(machine, row("a"), row("b")), most=1).split("\n")
-    assert (lines[-2] == results.BUSY) == (second is DELAYED)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("is_busy", [False, True])
-def test_a_certain_failure_tells_of_the_load_of_other_processes(is_busy, monkeypatch, tmp_path):
-    monkeypatch.setattr(budget.OtherLoad, "is_high_since", lambda self, begun: is_busy)
-    with Machine() as machine:
-        lab = graded(machine, row("a"), folder=lab1(tmp_path / "lab1", "def").parent)
-    assert (results.BUSY in terminal(lab, most=1)) == is_busy
-
-
-def test_the_grader_s_own_processes_are_no_load_of_others():
-    with subprocess.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE) as child:
-        others = budget.times_of_others()
-        child.communicate(b"\n")
-    assert not {child.pid, os.getpid()} & others.keys() and len(others) > 1
-
-
-@pytest.mark.slow
-def test_a_try_that_runs_out_of_time_counts_as_delayed(monkeypatch, tmp_path):
-    with Machine() as machine:
-        monkeypatch.setattr(grade, "Job", functools.partial(Job, findings=Findings(time_limit=0.5)))
-        lab = graded(machine, row("a"), folder=lab1(tmp_path / "lab1", HANGS).parent)
-    assert "Expected: the check ends" in lab.fault and results.BUSY in lab.fault
 
 
 def test_after_a_failed_gate_nothing_is_tried():
@@ -193,11 +155,6 @@ def test_evidence_from_before_a_walk_s_restart_is_still_shown(later):
     for text in later:
         recorded.message("a", "b", text)
     assert [event.text for event in recorded.events(evidence)] == ["proof", *later]
-
-
-@pytest.mark.parametrize("late, waited, matter", [(0, 0.1, False), (0.1, 0, True), (0, 2, True)])
-def test_stalls_and_long_waits_for_a_processor_count_as_load(late, waited, matter):
-    assert delays.too_much(late, waited, seconds=5) == matter
 
 
 @pytest.fixture

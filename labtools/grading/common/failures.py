@@ -41,7 +41,7 @@ class Failure:
     kind: str = ""  # a Kind; empty if nothing has failed
     gap: int = 0  # the earliest milestone of which a TODO was reached
     harm: str = ""  # that a violation does, if it is not the check's `outcome`
-    was_busy: bool = False  # other processes took the processors, or each try was delayed
+    was_busy: bool = False  # a busy machine can have caused it; see engine/load.py
     steps: list[str] = field(default_factory=list)
     wrong_step: int = 0  # its number, if the later steps only show its effect
     printed: list[list[str]] = field(default_factory=list)  # in each of the steps

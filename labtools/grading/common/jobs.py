@@ -77,6 +77,8 @@ class Outcome:
     seconds: float = 0.0
     certain: bool = False  # another try would end the same way
     delayed: bool = False  # the programs had to wait for a processor
+    starved: bool = field(default=False, kw_only=True)  # so long that an answer could time out
+    under_load: bool = field(default=False, kw_only=True)  # of processes outside the grader
     error: str = ""  # the traceback of a fault of the grader
     findings: Findings = field(default_factory=Findings)
     tries: int = 1

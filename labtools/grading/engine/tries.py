@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from labtools.grading.common.failures import Kind
 from labtools.grading.common.jobs import Job, Outcome, outline
 from labtools.grading.common.results import LOST
+from labtools.grading.engine.load import a_delay_explains
 
 TRIES = 3  # a check fails only if it fails each time
 
@@ -68,7 +69,7 @@ def concluded(last: Outcome, earlier: list[Outcome]) -> Outcome:
     failures = [outcome for outcome in earlier if outcome.status == "failed"]
     passed = [outcome for outcome in earlier if outcome.status == "passed"]
     lost = [*failures, last] if last.status == "failed" else failures
-    is_calm = any(not (it.delayed or it.failure.was_busy) for it in lost)
+    is_calm = any(not (each.delayed or each.under_load) for each in lost)
     is_disproved = last.status in LOST and last.certain
     if passed and last.status != "passed" and not is_disproved:
         last = replace(passed[0], violations=last.violations)
@@ -80,8 +81,12 @@ def concluded(last: Outcome, earlier: list[Outcome]) -> Outcome:
         last.violations = last.violations | outcome.violations
     if last.status == "passed" and not all(failure.delayed for failure in failures):
         last.status, last.expected = "unsteady", failures[0].expected
-    if len(lost) == TRIES and not is_calm:  # Fewer delays may come from the other checks.
+    # The other checks cause delays too, but not in a last try, which runs alone.
+    was_busy = last.under_load or len(lost) == TRIES
+    if last.status == "failed" and was_busy and a_delay_explains(lost):
         last.failure.was_busy = True
+        for other_row in last.others:
+            other_row.failure.was_busy = other_row.failure.kind == Kind.TIMEOUT
     if last.status == "unjudged" and failures:
         last.seen += f"\nA try had failed. Expected: {failures[0].expected}\n{failures[0].seen}"
     if last.error:

@@ -48,6 +48,15 @@ class Delays:
         waited = max((_waited(pid) - self._before.get(pid, 0) for pid in pids), default=0)
         return too_much(self._lateness(), waited, time.monotonic() - self._begun)
 
+    def starve(self, pids: list[int]) -> bool:
+        """Tell whether the delays are long enough to explain an answer that has timed out.
+
+        A process that only had a slow start, and now sleeps, has had time for all its work.
+        """
+        if self._lateness() > STALL:
+            return True
+        return self.matter(pids) and any(map(_wants_a_processor, pids))
+
 
 def too_much(late: float, waited: float, seconds: float) -> bool:
     """Tell whether these delays can decide a check of this length."""
@@ -61,3 +70,13 @@ def _waited(pid: int) -> float:
         for path in Path(f"/proc/{pid}/task").glob("*/schedstat"):
             longest = max(longest, int(path.read_text().split()[1]))
     return longest / 1e9
+
+
+def _wants_a_processor(pid: int) -> bool:
+    """Tell whether a thread runs or waits for its turn; only Linux tells."""
+    for path in Path(f"/proc/{pid}/task").glob("*/stat"):
+        with contextlib.suppress(OSError):  # The thread has ended.
+            after_the_name = path.read_bytes().rpartition(b")")[2]
+            if after_the_name.startswith(b" R"):
+                return True
+    return False

@@ -151,7 +151,9 @@ def _observed(
         outcome.seen = f"they took {scene.sandbox.overrun} and were ended\n{outcome.seen}"
         outcome.trace = outcome.trace or scene.trace.events()
     if outcome.status in LOST:
-        is_late = delays.matter([p.pid for p in scene.programs if p.running])
+        pids = [program.pid for program in scene.programs if program.running]
+        is_late = delays.matter(pids)
+        outcome.starved = delays.starve(pids)
         has_raised = any(program.has_own_error for program in scene.programs)
         outcome.certain |= has_raised and scene.exceptions_are_final and not is_late
         outcome.delayed &= is_late and not has_raised

@@ -17,8 +17,8 @@ from labtools import catalog
 from labtools.common import system
 from labtools.grading import sandbox
 from labtools.grading.common import jobs
+from labtools.grading.common.failures import Failure, Kind
 from labtools.grading.common.jobs import GATE, PROBE, Job, Outcome
-from labtools.grading.common.results import LOST
 from labtools.grading.runner import fixed_ports
 from labtools.grading.runner.budget import Budget, Turn, default_jobs
 from labtools.grading.sandbox.plain import family, kill_all
@@ -87,7 +87,10 @@ class Supervisor:
         except (OSError, ValueError):
             if self._requests.closed:  # a check bounds each wait, so load is the likely cause
                 seen = f"none within {job.findings.time_limit:g} s"
-                return Outcome("failed", "the check ends", seen, delayed=True)
+                failure = Failure(Kind.TIMEOUT)
+                return Outcome(
+                    "failed", "the check ends", seen, delayed=True, starved=True, failure=failure
+                )
             self.reusable = False
             return Outcome("unjudged", seen="the process that ran the check has died")
         finally:
@@ -185,8 +188,7 @@ class Machine(contextlib.ExitStack):
         def with_load(whole: Outcome) -> Outcome:
             is_busy = self.budget.other_load.is_high_since(begun)
             for own in whole, *whole.batch.values():
-                for it in own, *own.others, *own.violations.values():
-                    it.failure.was_busy = is_busy and it.status in LOST and not it.failure.gap
+                own.under_load = is_busy
             return whole
 
         with _temporary("", self._top) as home:

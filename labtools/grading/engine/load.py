@@ -1,0 +1,31 @@
+"""Whether a report may say that a busy machine can have caused a failure. That changes no mark."""
+
+from labtools.grading.common.failures import Failure, Kind, apart
+from labtools.grading.common.jobs import Outcome
+from labtools.grading.harness.tracebacks import OF_LOAD
+
+
+def a_delay_explains(tries: list[Outcome]) -> bool:
+    """Tell whether a delay can be the cause of these failed tries of one test case."""
+    if not all(each.delayed for each in tries):
+        return False  # It has also failed without a delay, or by an answer that was plainly wrong.
+    if any(_is_a_bug_on_any_machine(each.failure) for each in tries):
+        return False
+    last = tries[-1]
+    if last.starved and last.failure.kind in (Kind.TIMEOUT, Kind.CRASH):
+        return True
+    # All tries have the same input. So a wrong answer comes again, whereas delays vary.
+    earlier = [_finding(each) for each in tries[:-1]]
+    return bool(earlier) and _finding(last) not in earlier
+
+
+def _finding(outcome: Outcome) -> tuple[str, str]:
+    """Return what a try has expected and seen, without the programs' output."""
+    seen, _output = apart(outcome.seen)
+    return outcome.expected, seen
+
+
+def _is_a_bug_on_any_machine(failure: Failure) -> bool:
+    if failure.kind == Kind.CRASH:
+        return not OF_LOAD.search(failure.error)
+    return failure.kind in (Kind.GAP, Kind.PROTO)
