@@ -126,7 +126,8 @@ def test_of_many_failures_the_earliest_milestone_is_explained(
     for test in ("start_is_acked", "client_sends_start", "file_is_saved"):
         machine.outcomes[test] = [FAILURE] * 3
     check_lab.main([*arguments, *more])
-    named = re.findall(r"--only (\w+)", out := capsys.readouterr().out)
+    out = capsys.readouterr().out.partition("In short:")[0]
+    named = re.findall(r"--only (\w+)", out)
     assert named[0] == "start_is_acked" and len(named) == out.count("Expected:") == explained
 
 

@@ -10,7 +10,8 @@ from labtools.catalog import ROOT
 from labtools.common.waiting import wait_until
 from labtools.grading import reports
 from labtools.grading.commands.progress import Lines
-from labtools.grading.common.failures import Failure
+from labtools.grading.common.failures import Excerpt, Failure
+from labtools.grading.reports import console
 from tests.grading.samples import lab, result
 from tests.grading.scripted import ScriptedMachine
 from tests.grading.test_own_lines import planted
@@ -88,3 +89,33 @@ def test_the_output_of_two_programs_is_not_mixed():
     seen = "client.py printed:\n    0\n    a\n    b\n    c\n    d\nserver.py printed:\n    nothing"
     text = reports.explain(result("acks", "failed", seen=seen), brief=True)
     assert text.split()[-7:] == ["Seen:", "client.py", "printed:", *"abcd"]
+
+
+@pytest.mark.parametrize("count", [3, 100])
+def test_a_report_in_full_ends_with_the_first_failure_and_repeats_it_only_if_it_must(
+    monkeypatch, count
+):
+    monkeypatch.setenv("LINES", "40")
+    source = [f"line {number}" for number in range(1, count + 1)]
+    code = Excerpt("a.py", 1, source, step=count, lines=list(range(1, count + 1)), few=[2])
+    steps = [f"step {number}" for number in range(1, count + 1)]
+    first = replace(WRONG, seen="none", failure=Failure("wrong", steps=steps, code=[code]))
+    text = reports.terminal(lab(LATE, first))
+    screen = "\n".join(text.splitlines()[-39:])
+    parts = "FAIL  It acks", f"{count}. step {count}\n", "Seen:     none", "2  line 2\n", "Lab 1: 0"
+    assert all(part in screen for part in parts)
+    assert "1. step 1\n" in text and f"line {count}\n" in text
+    assert text.count("Expected: an ack") == (1 if count == 3 else 2)
+
+
+def test_each_failed_check_says_how_many_of_its_test_cases_pass():
+    first = replace(WRONG, scenarios={"all": 9, "passed": 4, "failed": 2})
+    second = replace(LATE, scenarios={"all": 3, "passed": 2, "failed": 1})
+    third = result("ends", "failed", milestone=3, scenarios={"all": 1, "failed": 1})
+    rows = reports.terminal(lab(first, second, third), 1).splitlines()
+    assert [row for row in rows if row.startswith("FAIL")] == [
+        "FAIL  It acks (R1, 10 points; 4 of 9 test cases pass, 3 not reached)",
+        "FAIL  It saves (R1, 10 points; 2 of 3 test cases pass)",
+        "FAIL  It ends (R1, 10 points)",
+    ]
+    assert console.so_far(WAITING, first, is_final=False)[0] == "FAIL? It acks (R1, 10 points)"

@@ -15,6 +15,7 @@ from labtools.grading.reports import words
 from labtools.grading.reports.words import counted, number, plain
 
 TAGS = {"good": "ok", "bad": "FAIL", "odd": "--"}
+_USUAL_SCREEN = 100, 40  # columns and rows, for output that is piped
 _COMMAND = re.compile(r"(\S[\w ]*: )?(labs|python -m labtools) check ")
 # What the rest of a wrapped line stays clear of: indentation, a label, a step's number.
 _MARGIN = re.compile(r"(.{0,13}  (?=\S))?(> )?(\d+\. |Expected: |Seen: +|Rule: )?")
@@ -89,9 +90,19 @@ def terminal(
     closing = _closing(lab, shown if brief else [], command)
     text = _joined(*blocks, "\n".join(rest), closing)
     # A long list goes first, or it would push the explanation off the screen.
-    if brief and not are_listed and wrap(text).count("\n") + 2 > shutil.get_terminal_size().lines:
+    if brief and not are_listed and not _fits(text):
         text = _joined("\n".join(rest), *blocks, closing)
+    # The details have pushed the verdict off the screen, so it comes again.
+    if not brief and shown and shown[0].status in LOST and not _fits(text):
+        verdict = f"In short:\n{_explanation(shown[0], brief=True)}"
+        text = _joined(*blocks, "\n".join(rest), verdict, closing)
     return text
+
+
+def _fits(text: str) -> bool:
+    """Tell whether a text fits on the screen, together with the shell's next prompt."""
+    rows = wrap(text).count("\n") + 1
+    return rows < shutil.get_terminal_size(_USUAL_SCREEN).lines
 
 
 def so_far(lab: LabResult | None, first: Result | None, is_final: bool) -> list[str]:
@@ -114,7 +125,7 @@ def _joined(*blocks: str) -> str:
 
 def _explanation(result: Result, brief: bool, is_final: bool = True) -> str:
     """Return all about one failure: its rule, its steps, and the student's code."""
-    heading = _heading(result, "FAIL" if is_final else "FAIL?")
+    heading = _heading(result, is_final)
     told = indent(words.explain(result, brief), " " * 2)
     return _joined(f"{heading}\n{told}", indent(words.lines_of(result, brief), " " * 2))
 
@@ -124,10 +135,13 @@ def _in_full(lab: LabResult, alike: list[Result], command: str) -> str:
     return text + words.same_gap(alike) + (again and f"\nRepeat it: {again}")
 
 
-def _heading(result: Result, tag: str = "FAIL") -> str:
+def _heading(result: Result, is_final: bool = True) -> str:
     test = result.test
     points = "" if test.test in (GATE, WALK) else counted(test.points, "point")
     facts = ", ".join(filter(None, [test.requirement, points]))
+    if is_final and (progress := words.progress(result)):  # One try knows only its own test cases.
+        facts = f"{facts}; {progress}"
+    tag = "FAIL" if is_final else "FAIL?"
     return f"{tag if result.status in LOST else '--':<5} {test.name}{facts and f' ({facts})'}"
 
 
