@@ -14,7 +14,7 @@ from textwrap import indent
 from labtools.catalog import HAS_SOLUTIONS, label
 from labtools.common.arguments import Parser
 from labtools.grading import reports, submissions
-from labtools.grading.commands import cli, last_failures
+from labtools.grading.commands import cli, lab_folders, last_failures
 from labtools.grading.commands.attach import attach
 from labtools.grading.commands.progress import STOPPED, Lines
 from labtools.grading.common.results import LOST, LabResult, Test
@@ -191,7 +191,7 @@ def parse_report(text: str) -> Path:
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
     parser = Parser("check", __doc__, "4 lab4 --milestone 1")
     add = parser.add_argument
-    add("lab", type=known.parse_lab, help=known.HELP)
+    add("lab", type=lab_folders.parse_lab, help=known.HELP)
     path = "the folder with your solution (default: the current folder)"
     add("path", nargs="?", default=".", type=cli.parse_path, help=path)
     add("--milestone", type=cli.parse_count, metavar="K", help="run milestones 1 to K only")

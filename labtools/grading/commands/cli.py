@@ -18,6 +18,7 @@ from pathlib import Path
 
 from labtools.catalog import HAS_SOLUTIONS, PACKAGE, LabId, label
 from labtools.common import system
+from labtools.grading.commands import lab_folders
 from labtools.grading.common.editions import parse_edition
 from labtools.grading.engine.grade import Options
 from labtools.grading.loader import known
@@ -83,6 +84,7 @@ def read_options(args: argparse.Namespace, labs: list[LabId], *hidden: Path | No
     options = Options(labs, read_rubric(args.rubric), hidden=paths, seed=args.seed)
     options.hurried = bool(args.deadline)
     for lab in labs:
+        lab_folders.remember(known.get(lab))
         options.tasks[lab] = tasks.of_class(
             lab, args.rubric, options.tests(lab), task_edition(args)
         )

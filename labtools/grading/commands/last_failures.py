@@ -34,6 +34,11 @@ def remember(folder: Path, lab: LabResult) -> None:
 
 def cache_path(folder: Path, lab: LabId, kind: str = "failed") -> Path:
     """Return a place in the user's cache for this lab folder."""
-    cache = os.environ.get("XDG_CACHE_HOME") or os.environ.get("LOCALAPPDATA")
     key = hashlib.sha256(ascii((str(folder), lab)).encode()).hexdigest()[:16]
-    return Path(cache or Path.home() / ".cache", "labs", f"{kind}-{key}")
+    return cache_folder() / f"{kind}-{key}"
+
+
+def cache_folder() -> Path:
+    """Return the grader's folder in the user's cache."""
+    cache = os.environ.get("XDG_CACHE_HOME") or os.environ.get("LOCALAPPDATA")
+    return Path(cache or Path.home() / ".cache", "labs")
