@@ -63,6 +63,9 @@ class MemoryLink:
     def last_words(self):
         return "it has ended"
 
+    def records_of(self, answer):
+        return []
+
     def begin(self, step, timeout):
         future, began = Future(), self.time
 
@@ -153,6 +156,7 @@ def empty_scene(seed=0):
         steps=Steps(print, lambda: None),
         is_attached=False,
         _dropped=set(),
+        _missed=set(),
         allow=lambda seconds: seconds,
         time_limit=240,
         expects_failure=False,

@@ -199,3 +199,86 @@ def test_a_row_that_relies_on_another_check_is_excused_or_left_out_and_the_other
         result = grade.Grader(machine, options).grade(work)[0].results[-1]
     assert (result.status, result.expected) == (status, shown)
     assert result.scenarios["all"] == 3 - bool(dropped)
+
+
+LEFT_OUT = """
+from labtools.author import *
+
+lab = Lab("left", programs={"server": "server.py PORT"})
+
+@check(points=1)
+def deletes(scene):
+    pass
+
+def needs_deletes(scene):
+    with relying_on(scene, deletes):
+        require(False, "a delete", "none", certain=True)
+
+@check(points=2)
+def at_once(scene):
+    needs_deletes(scene)
+
+@check(points=2, batch="one")
+def after_a_set_up(scene):
+    scene.serve_tcp("server")
+    with setting_up():
+        scene.note_step("write")
+        expect(1, 1)
+    needs_deletes(scene)
+
+@check(points=2, batch="one")
+def after_a_step(scene):
+    scene.note_step("read")
+    needs_deletes(scene)
+
+@check(points=2)
+def after_a_comparison(scene):
+    expect(1, 1)
+    needs_deletes(scene)
+
+@check(points=2)
+def in_every_row(scene):
+    each_row(scene, [1, 2], lambda row: needs_deletes(scene))
+
+@scenario_of(in_every_row)
+def and_in_its_other_scenario(scene):
+    needs_deletes(scene)
+
+@check(points=2)
+def in_one_row(scene):
+    each_row(scene, [1, 2], lambda row: row == 1 or needs_deletes(scene))
+
+@check(points=2)
+def in_one_scenario(scene):
+    needs_deletes(scene)
+
+@scenario_of(in_one_scenario)
+def but_not_in_this(scene):
+    pass
+
+@check(points=0)
+def without_points(scene):
+    needs_deletes(scene)
+"""
+LISTENS = (
+    "import socket, sys; sock = socket.create_server(('127.0.0.1', int(sys.argv[1]))); input()"
+)
+
+
+def test_a_check_that_has_tested_nothing_is_not_judged(tmp_path):
+    put(tmp_path, {"lab/checks.py": LEFT_OUT, "work/server.py": LISTENS})
+    lab = known.load(tmp_path / "lab")
+    options = grade.Options([lab.id], lab.rubric()[1:])
+    with Machine(4) as machine:
+        (graded,) = grade.Grader(machine, options).grade(tmp_path / "work")
+    assert {result.test.test: result.status for result in graded.results} == {
+        "at_once": "unjudged",
+        "after_a_set_up": "unjudged",
+        "after_a_step": "passed",
+        "after_a_comparison": "passed",
+        "in_every_row": "unjudged",
+        "in_one_row": "passed",
+        "in_one_scenario": "passed",
+        "without_points": "remarked",
+    }
+    assert graded.score == 8 and "each of its test cases needs deletes" in graded.results[0].seen

@@ -96,6 +96,8 @@ class Outcome:
     decided: list[str] = field(default_factory=list)  # invariants that have given a verdict
     batch: dict[str, "Outcome"] = field(default_factory=dict)  # of a batch: that of each check
     scenarios: dict[str, int] = field(default_factory=dict)  # as in a Result
+    # If it has passed without testing anything: the dropped checks on which it relies.
+    left_out_for: list[str] = field(default_factory=list, kw_only=True)
     servers: int = 0  # its programs without clients; one that replaces another does not count
     lacked_port: bool = False  # of a failure: a fixed port of the lab had no listener
 

@@ -45,7 +45,8 @@ class Scenarios:
         counts: dict[str, Counter[str]] = defaultdict(Counter)
         scenarios: Counter[str] = Counter()
         for outcome in outcomes:
-            scenarios.update(outcome.scenarios or {"all": 1})
+            if not outcome.left_out_for:
+                scenarios.update(outcome.scenarios or {"all": 1})
             for owner, tried in outcome.counts.items():
                 counts[owner].update(tried)
         own = self._outcomes[self.deciding()]
@@ -59,4 +60,5 @@ class Scenarios:
             violations=dict(pair for it in reversed(outcomes) for pair in it.violations.items()),
             counts={owner: dict(tried) for owner, tried in counts.items()},
             scenarios=dict(scenarios),
+            left_out_for=[] if scenarios else own.left_out_for,
         )

@@ -129,7 +129,19 @@ class Tally:
         if untried and result.status in ("passed", "unsteady"):
             seen = f"{UNOBSERVED}: no run had anything to judge by this rule: {untried[0]}"
             return replace(result, status="unjudged", score=0, seen=seen)
+        if outcome.left_out_for and not any(counts.values()):
+            return _never_run(result, outcome.left_out_for)
         return result
+
+
+def _never_run(result: Result, dropped: list[str]) -> Result:
+    """Return the result of a check whose test cases all rely on checks that give no points."""
+    why = f"each of its test cases needs {' or '.join(dropped)}, which the rubric gives no points"
+    if not result.test.points:
+        remark = f'"{result.test.name}" was not run: {why}.'
+        return replace(result, status="remarked", remarks=[*result.remarks, remark])
+    seen = f"{UNOBSERVED}: {why}; give that points, or take this check out of the rubric"
+    return replace(result, status="unjudged", score=0, seen=seen)
 
 
 def excuses(check: Check | None, outcome: Outcome) -> list[str]:

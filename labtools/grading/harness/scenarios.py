@@ -8,6 +8,7 @@ from typing import TypeVar
 
 from labtools.grading.common.results import LOST
 from labtools.grading.common.trace import GRADER, Event
+from labtools.grading.harness import tested
 from labtools.grading.harness.scene import Scene
 from labtools.grading.harness.steps import Span
 from labtools.grading.harness.verdicts import Failed, LeftOut, Spoiled, Unobservable, Unsafe
@@ -36,7 +37,8 @@ def setting_up(*checks: Callable[..., object] | str) -> Iterator[None]:
     """
     names = _names(checks, "setting_up")
     try:
-        yield
+        with tested.uncounted():
+            yield
     except Failed as cause:
         if cause._labtools_notes.set_up_by is not None:
             raise
@@ -55,11 +57,12 @@ def relying_on(scene: Scene, *checks: Callable[..., object] | str) -> Iterator[N
 
     If the rubric gives one of them no points, the test case ends at this `with` block, and is no
     failure. If one has lost its points, a failure in the block is excused. The other test cases
-    then decide, so keep one that relies on nothing. An Unsafe is excused only if it has a `harm`,
-    and the other check has capped the lab.
+    then decide, so keep one that relies on nothing: a check that has tested nothing is not judged.
+    An Unsafe is excused only if it has a `harm`, and the other check has capped the lab.
     """
     names = _names(checks, "relying_on")
-    if scene._dropped.intersection(names):
+    if dropped := scene._dropped.intersection(names):
+        scene._missed.update(dropped)
         raise LeftOut
     try:
         yield
@@ -97,6 +100,7 @@ def each_row(
         try:
             take(row)
             count["passed"] += 1
+            tested.add()
         except LeftOut:
             count["all"] -= 1
         except Unobservable:

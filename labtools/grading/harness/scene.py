@@ -19,7 +19,7 @@ from labtools.common.ports import free_port
 from labtools.grading.common.failures import Failure
 from labtools.grading.common.jobs import GATE, Job
 from labtools.grading.common.trace import GRADER, Trace
-from labtools.grading.harness import commands, ports
+from labtools.grading.harness import commands, ports, tested
 from labtools.grading.harness.grpc_server import GrpcServer
 from labtools.grading.harness.history import History, Record
 from labtools.grading.harness.network import Network
@@ -94,6 +94,7 @@ class Scene(contextlib.ExitStack):
         self.scripts = job.scripts
         self.rubric = job.rubric
         self._dropped = set(job.dropped)
+        self._missed: set[str] = set()  # dropped checks on which a test case has relied
         self.milestone = job.milestone  # the last that the submission is to have built; 0 for all
         self.expects_failure = job.expects_failure
         self.broken = job.findings.broken
@@ -305,7 +306,8 @@ class Scene(contextlib.ExitStack):
         command, lane = " ".join([*launcher, *words]), lane or self._lane(role)
         self.trace.add("start", lane, command)
         is_script = launcher[0].endswith(".py") or role not in self._launchers
-        self.tried.append(f"start: python3 {command}" if is_script else f"start: {command}")
+        with tested.uncounted():
+            self.tried.append(f"start: python3 {command}" if is_script else f"start: {command}")
         with self._starting:
             self.sandbox.environment["LABS_LANE"] = lane  # See sandbox/startup.py.
             if is_script:
@@ -386,7 +388,7 @@ class Scene(contextlib.ExitStack):
         program = self.run(role, lane=lane, **values)
         program.port = int(values["PORT"])
         expected = f"{program.title} listens on port {program.port}"
-        with self.essential():
+        with self.essential(), tested.uncounted():
             found = self.wait_for_port(program, program.port, expected, kind)
             require(program.port in found, expected, f"on {sorted(found)}")
         return program

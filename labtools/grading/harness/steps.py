@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from difflib import SequenceMatcher
 
 from labtools.grading.common.trace import MAX_TEXT
+from labtools.grading.harness import tested
 
 _KEPT = 20  # printed lines of a step: the last ones
 
@@ -54,6 +55,7 @@ class Steps(list[str]):
 
     def begin(self, step: str) -> Callable[[str], None]:
         """Append a step; return a function that rewords it, as when its answer has come."""
+        tested.add()
         self._announce(step)
         self._catch_up()
         with self._lock:

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 
 from labtools.grading.common.failures import Failure
 from labtools.grading.common.trace import Event
+from labtools.grading.harness import tested
 from labtools.grading.harness.history import Record
 from labtools.grading.harness.pictures import Picture
 from labtools.grading.harness.steps import Span
@@ -110,12 +111,14 @@ class NothingToJudge:
 
 def require(fact: object, expected: str, seen: object, certain: bool = False) -> None:
     """Raise Failed unless the fact holds."""
+    tested.add()
     if not fact:
         raise Failed(expected, seen if isinstance(seen, str) else repr(seen), certain=certain)
 
 
 def expect(seen: object, wanted: object, what: str = "") -> None:
     """Raise Failed unless two values are equal. `what` names the value in the report."""
+    tested.add()
     if seen != wanted:
         failed = Failed(f"{what}: {wanted!r}" if what else repr(wanted), repr(seen))
         failed.may_be_late = False  # an answer has come, and is wrong

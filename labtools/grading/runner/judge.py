@@ -17,7 +17,7 @@ from labtools.grading.common.failures import Failure, Kind
 from labtools.grading.common.files import sources
 from labtools.grading.common.jobs import BUILD, GATE, PROBE, WALK, Findings, Job, Outcome
 from labtools.grading.common.results import LOST, UNOBSERVED
-from labtools.grading.harness import pictures, protos
+from labtools.grading.harness import pictures, protos, tested
 from labtools.grading.harness.delays import Delays
 from labtools.grading.harness.history import History, Record
 from labtools.grading.harness.lab import sentence_of
@@ -113,11 +113,15 @@ def observe(scene: Scene, job: Job, tell: _Tell | None = None) -> Outcome:
         scene.known(RowCount).clear()
         scene.steps.forget_spans()  # The check before may be a hidden one.
         scene.is_in_doubt = False
+        scene._missed.clear()
+        tested_before = tested.count()
         steps = lab.checks[name].steps(job.scenario)
         outcome = outcomes[name] = _observed(scene, job, steps, delays, leads)
         outcome.delayed |= outcome.status == "passed" and scene.is_in_doubt
         outcome.counts = {name: dict(scene.counts)}
         outcome.scenarios = scene.known(RowCount).with_verdict(outcome.status)
+        if outcome.status == "passed" and tested.count() == tested_before:
+            outcome.left_out_for = sorted(scene._missed)
         outcome.servers = scene._most_servers
         unknown = set(outcome.failure.set_up_by or ()) - lab.checks.keys()
         if unknown and lab.folder and not lab.lab.varies:  # A variation may leave checks out.

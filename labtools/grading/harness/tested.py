@@ -1,0 +1,31 @@
+"""Count what the checks have tested: their steps, their calls of `require` and `expect`, and rows.
+
+This tells a test case that `relying_on` has left out as a whole from one that has lost only its
+last steps. The count is global, because `require` has no scene, and a judge runs only one test case
+at a time.
+"""
+
+import contextlib
+from collections.abc import Iterator
+
+_count = 0
+
+
+def count() -> int:
+    return _count
+
+
+def add() -> None:
+    global _count
+    _count += 1
+
+
+@contextlib.contextmanager
+def uncounted() -> Iterator[None]:
+    """Leave out what a `with` block tests, since that only prepares a test case."""
+    global _count
+    before = _count
+    try:
+        yield
+    finally:
+        _count = before
