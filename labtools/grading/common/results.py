@@ -1,13 +1,11 @@
 """What grading yields: a result for each row of the rubric, and their form in results.json."""
 
-import math
-import re
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
 from labtools import __version__
 from labtools.catalog import LabId
-from labtools.grading.common.failures import Excerpt, Failure, Kind
+from labtools.grading.common.failures import Excerpt, Failure
 from labtools.grading.common.trace import Event
 
 VERSION = 7  # the format of OUT; the results of version 1 name none
@@ -126,24 +124,6 @@ class LabResult:
     @property
     def judged(self) -> bool:
         return all(result.status != "unjudged" for result in self.results)
-
-
-def simplest_first(results: list[Result]) -> list[Result]:
-    """Return failed checks in the order in which to mend them: a cause before its effects.
-
-    A later milestone builds on the earlier ones, and few steps leave little room for other causes.
-    A timeout may come any number of steps after its cause, so timeouts go by the task's order.
-    """
-
-    def rank(result: Result) -> tuple[float, ...]:
-        test, failure = result.test, result.failure
-        place = not failure.kind, test.milestone or math.inf, failure.set_up_by is not None
-        rule = int(re.sub(r"\D", "", test.requirement) or 0)
-        steps = len(failure.steps)
-        order = (rule, steps) if failure.kind == Kind.TIMEOUT else (steps, rule)
-        return *place, [*Kind, ""].index(failure.kind), *order
-
-    return sorted(results, key=rank)
 
 
 def _rounded(points: float) -> float:

@@ -2,7 +2,9 @@
 
 grade       runs a lab's build, its gate and the tries of its checks
 tries       tells when a check is tried again, and joins its tries
+load        tells whether a busy machine can be the cause of a failure
 scenarios   joins the outcomes of a check's scenarios
 second_run  traces a failed scenario, for the student's own lines
 scoring     turns their outcomes into results: violations, excuses and caps
+order       tells which failure to mend first
 """

@@ -27,9 +27,9 @@ from labtools.grading.common.results import (
     LabResult,
     Result,
     Test,
-    simplest_first,
 )
 from labtools.grading.engine import second_run
+from labtools.grading.engine.order import simplest_first
 from labtools.grading.engine.scenarios import Scenarios
 from labtools.grading.engine.scoring import Tally, scored, without_unsafe_parts
 from labtools.grading.engine.tries import TRIES, DeadEnds, Tries, concluded

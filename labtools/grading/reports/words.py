@@ -15,9 +15,9 @@ from labtools.grading.common.results import (
     PASSED,
     LabResult,
     Result,
-    simplest_first,
 )
 from labtools.grading.common.trace import Event
+from labtools.grading.engine.order import simplest_first
 from labtools.grading.reports import own_lines
 from labtools.grading.reports.packages import missing_files
 from labtools.grading.reports.pictures import layout

@@ -61,7 +61,6 @@ def without_any_fault(scene: Scene) -> None:
         pair, seen = Pair(scene), f"{seen}. Does the client send all from one socket?"
         if pair.copies() or pair.client.running:
             return
-    seen += "\nFix any other failure first: it may be the cause."  # Reports rank by these words.
     raise pair.wrong("the two programs copy a file when no datagram is lost", seen, NO_COPY)
 
 
