@@ -174,8 +174,9 @@ def _deciding(scene: Scene, expected: str, step: str, span: Span) -> list[Call]:
     servers = {call.receiver for call in history}
     servers |= {it.lane for it in scene.programs if it.ports()}  # Some get no call.
     calls = [call for call in history if call.sender not in servers and call.began < span.ended]
-    # A step can also be about an earlier call, as in "SetVal(x, 1) returns True".
-    calls = [it for it in calls if it.began > span.began or it.method.name in step]
+    # A step can also be about an earlier call, as in "SetVal(x, 1) returns True". But one that only
+    # mentions an RPC, as in "it sends RequestVote", is not about the grader's own last such call.
+    calls = [call for call in calls if call.began > span.began or step.startswith(call.method.name)]
     named = [it for it in calls if it.method.name in re.findall(r"\w+", expected)]
     return (named or calls)[-1:]
 
@@ -184,6 +185,8 @@ def _handlers(log: LineLog, call: Call) -> list[Frame]:
     """Return the frame that has handled a call, and those to which it was passed on."""
     during = [it for it in log.roots if call.began < it.rows[0].time < (call.answered or math.inf)]
     named = [it for it in during if log.rpc_of(it) == call.method.name]
+    # Handlers of other calls may have begun meanwhile, but those that ran on have not answered it.
+    named = [root for root in named if root.result().time < call.answered] or named
     # A decorator may answer without calling the handler.
     return named or [it for it in during if it.lane == call.receiver and not log.rpc_of(it)][:1]
 

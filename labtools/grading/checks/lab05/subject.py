@@ -80,13 +80,21 @@ class Ring:
             yield
         except Failed as failed:
             k = answer.step.key.id if answer else None
-            own = [it for it in self._story if it.answer and it.answer.step.key.id == k]
+            story = self._story_up_to(answer)
+            own = [it for it in story if it.answer and it.answer.step.key.id == k]
             own = own[:1] + own[-_LAST_REQUESTS:]
-            shown = [it for it in self._story if not it.answer or it in own]
+            shown = [it for it in story if not it.answer or it in own]
             failed.steps = [it.words for it in shown]
             failed.spans = {number: it.span for number, it in enumerate(shown, 1) if it.span}
             failed.picture = wording.picture(self.topology, answer) if answer else None
             raise
+
+    def _story_up_to(self, answer: Answer | None) -> list[_Step]:
+        """Leave out the steps after an answer, since a report marks the last step as wrong."""
+        for number, step in enumerate(self._story, 1):
+            if answer and step.answer is answer:
+                return self._story[:number]
+        return self._story
 
     @contextlib.contextmanager
     def _step(self, words: str) -> Iterator[_Step]:

@@ -43,8 +43,10 @@ def _timer_sleeps(server: Subject, step: int) -> None:
     asleep, term = server.link.now(), max(server.peers.term, server.state.term)
     server.peers.undecided_from = term + 1
     server.pause(wakes - asleep)
-    if any(asleep < call.time < wakes for call in server.peers.ballots):
-        raise server.missed("no election during its sleep", "it sends RequestVote")
+    for call in server.peers.ballots:
+        if asleep < call.time < wakes:
+            failed = server.missed("no election during its sleep", "it sends RequestVote")
+            raise server.about_its(call, failed)
     with setting_up(_SLEEPS, STANDS_AGAIN):
         election = server.judge_election("after its sleep")
     timing.judge_delay(server, election.time - wakes, "the end of its sleep")
@@ -81,12 +83,15 @@ def judge_sleep(server: Subject, longer: int = 0, more: Iterable[Step] = ()) -> 
         # An empty reply is as good as none.
         has_content = answer.leader is not None if probe == GET_LEADER else (answer.term or 0) > 0
         if (has_content or answer.value and probe in more) and answer.ended < wakes:
+            server.note(f"{server.words(probe)} -> an answer")
             raise server.missed("no answer during its sleep", f"it answers {server.words(probe)}")
     if len(server.link.passed_on) > calls and server.link.now() < wakes:
         raise server.missed("no request during its sleep", "it passes a call on")
     server.pause(wakes - server.link.now())
-    if any(asleep < call.time < wakes for call in server.peers.beats):
-        raise server.missed("no request during its sleep", "it sends AppendEntries")
+    for call in server.peers.beats:
+        if asleep < call.time < wakes:
+            failed = server.missed("no request during its sleep", "it sends AppendEntries")
+            raise server.about_its(call, failed)
     while all(server.call(probe, _WAKING / 2).error for probe in probes):
         if server.link.now() > wakes + _WAKING:
             raise server.missed("it answers again after its sleep", "it does not")

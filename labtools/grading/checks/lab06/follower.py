@@ -34,14 +34,16 @@ def a_winner_keeps_its_own_vote(scene: Scene) -> None:
     server = start(scene)
     term = server.stand(STANDS)
     server.refuse([0])
-    is_given = any(server.ask(server.ballot(term, 0)).result for _ in range(2))
+    answers = (server.ask(server.ballot(term, 0)) for _ in range(2))
+    given = next((answer for answer in answers if answer.result), None)
     server.vote(term, granted=[2])
     leads = server.leads(term)
-    if is_given:  # This does harm only if the server also counts that vote for itself.
+    if given:  # This does harm only if the server also counts that vote for itself.
         expected = "RequestVote returns False: it has voted for itself in this term"
         if leads:
-            raise server.wrong(expected, "it returns True, and leads by the same vote", TWO_LEADERS)
-        raise server.wrong(expected, "it returns True", certain=False)
+            seen = "it returns True, and leads by the same vote"
+            raise server.about(given, server.wrong(expected, seen, TWO_LEADERS))
+        raise server.about(given, server.wrong(expected, "it returns True", certain=False))
     term = term if leads else server.lead(LEADS)
     for rival in roles.PEERS:
         server.judge(server.ballot(term, rival), TWO_LEADERS)
@@ -150,7 +152,7 @@ def replies_have_term_and_result(scene: Scene) -> None:
         for answer in (it for it in answers if it.term != term and not it.error):
             server.check_timer(answer, is_wrong=True)
             expected = f"each reply has the server's term after the request, {term}"
-            raise server.missed(expected, f"one has the term {answer.term}")
+            raise server.about(answer, server.missed(expected, f"one has the term {answer.term}"))
     server.judge(server.heartbeat(server.next_term(), 2))
 
 

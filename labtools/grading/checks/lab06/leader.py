@@ -122,9 +122,11 @@ def heartbeats_are_sent_every_50_ms(scene: Scene) -> None:
     server.pause(pace)  # A server with a log sends its first entry, and then its commit, at once.
     seconds = max(1.5 * server.times.longest, 12 * pace)
     arrivals = timing.judge_heartbeats(server, seconds)
-    for sent in (call.request for call in (*server.peers.beats, server.peers.ballots[-1])):
+    for call in *server.peers.beats, server.peers.ballots[-1]:
+        sent = call.request
         if sent.term > wanted.term or (isinstance(sent, AppendEntries) and sent.sender != ME):
-            raise server.missed(f"it sends {server.words(wanted)}", server.words(sent))
+            failed = server.missed(f"it sends {server.words(wanted)}", server.words(sent))
+            raise server.about_its(call, failed)
     # Many sleep between two rounds of calls, and a busy machine makes those calls slow.
     probes = [server.call(RequestVote(0, 0)) for _ in range(5)]
     slowest = 1.4 * pace + min(4 * statistics.median(it.ended - it.began for it in probes), 0.025)
@@ -135,7 +137,8 @@ def heartbeats_are_sent_every_50_ms(scene: Scene) -> None:
         gap = max(statistics.median(gaps), seconds / len(times))
         if gaps[len(gaps) // 4] > slowest or gap < fastest:
             expected = f"a heartbeat to each peer every {in_ms([pace])}"
-            raise server.wrong(expected, f"one every {in_ms([gap])}", certain=False)
+            failed = server.wrong(expected, f"one every {in_ms([gap])}", certain=False)
+            raise server.about_its(server.peers.beats[-1], failed)
         scene.is_in_doubt |= gap > 1.6 * pace
 
 

@@ -108,6 +108,7 @@ def higher_terms(*roles: str) -> list[Row[Subject]]:
         with setting_up(STANDS) if role == CANDIDATE else contextlib.nullcontext():
             timing.judge_retreat(server, TWO_LEADERS)
         if is_usual and not answer.result:
-            raise server.missed(f"{server.words(request)} returns True", "it returns False")
+            failed = server.missed(f"{server.words(request)} returns True", "it returns False")
+            raise server.about(answer, failed)
 
     return rows(steps, role=roles, is_ballot=(True, False))

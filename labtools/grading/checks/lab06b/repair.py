@@ -206,7 +206,7 @@ def a_replaced_write_gets_no_true(scene: Scene) -> None:
         answer = server.answer_to(write, server.times.soon)
         expected = "SetVal does not return True: another entry has replaced its own"
         with relying_on(scene, "true_means_committed"):
-            server.require(not (answer and answer.result), expected, "it returns True", LOSS)
+            server.judge_not_true(answer, expected)
         with setting_up(APPLIES):
             server.judge_applied(leader.log[-1])
 

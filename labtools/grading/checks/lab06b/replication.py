@@ -87,8 +87,8 @@ def _while_no_peer_answers(server: LogSubject) -> None:
     # The store has neither the key nor the value, only the key, or both.
     writes = [server.begin_write(*known) for known in ((), [first.key], [first.key, first.value])]
     server.wait(lambda: all(server.writes[it].done() for it in writes), OUTAGE)
-    for answer in (server.answer_to(write, 0) for write in writes):
-        server.require(not (answer and answer.result), _NO_TRUE, "it returns True", LOSS)
+    for write in writes:
+        server.judge_not_true(server.answer_to(write, 0), _NO_TRUE)
 
 
 def _while_another_write_is_committed(server: LogSubject) -> None:
@@ -99,7 +99,8 @@ def _while_another_write_is_committed(server: LogSubject) -> None:
         server.pause(2 * server.log_habits.round)
         # If it takes the entry for committed, that is for the check of its match index.
         is_miscounted = server.has_announced(write) or server.read(write.key, 0.5).value
-        server.require(is_miscounted, _NO_TRUE, "it returns True", LOSS)
+        if not is_miscounted:
+            server.judge_not_true(answer, _NO_TRUE)
 
 
 @_check(
@@ -133,12 +134,12 @@ def _passes_a_write(server: LogSubject) -> None:
     server.judge_requests()
     if not server.wait(lambda: write in server.peers.logs[0], server.soon):
         expected = f"it sends the entry after index {len(server.peers.logs[0])}, the last of a peer"
-        raise server.missed(expected, f"it sends {server.words(server.sent()[-1])}")
+        raise server.missed_in_its_requests(expected)
     server.judge_applied(write)
     server.judge_true(write)
     if not server.wait(lambda: server.has_announced(write), server.patience):
         expected = f"it sends the commit index {server.index_of(write)}"
-        raise server.missed(expected, f"it sends {server.words(server.sent()[-1])}")
+        raise server.missed_in_its_requests(expected)
     server.judge_requests()
 
 
@@ -310,8 +311,8 @@ def reply_counts_only_for_what_was_sent(scene: Scene) -> None:
 
     def moves_on(server: LogSubject) -> None:
         if not server.wait(lambda: not server.sent()[-1].entries, server.patience):
-            seen = f"it still sends {server.words(server.sent()[-1])}"
-            raise server.missed("success moves a peer's next index past the entries", seen)
+            expected = "success moves a peer's next index past the entries"
+            raise server.missed_in_its_requests(expected, "still sends")
 
     def steps(server: LogSubject, has_entry: bool) -> None:
         _recover(server)

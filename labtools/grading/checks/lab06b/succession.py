@@ -181,10 +181,11 @@ def _refills(server: LogSubject, peer: int, has_write: bool) -> None:
             return server.judge_requests()
         if not gets_on():
             break
-    last = [call.request for call in server.peers.beats if call.peer == peer][-1]
+    last = [call for call in server.peers.beats if call.peer == peer][-1]
     has = len(server.peers.logs[peer])
-    seen = f"server {peer} stays at index {has}; the last request to it is {server.words(last)}"
-    raise server.missed("after a refusal it goes back, until the peer has the whole log", seen)
+    seen = f"server {peer} stays at index {has}; that was the last request to it"
+    failed = server.missed("after a refusal it goes back, until the peer has the whole log", seen)
+    raise server.about_its(last, failed)
 
 
 @_check(points=5, requirement="R10", name="A committed value survives its leader", outcome=LOSS)

@@ -96,7 +96,7 @@ def setval_fails_without_a_leader(scene: Scene) -> None:
         server.dismiss()
         if answer := server.answer_to(write := server.begin_write(), server.times.soon):
             expected = f"SetVal returns False, or waits: {why}"
-            server.require(not answer.result, expected, "it returns True", LOSS)
+            server.judge_not_true(answer, expected)
             server.require(not answer.error or answer.is_late or is_down, expected, answer.error)
         if not server.read(write.key, timeout=0.5).error:  # Some answer no read while they wait.
             server.judge_value(write.key, LOSS)

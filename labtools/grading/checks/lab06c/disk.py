@@ -157,6 +157,7 @@ def restart_applies_only_what_is_committed(scene: Scene) -> None:
     server.restart()
     first = server.until(server.watch(1, VOTE, APPEND), "it stands for election")[0]
     server.each([(0, "", "bc"), (1, "a", "bc"), (2, "b", "c")], _applies)
+    scene.note_step("look at its first request and its printed lines after the restart")
     require(hasattr(first, "candidate_id"), "a leader restarts as a follower", f"it sends {APPEND}")
     # Its election tells which term it has loaded.
     server.cluster[1].expect(rf"\b{first.term - 1}\b", "it prints its term at the restart", 1)

@@ -5,7 +5,7 @@ from functools import partial
 from itertools import product
 from typing import Any
 
-from labtools.author import Call, Scene, Unsafe, check, require, show, wait
+from labtools.author import Call, Failed, Scene, Unsafe, check, require, show, wait
 from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
 from labtools.grading.checks.lab06.programs.settings import HEARTBEAT
 from labtools.grading.checks.lab06c import spec
@@ -89,7 +89,11 @@ def _is_deposed(store: Store, news: str) -> None:
     for read in (it for it in store.cluster.operations if it.name == "GetVal" and it.reply):
         is_backed = any(read.called < it.began < it.returned < read.returned for it in calls)
         expected = "a leader confirms once a peer has answered a request sent after the read came"
-        require(is_backed or read.called < began, expected, f"no peer had: {read}", certain=True)
+        if not is_backed and read.called >= began:
+            calls_of_the_read = [read.last_try] if read.last_try else []
+            steps = store.steps(key, read)
+            seen = f"no peer had: {read}"
+            raise Failed(expected, seen, certain=True, evidence=calls_of_the_read, steps=steps)
 
 
 @_check(points=8, requirement="R12", name="A new leader commits before it confirms")

@@ -45,6 +45,8 @@ class Answer(NamedTuple):
     message: Message | None = None
     error: str = ""
     is_late: bool = False  # The error is only that no reply has come.
+    request: Message | None = None
+    step: int = 0  # the number of the step that reports it, if any
 
 
 class Reply(NamedTuple):
@@ -64,6 +66,7 @@ class PeerCall:
     peer: int
     request: Request
     end: Callable[[Reply | None], object]
+    record: Call | None = None
 
 
 def _links(scene: Scene) -> list["Link"]:
@@ -142,13 +145,17 @@ class Link:
 
         def run() -> None:
             try:
-                future.set_result(call())
+                future.set_result(call()._replace(request=request))
             except Exception as error:
                 future.set_exception(error)
             self._inbox.put(None)
 
         threading.Thread(target=run, daemon=True).start()
         return future
+
+    def records_of(self, answer: Answer) -> list[Call]:
+        """Return the call of the history that has this answer."""
+        return [call for call in self._scene.history.of(Call) if call.request is answer.request]
 
     def _answer(self, peer: int, call: Call) -> Message | None:
         kind, wire = call.method.output_type, self._dialect.wire
@@ -161,7 +168,7 @@ class Link:
         replies: queue.Queue[Reply | None] = queue.Queue()
         self._replies.append(replies)
         self.calls.append(call)
-        self._inbox.put(PeerCall(call.began, call.deadline, peer, request, replies.put))
+        self._inbox.put(PeerCall(call.began, call.deadline, peer, request, replies.put, call))
         with contextlib.suppress(queue.Empty):
             if it := replies.get(timeout=min(call.deadline - call.began, self._scene.time_limit)):
                 return self._reply(call, peer, request, it)

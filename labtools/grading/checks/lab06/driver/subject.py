@@ -110,6 +110,19 @@ class Subject:
         failed.certain = not self.peers.has_stalled
         return failed
 
+    def about(self, answer: Answer, failed: Failed) -> Failed:
+        """Let a failure show the step and the handler of an answer that later steps follow."""
+        failed._labtools_notes.wrong_step = answer.step
+        failed.evidence = [*self.link.records_of(answer)]
+        return failed
+
+    def about_its(self, call: PeerCall, failed: Failed) -> Failed:
+        """Let a failure end with one of the server's own calls, and show the lines that made it."""
+        self.note(f"it has sent {self.words(call.request)} to server {call.peer}")
+        failed.steps = list(self.scene.tried)
+        failed.evidence = [call.record] if call.record else []
+        return failed
+
     def require(self, fact: object, expected: str, seen: str, harm: str = "") -> None:
         if not fact:
             raise self.wrong(expected, seen, harm)
@@ -188,7 +201,7 @@ class Subject:
             self.saw("no server" if answer.leader is None else f"server {answer.leader}")
         else:
             self.saw(f"(term {answer.term}, {answer.result})")
-        return answer
+        return answer._replace(step=len(self.scene.tried))
 
     def send(self, request: Request) -> Answer:
         """Send a request that gives the server its term. Nothing excuses a failure of the first."""

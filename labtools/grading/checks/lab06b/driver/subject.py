@@ -43,7 +43,7 @@ class LogSubject(Subject):
         )
         self.log_habits, self.leader = scene.known(LogHabits), FakeLeader(0, 2, (), 0)
         self.writes: dict[Entry, Future[Answer]] = {}
-        self._foreign: list[AppendEntries] = []  # its requests that are no piece of its log
+        self._foreign: list[PeerCall] = []  # its requests that are no piece of its log
         self._offered: set[tuple[int, str]] = set()  # (peer, value), in calls that got a reply
         self._has_sent_twice = False
         self._numbers = iter(scene.random.sample(range(100, 900), 800))
@@ -246,7 +246,7 @@ class LogSubject(Subject):
         elif fitting := [state for state in self.possible if state.may_send(request)]:
             self._become(fitting)
         elif self.state.role == LEADER:
-            self._foreign.append(request)
+            self._foreign.append(call)
             self._guess_the_order()
 
     def _guess_the_order(self) -> None:
@@ -312,18 +312,34 @@ class LogSubject(Subject):
         answer = self.writes[write].result()
         end = "fails" if answer.error else f"returns {answer.result}"
         self.note(f"SetVal({write.key}, {write.value}) {end}")
-        return answer
+        return answer._replace(step=len(self.scene.tried))
 
     def judge_true(self, write: Entry) -> None:
         """Judge that SetVal returns True for a write that a majority takes."""
         answer = self.answer_to(write, self.patience)
-        if not answer or not answer.result:
-            seen = answer.error or "it returns False" if answer else "it still waits"
-            raise self.missed("SetVal returns True when a majority has its entry", seen)
+        expected = "SetVal returns True when a majority has its entry"
+        if not answer:
+            self.note(f"SetVal({write.key}, {write.value}) has not returned")
+            raise self.missed(expected, "it still waits")
+        if not answer.result:
+            raise self.about(answer, self.missed(expected, answer.error or "it returns False"))
+
+    def judge_not_true(self, answer: Answer | None, expected: str) -> None:
+        """Judge that a write which is not committed has not returned True."""
+        if answer and answer.result:
+            raise self.about(answer, self.wrong(expected, "it returns True", LOSS))
+
+    def missed_in_its_requests(self, expected: str, verb: str = "sends") -> Failed:
+        """Return the failure of a wait for a request, which shows the last one that it has sent."""
+        last = self._calls()[-1]
+        return self.about_its(last, self.missed(expected, f"it {verb} {self.words(last.request)}"))
+
+    def _calls(self) -> list[PeerCall]:
+        return [call for call in self.peers.beats if call.request.term == self.state.term]
 
     def sent(self) -> list[AppendEntries]:
         """Return its requests of this term."""
-        requests = (it.request for it in self.peers.beats if it.request.term == self.state.term)
+        requests = (call.request for call in self._calls())
         return [request for request in requests if isinstance(request, AppendEntries)]
 
     def index_of(self, write: Entry) -> int:
@@ -381,7 +397,9 @@ class LogSubject(Subject):
         """Judge that each of its requests so far has had a piece of its log."""
         if self._foreign:
             expected = "a request has entries of its log, and the index and term of the one before"
-            raise self.wrong(expected, f"it sends {self.words(self._foreign[0])}", certain=False)
+            call = self._foreign[0]
+            failed = self.wrong(expected, f"it sends {self.words(call.request)}", certain=False)
+            raise self.about_its(call, failed)
 
     def judge_uncommitted(self, entry: Entry, why: str) -> None:
         """Judge that neither its store nor its next requests show an entry as committed."""
@@ -396,6 +414,8 @@ class LogSubject(Subject):
             return
         expected = f"{text_of(entry)} is not committed: {why}"
         self.require(answer.value != entry.value, expected, "its store has the value", LOSS)
-        for request in (it for it in self.sent() if it.commit >= index):
-            raise self.wrong(expected, f"it sends {self.words(request)}", LOSS)
+        for call in self._calls():
+            if isinstance(call.request, AppendEntries) and call.request.commit >= index:
+                failed = self.wrong(expected, f"it sends {self.words(call.request)}", LOSS)
+                raise self.about_its(call, failed)
         self.scene.is_in_doubt |= self.peers.was_late
