@@ -42,7 +42,9 @@ def a_winner_keeps_its_own_vote(scene: Scene) -> None:
         expected = "RequestVote returns False: it has voted for itself in this term"
         if leads:
             seen = "it returns True, and leads by the same vote"
-            raise server.about(given, server.wrong(expected, seen, TWO_LEADERS))
+            failed = server.wrong(expected, seen, TWO_LEADERS)
+            failed._labtools_notes.wrong_step = given.step  # The later step shows its harm.
+            raise failed
         raise server.about(given, server.wrong(expected, "it returns True", certain=False))
     term = term if leads else server.lead(LEADS)
     for rival in roles.PEERS:

@@ -111,8 +111,8 @@ class Subject:
         return failed
 
     def about(self, answer: Answer, failed: Failed) -> Failed:
-        """Let a failure show the step and the handler of an answer that later steps follow."""
-        failed._labtools_notes.wrong_step = answer.step
+        """Let a failure end with the step of an answer, and show the lines of its handler."""
+        failed.steps = failed.steps[: answer.step]
         failed.evidence = [*self.link.records_of(answer)]
         return failed
 
