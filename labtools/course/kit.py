@@ -10,7 +10,7 @@ from pathlib import Path
 
 import jinja2
 
-from labtools.catalog import PACKAGE, REQUIRED, ROOT, LabId, label, order, slug
+from labtools.catalog import OPTIONAL, PACKAGE, REQUIRED, ROOT, LabId, label, order, slug
 from labtools.common.arguments import Parser
 from labtools.course import rubric
 from labtools.course.files import Files, write_missing, write_zip
@@ -19,7 +19,12 @@ from labtools.grading.commands import cli
 from labtools.grading.common.results import Test
 from labtools.grading.loader import known
 from labtools.grading.submissions import Unusable, tasks
-from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, lost_caps, read_rubric
+from labtools.grading.submissions.rubrics import (
+    DEFAULT_RUBRIC,
+    labs_left_out,
+    lost_caps,
+    read_rubric,
+)
 
 GRADER = (
     "*.py",
@@ -110,13 +115,23 @@ def _rows(args: argparse.Namespace, lab: LabId, tests: list[Test]) -> list[Test]
     return rubric.with_edition(rows, task.edition)
 
 
+def _default_labs(labs: set[LabId]) -> list[LabId]:
+    """Return which labs of a rubric a kit gets without --labs."""
+    # `labs rubric` writes all our labs by default, so such a rubric has not chosen 6b and 6c.
+    if labs.issuperset((*REQUIRED, *OPTIONAL)):
+        labs = labs.difference(OPTIONAL)
+    return sorted(labs, key=order)
+
+
 def write(args: argparse.Namespace) -> str:
     """Write the kit; return what to do with it. Raise Unusable for a mistake of the user."""
     if args.out.exists() and (args.out.is_file() or any(args.out.iterdir())):
         raise Unusable(f"{args.out} is already there: remove it, or choose another name")
     tests = read_rubric(args.rubric)
     there = {test.lab for test in tests}
-    labs = args.labs or sorted(there.intersection(REQUIRED) or there, key=order)
+    labs = args.labs or _default_labs(there)
+    if not args.labs and (warning := labs_left_out(args.rubric, tests, labs)):
+        print(warning, file=sys.stderr)
     if absent := set(labs) - there:
         raise Unusable(f"the rubric has no check of lab {label(min(absent, key=order))}")
     tests = [test for lab in labs for test in _rows(args, lab, tests)]
@@ -142,7 +157,8 @@ def main(argv: list[str] | None = None) -> int:
     add(
         "--labs",
         type=known.parse_labs,
-        help="such as 1,3,6b, or your own lab's folder (default: the rubric's, without 6b, 6c)",
+        help="such as 1,3,6b, or your own lab's folder (default: those of the rubric; 1 to 6 if it "
+        "has all of ours)",
     )
     add("--rubric", type=Path, default=DEFAULT_RUBRIC, help="your own; see `labs rubric`")
     add("--gradescope", action="store_true", help="write the zip to upload to Gradescope instead")

@@ -112,6 +112,38 @@ def test_the_written_rubric_is_the_default_one(tmp_path):
     assert read_rubric(tmp_path / "mine.json") == read_rubric(DEFAULT_RUBRIC)
 
 
+@pytest.mark.parametrize(
+    "chosen, folders, left_out",
+    [
+        (["--labs", "6,6b"], "lab6 lab6b", ""),
+        (["--labs", "1,6c"], "lab1 lab6c", ""),
+        ([], "lab1 lab2 lab3 lab4 lab5 lab6", "6b, 6c"),
+    ],
+)
+def test_a_kit_has_the_labs_of_its_rubric_or_names_them(
+    tmp_path, capsys, chosen, folders, left_out
+):
+    main(["rubric", str(tmp_path / "mine.json"), *chosen])
+    main(["kit", str(tmp_path / "kit"), "--rubric", str(tmp_path / "mine.json")])
+    tasks = tmp_path.glob("kit/*/TASK.md")
+    assert sorted(task.parent.name for task in tasks) == folders.split()
+    said = capsys.readouterr().err
+    assert f"left out lab {left_out} of" in said if left_out else not said
+
+
+def test_a_kit_says_that_it_needs_the_folder_of_a_teacher_s_lab(tmp_path, capsys):
+    rubric = tmp_path / "mine.csv"
+    rubric.write_text("lab,test,points\nchess,moves,5\n4,server_reverses,7\n")
+    main(["kit", str(tmp_path / "kit"), "--rubric", str(rubric)])
+    assert "left out lab chess of" in capsys.readouterr().err
+    main(["kit", str(tmp_path / "chosen"), "--rubric", str(rubric), "--labs", "4"])
+    assert "left out" not in capsys.readouterr().err
+    rubric.write_text("lab,test,points\nchess,moves,5\n")
+    with pytest.raises(SystemExit):
+        main(["kit", str(tmp_path / "own"), "--rubric", str(rubric)])
+    assert "lab chess: name its folder in --labs" in capsys.readouterr().err
+
+
 def test_a_kit_of_a_rubric_without_caps_says_so(tmp_path, capsys):
     rubric = tmp_path / "short.csv"
     rubric.write_text("lab,test,points\n2,client_prints_all_results,18\n")

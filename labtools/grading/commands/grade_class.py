@@ -28,7 +28,7 @@ from labtools.grading.loader.known import parse_labs
 from labtools.grading.reports.marks import Sheet, most_by_lab
 from labtools.grading.reports.review import Overview, undecided_packages
 from labtools.grading.submissions import Overrides, Roster, Unusable
-from labtools.grading.submissions.rubrics import lost_caps
+from labtools.grading.submissions.rubrics import labs_left_out, lost_caps
 from labtools.grading.term import columns, intake, migration, publishing, restoring
 from labtools.grading.term.class_lists import read_class_list
 from labtools.grading.term.downloads import HandIn
@@ -118,6 +118,9 @@ def grade_class(args: argparse.Namespace, scratch: Path) -> int:
         kept = migration.adopt(term)
         hand_ins = intake.take_in(term, run, args.subs, scratch, options, args.map)
         if warning := lost_caps(args.rubric, [t for t in options.rubric if t.lab in run.due]):
+            run.facts.append(warning)
+        is_default = args.labs == list(REQUIRED)
+        if is_default and (warning := labs_left_out(args.rubric, options.rubric, run.labs)):
             run.facts.append(warning)
         term.claim()
         if kept:

@@ -31,6 +31,7 @@ def read_rubric(path: Path) -> list[Test]:
     if path == DEFAULT_RUBRIC and not path.exists():
         return list(default.values())
     tests: dict[tuple[LabId, str], Test] = {}
+    unknown = []  # the lab of each row that is left out
     silent = []  # rows that say nothing of harm
     caps: dict[tuple[LabId, str], float | None] = {}  # by lab and stated outcome
     for place, row in _all_rows(path):
@@ -47,8 +48,11 @@ def read_rubric(path: Path) -> list[Test]:
                     silent.append(tests[key])
             elif any(lab == other for other, _ in default):
                 raise ValueError(f"lab {label(lab)} has no check {name!r}")
+            else:
+                unknown.append(lab)
     if not tests:
-        raise Unusable(f"the rubric {path} has no checks")
+        why = f" but those of lab {unknown[0]}: name its folder in --labs" if unknown else ""
+        raise Unusable(f"the rubric {path} has no checks{why}")
     # A check may show a harm today that only other checks showed when the rubric was written.
     for test in silent:
         test.cap = caps.get((test.lab, test.outcome))
@@ -66,6 +70,26 @@ def has_sentences(path: Path) -> bool:
     """Tell whether a rubric has sentences of its own, and not only those of today's checks."""
     is_stored = path.is_file() or path.is_dir()  # A pipe cannot be read a second time.
     return is_stored and any("sentence" in row for _, row in _all_rows(path))
+
+
+def labs_left_out(path: Path, tests: list[Test], taken: list[LabId]) -> str:
+    """Return a line that names the labs of a teacher's rubric that are not among those taken.
+
+    Args:
+        tests: what `read_rubric` has returned, which lacks the labs that this run does not know.
+    """
+    if path == DEFAULT_RUBRIC:
+        return ""
+    labs = {test.lab for test in tests}
+    if path.is_file() or path.is_dir():  # A pipe cannot be read a second time.
+        labs |= {_key(row)[0] for _, row in _all_rows(path)}
+    left_out = sorted(labs.difference(taken), key=order)
+    if not left_out:
+        return ""
+    advice = "name all labs that you want in --labs"
+    if any(isinstance(lab, str) for lab in left_out):
+        advice += ", and your own by their folders"
+    return f"left out lab {', '.join(map(label, left_out))} of the rubric {path}: {advice}"
 
 
 def lost_caps(path: Path, tests: list[Test]) -> str:

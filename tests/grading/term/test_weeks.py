@@ -109,6 +109,12 @@ def test_a_starter_or_a_missing_lab_never_replaces_work(week1):
     assert week1.graded == 3
 
 
+def test_the_labs_of_the_rubric_that_need_the_option_are_named(week1):
+    week1.write("rubric.csv", RUBRIC + "6b,elections_keep_their_rules,4\nchess,moves,5\n")
+    assert "left out lab 6b, chess of the rubric" in week1.grade("week1.zip")
+    assert "left out" not in week1.grade("week1.zip", "--labs", "1")
+
+
 def test_a_resubmission_that_cannot_be_read_is_named_and_costs_nothing(week1):
     week1.download("late.zip", {"ann_1_30_lab.rar": "Rar!"})
     week1.grade("late.zip", "--labs", "1", status=2)
