@@ -4,8 +4,10 @@ record       students, their submissions by lab, and every mark with its date an
 basis        what a mark depends on, and so when a submission is graded again
 migration    takes the results of earlier releases into the record
 class_lists  reads the LMS's list of the class; students finds a submission's students
+identity     tells whether an id, an email address or a login names one person
 groups       keeps a group's submission with those who have handed it in
 downloads    looks into the submissions; intake enters them
+starters     tells a starter from a student's own programs
 decisions    ties the overrides to submissions
 publishing   writes the pages, with gradebook, feedback and similarity
 columns      finds a lab's column in the gradebook; assignments, the marks of a Moodle worksheet

@@ -143,7 +143,7 @@ def lacks_roster(term: Term, run: Run) -> bool:
 def _merge(account: Account, other: Account, lab: LabId) -> None:
     """Give an account the submissions and marks that both have in a lab, the later ones last."""
     both = [one for one in (account, other) if lab in one.current]
-    both.sort(key=lambda one: (one.current[lab].content, one.current[lab].receipt.date))
+    both.sort(key=lambda one: (one.current[lab].progress, one.current[lab].receipt.date))
     works: list[Work] = []
     history = [entry for entry in account.history if entry.lab != lab]
     for one in both:

@@ -16,7 +16,7 @@ from labtools.grading.reports import words
 from labtools.grading.reports.marks import Mark
 from labtools.grading.submissions import Found, Roster, Submission, Unusable
 from labtools.grading.submissions.finding import MAX_SOURCE
-from labtools.grading.term import basis, upgrades
+from labtools.grading.term import basis, starters, upgrades
 from labtools.grading.term.comparable import source_files
 from labtools.grading.term.decisions import absent
 from labtools.grading.term.record import NOTHING, PROGRAMS, STARTER, Account, Term, Work
@@ -36,6 +36,7 @@ class Files:
     seed: int | None = None
     has_rival: bool = False  # another folder would fit as well
     littered: str = ""  # the digest with a file manager's files, as release 1.2.0 has stored it
+    is_begun: bool = False  # It is a starter, but its first milestone is done.
 
 
 @dataclass
@@ -171,7 +172,11 @@ def follow_map(term: Term, hand_ins: list[HandIn], path: Path, labs: list[LabId]
 
 def _labs_in(hand_ins: list[HandIn], labs: list[LabId]) -> list[LabId]:
     """Return the labs that some submission has. A kit's untouched starters count last."""
-    most = {lab: max(hand_in.of(lab).content for hand_in in hand_ins) for lab in labs}
+
+    def content(files: Files) -> int:
+        return PROGRAMS if files.is_begun else files.content
+
+    most = {lab: max(content(hand_in.of(lab)) for hand_in in hand_ins) for lab in labs}
     best = max(most.values(), default=NOTHING)
     return [lab for lab in labs if most[lab] == best and best != NOTHING]
 
@@ -208,13 +213,11 @@ def _read(found: Found, lab_folders: list[Path]) -> Files:
             if path.name not in LITTER and not path.name.startswith((".DS_Store", "._")):
                 digest.update(entry)
     sources = _sources(found, lab_folders)
-    is_starter = any(
-        languages.is_untouched(sources.get(name, "")) for name in found.scripts.values()
-    )
-    content = STARTER if is_starter else PROGRAMS
+    content = STARTER if starters.is_starter(found, sources) else PROGRAMS
+    is_begun = starters.has_only_copied_lab_6(sources)
     seed, has_rival = seed_of(found), bool(found.others)
     whole = digest.hexdigest() + _of_libraries(found)
-    return Files(content, whole, sources, seed, has_rival, littered.hexdigest())
+    return Files(content, whole, sources, seed, has_rival, littered.hexdigest(), is_begun)
 
 
 def _of_libraries(found: Found) -> str:

@@ -127,11 +127,11 @@ def _in_order(offers: list[_Offer], works: list[Work]) -> list[_Offer]:
     def rank(offer: _Offer) -> tuple[float, ...]:
         hand_in, new = offer
         if has_serials:
-            return new.content, new.receipt.serial, new.receipt.date
+            return *new.progress, new.receipt.serial, new.receipt.date
         repeats = [is_repeat(work, new, hand_in.of(new.lab)) for work in works]
         is_replaced = any(repeats) and not repeats[-1]
         first_date = min(its.receipt.date for _, its in offers if its.digest == new.digest)
-        return new.content, not is_replaced, first_date, new.receipt.date
+        return *new.progress, not is_replaced, first_date, new.receipt.date
 
     return sorted(offers, key=rank)
 
@@ -178,8 +178,8 @@ def _is_same(old: Work, new: Work, files: Files) -> bool:
 def is_later(new: Work, works: list[Work], files: Files) -> bool:
     """Tell whether a submission replaces the last of these. A starter never replaces programs."""
     old, serial = works[-1], max(work.receipt.serial for work in works)
-    if new.content != old.content:
-        return new.content > old.content
+    if new.progress != old.progress:
+        return new.progress > old.progress
     if 0 < new.receipt.serial < serial:
         return False
     if new.receipt.serial > old.receipt.serial > 0:

@@ -22,6 +22,7 @@ from labtools.grading.submissions import Overrides, Roster, Student, Submission,
 from labtools.grading.submissions.exports import Receipt
 from labtools.grading.submissions.overrides import Override
 from labtools.grading.submissions.roster import CLASS_FILES
+from labtools.grading.term import starters
 from labtools.grading.term.basis import (
     GRADER,
     KEPT,
@@ -63,6 +64,13 @@ class Work:
     @property
     def lab(self) -> LabId:
         return self.result.lab
+
+    @property
+    def progress(self) -> tuple[int, int]:
+        """How much of the lab it has. Of two starters, that with fewer open gaps has more."""
+        if self.content != STARTER:
+            return self.content, 0
+        return self.content, -starters.open_gaps(self.sources.values())
 
     @property
     def tests(self) -> list[Test]:
