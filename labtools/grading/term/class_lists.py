@@ -25,6 +25,7 @@ _EMAIL = re.compile(r"[^@\s]+@[^@\s]+")
 _STATUS = "status", "statut", "estado", "stato", "статус"
 # Of the parts of a status, an extension also has a number, but after a colon or with a year.
 _LATE = re.compile(r"(?!.*(\d{4}|[:：]|early)).*\d")
+_STATUS_WITH_TIME = re.compile(r" - .*\d")  # Moodle joins the parts alike in every language.
 _CLASSROOM = "identifier", "githubusername", "githubid", "name", "groupname"
 _HEADINGS = {
     "name": r"(full|student)?name|student",
@@ -47,7 +48,10 @@ class Line:
     keys: list[str] = field(default_factory=list)  # the school's ids and logins
     account: str = ""  # its name, once it is found
     login: str = ""  # in a class list
-    late: str = ""  # in Moodle's words, such as "1 day 2 hours late"
+    github_id: str = ""  # GitHub fills it in, and only for a login that exists
+    # In Moodle's words, such as "1 day 2 hours late"; None if the status column is not known.
+    late: str | None = ""
+    may_be_late: str = ""  # in that case, the cell that looks like a status with a time
 
     @property
     def aliases(self) -> set[str]:
@@ -158,9 +162,15 @@ def _moodle(path: Path, table: list[list[str]]) -> ClassList | None:
         about = list(map(_text, row[after_name:grade]))
         email = next(filter(_EMAIL.fullmatch, about), "")
         name = _text(row[1]) if has_names else hit[1].strip()
-        late = next(filter(_LATE.match, _text(row[status]).split(" - ")), "") if status else ""
-        student = Student(name, hit[2], email)
-        lines.append(Line(student, row, about, _keys(header, row), late=late.rstrip(" -")))
+        line = Line(Student(name, hit[2], email), row, about, _keys(header, row))
+        if status:
+            parts = _text(row[status]).split(" - ")
+            line.late = next(filter(_LATE.match, parts), "").rstrip(" -")
+        else:
+            line.late = None
+            cells = map(_text, row[1:grade])
+            line.may_be_late = next(filter(_STATUS_WITH_TIME.search, cells), "").rstrip(" -")
+        lines.append(line)
     changeable = dates[0] - 1 if dates[0] > grade + 2 else 0
     return ClassList(path, MOODLE, table, lines, grade, modified, changeable=changeable)
 

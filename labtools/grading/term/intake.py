@@ -63,14 +63,26 @@ def take_in(
 def _enter_lateness(term: Term, run: Run, lines: list[Line]) -> None:
     """Take from Moodle's worksheet what Canvas tells in the names of files."""
     late = []
+    unclear = []
     for line in lines:
         works = term.accounts[line.account].current.values()
-        for work in (own := [it for it in works if it.receipt.id == line.student.id]):
+        own = [work for work in works if work.receipt.id == line.student.id]
+        if line.late is None:
+            if own and line.may_be_late:
+                unclear.append(f"{line.student.name} ({line.may_be_late})")
+            continue
+        for work in own:
             work.receipt = replace(work.receipt, late=bool(line.late))
         if own and line.late:  # Without a submission, the time is that since the deadline.
             late.append(f"{line.student.name} ({line.late})")
     if late:
         run.facts.append(f"handed in late: {', '.join(late)}")
+    if unclear:
+        run.notices.append(
+            f"These may have handed in late: {', '.join(unclear)}. The reports do not show it, "
+            "since the worksheet has no heading that the grader knows for Moodle's status: "
+            "rename that column to Status, and repeat this command"
+        )
 
 
 def _add_notices(term: Term, run: Run, hand_ins: list[HandIn], options: Options) -> None:

@@ -96,6 +96,20 @@ def test_lateness_is_shown_for_the_worksheet_s_own_lab_and_is_kept(week1, status
     assert week1.table("summary.csv")[1][8:] == late.split()
 
 
+def test_lateness_under_an_unknown_heading_is_pointed_out_and_erases_none(week1):
+    def grade(text, heading):
+        renamed = text.replace("Status", heading)
+        return week1.grade("week1.zip", "--roster", week1.write("w.csv", renamed))
+
+    assert "handed in late" not in grade(worksheet(11), "Tila")
+    text = worksheet(11).replace("Neu", "Palautettu - 2 tuntia myöhässä", 1)
+    assert "late: Ann Lee (Palautettu - 2 tuntia myöhässä)" in grade(text, "Tila")
+    assert "rename that column" in week1.section("review")
+    assert "rename that column" not in grade(text, "Status")
+    grade(text, "Tila")
+    assert week1.table("summary.csv")[1][-1] == "lab1"
+
+
 def test_a_locked_grade_that_is_right_needs_no_word(week1):
     text = worksheet(11).replace(',,"20,00",Ja', ',"20,00","20,00",Nein', 1)
     assert "cannot" not in week1.grade("week1.zip", "--roster", week1.write("w.csv", text))
