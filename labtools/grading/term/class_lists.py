@@ -19,6 +19,7 @@ from pathlib import Path
 from labtools.catalog import LabId
 from labtools.grading.submissions import Student, Unusable, tables
 from labtools.grading.submissions.exports import CANVAS, MOODLE
+from labtools.grading.term.identity import is_placeholder
 
 _PARTICIPANT = re.compile(r"([^\d]*[^\W\d]\W*)(\d+)(?:\.0)?")
 _EMAIL = re.compile(r"[^@\s]+@[^@\s]+")
@@ -191,7 +192,9 @@ def _classroom(path: Path, table: list[list[str]]) -> ClassList | None:
             raise ValueError(f"the identifier {name} is in two rows: give each student their own")
         email = name if _EMAIL.fullmatch(name) else ""
         student = Student(name, name if re.fullmatch(r"[^@ ]*\d[^@ ]*", name) else "", email)
-        lines[name.casefold()] = Line(student, row, [team] if team else [], login=login)
+        groups = [team] if team else []
+        github_id = cell.get("githubid", "")
+        lines[name.casefold()] = Line(student, row, groups, login=login, github_id=github_id)
     identifying = list(columns.values())
     return ClassList(path, "", table, [*lines.values()], identifying=identifying, has_logins=True)
 
@@ -205,17 +208,22 @@ def _plain(path: Path, table: list[list[str]]) -> ClassList | None:
     }
     if not columns.keys() - {"group"}:
         return None
-    if {"identifier", "sisloginid"} & set(map(_word, table[0])):
+    header = list(map(_word, table[0]))
+    if {"identifier", "sisloginid"} & set(header):
         raise ValueError("its columns are not those of the LMS: give it as it was downloaded")
     lines = []
     for row in table[1:]:
         cell = dict.fromkeys(_HEADINGS, "") | {key: _text(row[i]) for key, i in columns.items()}
         name = cell["name"] or f"{cell['first']} {cell['last']}".strip()
         name = re.sub(r"^'(?=[-+=@])", "", name)  # Our own gradebook escapes a formula like this.
-        if name := name or cell["id"] or cell["email"] or cell["login"]:
+        keys = cell["id"], cell["email"], cell["login"]
+        if name := name or next(filter(None, sorted(keys, key=is_placeholder)), ""):
             student = Student(name, _id(cell["id"]), cell["email"])
             groups = [cell["group"]] if cell["group"] else []
-            lines.append(Line(student, row, groups, [student.id], login=cell["login"]))
+            line = Line(student, row, groups, [student.id], login=cell["login"])
+            if "githubid" in header:
+                line.github_id = _text(row[header.index("githubid")])
+            lines.append(line)
     identifying = list(columns.values())
     return ClassList(path, "", table, lines, identifying=identifying, has_logins="login" in columns)
 
@@ -227,7 +235,8 @@ def _check(lines: list[Line]) -> None:
     for student in (line.student for line in lines):
         if student.id in seen:
             raise ValueError(f"the id {student.id} is in two rows: keep one of them")
-        seen |= {student.id} - {""}
+        if not is_placeholder(student.id):
+            seen.add(student.id)
 
 
 def _id(cell: str) -> str:

@@ -11,11 +11,12 @@ from pathlib import Path
 from labtools.catalog import LabId, label
 from labtools.grading.submissions import Roster, Student, Submission, Unusable
 from labtools.grading.submissions.exports import MOODLE
+from labtools.grading.term import identity
 from labtools.grading.term.basis import NEW_WORK
 from labtools.grading.term.class_lists import Line
 from labtools.grading.term.clones import Clones, Owner, slug
 from labtools.grading.term.record import NOTHING, Account, Run, Term, Work
-from labtools.grading.term.students import Directory, Members, add_aliases
+from labtools.grading.term.students import Directory, Members, add_aliases, removal
 
 _FORM = "ASSIGNMENT-submissions/ASSIGNMENT-LOGIN"
 
@@ -39,24 +40,61 @@ class ClassroomDirectory(Directory):
 
     def _enrol_known(self) -> None:
         for line in self._lines:
-            if self._known(line, ""):
+            if account := self._known(line, ""):
+                self._point_out_new_login(account, line)
                 self.of_line(line)
         for line in self._lines:
             tag = f"@{line.login.lower()}"
-            for account in (account for account in self._term if tag in account.aliases):
+            holders = [account for account in self._term if tag in account.aliases]
+            for account in holders:
                 its = self._row_of(account)
-                if not its and not line.account:  # The teacher has edited the name.
-                    self._enrol(account, line)
-                elif its and its.login.lower() == line.login.lower():
+                if its and its.login.lower() == line.login.lower():
                     continue
-                elif account.works:
+                if not its and not line.account:
+                    if len(holders) == 1 and self._is_renamed(account, line):
+                        self._enrol(account, line)
+                elif account.works and _is_login(line, account):
                     self._notices.append(
                         f"{line.login} is now linked to {line.student.name}, so {account.name} may "
-                        f"have another student's marks: {_removal(account)}, and give the earlier "
+                        f"have another student's marks: {removal(account)}, and give the earlier "
                         "assignments again"
                     )
-                else:
+                elif not account.works:
                     account.aliases = sorted({*account.aliases} - line.aliases)
+
+    def _point_out_new_login(self, account: Account, line: Line) -> None:
+        """Add a notice if only the name shows that a new login is the same student's."""
+        has_key = not all(map(identity.is_placeholder, (line.student.id, line.student.email)))
+        if has_key or not line.login or line.aliases <= set(account.aliases):
+            return
+        logins = (alias[1:] for alias in account.aliases if alias.startswith("@"))
+        used = [login for login in logins if _has_handed_in_as(account, login)]
+        if used and line.login.lower() not in used:
+            self._notices.append(
+                f"{line.student.name} has the login {line.login}, and gets the marks of {used[0]}. "
+                f"If they are two students, {removal(account)}, and give the earlier assignments "
+                "again"
+            )
+
+    def _is_renamed(self, account: Account, line: Line) -> bool:
+        """Tell whether a row with an account's login is that student's, under an edited name."""
+        known = account.student
+        student = line.student
+        rows = [other for other in self._lines if other.login.lower() == line.login.lower()]
+        if len(rows) > 1:
+            return False
+        # GitHub Classroom's identifier is the name, and at once the id or the email address.
+        has_other_id = student.id != student.name and self._has_other_id(account, student, "")
+        has_other_email = student.email != student.name and self._has_other_email(
+            account, student.email
+        )
+        is_alike = identity.names_overlap(known.name, student.name)
+        if (has_other_id and known.name != student.name) or (has_other_email and not is_alike):
+            return False
+        if _is_login(line, account):
+            return True
+        # The cell may be a remark such as "ask again", which several students get in turn.
+        return is_alike and not identity.is_placeholder(line.login)
 
     def _row_of(self, account: Account) -> Line | None:
         return next((line for line in self._lines if line.account == account.name), None)
@@ -92,7 +130,7 @@ class ClassroomDirectory(Directory):
             self._notices.append(
                 f"{name} {why}, so it has a row of its own. If the roster lacks its login or "
                 "team, give a newer one. Otherwise correct the names of the folder and its parent, "
-                f"and {_removal(members[0][0])}"
+                f"and {removal(members[0][0])}"
             )
         return members
 
@@ -164,5 +202,15 @@ def _recorded_folder(work: Work) -> tuple[str, str]:
     return Path(work.receipt.place).name, work.receipt.name
 
 
-def _removal(account: Account) -> str:
-    return f"delete {account.name} and record/{account.name}.json in OUT"
+def _is_login(line: Line, account: Account) -> bool:
+    """Tell whether GitHub, or a folder of an account, shows that a row's login is a real one."""
+    is_linked = line.github_id.isdigit() and not identity.is_placeholder(line.github_id)
+    if is_linked and not identity.is_placeholder(line.login):
+        return True
+    return _has_handed_in_as(account, line.login)
+
+
+def _has_handed_in_as(account: Account, login: str) -> bool:
+    """Tell whether one of an account's submissions was called LOGIN or ASSIGNMENT-LOGIN."""
+    names = (f"-{work.receipt.name.lower()}" for work in account.works)
+    return any(name.endswith(f"-{login.lower()}") for name in names)

@@ -10,7 +10,7 @@ from labtools.grading.engine.grade import Options, unjudged
 from labtools.grading.reports.marks import labs_in_order
 from labtools.grading.submissions import Unusable
 from labtools.grading.submissions.exports import MOODLE
-from labtools.grading.term import assignments, decisions, downloads, groups
+from labtools.grading.term import assignments, decisions, downloads, groups, students
 from labtools.grading.term.class_lists import Line
 from labtools.grading.term.classroom import ClassroomDirectory, lacks_roster
 from labtools.grading.term.downloads import Files, HandIn
@@ -26,6 +26,7 @@ def take_in(
     """Add SUBS, the class list and the overrides to the semester; raise Unusable for a mistake."""
     seen = {work for account in term for work in account.works}
     lines = run.class_list.lines if run.class_list else []
+    names_before = students.listed_names(term)
     ids = {one.student.id for one in term} | {line.student.id for line in lines}
     has_logins = bool(run.class_list and run.class_list.has_logins)
     roster = submissions.collect(subs, scratch, term.out, ids, has_logins)
@@ -35,6 +36,7 @@ def take_in(
     hand_ins = downloads.receive(roster, directory, run.labs)
     for line in lines:
         directory.of_line(line)
+    run.notices += students.renamings(names_before)
     for hand_in in hand_ins:
         groups.keep_members(term, run, hand_in)
     if map_file:

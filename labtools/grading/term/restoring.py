@@ -13,7 +13,7 @@ from labtools.grading.reports.marks import Entry, Mark
 from labtools.grading.reports.review import some
 from labtools.grading.submissions.exports import MOODLE
 from labtools.grading.submissions.overrides import Override, apply_row
-from labtools.grading.term import intake
+from labtools.grading.term import identity, intake
 from labtools.grading.term.basis import NEW_WORK, OVERRIDE, RUBRIC
 from labtools.grading.term.downloads import Files
 from labtools.grading.term.record import Account, Run, Term, Work, read_account
@@ -67,9 +67,10 @@ def _successors(old: Account, accounts: list[Account], beside: list[Account]) ->
 def _is_same_student(old: Account, new: Account) -> bool | None:
     """Tell whether two accounts are one student's; return None if only their names could tell."""
     a, b = old.student, new.student
-    if a.id and b.id and old.lms == new.lms != MOODLE:
+    has_ids = not any(map(identity.is_placeholder, (a.id, b.id)))
+    if has_ids and old.lms == new.lms != MOODLE:
         return a.id == b.id
-    if a.email and b.email:
+    if not any(map(identity.is_placeholder, (a.email, b.email))):
         return a.email.casefold() == b.email.casefold()
     if old.name == new.name:
         return True

@@ -16,6 +16,7 @@ from labtools.catalog import LabId
 from labtools.grading.common.files import portable
 from labtools.grading.submissions import Student, Submission
 from labtools.grading.submissions.exports import CANVAS, GRADESCOPE, MOODLE, Receipt
+from labtools.grading.term import identity
 from labtools.grading.term.class_lists import ClassList, Line
 from labtools.grading.term.record import PROGRAMS, Account, Term
 
@@ -37,6 +38,8 @@ class Directory:
         for line in self._lines:
             for word in _words(line):
                 self._called[word].append(line)
+        self._shared = identity.shared_values(line.student for line in self._lines)
+        self._namesakes = {name for name in self._listed if self._listed[name] > 1}
 
     def of_download(self, download: list[Submission], labs: Collection[LabId]) -> list[Members]:
         """Return the students of each submission, each with a receipt of their own."""
@@ -44,6 +47,9 @@ class Directory:
         has_groups = any(_GROUP.search(student.name) for student in students)
         names = Counter(student.name for student in set(students))
         namesakes = {name for name in names if names[name] > 1}
+        # Only Gradescope's downloads have values that a person has typed.
+        submitters = [each for one in download for each in one.students if one.lms == GRADESCOPE]
+        self._shared |= identity.shared_values(submitters)
         return [self._members(one, labs, namesakes, has_groups) for one in download]
 
     def of_line(self, line: Line) -> Account:
@@ -56,9 +62,24 @@ class Directory:
         return self._term.accounts[line.account]
 
     def _known(self, line: Line, lms: str) -> Account | None:
-        is_unique = self._listed[line.student.name] == 1
-        account = self._by_key(line.student, lms)
-        return account or (self._by_name(line.student, lms) if is_unique else None)
+        student = line.student
+        account = self._by_key(student, lms)
+        if account or student.name in self._namesakes:
+            return account
+        # A row that has nothing but a name such as "Na" can only be found by that name.
+        if identity.is_placeholder(student.name) and (student.id or student.email or line.login):
+            return None
+        account = self._by_name(student, lms)
+        return None if account and self._is_another(account, line) else account
+
+    def _is_another(self, account: Account, line: Line) -> bool:
+        """Tell whether an account is that of another person than a row's student."""
+        assert self._list
+        student = line.student
+        rows = (other for other in self._lines if other.account == account.name)
+        if any(other.student != student for other in rows):
+            return True
+        return self._has_other_id(account, student, self._list.lms)
 
     def _members(
         self, one: Submission, labs: Collection[LabId], namesakes: set[str], has_groups: bool
@@ -95,11 +116,15 @@ class Directory:
         if line and self._list:
             account = self._by_key(line.student, self._list.lms) or account
         email = line.student.email if line else student.email
-        account = account or self._by_submission(name, email)
-        if not (account or is_common or lms == CANVAS or self._listed[student.name] > 1):
-            account = self._by_name(
-                replace(student, email=email), lms, labs if lms == MOODLE else ()
-            )
+        if not account:
+            account = self._by_submission(name, email)
+            if not (account or is_common or lms == CANVAS or student.name in self._namesakes):
+                account = self._by_name(
+                    replace(student, email=email), lms, labs if lms == MOODLE else ()
+                )
+            # A newcomer's folder may have the name of one that another student has handed in.
+            if account and line and not lms and self._is_another(account, line):
+                account = None
         listed = self._term.accounts.get(line.account if line else "")
         if listed and not (is_common or lms == listed.lms == CANVAS):
             account = account or listed
@@ -116,6 +141,9 @@ class Directory:
         line.account = account.name
         _update(account, line.student, self._list.lms)
         add_aliases(account, line.aliases)
+        if line.student.email.casefold() in self._shared:
+            # The record must still know that two had it when one of them gets another address.
+            add_aliases(account, {line.student.email.casefold()})
 
     def _group(
         self,
@@ -168,8 +196,9 @@ class Directory:
             if lms == MOODLE:  # a group can have the id of a participant
                 fitting = [line for line in fitting if _is_named(line, student.name)]
         else:
-            words = student.email, student.id if lms == GRADESCOPE else "", student.name
-            found = (self._lines_called(word) for word in words if word)
+            keys = student.email, student.id if lms == GRADESCOPE else ""
+            words = *filter(self._names_one, keys), student.name
+            found = map(self._lines_called, words)
             fitting = next(filter(None, found), [])
         return fitting[0] if len(fitting) == 1 else None
 
@@ -177,32 +206,74 @@ class Directory:
         return self._called.get(_letters(word), [])
 
     def _by_key(self, student: Student, lms: str) -> Account | None:
-        """Return the account with a student's email address or id."""
+        """Return the account with a student's email address or id, if that names one person."""
+        has_id = not identity.is_placeholder(student.id)
         for account in self._term:
             known = account.student
-            if student.email and student.email.casefold() == known.email.casefold():
+            has_email = student.email and student.email.casefold() == known.email.casefold()
+            if has_email and self._may_join(student.email, account, student, lms):
                 return account
             if student.id and account.lms == lms and lms != MOODLE:
-                if student.id == known.id:
+                if student.id == known.id and self._may_join(student.id, account, student, lms):
                     return account
-            elif student.id in account.aliases and student.name in account.aliases:
+            elif has_id and student.id in account.aliases and student.name in account.aliases:
                 return account
         return None
+
+    def _may_join(self, key: str, account: Account, student: Student, lms: str) -> bool:
+        """Tell whether an id or email address that both have shows that they are one person."""
+        known = account.student
+        if lms == CANVAS:  # Canvas makes its ids itself.
+            return True
+        has_other_email = self._has_other_email(account, student.email)
+        has_other_id = self._has_other_id(account, student, lms)
+        is_same_name = _letters(known.name) == _letters(student.name)
+        if not self._names_one(key):
+            is_only_one = student.name not in self._namesakes
+            return is_same_name and is_only_one and not (has_other_id or has_other_email)
+        if is_same_name:
+            return True
+        if has_other_id or (known.name in self._listed and student.name in self._listed):
+            return False  # The key has passed to another student.
+        # A new surname often comes with a new address, but the rest of the name stays.
+        if has_other_email or identity.is_free_text(key):
+            return identity.names_overlap(known.name, student.name)
+        return True
+
+    def _names_one(self, key: str) -> bool:
+        """Tell whether an id or email address is no placeholder, and only one person has had it."""
+        folded = key.casefold()
+        if identity.is_placeholder(key) or folded in self._shared:
+            return False
+        holders = [account for account in self._term if _has_had(account, folded)]
+        return len({_letters(account.student.name) for account in holders}) < 2
+
+    def _has_other_email(self, account: Account, email: str) -> bool:
+        known = account.student.email
+        return identity.differ(known, email) and self._names_one(known) and self._names_one(email)
+
+    def _has_other_id(self, account: Account, student: Student, lms: str) -> bool:
+        known = account.student.id
+        if account.lms != lms or lms == MOODLE or not identity.differ(known, student.id):
+            return False
+        return lms == CANVAS or (self._names_one(known) and self._names_one(student.id))
 
     def _by_submission(self, name: str, email: str) -> Account | None:
         """Return the account that has had a submission of this name."""
         fitting = [account for account in self._term if name == account.name]
         fitting = fitting or [account for account in self._term if name in account.aliases]
-        return fitting[0] if len(fitting) == 1 and not _differ(fitting[0], email) else None
+        if len(fitting) != 1 or self._has_other_email(fitting[0], email):
+            return None
+        return fitting[0]
 
     def _by_name(self, student: Student, lms: str, labs: Collection[LabId] = ()) -> Account | None:
         """Return the only account with a student's name, unless it has these labs already."""
         fitting = [account for account in self._term if account.student.name == student.name]
-        if len(fitting) != 1 or _differ(fitting[0], student.email):
+        if len(fitting) != 1 or self._has_other_email(fitting[0], student.email):
             return None
         [known] = fitting
-        if student.id and known.student.id and known.lms == lms and lms != MOODLE:
-            return None  # the id would have found it
+        if self._has_other_id(known, student, lms):
+            return None
         done = {work.lab for work in known.works if work.content == PROGRAMS and work.receipt.id}
         return None if labs and done.issuperset(labs) else known
 
@@ -218,7 +289,12 @@ def doubles(term: Term, class_list: ClassList | None) -> list[tuple[Account, ...
     called = defaultdict(list)
     for account in term:
         ids = [account.student.id] if account.lms != MOODLE else []
-        for word in sorted(_words(Line(account.student, [], keys=ids))):
+        logins = [alias for alias in account.aliases if alias.startswith("@")]
+        keys = [key for key in ids + logins if not identity.is_placeholder(key)]
+        student = account.student
+        if identity.is_placeholder(student.email):
+            student = replace(student, email="")
+        for word in sorted(_words(Line(student, [], keys=keys))):
             called[word].append(account)
 
     def may_be_one(one: Account, other: Account) -> bool:
@@ -231,9 +307,37 @@ def doubles(term: Term, class_list: ClassList | None) -> list[tuple[Account, ...
     return list(dict.fromkeys(filter(None, found)))
 
 
+def listed_names(term: Term) -> dict[Account, str]:
+    """Return the students' names that are more than the name of a folder or of Canvas's file."""
+    names = {}
+    for account in term:
+        has_login = any(alias.startswith("@") for alias in account.aliases)
+        has_key = has_login or account.student.id or account.student.email
+        if account.works and has_key and account.lms != CANVAS:
+            names[account] = account.student.name
+    return names
+
+
+def renamings(names_before: dict[Account, str]) -> list[str]:
+    """Return a line for each record that has passed to a wholly different name."""
+    return [
+        f"{account.student.name} has the id, email address or login that {before} had, and so "
+        f"gets the marks in {account.name}. If they are two students, {removal(account)}, and "
+        "give the earlier assignments again"
+        for account, before in names_before.items()
+        if not identity.names_overlap(before, account.student.name)
+    ]
+
+
+def removal(account: Account) -> str:
+    return f"delete {account.name} and record/{account.name}.json in OUT"
+
+
 def _are_two(one: Account, other: Account) -> bool:
-    """Tell whether two accounts have different lasting ids, or were both in one download."""
-    if one.lms == other.lms != MOODLE and len({one.student.id, other.student.id} - {""}) == 2:
+    """Tell whether an LMS has given two accounts different ids, or one download had both."""
+    # An id in a teacher's own list may have been corrected.
+    has_lasting_ids = one.lms == other.lms and one.lms in (CANVAS, GRADESCOPE)
+    if has_lasting_ids and identity.differ(one.student.id, other.student.id):
         return True
     return any(
         a.receipt.date == b.receipt.date or len({a.receipt.id, b.receipt.id} - {""}) == 2
@@ -246,7 +350,9 @@ def _update(account: Account, student: Student, lms: str) -> None:
     add_aliases(account, {student.name, student.id})
     if account.lms and not lms:  # a class list has the school's ids, and the LMS needs its own
         student = replace(student, id=account.student.id)
-    account.student = replace(student, email=student.email or account.student.email)
+    if identity.is_placeholder(student.email):
+        student = replace(student, email=account.student.email or student.email)
+    account.student = student
     account.lms = lms or account.lms
 
 
@@ -263,9 +369,13 @@ def _take_over(account: Account, stand_in: Account, words: tuple[str, ...]) -> N
         account.history += [copy.deepcopy(each) for each in stand_in.history if each.lab == lab]
 
 
-def _differ(account: Account, email: str) -> bool:
-    known = account.student.email
-    return bool(known and email) and known.casefold() != email.casefold()
+def _has_had(account: Account, key: str) -> bool:
+    """Tell whether a student has or has had an id or email address, given in lower case."""
+    if "@" in key:
+        return key == account.student.email.casefold() or key in account.aliases
+    # Moodle's and Canvas's own numbers may equal a school's id by chance.
+    own_id = "" if account.lms in (MOODLE, CANVAS) else account.student.id
+    return key in (own_id.casefold(), account.student.email.casefold())
 
 
 def _words(line: Line) -> set[str]:
