@@ -48,6 +48,7 @@ def _check_twice(
         give(client, second)
     except Failed as failed:
         failed.seen = scene.with_exceptions(failed.seen)
+        failed.steps = failed.steps or list(scene.tried)
         scene.stop_programs()
         give(Client(scene, function), second)
         with relying_on(scene, "client_takes_command_after_command"):

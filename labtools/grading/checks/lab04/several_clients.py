@@ -36,7 +36,8 @@ def _serve_beside_streams(scene: Scene, count: int) -> None:
             check_answers(server, served[0], lane)
     for function in served:
         check_answers(server, function)
-    for call in calls:
+    for number, call in enumerate(calls, 2):
+        scene.note_step(f"client {number} closes its isprime stream")
         require(verdicts(call.finish()), "an answer in each stream", "none")
 
 
