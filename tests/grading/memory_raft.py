@@ -169,9 +169,13 @@ def empty_scene(seed=0):
     )
 
 
-def failure_of(scenario, kind, seed=0, link=MemoryLink):
-    """Take a scenario with a server of this class; return its failure, or None."""
+def failure_of(scenario, kind, seed=0, link=MemoryLink, remarks=None):
+    """Take a scenario with a server of this class; return its failure, or None.
+
+    The scenario's remarks are appended to the list `remarks`.
+    """
     scene = empty_scene(seed)
+    scene.remark = ([] if remarks is None else remarks).append
     scene.known, scene.rubric, scene.waives = functools.cache(lambda it: it()), [], lambda _: False
     scene.note_step = lambda step, each_time: scene.tried.append(step)
     scene.known(Habits).asks_for_votes = True

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Server(spec.Server):
-    index_first: bool = False  # how its votes compare logs; R10 accepts both ways
+    index_first: bool = False  # Its votes so far fit comparing the index first, which R10 accepts.
     log: tuple[Entry, ...] = ()
     commit: int = 0
     applied: int = 0  # Its store has at least so many entries.
@@ -33,17 +33,34 @@ class Server(spec.Server):
         return len(self.log), self.term_at(len(self.log)) or 0
 
     def request_vote(self, request: RequestVote) -> Iterator[tuple[str, bool, Self]]:
-        """Vote only for a log that is at least as up to date (R10)."""
-        (index, term), other = self.end, (request.last_index, request.last_term)
-        own = f"its own log ends at index {index}, term {term}"
-        is_older = other < (index, term) if self.index_first else other[::-1] < (term, index)
+        """Vote only for a log that is at least as up to date (R10).
+
+        The task's own answer is always allowed, and comes first. Once that answer has shown that
+        a server does not compare the index first, it is the only one.
+        """
+        index, term = self.end
+        is_older = (request.last_term, request.last_index) < (term, index)
+        by_term = list(self._vote(request, is_older))
+        by_index = list(self._vote_by_index(request)) if self.index_first else []
+        for why, result, after in by_term:
+            fits_the_habit = any(result == other for _, other, _ in by_index)
+            yield why, result, replace(after, index_first=fits_the_habit)
+        yield from by_index
+
+    def _vote_by_index(self, request: RequestVote) -> Iterator[tuple[str, bool, Self]]:
+        index, term = self.end
+        yield from self._vote(request, (request.last_index, request.last_term) < (index, term))
+        if request.last_index == index and request.last_term != term:  # Some want the same entry.
+            yield "the candidate's last entry is another", False, self
+
+    def _vote(self, request: RequestVote, is_older: bool) -> Iterator[tuple[str, bool, Self]]:
+        own = "its own, which ends at index {}, term {}".format(*self.end)
         if is_older:
-            yield f"the candidate's log is older; {own}", False, self
+            yield f"the candidate's log is older than {own}", False, self
             return
         for why, result, after in super().request_vote(request):
-            yield f"{why}, and {own}", result, after
-        if self.index_first and request.last_index == index and request.last_term != term:
-            yield f"the candidate's last entry is another; {own}", False, self
+            reason = f"{why}, and the candidate's log is at least as new as {own}"
+            yield reason if result else why, result, after
 
     def append_entries(self, request: AppendEntries) -> Iterator[tuple[str, bool, Self]]:
         """Take entries that fit (R7), replace those that conflict (R9), and commit (R5)."""

@@ -1,6 +1,5 @@
 """Lab 6b, milestone 3: votes look at the log, and a new leader passes all of it on."""
 
-import itertools
 from functools import partial
 
 from labtools.author import Scene, check, relying_on, scenario_of, setting_up
@@ -18,6 +17,12 @@ from labtools.grading.checks.lab06b.driver.subject import (
 )
 from labtools.grading.checks.lab06b.repair import replace_entries
 
+# The end of a candidate's log: by how much its index and its term exceed those of the server's.
+_OLDER_ENDS = (-1, 0), (-1, -1), (0, -1)  # whether the term or the index is compared first
+_LONGER_BUT_OLDER = 1, -1
+# The answer to the longer but older log tells whether the server may be comparing the index first.
+# That log comes again at the end, since later answers can show that it is not.
+_ENDS = *_OLDER_ENDS, (0, 0), _LONGER_BUT_OLDER, (1, 0), (1, 1), (0, 1), (-1, 1), _LONGER_BUT_OLDER
 _MOST_WAITS = 3  # for a leader that repairs a log slowly, but gets on
 _check = partial(check, milestone=3, starts_early=True)  # Most need only one server.
 
@@ -74,8 +79,8 @@ def _compare_logs(server: LogSubject) -> None:
     server.possible = tuple(states)
     server.dismiss()
     server.elect(2)
-    for more, later in itertools.product([-1, 0, 1], [0, -1, 1]):
-        is_older = max(more, later) <= 0 and min(more, later) < 0  # in both ways of comparing
+    for more, later in _ENDS:
+        is_older = (more, later) in _OLDER_ENDS
         request = RequestVote(server.next_term(), 0, index + more, term + later)
         if not server.judge(request, LOSS if is_older else "").result:
             server.judge(request, LOSS if is_older else "")  # Now the term is not new to it.

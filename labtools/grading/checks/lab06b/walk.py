@@ -43,6 +43,9 @@ def _commit(server: LogSubject, rng: random.Random) -> None:
 
 
 def _ballot(server: LogSubject, rng: random.Random) -> None:
+    # It may have deleted a dead leader's entries. A wrong vote must not pass for a sign of that.
+    if len({state.end for state in server.possible}) > 1:
+        server.judge_entries()
     index, term = (end + rng.randint(-1, 1) for end in server.state.end)
     if index > server.state.commit and term > 0:
         server.judge(RequestVote(max(server.next_term(), server.leader.term + 1), 0, index, term))

@@ -38,9 +38,7 @@ class LogSubject(Subject):
 
     def __init__(self, scene: Scene, size: int = 3) -> None:
         super().__init__(scene, size)
-        self.possible = tuple(
-            spec.Server(len(self.others) + 1, index_first=it) for it in (False, True)
-        )
+        self.possible = (spec.Server(len(self.others) + 1, index_first=True),)
         self.log_habits, self.leader = scene.known(LogHabits), FakeLeader(0, 2, (), 0)
         self.writes: dict[Entry, Future[Answer]] = {}
         self._foreign: list[PeerCall] = []  # its requests that are no piece of its log
@@ -147,7 +145,7 @@ class LogSubject(Subject):
                 if same < request.previous <= len(state.log):  # That entry is a dead leader's.
                     yield why, result, replace(after, log=after.log[: request.previous - 1])
                 if request.term == state.term and request.last < same:  # It was overtaken.
-                    yield why, False, state
+                    yield why, False, after
 
     def ballot(self, term: int, candidate: int) -> RequestVote:
         """Return the request of a candidate that has all entries of the server."""

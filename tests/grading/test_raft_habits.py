@@ -1,0 +1,90 @@
+"""A tolerated habit of labs 6 and 6b adds allowed answers, and never removes the task's own."""
+
+import itertools
+import re
+from dataclasses import replace
+
+import pytest
+
+from labtools.grading.checks.lab06.spec import Entry, RequestVote
+from labtools.grading.checks.lab06b import spec
+from labtools.grading.checks.lab06b.driver.store import BY_INDEX
+from labtools.grading.checks.lab06b.driver.subject import LogSubject
+from labtools.grading.checks.lab06b.succession import no_vote_for_a_shorter_log
+from tests.grading.memory_raft import core, failure_of
+
+RIGHT = core()
+ENDS = list(itertools.product([-1, 0, 1], repeat=2))  # a candidate's index and term, minus its own
+
+
+def voting_for(ends):
+    """Return a server that gives its vote to the logs with these ends."""
+
+    def sign(number):
+        return (number > 0) - (number < 0)
+
+    class Voter(RIGHT):
+        def _is_up_to_date(self, request):
+            more = sign(request.last_log_index - self.log.last_index)
+            later = sign(request.last_log_term - self.log.last_term)
+            return (more, later) in ends
+
+    return Voter
+
+
+BY_THE_TASK = {(more, later) for more, later in ENDS if (later, more) >= (0, 0)}
+INDEX_FIRST = {end for end in ENDS if end >= (0, 0)}
+LONGER_OR_SAME = INDEX_FIRST - {(0, 1)}
+DISPUTED = (1, -1), (-1, 1), (0, 1), (1, 1), (1, 0)
+
+
+def subsets(ends):
+    return [
+        set(part) for size in range(len(ends) + 1) for part in itertools.combinations(ends, size)
+    ]
+
+
+@pytest.mark.parametrize("more, later", ENDS)
+def test_the_task_s_vote_comes_first_whatever_the_habit(more, later):
+    server = spec.Server(3, term=9, log=(Entry(5),) * 3)
+    request = RequestVote(9, 0, 3 + more, 5 + later)
+    for index_first in False, True:
+        _, result, _ = next(replace(server, index_first=index_first).answer(request))
+        assert result == ((more, later) in BY_THE_TASK)
+
+
+@pytest.mark.parametrize("granted", subsets(DISPUTED), ids=str)
+def test_a_vote_is_marked_wrong_only_if_the_task_wants_the_other_answer(granted):
+    ends = granted | {(0, 0)}
+    remarks = []
+    failed = failure_of(no_vote_for_a_shorter_log, voting_for(ends), remarks=remarks)
+    assert bool(failed) == (ends not in (BY_THE_TASK, INDEX_FIRST, LONGER_OR_SAME))
+    assert (BY_INDEX in remarks) == (ends in (INDEX_FIRST, LONGER_OR_SAME))
+    if failed:
+        own_index, own_term = numbers_at_the_end(failed.expected)
+        index, term = numbers_at_the_end(failed.steps[-1].partition(" -> ")[0])
+        wanted = (term, index) >= (own_term, own_index)
+        assert failed.expected.startswith(f"RequestVote returns {wanted}")
+
+
+def numbers_at_the_end(text):
+    return [int(number) for number in re.findall(r"\d+", text)[-2:]]
+
+
+def test_a_server_that_refuses_an_overtaken_request_still_follows_its_sender():
+    class Strict(RIGHT):
+        def append_entries(self, request, now):
+            reply = super().append_entries(request, now)
+            last = request.prev_log_index + len(request.entries)
+            return reply._replace(success=reply.success and last >= self.log.last_index)
+
+    def scenario(scene):
+        server = LogSubject(scene)
+        server.fill(2)
+        leader = server.new_leader()
+        leader.commit = 1
+        assert not server.judge(leader.request(0, 1)).result
+        assert server.state.leader == leader.id
+        assert server.judge_value(leader.log[0].key) == leader.log[0].value
+
+    assert not failure_of(scenario, Strict)
