@@ -215,6 +215,16 @@ def test_a_role_that_never_ends_can_be_excused_in_every_check_of_the_log(old, ro
     )
 
 
+def test_a_wrong_refusal_is_left_to_the_check_of_r7_if_going_back_repairs_the_log():
+    right = "prev > self.commit_index and not self.log.holds(prev, prev_term):"
+    wrong = "prev > self.log.last_index or prev and self.log.last_term != prev_term:"
+    found = dict(failures(REPLICATION, core((right, wrong))))
+    compares = "follower_compares_the_previous_term"
+    assert not found.pop(compares)._set_up_by
+    assert found.keys() == {"conflicting_entries_are_replaced", "repeated_request_deletes_nothing"}
+    assert all(failed._set_up_by == [compares] for failed in found.values())
+
+
 def test_a_server_that_never_leads_earns_nothing_for_the_rules_of_a_leader():
     found = dict(failures(6, core(("len(self.votes) < self.quorum", "True"))))
     for name in "five_servers_need_three", "late_votes_do_not_count":

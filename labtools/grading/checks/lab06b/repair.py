@@ -2,7 +2,7 @@
 
 from functools import partial
 
-from labtools.author import Scene, check, relying_on, scenario_of, setting_up
+from labtools.author import Failed, Scene, check, relying_on, scenario_of, setting_up
 from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.sharing import rows, table
@@ -127,6 +127,7 @@ def follower_commits_only_confirmed_entries(scene: Scene) -> None:
 @_check(points=1, requirement="R9", name="A repeated request deletes no later entry", outcome=LOSS)
 def repeated_request_deletes_nothing(scene: Scene) -> None:
     """A follower keeps entries that do not conflict, and appends none twice."""
+    refusals: list[Failed | None] = []
 
     def steps(server: LogSubject, since: str, is_recent: bool, count: int) -> None:
         leader = server.new_leader()
@@ -138,7 +139,7 @@ def repeated_request_deletes_nothing(scene: Scene) -> None:
             leader = server.new_leader()
         end, count = len(leader.log), count if server.log_habits.sends_batches else min(count, 1)
         server.append(count - 2)  # A long request also has a new entry.
-        server.judge(leader.request(end - 2 if is_recent else 0, count))
+        refusals.append(server.judge_piece(end - 2 if is_recent else 0, count))
         server.judge(leader.request(end), LOSS)
         server.commit(APPLIES)
         server.take(1)  # If it has appended an entry again, that is committed in this one's place.
@@ -147,17 +148,26 @@ def repeated_request_deletes_nothing(scene: Scene) -> None:
     events = "nothing", "a commit", "an election"
     recent = rows(steps, since=events, is_recent=[True], count=(1, 0, 3))
     table(scene, LogSubject, recent, rows(steps, since=events, is_recent=[False], count=(1, 0)))
+    _judge_refusals(scene, refusals)
+
+
+def _judge_refusals(scene: Scene, refusals: list[Failed | None]) -> None:
+    """Fail for a request that fitted and was refused, unless the check of R7 has failed too."""
+    for refusal in filter(None, refusals):
+        with relying_on(scene, follower_compares_the_previous_term):
+            raise refusal
 
 
 @_check(points=5, requirement="R9", name="Conflicting entries are replaced", outcome=LOSS)
 def conflicting_entries_are_replaced(scene: Scene) -> None:
     """An entry that conflicts with the leader's is deleted, with all after it."""
+    refusals: list[Failed | None] = []
 
     def steps(server: LogSubject, keeps: int, known: int, count: int, entries: str) -> None:
         if not server.state.applied:
             server.fill(len(server.state.log) + 1)
             server.commit(APPLIES)
-        replace_entries(server, keeps, known, count, entries)
+        refusals.append(replace_entries(server, keeps, known, count, entries))
         if server.state.role == CANDIDATE:
             server.fill(len(server.state.log) + 1)
         server.judge_store()
@@ -168,10 +178,16 @@ def conflicting_entries_are_replaced(scene: Scene) -> None:
     later = rows(steps, keeps=(1, 2, 0), known=(0, 1), count=(1, 3), entries=kinds[:1])
     old = rows(steps, keeps=(1, 2, 0), known=[1], count=[3], entries=kinds[1:2])
     table(scene, _follower, first, later, old)
+    _judge_refusals(scene, refusals)
 
 
-def replace_entries(server: LogSubject, keeps: int, known: int, count: int, entries: str) -> None:
-    """A leader `keeps` some of three uncommitted entries. It sends `known` ones, then its own."""
+def replace_entries(
+    server: LogSubject, keeps: int, known: int, count: int, entries: str
+) -> Failed | None:
+    """A leader `keeps` some of three uncommitted entries. It sends `known` ones, then its own.
+
+    Return the failure of a refusal after which the leader has had to go back.
+    """
     server.fill(server.state.commit + 3)
     dead, keeps = server.state, server.state.commit + keeps
     known, count = (known, count) if server.log_habits.sends_batches else (0, 1)
@@ -179,13 +195,14 @@ def replace_entries(server: LogSubject, keeps: int, known: int, count: int, entr
     if entries == "the same write again":
         again = dead.log[keeps]._replace(term=leader.term)
         leader.log = *leader.log[:keeps], again, *leader.log[keeps + 1 :]
-    server.judge(leader.request(keeps - known, known + count))
+    refusal = server.judge_piece(keeps - known, known + count)
     server.judge(leader.request(len(leader.log)), DIVERGENCE)
     is_shorter = len(leader.log) < len(dead.log) and entries == "of its term"
     if is_shorter and (call := server.next_election(server.soon)):
         is_kept = call.request == RequestVote(call.request.term, ME, *dead.end)
         expected = f"entry {len(dead.log)} is deleted with the conflicting entry {keeps + 1}"
         server.require(not is_kept, expected, "its log still ends with that entry", DIVERGENCE)
+    return refusal
 
 
 @scenario_of(conflicting_entries_are_replaced)

@@ -13,11 +13,11 @@ from labtools.grading.checks.lab06.driver.subject import Subject
 
 _Scenario = Callable[[Scene], None]
 _Server = TypeVar("_Server", bound=Subject)
-Row = Callable[[_Server], None]
+Row = Callable[[_Server], object]
 _MOST_FAILURES, _MOST_REPEATS = 2, 6  # in a table, since each takes seconds
 
 
-def rows(steps: Callable[..., None], **dimensions: Iterable[object]) -> list[Row[Subject]]:
+def rows(steps: Callable[..., object], **dimensions: Iterable[object]) -> list[Row[Subject]]:
     """Return a row for each combination of arguments. The last dimension changes fastest."""
     named = ([(name, value) for value in values] for name, values in dimensions.items())
     return [functools.partial(steps, **dict(it)) for it in itertools.product(*named)]

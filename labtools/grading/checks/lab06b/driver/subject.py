@@ -187,6 +187,28 @@ class LogSubject(Subject):
         for after in range(self.agreed, len(self.leader.log)):
             self.judge(self.leader.request(after, 1))
 
+    def judge_piece(self, after: int, count: int) -> Failed | None:
+        """Judge that it takes a piece of the fake leader's log, at the latest with all before it.
+
+        Return the failure of a wrong refusal. A real leader would go back after that (R8), so a
+        check of R9 can still see what the server does with the entries.
+        """
+        request = self.leader.request(after, count)
+        allowed = list(self._allowed(request))
+        may_refuse = any(not result for _, result, _ in allowed)
+        if may_refuse or not after or not self.log_habits.sends_batches:
+            self.judge(request)
+            return None
+        answer = self.ask(request)
+        self.check_timer(answer)
+        self.require_answer(request, answer)
+        if answer.result:
+            return None
+        why, _, _ = allowed[0]
+        refusal = self.wrong(f"AppendEntries returns True: {why}", "it returns False")
+        self.judge(self.leader.request(0, request.last))
+        return refusal
+
     def take(self, count: int, *excuses: str, key: str = "") -> None:
         """Give it the fake leader's log, with so many new writes."""
         self.append(count, key)
