@@ -155,6 +155,7 @@ def empty_scene(seed=0):
         tried=[],
         steps=Steps(print, lambda: None),
         is_attached=False,
+        milestone=0,
         _dropped=set(),
         _missed=set(),
         allow=lambda seconds: seconds,

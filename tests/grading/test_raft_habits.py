@@ -3,15 +3,20 @@
 import itertools
 import re
 from dataclasses import replace
+from unittest import mock
 
 import pytest
 
-from labtools.grading.checks.lab06.spec import Entry, RequestVote
+from labtools.author import Failed
+from labtools.grading.checks.lab06.driver import gate
+from labtools.grading.checks.lab06.driver.subject import Subject
+from labtools.grading.checks.lab06.programs.habits import Habits
+from labtools.grading.checks.lab06.spec import ME, Entry, RequestVote
 from labtools.grading.checks.lab06b import spec
 from labtools.grading.checks.lab06b.driver.store import BY_INDEX
 from labtools.grading.checks.lab06b.driver.subject import LogSubject
 from labtools.grading.checks.lab06b.succession import no_vote_for_a_shorter_log
-from tests.grading.memory_raft import core, failure_of
+from tests.grading.memory_raft import MemoryLink, core, failure_of
 
 RIGHT = core()
 ENDS = list(itertools.product([-1, 0, 1], repeat=2))  # a candidate's index and term, minus its own
@@ -69,6 +74,60 @@ def test_a_vote_is_marked_wrong_only_if_the_task_wants_the_other_answer(granted)
 
 def numbers_at_the_end(text):
     return [int(number) for number in re.findall(r"\d+", text)[-2:]]
+
+
+def habits_of(kind, link=MemoryLink):
+    """Return what the gate learns from the start of a server."""
+    learned = Habits()
+
+    def observe(scene):
+        server = Subject(scene)
+        server.habits = learned
+        server.link.server = mock.Mock()
+        with mock.patch.object(gate, "failure", return_value=Failed("", "")):
+            gate._observe_start(server, learned)
+
+    assert not failure_of(observe, kind, link=link)
+    return learned
+
+
+def failing_for(seconds, starts_its_timer_late=True):
+    """Return a link whose server fails all requests for some time after its start."""
+
+    class Late(MemoryLink):
+        def __init__(self, *arguments):
+            super().__init__(*arguments)
+            self.wakes = self.time + seconds
+            if starts_its_timer_late:
+                self.raft.restart_timer(self.wakes)
+
+    return Late
+
+
+class StandsOnce(RIGHT):
+    def tick(self, now):
+        if self.voted_for != ME:
+            super().tick(now)
+
+
+class NeverStands(RIGHT):
+    def tick(self, now):
+        pass
+
+
+@pytest.mark.parametrize("seconds", [0.7, 3])
+@pytest.mark.parametrize("kind", [RIGHT, StandsOnce, NeverStands])
+def test_a_late_start_is_learned_whatever_the_server_does_after_it(kind, seconds):
+    habits = habits_of(kind, failing_for(seconds))
+    assert habits.starts_late
+    assert habits.start_delay == pytest.approx(seconds, abs=0.1)
+    assert habits.asks_for_votes == (kind is not NeverStands)
+
+
+def test_requests_that_fail_while_the_timer_runs_are_no_late_start():
+    habits = habits_of(RIGHT, failing_for(100, starts_its_timer_late=False))
+    assert habits.asks_for_votes
+    assert not habits.starts_late
 
 
 def test_a_server_that_refuses_an_overtaken_request_still_follows_its_sender():

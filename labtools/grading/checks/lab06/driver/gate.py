@@ -60,20 +60,45 @@ def _start(scene: Scene) -> Subject:
 def _observe_start(server: Subject, habits: Habits) -> None:
     """Note how soon it stands for election, so that no check waits for one that will not come."""
     first, latest = server.times.first_election, server.times.any_election
-    if server.call(RequestVote(0, 0)).error and failure("", "", server.link.server.program).certain:
-        habits.patience = first  # It is unfinished.
-    elif server.peers.ballots or server.next_election(first):
-        habits.asks_for_votes, habits.patience = True, latest / 2
-    elif not server.call(RequestVote(1, 0)).error:
-        if habits.fixed_port or server.scene.milestone != 1:  # The timer is later work.
-            habits.asks_for_votes = bool(server.next_election(latest))
-            habits.patience = latest if habits.asks_for_votes else first
-    elif server.next_election(latest):
-        habits.asks_for_votes = habits.starts_late = True
-        remark = "A server answers only some time after its start. The checks wait for that."
-        server.scene.remark(remark)
-    else:
-        habits.patience = first
+    began = server.link.now()
+    if server.call(RequestVote(0, 0)).error:
+        is_unfinished = failure("", "", server.link.server.program).certain
+        if is_unfinished or not _comes_to_life(server, began):
+            habits.patience = first
+            return
+    if server.peers.ballots or server.next_election(first):
+        habits.asks_for_votes = True
+        habits.patience = latest if habits.starts_late else latest / 2
+        return
+    server.call(RequestVote(1, 0))
+    if habits.fixed_port or server.scene.milestone != 1:  # The timer is later work.
+        habits.asks_for_votes = bool(server.next_election(latest))
+        habits.patience = latest if habits.asks_for_votes else first
+
+
+def _comes_to_life(server: Subject, began: float) -> bool:
+    """Tell whether it answers or stands for election, after its first request has failed."""
+    probe = RequestVote(1, 0)
+    if not server.peers.ballots and not server.call(probe).error:
+        return True  # It has failed only for the term 0, which no right peer sends.
+    server.peers.undecided_from = 0
+    while server.link.now() < began + server.times.any_election:
+        if server.wait(lambda: server.peers.ballots, server.times.often):
+            # If its timer has started in time, the failed requests are no matter of its start.
+            if server.peers.ballots[0].time > began + server.times.first_election:
+                _note_late_start(server, began)
+            return True
+        if not server.call(probe).error:
+            _note_late_start(server, began)
+            return True
+    return False
+
+
+def _note_late_start(server: Subject, began: float) -> None:
+    server.habits.starts_late = True
+    server.habits.start_delay = server.link.now() - began
+    remark = "A server answers only some time after its start. The checks wait for that."
+    server.scene.remark(remark)
 
 
 def _observe_empty_log(server: Subject) -> None:

@@ -17,7 +17,7 @@ from typing import NamedTuple
 import grpc
 from google.protobuf.message import Message
 
-from labtools.author import HOST, Call, GrpcPeer, Scene, fill, status_of, wait
+from labtools.author import HOST, Call, GrpcPeer, Scene, fill, pass_time, status_of, wait
 from labtools.grading.checks.lab06.driver.extras import Sample
 from labtools.grading.checks.lab06.driver.wire import Dialect, Step, rpc_of, sign
 from labtools.grading.checks.lab06.programs.habits import Habits
@@ -31,6 +31,8 @@ from labtools.grading.checks.lab06.programs.server import (
     offered,
 )
 from labtools.grading.checks.lab06.spec import ME, AppendEntries, Request
+
+_START_MARGIN = 0.5  # s by which a late start may take longer than in the gate
 
 
 class Answer(NamedTuple):
@@ -93,9 +95,13 @@ class Link:
         scene.callback(self.close)
         self.server = Server(scene, ME, ports)
         self.ports = self.server.wait()  # on which it listens
-        if (habits := scene.known(Habits)).starts_late:
+        habits = scene.known(Habits)
+        if habits.starts_late and habits.asks_for_votes:
             expected, program = "RequestVote when its timer has run out", self.server.program
             wait(lambda: self.calls, program, timeout=habits.patience, expected=expected)
+        elif habits.starts_late:
+            # No election shows that it is ready, and a request would change its state.
+            pass_time(habits.start_delay + _START_MARGIN)
 
     def _listen(self, peer: int, port: int) -> GrpcPeer:
         answer = functools.partial(self._answer, peer)

@@ -27,6 +27,7 @@ class Habits:
     patience: float = ELECTION_TIME  # s to wait for an election
     asks_for_votes: bool = False
     starts_late: bool = False  # it listens for some time before it answers
+    start_delay: float = 0.0  # that time in s, as measured once
     counts_refusals: bool = False  # as votes
     counts_only_refusals: bool = False
     has_log: bool = False  # as in lab 6b
