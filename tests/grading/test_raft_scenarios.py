@@ -225,6 +225,28 @@ def test_a_wrong_refusal_is_left_to_the_check_of_r7_if_going_back_repairs_the_lo
     assert all(failed._set_up_by == [compares] for failed in found.values())
 
 
+@pytest.mark.parametrize("lab, check", [(6, "all_know_the_leader"), (REPLICATION, ELECTIONS)])
+def test_a_server_must_name_its_leader_before_it_has_ever_voted(lab, check):
+    class Mute(RIGHT):
+        has_voted = False
+
+        def tick(self, now):
+            super().tick(now)
+            self.has_voted |= self.voted_for is not None
+
+        def known_leader(self):
+            return super().known_leader() if self.has_voted else None
+
+    assert [name for name, _ in failures(lab, Mute)] == [check]
+
+
+def test_a_server_that_gives_no_vote_is_not_told_to_name_one():
+    kind = core(("granted = self._may_vote(request) and", "granted = False and"))
+    failed = failure_of(known.get(6).checks["getleader_during_an_election"].function, kind)
+    assert "RequestVote returns True" in failed.expected
+    assert "one_vote_in_a_term" in failed._set_up_by
+
+
 def test_a_server_that_never_leads_earns_nothing_for_the_rules_of_a_leader():
     found = dict(failures(6, core(("len(self.votes) < self.quorum", "True"))))
     for name in "five_servers_need_three", "late_votes_do_not_count":

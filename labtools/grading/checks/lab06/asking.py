@@ -6,10 +6,13 @@ from collections.abc import Iterable
 from functools import partial
 
 from labtools.author import Scene, Spoiled, check, each_row, relying_on, scenario_of, setting_up
+from labtools.grading.checks.habits import forget
 from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver import timing
 from labtools.grading.checks.lab06.driver.sharing import start
 from labtools.grading.checks.lab06.driver.subject import (
+    ADOPTS,
+    ELECTIONS,
     GET_LEADER,
     LEADS,
     STANDS,
@@ -21,6 +24,7 @@ from labtools.grading.checks.lab06.driver.wire import Command, Step
 from labtools.grading.checks.lab06.spec import ME, AppendEntries, RequestVote
 
 _WAKING = 1.5  # s to answer again after a sleep, since some open their port anew
+_MOST_STARTS = 3  # of a server that is to get a request before its timer runs out
 _SLEEPS = "suspended_server_is_silent"
 _check = partial(check, milestone=4)
 
@@ -116,12 +120,28 @@ def all_know_the_leader(scene: Scene) -> None:
     server.judge_leader()
 
 
+@scenario_of(all_know_the_leader)
+def a_server_that_has_never_voted_knows_the_leader(scene: Scene) -> None:
+    """A server joins a cluster that has a leader, so its first message is a heartbeat."""
+    for _ in range(_MOST_STARTS):
+        forget(scene)
+        server = Subject(scene)
+        with setting_up(ADOPTS, ELECTIONS):
+            server.judge_adoption(server.heartbeat(server.next_term(), 0))
+        has_voted = bool(server.peers.ballots)  # Its timer was faster than the heartbeat.
+        server.judge_leader()
+        if not has_voted or server.habits.starts_late:
+            return
+    scene.is_in_doubt = True
+
+
 @_check(points=1, requirement="R11", name="GetLeader names the vote while no leader is known")
 def getleader_during_an_election(scene: Scene) -> None:
     """Without a leader in its term, a server names the one that it voted for, or none."""
     server = start(scene)
     for candidate in 0, 2:
-        server.send(server.ballot(server.next_term(), candidate))
+        if not server.send(server.ballot(server.next_term(), candidate)).result:
+            server.elect(candidate)  # It must not name a vote that it has refused.
         server.judge_leader()
         with roles.keeping_its_vote(server):
             server.ask(GET_LEADER)

@@ -106,6 +106,11 @@ def commands_are_obeyed(scene: Scene) -> None:
     )
 
 
+@scenario_of(elections_keep_their_rules)
+def a_new_server_knows_the_leader(scene: Scene) -> None:
+    asking.a_server_that_has_never_voted_knows_the_leader(scene)
+
+
 @scenario_of(elections_keep_their_rules, milestone=3)
 def the_rules_also_hold_with_a_log(scene: Scene) -> None:
     changes = rows(_meets, role=(FOLLOWER, CANDIDATE, LEADER), sender=_SENDERS)
