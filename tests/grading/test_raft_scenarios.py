@@ -247,6 +247,23 @@ def test_a_server_that_gives_no_vote_is_not_told_to_name_one():
     assert "one_vote_in_a_term" in failed._set_up_by
 
 
+@pytest.mark.parametrize("least, is_right", [(1, True), (0, False)])
+def test_two_refusals_must_not_take_the_next_index_below_1(least, is_right):
+    kind = core(
+        (
+            "max(1, min(next_index, reply.conflict_index))",
+            f"max({least}, next_index - 1)",
+        ),
+        # Such a next index stops its requests to that peer, as an exception in their thread would.
+        (
+            "            if not self._send_missing(peer):",
+            "            if self.followers[peer].next_index and not self._send_missing(peer):",
+        ),
+    )
+    found = failures(REPLICATION, kind)
+    assert [name for name, _ in found] == ([] if is_right else ["lagging_log_is_repaired"])
+
+
 def test_a_server_that_never_leads_earns_nothing_for_the_rules_of_a_leader():
     found = dict(failures(6, core(("len(self.votes) < self.quorum", "True"))))
     for name in "five_servers_need_three", "late_votes_do_not_count":

@@ -2,8 +2,9 @@
 
 from functools import partial
 
-from labtools.author import Scene, check, relying_on, scenario_of, setting_up
+from labtools.author import Failed, Scene, check, relying_on, scenario_of, setting_up
 from labtools.grading.checks.lab06 import roles
+from labtools.grading.checks.lab06.driver.link import PeerCall
 from labtools.grading.checks.lab06.driver.sharing import rows, table
 from labtools.grading.checks.lab06.driver.subject import ELECTIONS
 from labtools.grading.checks.lab06.spec import LEADER, RequestVote
@@ -24,6 +25,7 @@ _LONGER_BUT_OLDER = 1, -1
 # That log comes again at the end, since later answers can show that it is not.
 _ENDS = *_OLDER_ENDS, (0, 0), _LONGER_BUT_OLDER, (1, 0), (1, 1), (0, 1), (-1, 1), _LONGER_BUT_OLDER
 _MOST_WAITS = 3  # for a leader that repairs a log slowly, but gets on
+_REPLY_TIME = 0.03  # s that a reply needs to arrive before the deadline of its call
 _check = partial(check, milestone=3, starts_early=True)  # Most need only one server.
 
 
@@ -165,6 +167,92 @@ def a_new_leader_repairs_logs(scene: Scene) -> None:
 
     # To its leader, a peer with conflicting entries looks like one that lacks them.
     table(scene, LogSubject, rows(steps, is_empty=(True, False), has_write=(False, True)))
+
+
+@scenario_of(lagging_log_is_repaired)
+def two_refusals_arrive_together(scene: Scene) -> None:
+    """A leader that goes back one entry for each refusal must stop at the start of its log."""
+
+    def steps(server: LogSubject, peer: int, retries_fail: bool) -> None:
+        if server.state.role != LEADER:
+            server.lead()
+            for _ in range(2):
+                server.write()
+        server.pause(server.log_habits.round)
+        if retries_fail and not _calls_again_after_a_failure(server, peer):
+            server.is_spent = True
+            return
+        server.note(f"server {peer} is restarted, with an empty log")
+        server.peers.logs[peer] = ()
+        if _hold_two_refusals(server, peer):
+            _release_the_refusals(server, peer, retries_fail)
+        # A request from before the second refusal may refill the peer, but it lacks a new write.
+        _refills(server, peer, has_write=True)
+
+    table(scene, LogSubject, rows(steps, peer=[0], retries_fail=(True, False)))
+
+
+def _calls_again_after_a_failure(server: LogSubject, peer: int) -> bool:
+    """Tell whether it goes on after calls to a peer have failed. That is for other checks."""
+    server.reach(set(server.others) - {peer})
+    try:
+        server.pause(2 * server.log_habits.round)
+        server.reach(server.others)
+        since = len(server.peers.beats)
+
+        def has_called() -> bool:
+            return any(call.peer == peer for call in server.peers.beats[since:])
+
+        return server.wait(has_called, server.soon)
+    except Failed:  # It has crashed.
+        return False
+
+
+def _hold_two_refusals(server: LogSubject, peer: int) -> bool:
+    """Delay an empty peer's replies to the requests that follow entry 1; tell whether two wait.
+
+    A leader with one request in flight sends no second one, and one that jumps may send none.
+    """
+    peers = server.peers
+
+    def refusals() -> list[PeerCall]:
+        return [call for call, reply in peers.delayed if not reply.result]
+
+    peers.delays = lambda request: request.previous == 1
+    server.wait(lambda: refusals() or peers.logs[peer], server.patience)
+    if refusals():
+        server.wait(lambda: len(refusals()) > 1, _time_to_hold(server, refusals()[0]))
+    peers.delays = lambda request: False
+    if len(refusals()) > 1:
+        return True
+    server.scene.is_in_doubt |= peers.has_stalled
+    peers.release()
+    return False
+
+
+def _release_the_refusals(server: LogSubject, peer: int, retries_fail: bool) -> None:
+    """Let it act on both refusals before a success can set the peer's next index right."""
+    call, _ = server.peers.delayed[-1]
+    seconds = min(2 * server.log_habits.round, call.deadline - call.time - _REPLY_TIME)
+    if retries_fail:
+        server.peers.down = [peer]
+        fate = "fail"
+    else:
+        server.peers.silent = [peer]
+        fate = "are slow"
+    server.note(
+        f"server {peer} refuses two requests that follow entry 1, and both replies arrive together;"
+        f" the next calls to it {fate}"
+    )
+    server.peers.release()
+    server.pause(seconds)
+    server.reach(server.others)
+
+
+def _time_to_hold(server: LogSubject, call: PeerCall) -> float:
+    """Return the seconds to wait for a further request, such that this call does not time out."""
+    time_left = call.deadline - server.link.now() - _REPLY_TIME
+    return min(time_left, 4 * server.log_habits.round)
 
 
 def _refills(server: LogSubject, peer: int, has_write: bool) -> None:
