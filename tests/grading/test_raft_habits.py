@@ -10,9 +10,11 @@ import pytest
 from labtools.author import Failed
 from labtools.grading.checks.lab06.driver import gate
 from labtools.grading.checks.lab06.driver.subject import Subject
+from labtools.grading.checks.lab06.driver.wire import Dialect
 from labtools.grading.checks.lab06.programs.habits import Habits
 from labtools.grading.checks.lab06.spec import ME, Entry, RequestVote
 from labtools.grading.checks.lab06b import spec
+from labtools.grading.checks.lab06b.driver import gate as log_gate
 from labtools.grading.checks.lab06b.driver.store import BY_INDEX
 from labtools.grading.checks.lab06b.driver.subject import LogSubject
 from labtools.grading.checks.lab06b.succession import no_vote_for_a_shorter_log
@@ -128,6 +130,53 @@ def test_requests_that_fail_while_the_timer_runs_are_no_late_start():
     habits = habits_of(RIGHT, failing_for(100, starts_its_timer_late=False))
     assert habits.asks_for_votes
     assert not habits.starts_late
+
+
+@pytest.mark.parametrize("least, reading", [(-1, (-1, 0)), (0, (0, 0)), (5, (-1, 0))])
+def test_a_server_s_own_counting_is_dropped_if_it_votes_only_by_the_task_s(least, reading):
+    def scenario(scene):
+        server = Subject(scene)
+        wire = scene.known(Dialect).wire
+        wire.empty_ballot = -1, 0
+        server.call = lambda request: mock.Mock(result=wire.empty_ballot[0] >= least)
+        gate.prove_counting(server)
+        assert wire.empty_ballot == reading
+
+    assert not failure_of(scenario, RIGHT)
+
+
+@pytest.mark.parametrize(
+    "follower_takes, written, is_charged",
+    [((-1, 0), (-1, 0), False), ((0, 0), (0, 0), True), (None, (-1, 0), False)],
+)
+def test_a_leader_that_counts_from_0_is_blamed_if_its_follower_counts_as_the_task_does(
+    follower_takes, written, is_charged
+):
+    def scenario(scene):
+        wire = scene.known(Dialect).wire
+        wire.empty_heartbeat = wire.empty_at_follower = -1, 0
+        with mock.patch.object(gate, "passes", lambda *_: wire.empty_at_follower == follower_takes):
+            log_gate._prove_counting_of_entries(scene, wire)
+        assert wire.empty_at_follower == written
+        LogSubject(scene).judge_counting()
+
+    assert bool(failure_of(scenario, RIGHT)) == is_charged
+
+
+def test_a_server_that_takes_false_for_a_vote_is_never_told_to_lead_by_refusals():
+    kind = core(
+        ("if reply.result and self.role", "if not reply.result and self.role"),
+        ("len(self.votes) < self.quorum", "len(self.votes) <= self.quorum"),
+    )
+
+    def scenario(scene):
+        scene.known(Habits).counts_refusals = True
+        scene.known(Habits).counts_only_refusals = True
+        Subject(scene, size=5).judge_victory([0, 2])
+
+    failed = failure_of(scenario, kind)
+    assert failed.expected == "with 3 of 5 votes it leads"
+    assert failed.steps[-1].endswith("gets True from servers 0, 2")
 
 
 def test_a_server_that_refuses_an_overtaken_request_still_follows_its_sender():

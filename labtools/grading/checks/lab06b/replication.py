@@ -119,6 +119,7 @@ def value_is_set_and_read(scene: Scene) -> None:
             leader.commit += committed
             server.ask(leader.request(server.agreed))
         server.lead()
+        server.judge_counting()
         for _ in range(1 if inherited else 2):
             _passes_a_write(server)
         for entry in server.leader.log[-inherited:]:

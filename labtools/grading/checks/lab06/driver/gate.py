@@ -19,6 +19,7 @@ from labtools.grading.checks.lab06.spec import ME, RequestVote
 _Server = TypeVar("_Server", bound=Subject)
 _TIMER_WAITS = 40.0  # s of the time limit that are for waits for our timeouts
 _EMPTY_LOGS = (0, 0), (-1, -1), (0, -1), (-1, 0)  # the index and the term; some count from -1
+_LEAP = 20  # terms; its own elections do not get so far while the machine stalls
 _TRIES = 3  # of a trial, while the machine stalls
 
 
@@ -106,9 +107,28 @@ def _observe_empty_log(server: Subject) -> None:
     for call in server.link.calls[:1]:
         if (end := tuple(numbers(call.requests[0])[2:4])) in _EMPTY_LOGS:
             wire.empty_ballot = end[0], end[1]
+            prove_counting(server)
     for wire.empty_heartbeat in (*_EMPTY_LOGS, _EMPTY_LOGS[0]):
         if server.call(server.heartbeat(server.next_term(), 0)).result:
             return
+
+
+def prove_counting(server: Subject) -> None:
+    """Count a log's entries as the task does, if the server gives its vote only that way.
+
+    Then its own RequestVote is wrong. To copy that would demand votes for an older log.
+    """
+    wire = server.scene.known(Dialect).wire
+
+    def gets_a_vote() -> bool:
+        return server.call(server.ballot(server.next_term() + _LEAP, 0)).result
+
+    own = wire.empty_ballot
+    if own == _EMPTY_LOGS[0] or gets_a_vote():
+        return
+    wire.empty_ballot = _EMPTY_LOGS[0]
+    if not gets_a_vote():
+        wire.empty_ballot = own
 
 
 def _observe_elections(server: Subject, habits: Habits) -> Subject:
@@ -168,13 +188,19 @@ def prove(
     dialect = scene.known(Dialect)
     if names := sorted({name for it in own for name in dialect.differences(it)}):
         doubt = f"the grader cannot reproduce the field {', '.join(names)} of the server's {kind}"
-    if not doubt:
-        return
+    if doubt and not passes(scene, new, trial):
+        dialect.extras.obstacles[kind] = f"{doubt}, and the server does not take the grader's"
+
+
+def passes(
+    scene: Scene, new: Callable[[Scene], _Server], trial: Callable[[_Server], object]
+) -> bool:
+    """Tell whether a `new` server passes a trial. That is repeated if the machine stalls."""
     for _ in range(_TRIES):
         server = new(scene)
         with contextlib.suppress(Failed):
             trial(server)
-            return
+            return True
         if not server.peers.has_stalled:
             break
-    dialect.extras.obstacles[kind] = f"{doubt}, and the server does not take the grader's"
+    return False

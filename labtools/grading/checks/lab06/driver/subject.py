@@ -62,6 +62,7 @@ class Subject:
         self.possible, self.link = (Server(size),), Link(scene, size)
         self.peers = Peers(self.link, None if self.habits.counts_refusals else False, self._hear)
         self._stood: set[int] = set()  # terms of the elections for which the scenario has waited
+        self._sends_false_as_a_vote = self.habits.counts_only_refusals
         scene.tried[-1] += f", in a cluster of {size} whose other servers are fake"
 
     @property
@@ -334,7 +335,7 @@ class Subject:
         parts = []
         for ids, result in (granted, True), (refused, False), (lost, None):
             # So the checks of a leader also reach a server that takes False for a vote.
-            result = result and not self.habits.counts_only_refusals
+            result = result and not self._sends_false_as_a_vote
             self.peers.votes |= {(term, peer): result for peer in ids}
             if ids:
                 parts.append(f"{'an error' if result is None else result} from {servers(ids)}")
@@ -386,6 +387,10 @@ class Subject:
                 return self._become(it if it.role == LEADER else it.lead() for it in self.possible)
             if self.peers.term == term:
                 break
+        if self._sends_false_as_a_vote:  # Only real votes may demand a victory.
+            self._sends_false_as_a_vote = False
+            self.follow()
+            return self.judge_victory(granted, refused, lost, excuses)
         silent = sorted(set(self.others) - {*granted, *refused, *lost})
         hint = f" without a reply from {servers(silent)}: {BLOCKS}" if silent else ""
         expected = f"with {len(granted) + 1} of {self.state.size} votes it leads"

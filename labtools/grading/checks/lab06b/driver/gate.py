@@ -55,6 +55,35 @@ def _learn(server: Subject) -> None:
         habits.unreadable = str(why)
     _learn_extras(scene, own)
     elections.prove_elections(scene, own)
+    wire = scene.known(Dialect).wire
+    if isinstance(wire, LogWire):
+        with contextlib.suppress(Failed, Unobservable):
+            _prove_counting_of_entries(scene, wire)
+            _prove_counting_of_votes(scene, wire)
+
+
+def _prove_counting_of_entries(scene: Scene, wire: LogWire) -> None:
+    """Count entries as the task does, if the server as a follower takes them only that way.
+
+    Then its own requests are wrong. To copy them would blame a follower that is right. They are
+    still read as the server counts, so that only `judge_counting` fails for this.
+    """
+    own = wire.empty_at_follower, wire.no_commit
+    by_the_task = (0, 0), 0
+    if own == by_the_task or elections.passes(scene, LogSubject, _takes_entries):
+        return
+    wire.empty_at_follower, wire.no_commit = by_the_task
+    if not elections.passes(scene, LogSubject, _takes_entries):
+        wire.empty_at_follower, wire.no_commit = own
+
+
+def _prove_counting_of_votes(scene: Scene, wire: LogWire) -> None:
+    """Repeat the proof of lab 6 with a log. Some servers compare logs only if they have entries."""
+    empty_index, _ = wire.empty_ballot
+    if empty_index:
+        server = LogSubject(scene)
+        server.fill(2)
+        elections.prove_counting(server)
 
 
 def _learn_extras(scene: Scene, own: list[Sample]) -> None:

@@ -421,6 +421,15 @@ class LogSubject(Subject):
             failed = self.wrong(expected, f"it sends {self.words(call.request)}", certain=False)
             raise self.about_its(call, failed)
 
+    def judge_counting(self) -> None:
+        """Judge that it counts entries alike as a leader and as a follower; the gate has tried."""
+        wire = self.scene.known(Dialect).wire
+        if isinstance(wire, LogWire) and wire.empty_heartbeat != wire.empty_at_follower:
+            index, term = wire.empty_heartbeat
+            expected = "the previous index and term of its first entry are 0 and 0"
+            seen = f"it sends {index} and {term}, which the steps show as 0; its followers need 0"
+            raise self.wrong(expected, seen)
+
     def judge_uncommitted(self, entry: Entry, why: str) -> None:
         """Judge that neither its store nor its next requests show an entry as committed."""
         self.pause(max(2 * self.log_habits.round, 0.15))

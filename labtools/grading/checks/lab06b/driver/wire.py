@@ -135,7 +135,9 @@ class LogWire(Wire):
 
     def __init__(self, elections: Wire, template: Template, no_commit: int = 0) -> None:
         self.empty_ballot, self.empty_heartbeat = elections.empty_ballot, elections.empty_heartbeat
-        self._template, self._no_commit = template, no_commit
+        # The grader writes by this one. It differs if the server as a follower counts otherwise.
+        self.empty_at_follower = elections.empty_heartbeat
+        self._template, self.no_commit = template, no_commit
         self._values: dict[str, set[str]] = {}  # that the grader has used, by key
         self._own: dict[tuple[int, Entry], str] = {}  # the server's entries, as it has sent them
 
@@ -157,8 +159,8 @@ class LogWire(Wire):
                 raise Unobservable(f"the .proto does not take the grader's entry {text}") from None
             for name, listed in lists.items():
                 listed += json.loads(getattr(message, name))
-        previous = shifted(step.previous, step.previous_term, self.empty_heartbeat)
-        values = [step.term, step.sender, *previous, step.commit + self._no_commit]
+        previous = shifted(step.previous, step.previous_term, self.empty_at_follower)
+        values = [step.term, step.sender, *previous, step.commit + self.no_commit]
         free = [i for i, (_, field) in enumerate(places(message)) if field.name not in lists]
         renumber(message, dict(zip(free, values, strict=False)))
         for name, listed in lists.items():
@@ -189,7 +191,7 @@ class LogWire(Wire):
         if index < 0 and not items(message):  # Some mark a heartbeat that says nothing of the log.
             return AppendEntries(term, sender)
         entries = tuple(self._entry(i, text) for i, text in enumerate(items(message), index + 1))
-        return AppendEntries(term, sender, index, last_term, entries, commit - self._no_commit)
+        return AppendEntries(term, sender, index, last_term, entries, commit - self.no_commit)
 
     def _entry(self, index: int, text: str) -> Entry:
         key = next((it for it in _KEY.findall(text) if it in self._values), "")
