@@ -220,9 +220,9 @@ def test_a_wrong_refusal_is_left_to_the_check_of_r7_if_going_back_repairs_the_lo
     wrong = "prev > self.log.last_index or prev and self.log.last_term != prev_term:"
     found = dict(failures(REPLICATION, core((right, wrong))))
     compares = "follower_compares_the_previous_term"
-    assert not found.pop(compares)._set_up_by
+    assert not found.pop(compares)._labtools_notes.set_up_by
     assert found.keys() == {"conflicting_entries_are_replaced", "repeated_request_deletes_nothing"}
-    assert all(failed._set_up_by == [compares] for failed in found.values())
+    assert all(failed._labtools_notes.set_up_by == [compares] for failed in found.values())
 
 
 @pytest.mark.parametrize("lab, check", [(6, "all_know_the_leader"), (REPLICATION, ELECTIONS)])
@@ -244,7 +244,7 @@ def test_a_server_that_gives_no_vote_is_not_told_to_name_one():
     kind = core(("granted = self._may_vote(request) and", "granted = False and"))
     failed = failure_of(known.get(6).checks["getleader_during_an_election"].function, kind)
     assert "RequestVote returns True" in failed.expected
-    assert "one_vote_in_a_term" in failed._set_up_by
+    assert "one_vote_in_a_term" in failed._labtools_notes.set_up_by
 
 
 @pytest.mark.parametrize("least, is_right", [(1, True), (0, False)])
