@@ -109,6 +109,7 @@ class Result:
     printed: str
     call: Call | None
     obstacle: str = ""  # why there is no call
+    preamble: str = ""  # what it has printed before the call, and so cannot be the result
 
     @property
     def wire(self) -> str:
@@ -145,6 +146,6 @@ class Result:
 
     def __str__(self) -> str:
         reply = self.call.error or self.wire or "none" if self.call else "none, it made no call"
-        printed = self.printed.strip(" >\n")
+        printed = (self.preamble + self.printed).strip(" >\n")
         told = self.obstacle or f"the reply was: {reply}"
         return f"the client printed: {printed}\n{told}" if printed else told

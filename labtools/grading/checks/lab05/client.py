@@ -2,7 +2,7 @@
 
 import itertools
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 import grpc
 from google.protobuf.descriptor import MethodDescriptor
@@ -22,6 +22,7 @@ from labtools.author import (
 )
 from labtools.grading.checks.lab05.answers import Result, has_key, peers_in
 from labtools.grading.checks.lab05.programs import Habits
+from labtools.grading.checks.lab05.terminal import Exchange, Terminal
 
 ANSWER_TIME = 4.0  # s
 # What the name of a command's RPC contains.
@@ -35,42 +36,74 @@ class Client:
         self.scene, self.lane = scene, lane
         self._habits = scene.known(Habits)
         self.separator, self.quotes = self._habits.separator, self._habits.quotes
-        self._program: Program | None = None
+        self._terminal: Terminal | None = None
         self._address = ""
         self._callers: dict[int, Caller] = {}
 
     @property
-    def program(self) -> Program:
+    def terminal(self) -> Terminal:
         """Return the running client; after a crash, a new one."""
-        if not self._program or not self._program.running:
-            self._program, self._address = self.scene.start_client(lane=self.lane), ""
-        return self._program
+        if not self._terminal or not self._terminal.program.running:
+            self._terminal = Terminal(self.scene, self.lane)
+            self._address = ""
+        return self._terminal
+
+    @property
+    def program(self) -> Program:
+        return self.terminal.program
 
     def connect(self, port: int) -> str:
-        """Connect, unless that is done; return what it prints."""
-        program, address = self.program, f"{HOST}{self.separator}{port}"
+        """Connect by a port alone, for checks that were written for version 1.2.0."""
+        program = self.program
+        address = f"{HOST}{self.separator}{port}"
         if address == self._address:
             return ""
         self._address = address
         return program.answer(f"connect {address}", ANSWER_TIME)
 
-    def type(self, relay: GrpcRelay, command: str, key: str = "", text: str = "") -> Result:
-        """Give a command to the client."""
-        self.connect(relay.port)
+    def connect_to(
+        self, relay: GrpcRelay, is_right: Callable[[str], object] = lambda printed: True
+    ) -> str:
+        """Connect, unless that is done; return what it prints. See `type` for `is_right`."""
+        terminal = self.terminal
+        address = f"{HOST}{self.separator}{relay.port}"
+        if address == self._address:
+            return ""
+        self._address = address
+        exchange = terminal.answer(
+            f"connect {address}", relay, ANSWER_TIME, lambda exchange: is_right(exchange.printed)
+        )
+        return exchange.printed
+
+    def type(
+        self,
+        relay: GrpcRelay,
+        command: str,
+        key: str = "",
+        text: str = "",
+        *,
+        is_right: Callable[[Result], object] = lambda result: True,
+    ) -> Result:
+        """Give a command to the client.
+
+        Args:
+            is_right: what the check demands, so that no pause of the client cuts its time short.
+        """
+        self.connect_to(relay)
         words = [self.quotes[:1] + key + self.quotes[1:], text] if command == "save" else [key]
-        before = len(relay.calls)
-        program = self.program
+        line = " ".join([command, *words]).strip()
+        terminal = self.terminal
+        program = terminal.program
         errors = len(program.err)
-        printed = program.answer(" ".join([command, *words]).strip(), ANSWER_TIME)
+        exchange = terminal.answer(
+            line, relay, ANSWER_TIME, lambda exchange: is_right(_result(exchange, relay, key))
+        )
         if "Traceback" in program.err[errors:]:
             program.ends(1)  # or the next command would go to a client that is about to end
-        if not key and peers_in(printed):  # some keep the list that `connect` has brought
-            before = 0
-        calls = [call for call in relay.calls[before:] if call.error != "UNIMPLEMENTED"]
-        calls = [call for call in calls if has_key(call, key)] or calls
-        if calls and not calls[-1].done and not printed.strip(" >\n"):
+        result = _result(exchange, relay, key)
+        if result.call and not result.call.done and not result.call.returned:
             program.stop()  # its late answer would be taken for that of the next command
-        return Result(printed, calls[-1] if calls else None)
+        return result
 
     def ask(self, relay: GrpcRelay, command: str, *values: str) -> Result:
         """Have a command carried out in the cheapest way that works.
@@ -92,7 +125,9 @@ class Client:
                     reply.ClearField(other)
             if not call.error.startswith("UNIMPLEMENTED"):
                 return Result("", call)
-        seen = self._program.tail() if self._program else f"no RPC is named like {command}"
+        seen = f"no RPC is named like {command}"
+        if self._terminal:
+            seen = self._terminal.program.tail()
         raise Failed(f"an answer of the {relay.receiver} to {command}", seen, relay.receiver)
 
     def attempt(self, relay: GrpcRelay, command: str, *values: str) -> Result:
@@ -105,7 +140,7 @@ class Client:
     def prepare(self, relay: GrpcRelay, command: str) -> None:
         """Start and connect the client if the command needs it, so that `ask` takes no time."""
         if command not in {*self._habits.direct, *self._habits.broken}:
-            self.connect(relay.port)
+            self.connect_to(relay)
 
     def call(self, relay: GrpcRelay, method: MethodDescriptor, request: Message) -> Call:
         """Call the program behind a relay; return the record of that call."""
@@ -128,6 +163,18 @@ class Client:
         call = next(own, Call(method, done=True))  # a stream may fail before its request is sent
         call.error, call.replies = error, [relay.translate(it, GRADER) for it in call.replies]
         return call
+
+
+def _result(exchange: Exchange, relay: GrpcRelay, key: str) -> Result:
+    """Return the call that a client has made for a command, and what it has printed about it."""
+    calls = exchange.calls
+    if not key and peers_in(exchange.printed):  # some keep the list that `connect` has brought
+        calls = relay.calls
+    calls = [call for call in calls if call.error != "UNIMPLEMENTED"]
+    if with_key := [call for call in calls if key and has_key(call, key)]:
+        call = with_key[-1]
+        return Result(exchange.after(call), call, preamble=exchange.before(call))
+    return Result(exchange.printed, calls[-1] if calls else None)
 
 
 def request_for(method: MethodDescriptor, values: Sequence[str]) -> Message:

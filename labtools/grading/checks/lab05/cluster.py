@@ -16,10 +16,12 @@ from labtools.grading.checks.lab05.programs import NODE, REGISTRY, Habits
 from labtools.grading.checks.lab05.topology import Topology
 
 M = 5
+DEREGISTER = "(de|un)regist|^leave$"  # in the name of that RPC
 _REGISTRY = 0  # its place among the programs
 _LETTERS = "bcdfghjklmnpqrstvwxyzBCDFGHJKLMNPQRSTVWXYZ"  # They make no word of an answer.
 _JOIN_TIME = 3.0  # s for a node that listens to be in the ring
 _POLL_TIME = 11.0  # s; some ask for their finger table every 10 s
+LEAVE_TIME = _POLL_TIME  # Some nodes wait for the thread that polls.
 _ROUND_TIME = 2.5  # s in which a node that keeps to the task asks at least once
 _LATE_POLL = 1.2  # s
 _HOLD_TIME = 0.5  # s for a new node's first call; the polls that wait for it must not time out
@@ -123,7 +125,7 @@ class Cluster:
         return call_past(self.scene, self.front, method, *values)
 
     def deregister(self, node_id: int) -> Result:
-        method = self.scene.services.find("(de|un)regist|^leave$", "the RPC deregister")
+        method = self.scene.services.find(DEREGISTER, "the RPC deregister")
         return Result("", call_past(self.scene, self.front, method, node_id))
 
     def populate(self, count: int, with_nodes: bool) -> dict[int, int]:
@@ -225,11 +227,13 @@ class Cluster:
         self._end_change(node, began, is_join=True)
         return node
 
-    def leave(self, node: Node) -> None:
-        """Press Ctrl-C in a node, and wait until it has gone."""
+    def leave(self, node: Node, meanwhile: Callable[[], object] = lambda: None) -> None:
+        """Press Ctrl-C in a node, call `meanwhile`, and wait until the node has gone."""
         self.nodes.remove(node)
         node.program.press_ctrl_c()
-        has_ended = node.program.ends(_POLL_TIME)  # some wait for the thread that polls
+        deadline = time.monotonic() + LEAVE_TIME
+        meanwhile()
+        has_ended = node.program.ends(max(deadline - time.monotonic(), 0))
         # To kill a node that is still in the ring may be what loses its keys.
         self.is_orderly &= has_ended or node.port not in (self.listed() or [node.port])
         self._changed = time.perf_counter()

@@ -4,13 +4,14 @@ import functools
 import itertools
 import re
 
-from labtools.author import HOST, Program, Scene, check, require, wait
+from labtools.author import HOST, Scene, check, require, wait
 from labtools.grading.checks.habits import CommandLines
 from labtools.grading.checks.lab05 import answers
 from labtools.grading.checks.lab05.answers import DENIED, Result, asked, has_key, ids_in
 from labtools.grading.checks.lab05.client import Client
-from labtools.grading.checks.lab05.cluster import Cluster
+from labtools.grading.checks.lab05.cluster import Cluster, Node
 from labtools.grading.checks.lab05.programs import QUOTES, REGISTRY, Habits
+from labtools.grading.checks.lab05.terminal import Terminal
 
 _CONNECT_TIME = 8.0  # s
 _of_client = functools.partial(check, requirement="R12", milestone=3, batch="client")
@@ -55,27 +56,31 @@ def client_tells_registry_from_node(scene: Scene) -> None:
     on.
     """
     ring, client = _ring(scene), Client(scene)
-    client.separator, program = ":", client.program
+    client.separator = ":"
+    terminal = client.terminal
+    program = terminal.program
     kinds = {"Registry": ring.front, "Node": ring.nodes[0].front}
     for kind, other in itertools.permutations(kinds):
         relay, before = kinds[kind], len(kinds[kind].calls)
-        text = client.connect(relay.port)
+        # Other words are allowed, but they may also be those of a line before the answer.
+        text = client.connect_to(relay, re.compile(rf"(?i)connected.*{kind[:6]}").search)
         is_agreed = re.search(kind[:6], text, re.I) or not re.search(DENIED, text, re.I)
         is_mistaken = re.search(rf"(?i)connected to\W+(\w+ )?{other[:6]}", text)
         is_right = re.search(r"\w", text) and is_agreed and not is_mistaken
         require(is_right, f"Connected to {kind}", program.tail())
         require(relay.calls[before:], f"connect calls the {relay.receiver}", program.tail())
-    text = program.answer(f"connect {HOST}:{scene.new_port()}", _CONNECT_TIME)
+    text = terminal.answer(f"connect {HOST}:{scene.new_port()}", None, _CONNECT_TIME).printed
     is_denied = re.search(DENIED, text, re.I) or not re.search(r"(?i)\bconnected", text)
     expected = "a line that nothing answers there, and the client goes on"
     is_told = re.search(r"\w", text) and is_denied
     require(is_told and not program.ends(0.3), expected, program.tail())
-    _check_silence(ring, program)
+    _check_silence(ring, terminal)
 
 
-def _check_silence(ring: Cluster, program: Program) -> None:
+def _check_silence(ring: Cluster, terminal: Terminal) -> None:
     """Connect to a registry that takes calls and does not answer, and again when it is back."""
     scene, relay, node = ring.scene, ring.front, ring.nodes[0].front
+    program = terminal.program
     silence = scene.network.hold(lambda call: call in relay.calls, "the registry is silent")
     before = len(node.calls)
     for port in relay.port, node.port:
@@ -87,7 +92,7 @@ def _check_silence(ring: Cluster, program: Program) -> None:
     require(goes_on, expected, f"it has not read the next command\n{program.tail()}", certain=True)
     wait(program.awaits_input, timeout=1)
     before = len(relay.calls)
-    program.answer(f"connect {HOST}:{relay.port}")
+    terminal.answer(f"connect {HOST}:{relay.port}", relay, _CONNECT_TIME)
     expected = "connect calls a registry that answers again"
     require(wait(lambda: relay.calls[before:], program), expected, program.tail())
 
@@ -103,15 +108,20 @@ def client_lists_nodes_and_quits(scene: Scene) -> None:
     ring = Cluster(scene, 2)
     lists = {"registry_lists_all_nodes": ring.front, "finger_tables_are_right": ring.nodes[1].front}
     for relay in (lists[name] for name in lists if name not in scene._dropped):
-        result = ring.client.type(relay, "get_info")
-        ports = {node.port for node in ring.nodes if str(node.port) in result.wire}
-        wanted = {(n.id, n.port) for n in ring.nodes if n.port in ports and n.front is not relay}
-        is_shown = wanted <= set(answers.peers_in(result.printed))
+        others = [node for node in ring.nodes if node.front is not relay]
+        is_listed = functools.partial(_lists_the_reply, others)
+        result = ring.client.type(relay, "get_info", is_right=is_listed)
         expected = f"a line `id: address` for each node that the {relay.receiver} names"
-        require(result.call and is_shown, expected, str(result))
+        require(is_listed(result), expected, str(result))
     program = ring.client.program
     program.answer("quit", 1)
     require(program.ends(5), "quit ends the client", program.tail(), certain=True)
+
+
+def _lists_the_reply(nodes: list[Node], result: Result) -> bool:
+    """Tell whether the client has printed each of these nodes that the reply has."""
+    wanted = {(node.id, node.port) for node in nodes if str(node.port) in result.wire}
+    return bool(result.call) and wanted <= set(answers.peers_in(result.printed))
 
 
 @_of_client(points=3, name="The client prints the results of save, find and remove")
@@ -121,25 +131,25 @@ def client_prints_the_results(scene: Scene) -> None:
     key = ring.key_at(k := ring.topology.plainest())
     owner = ring.node(ring.topology.successor(k))
     commands: dict[str, str] = {}  # by RPC
+    is_printed = functools.partial(_prints_the_reply, owner.id)
     for command in _in_the_task(scene, "save", "save", "find", "remove", "find", "remove"):
-        result = ring.client.type(owner.front, command, key, "text")
+        result = ring.client.type(owner.front, command, key, "text", is_right=is_printed)
         rpc = result.call.method.name if result.call and has_key(result.call, key) else ""
         is_own = rpc and commands.setdefault(rpc, command) == command
         require(is_own, f"{command} calls its RPC with the key {key}", str(result))
-        if result.success is not None:
-            _check_printed(result, command, owner.id)
+        expected = f"the result of {command}: True and the node's id, or False and a reason"
+        require(result.success is None or is_printed(result), expected, str(result))
         require(result.success is not None or len(commands) > 1, "a reply to save", str(result))
 
 
-def _check_printed(result: Result, command: str, owner: int) -> None:
-    """Raise Failed unless the client has printed what the node has replied, right or wrong."""
+def _prints_the_reply(owner: int, result: Result) -> bool:
+    """Tell whether the client has printed what the node has replied, right or wrong."""
     if result.success:
         is_named = owner in ids_in(result.printed) or owner not in ids_in(result.wire)
         is_shown = answers.verdict(result.printed) is not False and is_named
     else:
         is_shown = result.success is False and not re.search(r"(?i)\btrue\b", result.printed)
-    expected = f"the result of {command}: True and the node's id, or False and a reason"
-    require(is_shown and re.search(r"\w", result.printed), expected, str(result))
+    return is_shown and bool(re.search(r"\w", result.printed))
 
 
 @_of_client(points=2, name="A key and a text may have blanks")

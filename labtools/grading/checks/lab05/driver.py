@@ -5,10 +5,11 @@ import threading
 import time
 from dataclasses import replace
 
-from labtools.author import Scene, require, setting_up, wait
+from labtools.author import Call, Scene, require, setting_up, wait
 from labtools.grading.checks.lab05 import steps, traffic
 from labtools.grading.checks.lab05.client import Client
-from labtools.grading.checks.lab05.cluster import Cluster, M, Node
+from labtools.grading.checks.lab05.cluster import LEAVE_TIME, Cluster, M, Node
+from labtools.grading.checks.lab05.departure import Departure
 from labtools.grading.checks.lab05.programs import Habits
 from labtools.grading.checks.lab05.requests import Requests
 from labtools.grading.checks.lab05.steps import Answer, Ask, Change, Key, Table
@@ -61,13 +62,13 @@ class Driver:
     def ask(self, step: Ask) -> Answer:
         return self._requests.ask(step)
 
-    def free(self, k: int) -> bool:
-        """Remove the keys with this id as far as that works; tell whether there were any."""
-        keys = [key for key in self._requests.stored if key.id == k]
-        for key in keys:
+    def free(self, k: int) -> list[Answer]:
+        """Remove the keys with this id as far as that works; return the answers."""
+        answers = []
+        for key in [key for key in self._requests.stored if key.id == k]:
             if not self.has_hung:
-                self.ask(Ask("remove", key, self.topology.successor(k)))
-        return bool(keys)
+                answers.append(self.ask(Ask("remove", key, self.topology.successor(k))))
+        return answers
 
     def table(self, node_id: int) -> Table:
         cluster, node = self._cluster, self._cluster.node(node_id)
@@ -101,12 +102,49 @@ class Driver:
             cluster.client.prepare((neighbour := cluster.node(probe.node)).front, "save")
             cluster.settle([neighbour])  # Then the registry does not tell it first.
         self._has_shrunk, before, began = True, self.topology, time.perf_counter()
-        cluster.leave(node)
-        answers = [self.ask(probe)] if probe else []
+        if not probe:
+            cluster.leave(node)
+            fault = cluster.drop(node, began)
+            return replace(self._handoff(keys, before, began), fault=fault)
+        answers, is_untold = self._leave_with_probes(node, probe)
         fault = cluster.drop(node, began)
         for answer in answers:  # Load can be the cause only if a call was late.
-            answer.is_certain = cluster.is_orderly and not self.had_a_timeout()
-        return replace(self._handoff(keys, before, began), answers=answers, fault=fault)
+            answer.is_certain &= cluster.is_orderly and not self.had_a_timeout()
+        change = self._handoff(keys, before, began)
+        return replace(change, answers=answers, is_untold=is_untold, fault=fault)
+
+    def _leave_with_probes(self, node: Node, probe: Ask) -> tuple[list[Answer], bool]:
+        """Let a node leave; return the probe's answers, and whether its node was left untold.
+
+        The probe comes when the node has ended. A node that ends late gives its neighbour the time
+        to poll, so a further probe comes as soon as the node has deregistered and fallen silent.
+        """
+        history = self._scene.history
+        neighbour = self._cluster.node(probe.node)
+        departure = Departure(node.lane, neighbour.lane, time.perf_counter())
+        early: list[Answer] = []
+
+        def is_lingering() -> bool:
+            return departure.is_silent(history.of(Call), time.perf_counter())
+
+        def probe_early() -> None:
+            wait(lambda: not node.program.running or is_lingering(), timeout=LEAVE_TIME)
+            if node.program.running and is_lingering():
+                key = Key(probe.key.id, len(self.keys))
+                self.keys.append(key)
+                early.append(self.ask(probe._replace(key=key)))
+                early[0].is_certain = False  # A busy neighbour may not have acted on the news yet.
+
+        self._cluster.leave(node, probe_early)
+        if early:
+            self.free(probe.key.id)
+        last = self.ask(probe)
+        last.is_certain = True
+        calls = history.of(Call)
+        answers = [answer for answer in early if not departure.has_gone_on(calls, answer)]
+        # A hop shows that the calls between these nodes do pass the relays.
+        is_untold = len(last.route) > 1 and not departure.has_reached_neighbour(calls)
+        return [*answers, last], is_untold
 
     def _handoff(self, keys: list[Key], before: Topology, began: float) -> Change:
         """Wait for the keys that move, for which the task sets no time; read their texts."""

@@ -7,7 +7,7 @@ import re
 
 from labtools.author import Failed, GrpcRelay, Scene, failure, wait
 from labtools.grading.checks.habits import attempt
-from labtools.grading.checks.lab05.answers import Result, has_key, peers_in, replied
+from labtools.grading.checks.lab05.answers import Result, asked, has_key, peers_in, replied
 from labtools.grading.checks.lab05.client import ANSWER_TIME, Client, request_for
 from labtools.grading.checks.lab05.cluster import Cluster
 from labtools.grading.checks.lab05.programs import NODE, QUOTES, REGISTRY, Habits
@@ -88,9 +88,12 @@ def _learn_lists(ring: Cluster) -> None:
 def _learn_keys(ring: Cluster) -> bool:
     """Note each command whose reply says True in a field of its own; tell whether save works."""
     habits, relay = ring.scene.known(Habits), ring.nodes[-1].front
+    sent: list[object] = []
 
     def learn(command: str, *values: str) -> bool:
         result = ring.client.attempt(relay, command, *values)
+        if result.call:
+            sent.extend(asked(result.call))
         if result.call and _is_plain(result, *values) and result.flag and result.success:
             habits.direct[command] = result.call.method.full_name
         return bool(result.success)
@@ -101,6 +104,14 @@ def _learn_keys(ring: Cluster) -> bool:
         if not learn("save", _KEY, _TEXT):
             return False
     is_found = learn("find", _KEY)
+    if _TEXT in str(sent):  # If the client has changed the text, a right get returns that.
+        _learn_get(ring, relay, is_found)
+    learn("remove", _KEY)
+    return True
+
+
+def _learn_get(ring: Cluster, relay: GrpcRelay, is_found: bool) -> None:
+    habits = ring.scene.known(Habits)
     for method in ring.scene.services.methods:
         if method.name.lower() == "get" and not method.client_streaming:
             result = Result("", ring.client.call(relay, method, request_for(method, [_KEY])))
@@ -110,8 +121,6 @@ def _learn_keys(ring: Cluster) -> bool:
                 habits.wrong_get = result.wire
             elif result.wire:
                 ring.scene.remark("get does not return True and the text, so no check uses it.")
-    learn("remove", _KEY)
-    return True
 
 
 def _takes_fake_nodes(scene: Scene) -> bool:

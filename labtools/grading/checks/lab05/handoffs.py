@@ -103,9 +103,12 @@ def neighbours_are_told_of_a_leave(scene: Scene) -> None:
     first, second, third, fourth, _ = sorted(ring.nodes)
     for node, neighbour in (second, first), (third, fourth):
         probe = Ask("save", ring.key(ring.topology.middle(node)), neighbour)
-        (answer,) = ring.leave(node, probe).answers
-        with ring.judging(answer):
-            model.judge_bypass(node, answer)
+        change = ring.leave(node, probe)
+        with ring.judging():
+            model.judge_notice(node, neighbour, change)
+        for answer in change.answers:
+            with ring.judging(answer):
+                model.judge_bypass(node, answer)
 
 
 @_of_leaves(

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 from labtools.author import Failed, Unobservable, Unsafe, require
 from labtools.grading.checks.lab05.concurrency import contradictions
-from labtools.grading.checks.lab05.steps import CROSSING, LOSSES, Answer, Table
+from labtools.grading.checks.lab05.steps import CROSSING, LOSSES, Answer, Change, Table
 from labtools.grading.checks.lab05.topology import Topology
 from labtools.grading.checks.lab05.wording import command, outcome
 
@@ -95,6 +95,13 @@ def judge_arrival(ring: Topology, answer: Answer) -> None:
     if answer.success is not None and answer.has_hidden_route:
         raise Unobservable("no call between nodes shows the key")
     raise _wrong(answer, f"{command(answer)}: the fingers lead the request to node {owner}")
+
+
+def judge_notice(gone: int, neighbour: int, change: Change) -> None:
+    """R14: a node that leaves tells its neighbours, and does not leave that to their polls."""
+    expected = f"node {gone} tells its neighbour, node {neighbour}, that it leaves"
+    seen = f"node {neighbour} got no call, so it learns of the leave only by asking the registry"
+    require(not change.is_untold, expected, seen)
 
 
 def judge_bypass(gone: int, answer: Answer) -> None:

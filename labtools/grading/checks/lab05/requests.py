@@ -24,7 +24,8 @@ class Requests:
         self.words: dict[Key, str] = {}
         self.stored: dict[Key, list[str]] = {}  # the texts of its saves, the accepted one first
         self.has_hung = False
-        self._nodes: dict[str, Node] = {}  # by lane, also those that have left
+        # By lane, also those that have left, which one may do before the first request.
+        self._nodes: dict[str, Node] = {node.lane: node for node in cluster.nodes}
         self._in_flight: list[tuple[float, str]] = []
         self._told: dict[str, set[int]] = defaultdict(set)  # ports that lookups gave to each lane
         cluster.scene.network.lose(self._is_circling, "a request that goes in circles is dropped")

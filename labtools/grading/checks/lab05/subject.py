@@ -148,13 +148,21 @@ class Ring:
     def save(self, key: Key, at: int | None = None) -> Answer:
         """Judge a save, but make room for it in a node that keeps only one key of an id."""
         if self._keeps_one:
-            self._driver.free(key.id)
+            self._free(key.id)
         answer = self.ask("save", key, at)
-        if answer.success is False and not self._keeps_one and self._driver.free(key.id):
+        if answer.success is False and not self._keeps_one and self._free(key.id):
             self._keeps_one = True
             self._story.pop()
             answer = self.ask("save", key, at)
         return self._judged(answer)
+
+    def _free(self, k: int) -> bool:
+        """Remove the keys with this id, also from the model; tell whether there were any."""
+        answers = self._driver.free(k)
+        for answer in answers:
+            if answer.success and answer.step.key in self.entries:
+                self.entries[answer.step.key] = Entry(was_removed=True)
+        return bool(answers)
 
     def stored_key(self) -> Key:
         """Save and find an ordinary key at its owner. Without that, a check earns nothing."""
@@ -222,7 +230,7 @@ class Ring:
         return self._changed(change)
 
     def leave(self, node: int, probe: Ask | None = None) -> Change:
-        """Press Ctrl-C in a node, give `probe` as soon as it has ended, and wait until all know."""
+        """Press Ctrl-C in a node, give `probe` as soon as it has left, and wait until all know."""
         stored = [key for key, entry in self.entries.items() if entry.text]
         with self._step(f"press Ctrl-C in node {node}") as step:
             change = self._driver.leave(node, stored, probe)
