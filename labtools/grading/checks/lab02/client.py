@@ -74,15 +74,35 @@ def client_prints_all_results(scene: Scene) -> None:
 
 
 def _check_results_are_the_servers(server: Server, dialect: Dialect) -> None:
+    # A short run clears most clients. But its last line may be "Asking whether N is prime".
+    run = _run_with_another_number(server, dialect, cut_after=2)
+    wait(lambda: _first_verdict(run) is not None, run.client)
+    if not _first_verdict(run):
+        return
+    scene = server.scene
+    forget(scene)
+    run = _run_with_another_number(Server(scene), dialect)
+    run.wait()
+    pieces = run.relay.pieces
+    is_changed = pieces and dialect.number(primes.TWELVE[0] + 1) in pieces[0][1]
+    if is_changed and _first_verdict(run):
+        raise run.failure("the client prints the server's verdict", "it prints its own")
+
+
+def _run_with_another_number(server: Server, dialect: Dialect, cut_after: int = 0) -> Run:
+    """Start the client, and change its first number, a prime, on the way to the server."""
     scene, prime = server.scene, primes.TWELVE[0]
-    relay = TcpRelay(scene, server.port, cut_after=2)
+    relay = TcpRelay(scene, server.port, cut_after=cut_after)
     relay.replaced = dialect.number(prime), dialect.number(prime + 1)
     scene.note_step(f"change {prime} to {prime + 1} on its way to the server")
     scene.trace.fault(server.program.lane, f"gets {prime + 1} for {prime}")
-    run = Run(server, primes.TWELVE, relay)
-    wait(lambda: run.results()[0] is not None, run.client)
-    if run.results()[0] and relay.pieces and relay.replaced[1] in relay.pieces[0][1]:
-        raise run.failure("the client prints the server's verdict", "it prints its own")
+    return Run(server, primes.TWELVE, relay)
+
+
+def _first_verdict(run: Run) -> bool | None:
+    """Return the client's last verdict on its first number, or on the one that has replaced it."""
+    prime = primes.TWELVE[0]
+    return results(run.client.out.replace(str(prime + 1), str(prime)))[0]
 
 
 @check(

@@ -1,11 +1,10 @@
 """The gate of lab 2. The student chooses the messages, so it learns them from the client."""
 
-import ast
-import contextlib
+import re
 from dataclasses import replace
 from pathlib import Path
 
-from labtools.author import Failed, Scene, require, sources
+from labtools.author import Failed, Scene, require
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import attempt, note_broken
 from labtools.grading.checks.lab02.peers import (
@@ -19,6 +18,7 @@ from labtools.grading.checks.lab02.peers import (
     Server,
     client_connects,
 )
+from labtools.grading.checks.lab02.used_names import names_used_by
 
 
 def gate(scene: Scene) -> None:
@@ -46,6 +46,15 @@ def dialects_of(run: Run) -> list[Dialect]:
     return found
 
 
+def meanings(for_primes: str, for_others: str) -> dict[str, bool]:
+    """Return the verdict of each reply. The task's words keep their meaning, even if it errs."""
+    found = {for_primes: True, for_others: False}
+    for shape in found:
+        if words := re.fullmatch(r"(?i)\W*(?:is )?(not )?prime\W*", shape):
+            found[shape] = not words[1]
+    return found
+
+
 def learn_dialect(scene: Scene) -> None:
     """Note how the grader can ask the server: as its client does, or else in a common way."""
     habits = scene.known(Habits)
@@ -68,7 +77,7 @@ def learn_dialect(scene: Scene) -> None:
             raise
         fits = shapes[:2] == shapes[2:] and shapes[0] != shapes[1]
         require(fits, "one reply for primes, and one for other numbers", shapes)
-        dialect.replies = {shapes[0]: True, shapes[1]: False}
+        dialect.replies = meanings(shapes[0], shapes[1])
         habits.dialect = dialect
 
     if CLIENT.works(scene):
@@ -78,21 +87,5 @@ def learn_dialect(scene: Scene) -> None:
 
 
 def used_names(folder: Path) -> set[str]:
-    """Return the full names of what the programs import and also use, such as threading.Thread."""
-    names = set()
-    for path in sources(folder):
-        with contextlib.suppress(SyntaxError, ValueError, OSError):  # a draft beside the server
-            nodes = list(ast.walk(ast.parse(path.read_bytes())))
-            imported: dict[str, str] = {}
-            starred = []
-            for node in (n for n in nodes if isinstance(n, ast.Import | ast.ImportFrom)):
-                module = f"{node.module}." if isinstance(node, ast.ImportFrom) else ""
-                imported |= {a.asname or a.name: module + a.name for a in node.names}
-                if node.names[0].name == "*":
-                    starred.append(module)
-            for use in (n for n in nodes if isinstance(n, ast.Name | ast.Attribute)):
-                first, dot, rest = ast.unparse(use).partition(".")
-                unknown = [module + first for module in ("", *starred)]
-                origins = [imported[first]] if first in imported else unknown
-                names |= {origin + dot + rest for origin in origins}
-    return names
+    """Return the names that any file uses, for checks that were written for version 1.2.0."""
+    return names_used_by(folder, script=folder)

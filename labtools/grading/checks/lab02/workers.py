@@ -18,8 +18,12 @@ from labtools.author import (
 )
 from labtools.grading.checks import primes
 from labtools.grading.checks.lab02 import invariants
-from labtools.grading.checks.lab02.habits import used_names
 from labtools.grading.checks.lab02.peers import STOP_TIME, LearnedClient, Run, Server
+from labtools.grading.checks.lab02.used_names import (
+    names_used_by,
+    uses_multiprocessing_queue,
+    uses_thread,
+)
 
 _SILENCE = 2.2  # s; longer than the timeouts with which workers usually look for Ctrl-C
 _MOST_VISITS = 33  # clients of one kind, which are enough for any usual pool
@@ -183,14 +187,11 @@ def thread_and_queue_are_the_assigned_ones(scene: Scene) -> None:
     """The workers are threading.Thread objects. The main thread passes each connection and its
     address to them through a multiprocessing.Queue.
     """
-    scene.note_step("read what the programs import and use")
-    names = used_names(scene.folder)
-    for module, kinds in (
-        ("threading", ("Thread",)),
-        ("multiprocessing", ("Queue", "get_context", "Manager")),
-    ):
-        is_used = any(name.startswith(f"{module}.") and name.endswith(kinds) for name in names)
-        require(is_used, f"{kinds[0]} from {module}", "the source does not use it", certain=True)
+    scene.note_step("read the server's source, and the modules that it imports")
+    names = names_used_by(scene.folder, scene.folder / scene.scripts.get("server", ""))
+    seen = "the server's code does not use it"
+    require(uses_thread(names), "Thread from threading", seen, certain=True)
+    require(uses_multiprocessing_queue(names), "Queue from multiprocessing", seen, certain=True)
     Server(scene).check_serves()
 
 

@@ -1,0 +1,197 @@
+"""Read which names of libraries a program uses, in its script and in the modules that it imports.
+
+A name does not count in a file that is not imported, in a function or class that no used code
+names, or in a type annotation. Where the source leaves it open, code counts as used.
+"""
+
+import ast
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+
+from labtools.author import sources
+
+_Definition = ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef
+_LOADERS = "import_module", "__import__", "run_module"  # They take a module's name as a string.
+_MOST_REEXPORTS = 5  # of one name; modules may import each other
+
+
+class _Module:
+    """A file of the student."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        place = path.parent if path.stem == "__init__" else path.with_suffix("")
+        self.parts = place.parts
+        try:
+            self.tree = ast.parse(path.read_bytes())
+        except (SyntaxError, ValueError, OSError):  # a draft beside the server
+            self.tree = ast.Module([], [])
+        self._imported: dict[str, str] = {}  # full names, by the names that it has for them
+        self._starred: list[str] = []
+        for node in ast.walk(self.tree):
+            if isinstance(node, ast.Import | ast.ImportFrom):
+                self._note_import(node)
+
+    def _note_import(self, node: ast.Import | ast.ImportFrom) -> None:
+        for alias, full_name in zip(node.names, _imports(node), strict=True):
+            if alias.name == "*":
+                self._starred.append(full_name.removesuffix("*"))
+            else:
+                self._imported[alias.asname or alias.name] = full_name
+
+    def meanings(self, name: str) -> list[str]:
+        """Return the full names for which a dotted name may stand in this module."""
+        first, dot, rest = name.partition(".")
+        if first in self._imported:
+            return [self._imported[first] + dot + rest]
+        return [prefix + name for prefix in ("", *self._starred)]
+
+
+class _Reader:
+    """Follows a program from its script into the modules and definitions that it names."""
+
+    def __init__(self, folder: Path) -> None:
+        self._modules = [_Module(path) for path in sources(folder)]
+        self._script_folder = folder
+        self._loaded: set[_Module] = set()
+        self._names: set[str] = set()
+        # Code that counts only once its name is used, with that name and its module.
+        self._waiting: list[tuple[str, Iterable[ast.AST], _Module]] = []
+        self._scripts: set[_Module] = set()
+
+    def read(self, script: Path) -> set[str]:
+        scripts = [module for module in self._modules if module.path == script]
+        if scripts:
+            self._script_folder = script.parent
+        self._run(scripts or self._modules)  # A teacher's command may start any of them.
+        while self._read_named_code():
+            pass
+        return self._names
+
+    def _read_named_code(self) -> bool:
+        """Read the waiting code whose name is used; tell whether there was any."""
+        words = {word for name in self._names for word in name.split(".")}
+        named = [entry for entry in self._waiting if entry[0] in words]
+        self._waiting = [entry for entry in self._waiting if entry[0] not in words]
+        for _, nodes, module in named:
+            for node in nodes:
+                self._visit(node, module)
+        return bool(named)
+
+    def _run(self, scripts: list[_Module]) -> None:
+        for module in scripts:
+            if module not in self._scripts:
+                self._scripts.add(module)
+                self._loaded.discard(module)
+                self._load(module)
+
+    def _load(self, module: _Module) -> None:
+        if module in self._loaded:
+            return
+        self._loaded.add(module)
+        for node in module.tree.body:
+            if isinstance(node, _Definition) and not node.decorator_list:
+                self._waiting.append((node.name, [node], module))
+            elif module in self._scripts or not _is_main_block(node):
+                self._visit(node, module)
+
+    def _visit(self, node: ast.AST, module: _Module) -> None:
+        match node:
+            case ast.Import() | ast.ImportFrom():
+                for name in _imports(node):
+                    self._import(name, module)
+            case ast.Call(ast.Name(loader) | ast.Attribute(_, loader), [ast.Constant(str(name))]):
+                if loader in _LOADERS:
+                    self._import(name, module)
+            case ast.Constant(str(text)) if text.endswith(".py"):
+                self._run([own for own in self._modules if own.path.name == Path(text).name])
+            case ast.Expr(ast.Constant()):  # a docstring
+                return
+            case ast.Name(ctx=ast.Load()) | ast.Attribute(ctx=ast.Load()):
+                self._use(_dotted(node), module)
+        if variable := _queue_variable(node):
+            self._waiting.append((variable, list(_children(node)), module))
+            return
+        for child in _children(node):
+            self._visit(child, module)
+
+    def _import(self, name: str, importer: _Module) -> None:
+        for module, _ in self._own_modules(name, importer):
+            self._load(module)
+
+    def _use(self, name: str, module: _Module, depth: int = 0) -> None:
+        for full_name in module.meanings(name):
+            self._names.add(full_name)
+            for own, member in self._own_modules(full_name, module):
+                if member and depth < _MOST_REEXPORTS:
+                    self._use(member, own, depth + 1)
+
+    def _own_modules(self, name: str, importer: _Module) -> Iterator[tuple[_Module, str]]:
+        """Yield each own module on the way to a dotted name, with the rest of that name."""
+        parts = tuple(name.split("."))
+        for length in range(1, len(parts) + 1):
+            prefix = parts[:length]
+            found = [module for module in self._modules if module.parts[-length:] == prefix]
+            places = importer.path.parent.parts + prefix, self._script_folder.parts + prefix
+            near = [module for module in found if module.parts in places]
+            for module in near or found:  # It may have added another folder to sys.path.
+                yield module, ".".join(parts[length:])
+
+
+def names_used_by(folder: Path, script: Path) -> set[str]:
+    """Return the full names that a script uses, such as threading.Thread."""
+    return _Reader(folder).read(script)
+
+
+def uses_thread(names: set[str]) -> bool:
+    return _has(names, "threading", "Thread")
+
+
+def uses_multiprocessing_queue(names: set[str]) -> bool:
+    """Tell whether a queue comes from the module itself, or from a context or manager of it."""
+    if _has(names, "multiprocessing", "Queue"):
+        return True
+    has_maker = _has(names, "multiprocessing", "get_context", "Manager")
+    methods = [name for name in names if "." in name and not name.startswith("queue.")]
+    return has_maker and any(name.endswith("Queue") for name in methods)
+
+
+def _has(names: set[str], module: str, *endings: str) -> bool:
+    return any(name.startswith(f"{module}.") and name.endswith(endings) for name in names)
+
+
+def _imports(node: ast.Import | ast.ImportFrom) -> list[str]:
+    """Return the full name of each thing that a statement imports."""
+    if isinstance(node, ast.ImportFrom) and node.module:
+        return [f"{node.module}.{alias.name}" for alias in node.names]
+    return [alias.name for alias in node.names]
+
+
+def _dotted(node: ast.AST) -> str:
+    """Return a name with its attributes; "?" stands for any other expression."""
+    if isinstance(node, ast.Attribute):
+        return f"{_dotted(node.value)}.{node.attr}"
+    return node.id if isinstance(node, ast.Name) else "?"
+
+
+def _children(node: ast.AST) -> Iterator[ast.AST]:
+    """Yield the parts of a node, without its type annotation."""
+    annotation = getattr(node, "annotation", None) or getattr(node, "returns", None)
+    return (child for child in ast.iter_child_nodes(node) if child is not annotation)
+
+
+def _is_main_block(node: ast.stmt) -> bool:
+    if not isinstance(node, ast.If) or node.orelse:
+        return False
+    return ast.unparse(node.test) == "__name__ == '__main__'"
+
+
+def _queue_variable(node: ast.AST) -> str:
+    """Return the variable that a statement sets to a new queue or to its class, if any."""
+    match node:
+        case ast.Assign([target], value) | ast.AnnAssign(target, _, ast.expr() as value):
+            is_variable = isinstance(target, ast.Name | ast.Attribute)
+            made = _dotted(value.func if isinstance(value, ast.Call) else value)
+            if is_variable and made.endswith("Queue"):
+                return _dotted(target).rpartition(".")[2]
+    return ""
