@@ -227,9 +227,13 @@ class Screen:
         self.client, self.line, self.pause = client, line, pause
         self.begin, self.pressed = len(client.out), time.monotonic()
 
+    @property
+    def text(self) -> str:
+        return self.client.out[self.begin :]
+
     def find(self, pattern: str) -> re.Match[str] | None:
         """Return the first match so far; without one, type the line now and then."""
-        match = re.search(pattern, self.client.out[self.begin :])
+        match = re.search(pattern, self.text)
         late = time.monotonic() - self.pressed - self.pause
         # Lines pile up in a client that is still busy with one, but not every system shows that.
         if not match and late > 0 and (self.client.awaits_input() or late > _BUSY_TIME):

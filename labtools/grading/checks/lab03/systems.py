@@ -23,6 +23,7 @@ from labtools.grading.checks.lab03.peers import (
 
 WORKERS = {"isprime": PRIME, "gcd": GCD}
 JOIN_TIME = 0.5  # s from a connection until a subscription has arrived, which the grader cannot see
+_LINE_TIME = 0.6  # s for a client to finish with a typed line
 
 
 def right_answer(command: str) -> str:
@@ -140,12 +141,27 @@ class Together:
         expected = f"the {screen.client.lane} prints an answer to `{command}`"
         programs = screen.client, self.server, *self.workers
         pattern = any_answer(command)
-        line = wait(lambda: screen.find(pattern), *programs, idle=POLL_TIME, expected=expected)
-        return line[0].strip("> \n")
+        wait(lambda: screen.find(pattern), *programs, idle=POLL_TIME, expected=expected)
+        wanted = right_answer(command)
+
+        def candidates() -> list[str]:
+            return [line.strip("> \n") for line in re.findall(pattern, screen.text)]
+
+        def is_complete() -> bool:
+            return wanted in candidates() or screen.client.awaits_input()
+
+        # The first such line may only announce the command, as in "sent gcd 4 6 to port 5555".
+        wait(is_complete, screen.client, timeout=_LINE_TIME)
+        return wanted if wanted in candidates() else candidates()[-1]
 
     def tell(self, line: str) -> str:
         """Type a line that needs no answer; return what the client prints."""
-        return self.clients[0].answer(line, timeout=0.6).replace(line, "")
+        client = self.clients[0]
+        screen = Screen(client)
+        self.scene.note_step(f"type in the {client.lane}: {line}")
+        client.type(line)
+        wait(client.awaits_input, client, timeout=_LINE_TIME, every=0.01)
+        return screen.text.replace(line, "")
 
 
 def working(scene: Scene, *roles: Role) -> list[Role]:
