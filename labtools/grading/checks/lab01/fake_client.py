@@ -244,9 +244,18 @@ class FakeClient:
         """Read a reply. An older ack is always allowed, and a duplicate may get the latest."""
         self.reply = self.udp.poll(0.005) or self.reply
         if ack := ACK.fullmatch(self.reply):
-            step = self._habits.dialect.step(is_start=bool(ack[2]) or not number)
-            self._asked = max(self._asked, 0, int(ack[1]) - step + 1 - self._seqno0)
+            asked = int(ack[1]) - self._seqno0
+            if not self._is_the_tasks_ack(number, asked):
+                step = self._habits.dialect.step(is_start=bool(ack[2]) or not number)
+                asked += 1 - step
+            self._asked = max(self._asked, 0, asked)
         return self._asked > number
+
+    def _is_the_tasks_ack(self, number: int, asked: int) -> bool:
+        """Tell whether a right server may ask for this message, whatever the gate has seen."""
+        if number > self.awaited:
+            return asked == self.awaited
+        return number < asked <= max(self.awaited, number + 1)
 
     def _begin(self, number: int, how: str = "") -> Callable[[int], None]:
         step = f"{self.udp.lane.removeprefix(f'{GRADER} as ')} sends {self._shown(number)}{how}"

@@ -85,8 +85,12 @@ class FakeServer:
 
     def send_other_ack(self, offset: int, seconds: float = _HOLD_TIME) -> bool:
         """Send the ack to another message, -1 for the one before; return whether a retry comes."""
-        self._scene.tried.append(f"send `{show(self._ack(offset))}`, which is not the awaited ack")
-        self._udp.post(self._ack(offset))
+        ack = self._ack(offset)
+        if self._is_the_tasks_ack(ack):
+            self._scene.tried.append("hold back the ack")
+        else:
+            self._scene.tried.append(f"send `{show(ack)}`, which is not the awaited ack")
+            self._udp.post(ack)
         return self._expect_waiting(seconds)
 
     def lose_ack(self, times: int = 1) -> None:
@@ -167,6 +171,8 @@ class FakeServer:
 
     def _leaves_the_piece_out(self) -> bool:
         """Go on as if the piece in flight was lost. A client that returns to it does no harm."""
+        if self._is_the_tasks_ack(self._ack(-1)):
+            return False
         step = f"take {self._in_flight()} for lost, and answer all with `{show(self._ack(-1))}`"
         self._scene.tried.append(step)
         for _ in range(_MOST_IN_VAIN):
@@ -180,6 +186,11 @@ class FakeServer:
         dialect = Dialect(" | " if b" | " in self.messages[0] else "|", *self._habits.client_steps)
         number = protocol.seqno(self.messages[place]) + dialect.step(not place) + max(offset, 0)
         return dialect.join("a", number) if place else dialect.join("a", number, self._buf_size)
+
+    def _is_the_tasks_ack(self, ack: bytes) -> bool:
+        """Tell whether a right client takes this ack, although the dialect means another by it."""
+        has_own_numbers = self._habits.client_steps != Habits.client_steps
+        return has_own_numbers and protocol.seqno(ack) == protocol.seqno(self.messages[-1]) + 1
 
     def _lose(self) -> bytes:
         self._scene.tried.append(f"lose `{show(self._ack())}`")

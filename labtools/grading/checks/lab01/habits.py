@@ -32,6 +32,12 @@ def gate(scene: Scene) -> None:
     of_server, of_client = SERVER.learn(scene, start_server), learn_client(scene)
     if of_server and of_client:
         raise of_server
+    habits = scene.known(Habits)
+    if habits.takes_pictures and CLIENT.works(scene):
+        # It may have refused the first file only because of its command line.
+        habits.takes_pictures = False
+        if attempt(scene, FakeServer):
+            habits.takes_pictures = True
     learn(scene)
     note_broken(scene, [SERVER, CLIENT])
 

@@ -77,7 +77,10 @@ def build(kind: Descriptor, single: Sequence[object], many: Sequence[object] = (
 def in_order(method: MethodDescriptor, arguments: Sequence[str]) -> list[str]:
     """Swap the text and the delimiter, if the method's request has the delimiter first."""
     fields = sorted(method.input_type.fields, key=lambda each: each.number)
-    return list(reversed(arguments) if fields and DELIMITER.match(fields[0].name) else arguments)
+    # A first field such as `delimited_text` is the text, if a later one names the delimiter.
+    named = [each for each in fields if DELIMITER.match(each.name)]
+    is_swapped = bool(fields) and named == fields[:1]
+    return list(reversed(arguments) if is_swapped else arguments)
 
 
 def some_words(scene: Scene, count: int) -> list[str]:
