@@ -7,17 +7,36 @@ from labtools.author import Failed, Program, Scene, check, failure, relying_on, 
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import Role
 from labtools.grading.checks.lab03.peers import CLIENT, GCD, NUDGE, POLL_TIME, PRIME, Habits
-from labtools.grading.checks.lab03.systems import Together, any_answer, working
+from labtools.grading.checks.lab03.systems import Together, right_answer, working
 
 _EACH = 3  # commands of each client at the same time
 _UNHEARD = 5  # commands of one client, while nothing is typed in the other
 
 
+class _Terse(Together):
+    """Programs whose gcd.py answers with the result alone, so that has to identify the command."""
+
+    def pattern(self, command: str) -> str:
+        result = right_answer(command).split()[-1]
+        return rf"(?m)^.*(?<!\d){result}(?!\d).*\n"
+
+
+def _command(scene: Scene, worker: Role, number: int) -> str:
+    """Return a command whose answer has this number."""
+    if worker is PRIME:
+        return f"isprime {number}"
+    if GCD.name in scene.known(Habits).terse:  # An echo of the command must not have the result.
+        return f"gcd {3 * number} {2 * number}"
+    return f"gcd {number} {2 * number}"
+
+
 def _joined(scene: Scene, workers: list[Role]) -> Together:
     """Start all programs. Only now is a command typed again: a slow joiner may miss the first."""
-    programs = Together(scene, [CLIENT, CLIENT, *workers])
+    is_terse = workers == [GCD] and GCD.name in scene.known(Habits).terse
+    kind = _Terse if is_terse else Together
+    programs = kind(scene, [CLIENT, CLIENT, *workers])
     for client, worker in enumerate([workers[0], workers[-1]]):
-        command = f"isprime {5 + 2 * client}" if worker is PRIME else f"gcd 4 {6 + client}"
+        command = _command(scene, worker, 5 + 2 * client)
         programs.ask(command, client, nudge=command)
     return programs
 
@@ -27,7 +46,8 @@ def _check_catches_up(programs: Together, client: Program, commands: list[str]) 
     scene, others = programs.scene, (programs.server, *programs.workers)
 
     def missing() -> list[str]:
-        return [command for command in commands if not re.search(any_answer(command), client.out)]
+        printed = client.out
+        return [each for each in commands if not re.search(programs.pattern(each), printed)]
 
     def has_all_after(lines: int) -> bool:
         times = f", {lines} times" if lines > 1 else ""
@@ -51,7 +71,7 @@ def _check_conversation(scene: Scene, workers: list[Role]) -> None:
     # Most are for gcd.py, since prime.py also answers the nudges.
     takers = workers[:1] * 2 + workers[-1:] * (len(numbers) - 2)
     commands = [
-        f"isprime {n}" if worker is PRIME else f"gcd {n} {2 * n}"
+        _command(scene, worker, n)
         for n, worker in zip(numbers, scene.random.sample(takers, len(takers)), strict=True)
     ]
 
@@ -79,6 +99,10 @@ def own_programs_answer_two_clients(scene: Scene) -> None:
     workers = working(scene, PRIME, GCD)
     # On a client's screen, only its numbers tell which command an answer belongs to.
     named = [worker for worker in workers if worker.name not in scene.known(Habits).terse]
+    if not named and GCD in workers:
+        with relying_on(scene, "gcd_is_answered"):
+            _check_conversation(scene, [GCD])
+        return
     try:
         with relying_on(scene, *([] if named else ["answers_have_the_given_words"])):
             _check_conversation(scene, named or workers)
@@ -86,6 +110,7 @@ def own_programs_answer_two_clients(scene: Scene) -> None:
         if len(named) < 2 or all(it.running for it in scene.programs):
             raise
         failed.seen = scene.with_exceptions(failed.seen)
+        failed.steps = failed.steps or list(scene.tried)
         scene.stop_programs()
         _check_conversation(scene, [PRIME])  # A worker may have ended at the other's command.
         with relying_on(scene, "each_worker_keeps_to_its_own"):

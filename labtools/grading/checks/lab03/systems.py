@@ -137,10 +137,14 @@ class Together:
         asking.type(command)
         return [self._answer(screen, command) for screen in screens][0]
 
+    def pattern(self, command: str) -> str:
+        """Return a pattern for the line in which a client prints the answer to a command."""
+        return any_answer(command)
+
     def _answer(self, screen: Screen, command: str) -> str:
         expected = f"the {screen.client.lane} prints an answer to `{command}`"
         programs = screen.client, self.server, *self.workers
-        pattern = any_answer(command)
+        pattern = self.pattern(command)
         wait(lambda: screen.find(pattern), *programs, idle=POLL_TIME, expected=expected)
         wanted = right_answer(command)
 
