@@ -72,9 +72,10 @@ def client_sends_file(scene: Scene) -> None:
         server = FakeServer(scene, content(scene, 1000 * pieces), is_basic=True)
         with relying_on(scene, *[client_sends_any_file] * (pieces > 3)):
             server.ack_up_to(LAST)
-        for due, message in enumerate(server.messages, seqno(server.messages[START])):
+        for number, message in enumerate(server.messages):
+            due = seqno(server.messages[START]) + number
             if seqno(message) != due:
-                raise server.wrong(f"the seqno {due}", f"`{show(message)}`")
+                raise server.wrong_in(number, f"the seqno {due}", f"`{show(message)}`")
         server.expect_the_file()
 
     with peers.without_a_cap():
@@ -126,7 +127,8 @@ def client_keeps_to_buf_size(scene: Scene) -> None:
         longest[buf_size] = len(message := max(server.messages[FIRST:], key=len, default=b""))
         if len(message) > buf_size:
             seen = f"`{show(message)}` has {len(message)} bytes with its header"
-            raise server.wrong(f"no data message is longer than {buf_size} bytes", seen)
+            expected = f"no data message is longer than {buf_size} bytes"
+            raise server.wrong_in(server.messages.index(message), expected, seen)
 
     _each(scene, [1500, 417], scenario)
     # A client with small pieces of a fixed size shows only now. But one that follows the buf_size

@@ -53,6 +53,7 @@ class FakeServer:
         self._size = int(self._fields[-1]) if converts else len(self._data)
         self.messages, self.pieces = [first], list[bytes]()  # without retries
         self._done = 0  # bytes
+        self._steps = [len(scene.tried)]  # the number of the step in which each message has come
 
     def ack_up_to(self, number: int) -> None:
         """Acknowledge each message, until this one is in flight."""
@@ -73,9 +74,10 @@ class FakeServer:
                 raise self._missing(f"the data message that follows {self._in_flight()}", message)
             self.messages.append(message)
             self.pieces.append(data[2])
+            self._steps.append(len(self._scene.tried))
             # If even plain text differs, the header may have a form that the grader misreads.
             if self._habits.client_sends_a_file:
-                self._expect_bytes(data[2], self._done, protocol.CORRUPT)
+                self._expect_bytes(len(self.pieces), self._done, protocol.CORRUPT)
             self._done += len(data[2]) or 1
 
     def hold_ack(self) -> None:
@@ -129,23 +131,33 @@ class FakeServer:
 
     def expect_size(self) -> None:
         if self._fields[-1] != str(self._size):
-            raise self.wrong(f"the total_size {self._size}", show(self.messages[0]))
+            raise self.wrong_in(START, f"the total_size {self._size}", show(self.messages[START]))
 
     def expect_the_file(self) -> None:
         """Compare all pieces with the file."""
-        self._expect_bytes(b"".join(self.pieces), 0)
-        if (size := sum(map(len, self.pieces))) < self._size:
+        size = 0
+        for number, piece in enumerate(self.pieces, FIRST):
+            self._expect_bytes(number, size)
+            size += len(piece)
+        if size < self._size:
             raise self.wrong(f"all {self._size} bytes of the file", f"{size}, and empty pieces")
 
     def wrong(self, expected: str, seen: str, certain: bool = True, harm: str = "") -> Failed:
         return peers.wrong(self._client, expected, seen, certain, harm)
 
-    def _expect_bytes(self, sent: bytes, offset: int, harm: str = "") -> None:
+    def wrong_in(self, number: int, expected: str, seen: str, harm: str = "") -> Failed:
+        """Return the failure of this message of the file, with the steps up to that message."""
+        failed = self.wrong(expected, seen, harm=harm)
+        failed.steps = failed.steps[: self._steps[number]]
+        return failed
+
+    def _expect_bytes(self, number: int, offset: int, harm: str = "") -> None:
+        sent = self.pieces[number - FIRST]
         if not self._data.startswith(sent, offset):
             due = self._data[offset:]
             same = protocol.common_length(sent, due)
             expected = f"the file's bytes; from offset {offset + same} on: {due[same:][:20]!r}"
-            raise self.wrong(expected, repr(sent[same:][:20]), harm=harm)
+            raise self.wrong_in(number, expected, repr(sent[same:][:20]), harm)
 
     def _expect_waiting(self, seconds: float) -> bool:
         deadline, message = time.monotonic() + seconds, b""

@@ -4,7 +4,7 @@ import functools
 import re
 from collections.abc import Sequence
 
-from labtools.author import Scene, check, each_row, relying_on, require
+from labtools.author import Failed, Scene, check, each_row, relying_on, require
 from labtools.grading.checks import primes
 from labtools.grading.checks.habits import Role, attempt
 from labtools.grading.checks.lab03.habits import check_alone, insist_on_who_binds
@@ -118,7 +118,11 @@ def is_result(text: str, known: str) -> bool:
 
 
 def _check_ignores(programs: Bench | Together, workers: list[Role], lines: list[str]) -> None:
-    said = {line: programs.tell(line).replace(line, "").splitlines() for line in lines}
+    said = {}
+    steps = {}
+    for line in lines:
+        said[line] = programs.tell(line).replace(line, "").splitlines()
+        steps[line] = list(programs.scene.tried)
     known = " ".join(lines)
     try:
         for command in (some_command(programs.scene, worker) for worker in workers):
@@ -128,7 +132,9 @@ def _check_ignores(programs: Bench | Together, workers: list[Role], lines: list[
     finally:  # A worker that has stopped must not hide a result.
         for line, texts in said.items():
             results = [text.strip() for text in texts if is_result(text, known)]
-            require(not results, f"no result after `{line}`", "\n".join(results), certain=True)
+            if results:
+                seen = "\n".join(results)
+                raise Failed(f"no result after `{line}`", seen, certain=True, steps=steps[line])
 
 
 @check(points=5, requirement="R4", milestone=2, name="Lines of another format do not stop a worker")
