@@ -74,6 +74,23 @@ def test_the_first_exception_has_the_stack_trace_and_the_last_one_a_line(
     assert (later in out, "Later" in out) == (has_later, has_later)
 
 
+@pytest.mark.parametrize(
+    "seen, marked, heading",
+    [
+        ('"none"', "> 3. type in the server: waits", "server, at its first exception, in step 2:"),
+        ("server.tail()", "> 2. type in the server: cause", "server, at its first exception:"),
+    ],
+    ids=["a wrong answer", "only the exception"],
+)
+def test_the_mark_is_at_the_exception_only_if_nothing_else_was_seen(
+    folders, tmp_path, unhurried, seen, marked, heading
+):
+    checks = CHECKS.replace("WORDS", '"cause waits"').replace('"none"', seen)
+    put(tmp_path, {"lab/checks.py": checks, "work/server.py": SERVER})
+    out = unhurried(*folders)
+    assert marked in out and f"Stack trace of {heading}" in out
+
+
 @pytest.mark.slow
 def test_a_handler_that_fails_after_a_thread_does_not_hide_it(tmp_path, unhurried):
     right = "self.values.pop(entry.key, None)"

@@ -338,3 +338,44 @@ def test_a_request_shows_a_wrong_term_before_the_first_entry(folders, tmp_path):
     work = planted(tmp_path, "6b", "server.py", "self.log[request.prev_log_index].term", "77")
     out = python("labtools", "check", "6b", work, "--only", "value_is_set_and_read").stdout
     assert "after 0 of term 77," in " ".join(out.split())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "lab, name, check, right, wrong, marked",
+    [
+        (
+            "6b",
+            "server.py",
+            "true_means_committed",
+            "self.committed.wait_for(lambda: self.commit_index >= index, COMMIT_TIMEOUT)",
+            "return True",
+            r"SetVal\(.*\) returns True",
+        ),
+        (
+            "6b",
+            "server.py",
+            "value_is_set_and_read",
+            "leader_commit = self.commit_index",
+            "leader_commit = 0",
+            r"it has sent AppendEntries\(.*commit 0\) to server \d",
+        ),
+        (
+            1,
+            "client.py",
+            "client_sends_file",
+            "sent = 1, 0",
+            "sent = 2, 0",
+            r"send .* -> `d \| 2 .*",
+        ),
+    ],
+    ids=["an earlier answer", "a request of its own", "an earlier datagram"],
+)
+def test_the_marked_step_and_the_lines_belong_to_what_was_seen(
+    unhurried, tmp_path, monkeypatch, lab, name, check, right, wrong, marked
+):
+    monkeypatch.setenv("LINES", "40")
+    out = unhurried(lab, planted(tmp_path, lab, name, right, wrong), "--only", check)
+    screen = "\n".join(out.splitlines()[-40:])
+    assert re.search(rf"> ?\d+\. {marked}\n( +\|.*\n)* +Expected: .*\n +Seen: ", screen)
+    assert wrong in screen and "def GetVal" not in screen

@@ -4,7 +4,7 @@ import contextlib
 import threading
 from collections.abc import Callable
 
-from labtools.grading.common.failures import Failure, Kind
+from labtools.grading.common.failures import Failure, Kind, apart
 from labtools.grading.common.jobs import GATE, Job, Outcome, outline
 from labtools.grading.harness.scenarios import steps_of
 from labtools.grading.harness.scene import Scene
@@ -14,7 +14,7 @@ from labtools.grading.loader.known import KnownLab
 from labtools.grading.runner import lines
 from labtools.grading.runner.line_log import LineLog
 from labtools.grading.runner.source import Sources
-from labtools.grading.runner.stacks import Stacks, unanswered
+from labtools.grading.runner.stacks import Crash, Stacks, unanswered
 from labtools.grading.sandbox import python
 
 _WAIT = 0.9  # s; a step or a call that fails sooner has not timed out
@@ -89,11 +89,7 @@ class Leads:
             if self._log:
                 found.code = lines.behind(failure, scene, self._log, has_waited)
             elif crash := self._stacks.of_crash(failure.lane):
-                found.kind = Kind.CRASH
-                found.error = crash.error
-                found.stacks = crash.rows
-                found.code = [crash.later] if crash.later else []
-                found.wrong_step = step_at(crash.time, steps_of(scene, failure)[1])
+                self._note_crash(crash, failure, found)
                 has_the_place = bool(found.stacks)
             elif (owed := unanswered(scene, _WAIT)) or has_waited:
                 # With asyncio, gRPC cancels a handler at its deadline, so the stacks may lack it.
@@ -103,3 +99,16 @@ class Leads:
             if self._is_python and scene.programs and not has_the_place:
                 found.untraced = "no time"  # until the engine has traced it
         return found
+
+    def _note_crash(self, crash: Crash, failure: Failed, found: Failure) -> None:
+        steps, spans = steps_of(self._scene, failure)
+        step = step_at(crash.time, spans)
+        # If the check has its own words for what it has seen, the mark stays at their step.
+        own_words, _output = apart(failure.seen)
+        if not own_words:
+            found.wrong_step = step
+        marked = failure._labtools_notes.wrong_step or found.wrong_step or len(steps)
+        found.kind = Kind.CRASH
+        found.error = crash.error
+        found.stacks = crash.rows(0 if step == marked else step)
+        found.code = [crash.later] if crash.later else []

@@ -13,7 +13,7 @@ import sys
 import time
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import psutil
@@ -43,9 +43,15 @@ class Crash:
     """The exceptions of the program that is behind a failure."""
 
     error: str  # the first one
-    rows: list[str]  # its stack trace
-    time: float  # of the last one, which is the one that the check has noticed
+    time: float  # of that
+    heading: str = ""  # of its stack trace
+    frames: list[str] = field(default_factory=list)
     later: Excerpt | None = None  # where the last one was raised, if that is another place
+
+    def rows(self, step: int = 0) -> list[str]:
+        """Return the stack trace, if it has the student's frames; it may name its step."""
+        when = f", in step {step}" if step else ""
+        return [f"{self.heading}{when}:", *self.frames] if self.frames else []
 
 
 def unanswered(scene: Scene, seconds: float = _HANG) -> list[Call]:
@@ -109,7 +115,7 @@ class Stacks:
         faults = (each for each in exceptions if not each.may_be_routine)
         first = next((each for each in faults if self._frames(each.places)), last)
         frames = self._frames(first.places)[: _FRAMES + 1]
-        crash = Crash(first.error[:_WIDTH], [], last.time)
+        crash = Crash(first.error[:_WIDTH], first.time)
         if not frames:
             return crash
         innermost, *callers = frames
@@ -118,9 +124,9 @@ class Stacks:
             crash.later = _later_exception(last, last_frames[0])
         name = self._scene.trace.name(program.lane)
         which = ", at its first exception" if crash.later else ""
-        crash.rows.append(f"Stack trace of {name}{which}:")
-        crash.rows += [f"    {_frame(caller)}" for caller in reversed(callers)]
-        crash.rows.append(f"  > {_frame(innermost)}")
+        crash.heading = f"Stack trace of {name}{which}"
+        crash.frames = [f"    {_frame(caller)}" for caller in reversed(callers)]
+        crash.frames.append(f"  > {_frame(innermost)}")
         return crash
 
     def of_threads(self, owed: list[Call], suspect: str) -> tuple[list[str], bool]:
@@ -182,7 +188,7 @@ def _syntax_error(program: Program) -> Crash | None:
     if not hit:
         return None
     frame = f"  > {Path(hit['file']).name}:{hit['line']}  {hit['code']}"
-    return Crash(hit["error"], [f"{program.title} cannot start:", frame], program._started)
+    return Crash(hit["error"], program._started, f"{program.title} cannot start", [frame])
 
 
 def _later_exception(traceback: Traceback, statement: Statement) -> Excerpt:

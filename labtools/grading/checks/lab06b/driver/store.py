@@ -137,19 +137,21 @@ class StoreCluster:
         """
         wanted = {key: str(value) for key, value in kept}
         keys, last = [*wanted, *others], self.set(*pair(self.scene))
-        stores = {}
+        at_the_leader: dict[str, str | None] = {}
         for i in (self.leader, *(self.cluster.others(self.leader) if with_followers else ())):
             self.expect([i], *last, timeout=2 * APPLY_TIME)  # Its log may need a long repair.
             server = self.cluster.servers[i]
-            found = stores[i] = {key: value_in(server.call("GetVal", key)) for key in keys}
-            for key in (key for key, value in wanted.items() if found[key] != value):
-                seen = f"server {i} has {found[key] or 'no value'} for {key}, though it has"
-                seen += f" applied the later write {last[0]}={last[1]}"
-                expected = f"{key}={wanted[key]} is never lost, since SetVal has returned True"
-                raise Unsafe(expected, seen, server.lane, evidence=self._calls(key, i), harm=LOSS)
-            for key, value in stores[self.leader].items():
+            for key in keys:  # The kept ones come first, so that nothing hides their loss.
+                found = value_in(server.call("GetVal", key))
+                if key in wanted and found != wanted[key]:
+                    seen = f"server {i} has {found or 'no value'} for {key}, though it has"
+                    seen += f" applied the later write {last[0]}={last[1]}"
+                    expected = f"{key}={wanted[key]} is never lost, since SetVal has returned True"
+                    calls = self._calls(key, i)
+                    raise Unsafe(expected, seen, server.lane, evidence=calls, harm=LOSS)
+                value = at_the_leader.setdefault(key, found)
                 expected = f"GetVal({key}) at server {i} returns {value}, as the leader does"
-                require(found[key] == value, expected, found[key])
+                require(found == value, expected, found)
 
     def _calls(self, key: str, reader: int) -> list[Call]:
         """Return the first SetVal of a key, and the last GetVal at a server."""
