@@ -44,6 +44,11 @@ class Slow(Exception):
         (logger := threading.Thread(target=logging.error, args=["in between"])).start()
         logger.join(0.2)
         return "whole"
+def handled():
+    try:
+        open("settings.ini")
+    except OSError:
+        logging.exception("no settings")
 def interleaved():
     raise Slow
 while word := input():
@@ -60,6 +65,8 @@ while word := input():
         ("waits cause effect", 'totals["sum"] = 1 / 0\n      ZeroDivisionError', True),
         ("is_reset effect", '("by the peer")\n      ConnectionResetError', True),
         ("effect effect", 'return totals["sum"]\n      KeyError', False),
+        ("handled", 'open("settings.ini")\n      FileNotFoundError', False),
+        ("handled effect", "KeyError: 'sum'\n  Earlier, handled() in server.py raised File", False),
         ("chained", "return undefined\n      NameError", False),
         ("interleaved", "raise Slow\n      Slow: whole", False),
     ],

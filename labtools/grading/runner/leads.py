@@ -111,4 +111,4 @@ class Leads:
         found.kind = Kind.CRASH
         found.error = crash.error
         found.stacks = crash.rows(0 if step == marked else step)
-        found.code = [crash.later] if crash.later else []
+        found.code = crash.others

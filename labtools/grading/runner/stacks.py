@@ -42,11 +42,11 @@ _Stack = tuple[str, tuple[Statement, ...]]  # "thread" or "task", and its frames
 class Crash:
     """The exceptions of the program that is behind a failure."""
 
-    error: str  # the first one
+    error: str  # the one that is shown in full
     time: float  # of that
     heading: str = ""  # of its stack trace
     frames: list[str] = field(default_factory=list)
-    later: Excerpt | None = None  # where the last one was raised, if that is another place
+    others: list[Excerpt] = field(default_factory=list)  # where the first and the last were raised
 
     def rows(self, step: int = 0) -> list[str]:
         """Return the stack trace, if it has the student's frames; it may name its step."""
@@ -110,24 +110,38 @@ class Stacks:
         return [each for each in news if not each.error.startswith("KeyboardInterrupt")]
 
     def _crash(self, program: Program, exceptions: list[Traceback]) -> Crash:
-        """Show the first exception in the student's code: the later ones are often effects."""
+        """Show the first exception in the student's code: the later ones are often effects.
+
+        One that the program has caught may be harmless, so it gives way to one that has escaped.
+        """
         last = exceptions[-1]
-        faults = (each for each in exceptions if not each.may_be_routine)
-        first = next((each for each in faults if self._frames(each.places)), last)
-        frames = self._frames(first.places)[: _FRAMES + 1]
-        crash = Crash(first.error[:_WIDTH], first.time)
+        faults = [each for each in exceptions if not each.may_be_routine and self._place(each)]
+        fatal = None if program.running else last
+        escaped = [each for each in faults if each is fatal or not self._is_caught(each)]
+        shown = (escaped or faults or [last])[0]
+        crash = Crash(shown.error[:_WIDTH], shown.time)
+        frames = self._frames(shown.places)[: _FRAMES + 1]
         if not frames:
             return crash
         innermost, *callers = frames
-        last_frames = self._frames(last.places)
-        if last_frames and last_frames[0] is not innermost:
-            crash.later = _later_exception(last, last_frames[0])
-        name = self._scene.trace.name(program.lane)
-        which = ", at its first exception" if crash.later else ""
-        crash.heading = f"Stack trace of {name}{which}"
+        if faults and (place := self._place(faults[0])) and place is not innermost:
+            crash.others.append(_other_exception("Earlier", faults[0], place))
+        which = ""
+        if (place := self._place(last)) and place is not innermost:
+            crash.others.append(_other_exception("Later", last, place))
+            which = ", at its first exception" if len(crash.others) == 1 else ""
+        crash.heading = f"Stack trace of {self._scene.trace.name(program.lane)}{which}"
         crash.frames = [f"    {_frame(caller)}" for caller in reversed(callers)]
         crash.frames.append(f"  > {_frame(innermost)}")
         return crash
+
+    def _place(self, traceback: Traceback) -> Statement | None:
+        """Return the student's last statement before an exception."""
+        return next(iter(self._frames(traceback.places)), None)
+
+    def _is_caught(self, traceback: Traceback) -> bool:
+        """A traceback begins where its exception was caught: in a library, or by the student."""
+        return bool(self._statement(traceback.places[-1]))
 
     def of_threads(self, owed: list[Call], suspect: str) -> tuple[list[str], bool]:
         """Ask the programs for their stacks; also tell whether one is in an unanswered RPC.
@@ -191,9 +205,9 @@ def _syntax_error(program: Program) -> Crash | None:
     return Crash(hit["error"], program._started, f"{program.title} cannot start", [frame])
 
 
-def _later_exception(traceback: Traceback, statement: Statement) -> Excerpt:
+def _other_exception(when: str, traceback: Traceback, statement: Statement) -> Excerpt:
     function = statement.function
-    why = f"Later, {function} in {function.file} raised {traceback.error[:_WIDTH]}"
+    why = f"{when}, {function} in {function.file} raised {traceback.error[:_WIDTH]}"
     numbers = list(statement.numbers)
     text = list(function.text)
     return Excerpt(function.file, function.first, text, why, lines=numbers, few=numbers)
