@@ -237,6 +237,17 @@ def after_a_comparison(scene):
     needs_deletes(scene)
 
 @check(points=2)
+def after_its_output(scene):
+    scene.serve_tcp("server").expect("up")
+    needs_deletes(scene)
+
+@check(points=2)
+def after_a_wait(scene):
+    if not wait(lambda: True):
+        raise Failed("a fact", "none")
+    needs_deletes(scene)
+
+@check(points=2)
 def in_every_row(scene):
     each_row(scene, [1, 2], lambda row: needs_deletes(scene))
 
@@ -261,7 +272,7 @@ def without_points(scene):
     needs_deletes(scene)
 """
 LISTENS = (
-    "import socket, sys; sock = socket.create_server(('127.0.0.1', int(sys.argv[1]))); input()"
+    "import socket, sys; sock = socket.create_server(('127.0.0.1', int(sys.argv[1]))); input('up')"
 )
 
 
@@ -276,9 +287,11 @@ def test_a_check_that_has_tested_nothing_is_not_judged(tmp_path):
         "after_a_set_up": "unjudged",
         "after_a_step": "passed",
         "after_a_comparison": "passed",
+        "after_its_output": "passed",
+        "after_a_wait": "passed",
         "in_every_row": "unjudged",
         "in_one_row": "passed",
         "in_one_scenario": "passed",
         "without_points": "remarked",
     }
-    assert graded.score == 8 and "each of its test cases needs deletes" in graded.results[0].seen
+    assert graded.score == 12 and "each of its test cases needs deletes" in graded.results[0].seen

@@ -12,6 +12,7 @@ from typing import Any, TypeVar, overload
 
 import psutil
 
+from labtools.grading.harness import tested
 from labtools.grading.harness.program import GRACE_TIME, Program
 from labtools.grading.harness.verdicts import Failed
 
@@ -63,6 +64,7 @@ def wait(  # type: ignore[misc]  # The overloads pass the limits on by name.
             many seconds, or once all programs have ended.
         every: the seconds between two polls (default: 0.5 ms at first, later 20 ms).
     """
+    tested.add()
     begun = looked = time.monotonic()
     if timeout is not None:
         idle, busy = math.inf, max(timeout, 1e-9)

@@ -17,7 +17,7 @@ from typing import Any, Protocol, TypeVar
 import psutil
 
 from labtools.grading.common.trace import Trace
-from labtools.grading.harness import ports
+from labtools.grading.harness import ports, tested
 from labtools.grading.harness.history import History
 from labtools.grading.harness.network import Network
 from labtools.grading.harness.output import Output
@@ -209,6 +209,7 @@ class Program:
         self, pattern: str, expected: str = "", timeout: float = ANSWER_TIME
     ) -> re.Match[str]:
         """Wait for the next match in its output and return it, or fail the check."""
+        tested.add()
         deadline = (begun := time.monotonic()) + self.scene.allow(timeout)
         peers = [other for other in self.scene.programs if other.role != "client"]
         peers = [peer for peer in peers if peer.running] or peers
@@ -240,6 +241,7 @@ class Program:
 
     def ends(self, timeout: float) -> bool:
         """Tell whether it ends within so many seconds; if so, all its output has been read."""
+        tested.add()
         deadline = time.monotonic() + timeout
         while self.running and (left := deadline - time.monotonic()) > 0:
             self._ended.wait(min(left, 0.1))

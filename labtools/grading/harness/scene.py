@@ -403,7 +403,8 @@ class Scene(contextlib.ExitStack):
                 return True
             return time.monotonic() > prompt_due and not client.is_occupied()
 
-        wait(is_ready, timeout=START_TIME, every=0.02)
+        with tested.uncounted():
+            wait(is_ready, timeout=START_TIME, every=0.02)
         client.out_stream.catch_up()  # It may have printed just before it was found idle.
         return client
 

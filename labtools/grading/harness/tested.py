@@ -1,4 +1,4 @@
-"""Count what the checks have tested: their steps, their calls of `require` and `expect`, and rows.
+"""Count what the checks have tested: each step, wait, comparison and passed row.
 
 This tells a test case that `relying_on` has left out as a whole from one that has lost only its
 last steps. The count is global, because `require` has no scene, and a judge runs only one test case
