@@ -88,8 +88,10 @@ class ClassroomDirectory(Directory):
         has_other_email = student.email != student.name and self._has_other_email(
             account, student.email
         )
-        is_alike = identity.names_overlap(known.name, student.name)
-        if (has_other_id and known.name != student.name) or (has_other_email and not is_alike):
+        is_alike = identity.names_agree(known.name, student.name)
+        if has_other_id and not is_alike:
+            return False
+        if has_other_email and not identity.names_overlap(known.name, student.name):
             return False
         if _is_login(line, account):
             return True

@@ -5,8 +5,10 @@ placeholders is complete, so free text also needs something else in the row that
 """
 
 import re
+import unicodedata
 from collections import defaultdict
 from collections.abc import Iterable
+from difflib import SequenceMatcher
 
 from labtools.grading.submissions import Student
 
@@ -14,9 +16,16 @@ _PLACEHOLDER = re.compile(
     r"0*|x+|na|nan|nil|no|none|null|tba|tbc|tbd|todo|missing|pending|unknown"
     r"|no(name|id|e?mail|reply|login|account|github)"
 )
+_SIMILAR = 0.6  # the share of their letters that two spellings of a word have in common
 
 
-def is_placeholder(value: str) -> bool:
+def is_placeholder(key: str) -> bool:
+    """Tell whether an id, email address or login stands for none, as n/a and "ask again" do."""
+    is_sentence = " " in key.strip() and is_free_text(key.removeprefix("@"))
+    return is_sentence or means_nothing(key)
+
+
+def means_nothing(value: str) -> bool:
     """Tell whether a cell is empty or stands for no value, as n/a, - and none@example.org do."""
     word = re.sub(r"[\W_]", "", value.partition("@")[0] or value)
     return bool(_PLACEHOLDER.fullmatch(word.casefold()))
@@ -34,9 +43,19 @@ def differ(one: str, other: str) -> bool:
     return one.casefold().lstrip("0") != other.casefold().lstrip("0")  # Excel drops the zeros.
 
 
+def names_agree(one: str, other: str) -> bool:
+    """Tell whether a name may be a correction of another: by its spelling, or by a new surname."""
+    shorter, longer = sorted([_words(one), _words(other)], key=len)
+    if not shorter:
+        return False
+    if shorter[0] == longer[0]:
+        return True
+    return all(any(_are_similar(word, its) for its in longer) for word in shorter)
+
+
 def names_overlap(one: str, other: str) -> bool:
-    """Tell whether two names have a word in common, as they do after most corrections."""
-    return not _words(one).isdisjoint(_words(other))
+    """Tell whether two names agree, or at least have a word in common."""
+    return names_agree(one, other) or not set(_words(one)).isdisjoint(_words(other))
 
 
 def shared_values(students: Iterable[Student]) -> set[str]:
@@ -49,6 +68,15 @@ def shared_values(students: Iterable[Student]) -> set[str]:
     return {value for value in holders if value and len(holders[value]) > 1}
 
 
-def _words(name: str) -> set[str]:
-    words = re.split(r"[\s,-]+", name.partition("@")[0].casefold())
-    return {word for word in words if word}
+def _words(name: str) -> list[str]:
+    """Return the words of a name without accents, the given name first."""
+    letters = unicodedata.normalize("NFKD", name.partition("@")[0].casefold())
+    plain = "".join(letter for letter in letters if not unicodedata.combining(letter))
+    surname, _comma, given_name = plain.partition(",")
+    return re.findall(r"[^\s,-]+", f"{given_name} {surname}")
+
+
+def _are_similar(word: str, other: str) -> bool:
+    if word.startswith(other) or other.startswith(word):
+        return True
+    return word[0] == other[0] and SequenceMatcher(None, word, other).ratio() >= _SIMILAR

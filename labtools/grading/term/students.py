@@ -67,7 +67,7 @@ class Directory:
         if account or student.name in self._namesakes:
             return account
         # A row that has nothing but a name such as "Na" can only be found by that name.
-        if identity.is_placeholder(student.name) and (student.id or student.email or line.login):
+        if identity.means_nothing(student.name) and (student.id or student.email or line.login):
             return None
         account = self._by_name(student, lms)
         return None if account and self._is_another(account, line) else account
@@ -233,10 +233,12 @@ class Directory:
             return is_same_name and is_only_one and not (has_other_id or has_other_email)
         if is_same_name:
             return True
-        if has_other_id or (known.name in self._listed and student.name in self._listed):
+        if known.name in self._listed and student.name in self._listed:
             return False  # The key has passed to another student.
+        if has_other_id or identity.is_free_text(key):
+            return identity.names_agree(known.name, student.name)
         # A new surname often comes with a new address, but the rest of the name stays.
-        if has_other_email or identity.is_free_text(key):
+        if has_other_email:
             return identity.names_overlap(known.name, student.name)
         return True
 
@@ -319,13 +321,13 @@ def listed_names(term: Term) -> dict[Account, str]:
 
 
 def renamings(names_before: dict[Account, str]) -> list[str]:
-    """Return a line for each record that has passed to a wholly different name."""
+    """Return a line for each record that has passed to a name that is no mere correction."""
     return [
         f"{account.student.name} has the id, email address or login that {before} had, and so "
         f"gets the marks in {account.name}. If they are two students, {removal(account)}, and "
         "give the earlier assignments again"
         for account, before in names_before.items()
-        if not identity.names_overlap(before, account.student.name)
+        if not identity.names_agree(before, account.student.name)
     ]
 
 

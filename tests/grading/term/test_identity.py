@@ -31,7 +31,7 @@ def two_weeks(teacher, header, first, second):
 @pytest.mark.parametrize("value", PLACEHOLDERS)
 @pytest.mark.parametrize("others", [[], ["Bob Roe"]], ids=["one at a time", "two at once"])
 def test_a_newcomer_with_a_leaver_s_placeholder_gets_no_mark(teacher, column, value, others):
-    if others and column == "ID" and value in ("ask again", "folgt"):
+    if others and column == "ID" and value == "folgt":
         value = "n/a"  # Any other id in two rows is refused.
     first = [f"{name},{value}" for name in ["Ann Lee", *others]]
     second = [f"{name},{value}" for name in ["Cy Wu", *others]]
@@ -41,9 +41,11 @@ def test_a_newcomer_with_a_leaver_s_placeholder_gets_no_mark(teacher, column, va
 
 
 @pytest.mark.parametrize("column", COLUMNS)
-def test_a_placeholder_does_not_join_students_with_one_surname(teacher, column):
-    said = two_weeks(teacher, f"Name,{column}", ["Ann Lee,n/a"], ["Cy Lee,n/a"])
-    assert marks(teacher)["Cy Lee"] == "," and "one student" not in said
+@pytest.mark.parametrize("value", ["n/a", "not on github", "guest"])
+def test_a_placeholder_does_not_join_students_with_one_surname(teacher, column, value):
+    said = two_weeks(teacher, f"Name,{column}", [f"Ann Lee,{value}"], [f"Cy Lee,{value}"])
+    assert marks(teacher)["Cy Lee"] == ","
+    assert ("may be one student" in said) == (value == "guest")  # That could be a real login.
 
 
 @pytest.mark.parametrize("column", COLUMNS)
@@ -99,6 +101,11 @@ def test_a_placeholder_for_the_name_joins_nothing(teacher):
         ("Name,ID,Email", "Ann Lee,1,lee@x.org", "Ann Roe,1,roe@x.org"),
         ("Name,Login,Email", "Ann Lee,al,lee@x.org", "Ann Roe,al,roe@x.org"),
         ("Name,ID,Email", "Ann Lee,1,n/a", "Ann Roe,1,b@x.org"),
+        ("Name,ID,Email", "Jose Nunez,4,jn@x.org", "José Núñez,4,jose@x.org"),
+        ("Name,ID,Email", "Jon Smyth,5,js@x.org", "John Smith,5,john@x.org"),
+        ("Name,ID,Email", "Ann,1,ann@x.org", "Anne,1,anne@x.org"),
+        ("Name,ID,Email", "Tom Orr,9,to@x.org", "Thomas Orr,90,to@x.org"),
+        ("Name,Login", "Flo Bee,flob", "Florence Bea,flob"),
         ("Name,Email", "Na,na@x.org", "Na,na@x.org"),
         ("Name", "Na", "Na"),
     ],
@@ -112,9 +119,10 @@ def test_a_corrected_row_keeps_its_record(teacher, header, before, after):
 @pytest.mark.parametrize(
     "header, value", [("Name,ID", "17"), ("Name,Email", "a@x.org"), ("Name,Login,GitHub id", "a,5")]
 )
-def test_a_record_that_passes_to_a_wholly_different_name_is_pointed_out(teacher, header, value):
-    said = two_weeks(teacher, header, [f"Bob Ray,{value}"], [f"Robert,{value}"])
-    assert marks(teacher)["Robert"] == "60," and "that Bob Ray had" in said
+@pytest.mark.parametrize("name", ["Robert", "Fay Ray"])
+def test_a_record_that_passes_to_another_name_is_pointed_out(teacher, header, value, name):
+    said = two_weeks(teacher, header, [f"Bob Ray,{value}"], [f"{name},{value}"])
+    assert marks(teacher)[name] == "60," and "that Bob Ray had" in said
 
 
 def test_a_record_that_passes_to_a_new_login_by_the_name_alone_is_pointed_out(teacher):
