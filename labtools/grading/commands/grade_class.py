@@ -114,14 +114,15 @@ def grade_class(args: argparse.Namespace, scratch: Path) -> int:
         run.class_list = read_class_list(args.roster) if args.roster else None
         columns.choose(run.class_list, args.column, args.out)
         run.to_regrade = functools.partial(regrading.commands, args, options, run)
+        if args.labs == list(REQUIRED):
+            run.left_out = labs_left_out(args.rubric, options.rubric, run.labs)
         restoring.take_back(term, run)
         kept = migration.adopt(term)
         hand_ins = intake.take_in(term, run, args.subs, scratch, options, args.map)
         if warning := lost_caps(args.rubric, [t for t in options.rubric if t.lab in run.due]):
             run.facts.append(warning)
-        is_default = args.labs == list(REQUIRED)
-        if is_default and (warning := labs_left_out(args.rubric, options.rubric, run.labs)):
-            run.facts.append(warning)
+        if run.left_out:
+            run.facts.append(run.left_out)
         term.claim()
         if kept:
             place, count = migration.keep_older(args.out, kept), reports.submissions(len(kept))

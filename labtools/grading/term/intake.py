@@ -53,6 +53,8 @@ def take_in(
         why = next((f" ({one.fault})" for one in hand_ins if one.fault), "")
         if others := labs_in_order(lab for one in hand_ins for lab in one.others):
             why += f" to grade: --labs or the rubric leaves out lab {', '.join(map(label, others))}"
+        elif run.left_out:
+            why += f"; {run.left_out}"
         raise Unusable(f"no submission in {subs} holds a lab{why}")
     _add_notices(term, run, hand_ins, options)
     paths = run.overrides, map_file, run.class_list and run.class_list.path

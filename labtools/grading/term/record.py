@@ -154,6 +154,7 @@ class Run:
     notices: list[str] = field(default_factory=list)  # for review, about no one student
     doubts: list[tuple[str, str]] = field(default_factory=list)  # (account, why it is ungraded)
     facts: list[str] = field(default_factory=list)  # that need no decision
+    left_out: str = ""  # a line on the labs of the rubric that are not graded
     # Each submission in SUBS that counts, with the id under which SUBS has it.
     handed_in: set[tuple[Work, str]] = field(default_factory=set)
     # It returns the commands that give today's marks to these submissions of one lab.

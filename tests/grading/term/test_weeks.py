@@ -112,6 +112,8 @@ def test_a_starter_or_a_missing_lab_never_replaces_work(week1):
 def test_the_labs_of_the_rubric_that_need_the_option_are_named(week1):
     week1.write("rubric.csv", RUBRIC + "6b,elections_keep_their_rules,4\nchess,moves,5\n")
     assert "left out lab 6b, chess of the rubric" in week1.grade("week1.zip")
+    only_chess = week1.download("chess.zip", {"ann/chess/rules.txt": "none"})
+    assert "holds a lab; left out lab 6b, chess" in week1.grade(only_chess, status=2)
     assert "left out" not in week1.grade("week1.zip", "--labs", "1")
 
 
