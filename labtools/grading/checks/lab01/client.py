@@ -38,6 +38,7 @@ def command_lines(scene: Scene) -> None:
 
     def client(scene: Scene) -> None:
         own = scene.known(Habits).own_file
+        scene.note_step("give the client a file on its command line")
         seen = f"it opens {own}; the other checks put their data there"
         require(not own, "the client sends the file that it is given", seen, certain=True)
         for host in (OTHER_HOST, "localhost"):
