@@ -1,7 +1,7 @@
 """Tell whether a value in a class list names one person, and so may join two records.
 
-A value does not if it is a placeholder, or if two people have it or have had it. No list of
-placeholders is complete, so free text also needs something else in the row that agrees.
+A placeholder names no one, and neither does a value that two people have or have had. No list of
+placeholders is complete, so free text joins records only if the names agree too.
 """
 
 import re

@@ -81,9 +81,9 @@ class Ring:
         except Failed as failed:
             k = answer.step.key.id if answer else None
             story = self._story_up_to(answer)
-            own = [it for it in story if it.answer and it.answer.step.key.id == k]
+            own = [step for step in story if step.answer and step.answer.step.key.id == k]
             own = own[:1] + own[-_LAST_REQUESTS:]
-            shown = [it for it in story if not it.answer or it in own]
+            shown = [step for step in story if not step.answer or step in own]
             failed.steps = [it.words for it in shown]
             failed.spans = {number: it.span for number, it in enumerate(shown, 1) if it.span}
             failed.picture = wording.picture(self.topology, answer) if answer else None
