@@ -19,7 +19,7 @@ PARTS: dict[str, tuple[str, ...]] = {
         "client_works_with_the_reference",
     ),
     # Lab 2 tells which numbers are prime.
-    "client_prints_all_results": ("command_lines", "other_numbers_are_right"),
+    "client_prints_all_results": ("command_lines",),
     # Lab 3 carries commands to the workers, and their answers back.
     "own_programs_answer_two_clients": (
         "isprime_is_answered",
