@@ -27,11 +27,11 @@ class Habits:
     patience: float = ELECTION_TIME  # s to wait for an election
     asks_for_votes: bool = False
     starts_late: bool = False  # it listens for some time before it answers
-    start_delay: float = 0.0  # that time in s, as measured once
     counts_refusals: bool = False  # as votes
     counts_only_refusals: bool = False
     has_log: bool = False  # as in lab 6b
     timeout: float = 0.0  # of its election timer, as measured once
+    start_delay: float = 0.0  # s before a server that `starts_late` answers, as measured once
 
     @property
     def largest(self) -> int:
