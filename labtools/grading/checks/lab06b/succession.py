@@ -144,11 +144,7 @@ def lagging_log_is_repaired(scene: Scene) -> None:
     """After a refusal the leader sends from an earlier index."""
 
     def steps(server: LogSubject, peer: int, has_write: bool) -> None:
-        if server.state.role != LEADER:
-            server.lead()
-            for _ in range(2):
-                server.write()
-        server.pause(server.log_habits.round)
+        _lead_with_two_writes(server)
         server.note(f"server {peer} is restarted, with an empty log")
         server.peers.logs[peer] = ()
         _refills(server, peer, has_write)
@@ -174,11 +170,7 @@ def two_refusals_arrive_together(scene: Scene) -> None:
     """A leader that goes back one entry for each refusal must stop at the start of its log."""
 
     def steps(server: LogSubject, peer: int, retries_fail: bool) -> None:
-        if server.state.role != LEADER:
-            server.lead()
-            for _ in range(2):
-                server.write()
-        server.pause(server.log_habits.round)
+        _lead_with_two_writes(server)
         if retries_fail and not _calls_again_after_a_failure(server, peer):
             server.is_spent = True
             return
@@ -190,6 +182,15 @@ def two_refusals_arrive_together(scene: Scene) -> None:
         _refills(server, peer, has_write=True)
 
     table(scene, LogSubject, rows(steps, peer=[0], retries_fail=(True, False)))
+
+
+def _lead_with_two_writes(server: LogSubject) -> None:
+    """Make it such a leader, unless an earlier row has; then let a round of its calls pass."""
+    if server.state.role != LEADER:
+        server.lead()
+        for _ in range(2):
+            server.write()
+    server.pause(server.log_habits.round)
 
 
 def _calls_again_after_a_failure(server: LogSubject, peer: int) -> bool:
