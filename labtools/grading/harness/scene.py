@@ -337,9 +337,8 @@ class Scene(contextlib.ExitStack):
             name = self.command_lines.get(role, "").partition(" ")[0]
             expected = f"a program for the {role}" + (name and f": {name}")
             failed = Failed(expected, "there is none in the folder", certain=True)
-            failed._labtools_notes.examined = (
-                Failure()
-            )  # No code of the other programs bears on it.
+            # No code of the other programs bears on it.
+            failed._labtools_notes.examined = Failure()
             raise failed
         script = folder / self.scripts[role]
         return script.parent, [script.name], words
