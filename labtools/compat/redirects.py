@@ -15,7 +15,6 @@ _MOVED = {
     "arguments": "common.arguments",
     "catalog": "parse_labs=compat.single_names:parse_labs",
     "children": "launcher.children",
-    "compat.raft.elections": "launcher.live.elections",
     "demo": "demo.cli",
     "demo.__main__": "demo.cli",
     "grading.__main__": "grading.commands.grade_class",
@@ -86,10 +85,10 @@ _MOVED = {
     "grading.checks.lab06.messages": "grading.checks.lab06.programs.messages",
     "grading.checks.lab06.settings": "grading.checks.lab06.programs.settings",
     "grading.checks.lab06.invariants": "grading.checks.lab06.programs.invariants"
-    " launcher.live.elections",
+    " compat.raft.elections",
     "grading.checks.lab06.peers": "compat.raft.peers",
     "grading.checks.lab06.runs": "grading.checks.lab06.programs.runs"
-    " invariant=launcher.live.elections:invariant",
+    " invariant=compat.raft.elections:invariant",
     "grading.checks.lab06.server": "grading.checks.lab06.programs.server"
     " grading.checks.lab06.settings",
     "grading.checks.lab06.timer": "compat.raft.timer",

@@ -88,13 +88,12 @@ def test_our_code_uses_no_module_by_an_earlier_name():
     assert below("labtools") - in_a_wheel <= imports().keys()
 
 
-def test_only_the_list_of_known_labs_and_the_launcher_import_a_lab():
+def test_only_the_list_of_known_labs_and_the_tools_for_one_lab_import_a_lab():
     users = {module for module, names in imports().items() for name in names if CHECKS in name}
     outside = {module for module in users if not module.startswith((CHECKS, COMPAT))}
-    # `labs ring` and `labs cluster` are about labs 5 and 6, and follow their gates' command lines.
-    assert all(
-        it.startswith(("labtools.grading.loader.known", "labtools.launcher.")) for it in outside
-    )
+    # These are about labs 5 and 6, and follow their gates' command lines and read their messages.
+    about_a_lab = "labtools.launcher.", "labtools.rules.", "labtools.simulation.raft."
+    assert all(user.startswith(("labtools.grading.loader.known", *about_a_lab)) for user in outside)
 
 
 def test_no_live_code_needs_what_is_kept_for_earlier_releases():

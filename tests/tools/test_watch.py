@@ -135,17 +135,18 @@ def test_a_write_with_an_old_sequence_may_get_success_and_change_nothing(watch, 
 @pytest.mark.parametrize(
     "place",
     [
-        "raft_store.Store.judge_writes",
-        "raft_order.Order.notes",
-        "raft_state.Servers.logs",
-        "timeline.Timeline.add",
-        "chord_state.Ring._follow",
+        "rules.raft_store:Store.judge_writes",
+        "rules.raft_order:Order.notes",
+        "launcher.live.raft_state:Servers.logs",
+        "launcher.live.timeline:Timeline.add",
+        "launcher.live.chord_state:Ring._follow",
     ],
 )
 def test_an_exception_in_a_judge_stops_only_the_judging_and_the_page_says_so(
     watch, tmp_path, place
 ):
-    code = f"from labtools.launcher.live import {place.split('.')[0]}; {place} = lambda *_: 1 / 0"
+    module, method = place.split(":")
+    code = f"import labtools.{module} as module; module.{method} = lambda *_: 1 / 0"
     code += "; import runpy; runpy.run_module('labtools', run_name='__main__')"
     what, lab = ("ring", "lab5") if "chord" in place else ("cluster", "lab6c")
     run = watch(what, plain(tmp_path, lab), count=2, entry=("-c", code))

@@ -12,12 +12,12 @@ from labtools.grading.checks.lab05.steps import Ask, Key
 from labtools.grading.checks.lab06.programs.runs import sent
 from labtools.grading.harness.protos import Services
 from labtools.launcher.live.chord_keys import Keys
-from labtools.launcher.live.raft_entries import Entries
-from labtools.launcher.live.raft_logs import Logs
-from labtools.launcher.live.raft_order import Order
-from labtools.launcher.live.raft_sessions import Sessions
-from labtools.launcher.live.raft_store import Store
-from labtools.launcher.live.recording import Batch
+from labtools.rules.batch import Batch
+from labtools.rules.raft_entries import Entries
+from labtools.rules.raft_logs import Logs
+from labtools.rules.raft_order import Order
+from labtools.rules.raft_sessions import Sessions
+from labtools.rules.raft_store import Store
 
 
 @pytest.fixture(scope="module")

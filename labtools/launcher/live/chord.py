@@ -11,8 +11,8 @@ from labtools.grading.harness.scene import START_TIME
 from labtools.launcher.live.chord_state import Ring
 from labtools.launcher.live.edits import Edits
 from labtools.launcher.live.programs import Programs
-from labtools.launcher.live.recording import Batch
 from labtools.launcher.rehearsal import Trial
+from labtools.rules.batch import Batch
 
 _REQUESTS = "^save", "^find", "^get$", "^remove", "^get.*finger", "chord_?info"
 

@@ -17,8 +17,7 @@ from labtools.grading.checks.lab05.topology import Topology
 from labtools.grading.checks.lab05.traffic import route_of
 from labtools.grading.harness.protos import plain_name
 from labtools.launcher.live.chord_keys import Keys
-from labtools.launcher.live.recording import Batch
-from labtools.launcher.live.timeline import CLIENT
+from labtools.rules.batch import CLIENT, Batch
 
 _Findings = Iterator[tuple[str, Unsafe]]
 _SLOWEST_POLL = 12.0  # s after which a ring is steady anyway; some nodes poll every 10 s

@@ -3,7 +3,7 @@
 from labtools.author import GRADER, Call, Fault, Scene
 from labtools.grading.harness.network import Network
 from labtools.launcher.live.programs import Programs
-from labtools.launcher.live.timeline import CLIENT
+from labtools.rules.batch import CLIENT
 
 _LONGEST_DELAY = 10_000  # ms
 

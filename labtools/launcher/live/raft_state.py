@@ -10,7 +10,7 @@ from labtools.author import Box
 from labtools.grading.checks.lab06.programs.messages import stated_term
 from labtools.grading.checks.lab06.programs.runs import Sent
 from labtools.grading.checks.lab06.programs.server import APPEND
-from labtools.launcher.live.raft_entries import Append, Entry
+from labtools.rules.raft_entries import Append, Entry
 
 _SHOWN = 6  # the last entries of a log
 _REIGN = 1.0  # s for which a leader must keep a majority, to count as one that has come

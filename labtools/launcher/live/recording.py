@@ -1,22 +1,15 @@
 """Hand on what a scene records, and keep none of it: a watched run may last for hours."""
 
 from collections import deque
-from typing import NamedTuple, TypeVar
+from typing import TypeVar
 
 from labtools.author import Call, History, Record, Scene
 from labtools.grading.common.trace import Event, Trace
+from labtools.rules.batch import Batch
 
 _STREAMED = 200  # the last messages of a stream, which are kept
 _T = TypeVar("_T")
 _Kind = TypeVar("_Kind", bound=Record)
-
-
-class Batch(NamedTuple):
-    """What has happened in one interval."""
-
-    events: list[tuple[Event, Call | None]]  # each message with its call
-    begun: list[Call]
-    ended: list[Call]
 
 
 class _Trace(Trace):

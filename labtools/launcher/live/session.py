@@ -34,10 +34,11 @@ from labtools.launcher.children import show
 from labtools.launcher.live import web_server
 from labtools.launcher.live.faults import Faults
 from labtools.launcher.live.programs import Programs
-from labtools.launcher.live.recording import Batch, Recording
+from labtools.launcher.live.recording import Recording
 from labtools.launcher.live.request_form import RequestForm
 from labtools.launcher.live.timeline import Timeline
 from labtools.launcher.rehearsal import Trial
+from labtools.rules.batch import Batch
 
 _FOLDER = Path(__file__).with_name("page")
 _MAX_LATER = 99  # violations of a requirement that are listed after its first

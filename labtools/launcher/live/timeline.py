@@ -20,8 +20,8 @@ from labtools.author import Call, Failed, show, unfold
 from labtools.grading.common.trace import Event
 from labtools.grading.harness.output import TRACEBACK
 from labtools.grading.reports.diagram import Row, Tally, shape_of
+from labtools.rules.batch import CLIENT
 
-CLIENT = "client"  # the lane of all that connects to the usual ports
 MAX_ROWS = 5000  # that are kept, with those in folds
 PAGE_ROWS = 1000  # of those, that the page holds; each costs a browser tens of kB
 _MAX_FOLDED = 16  # rows that a fold shows when it is opened

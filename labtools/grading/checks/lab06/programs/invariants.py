@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from labtools.author import History, NothingToJudge, Unsafe
-from labtools.grading.checks.lab06.programs.runs import Announced, Run, runs
+from labtools.grading.checks.lab06.programs.runs import Announced, Elections, runs
 
 TWO_LEADERS = "an election that can give a term two leaders"
 OLD_TERM = "a server that obeys a request of a stale term"
@@ -15,10 +15,11 @@ def one_leader(history: History) -> Unsafe | NothingToJudge | None:
     led = [run for run in runs(history) if run.reigns or run.announced]
     if not led:
         return NothingToJudge()
-    return next((violation for run in led for violation in _second_leaders(run)), None)
+    return next((violation for run in led for violation in second_leaders(run)), None)
 
 
-def _second_leaders(run: Run) -> Iterator[Unsafe]:
+def second_leaders(run: Elections) -> Iterator[Unsafe]:
+    """Yield a violation for each leader of a term that has had another."""
     for (term, leader), beat in run.reigns.items():
         first = next(it for (other, _), it in run.reigns.items() if other == term)
         if first is beat:

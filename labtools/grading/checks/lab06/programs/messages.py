@@ -1,8 +1,10 @@
 """Labs 6 and 6b: read and write the messages between servers, however a .proto lays them out."""
 
+import functools
 import re
 from collections.abc import Iterator, Mapping
-from typing import cast
+from operator import attrgetter
+from typing import Any, cast
 
 from google.protobuf import message_factory
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
@@ -10,24 +12,40 @@ from google.protobuf.message import Message
 
 from labtools.author import flat, unfold
 
+_WHOLE = re.compile(r"-?\d+")
 _UNSIGNED = FieldDescriptor.CPPTYPE_UINT32, FieldDescriptor.CPPTYPE_UINT64
 Slot = tuple[Message, FieldDescriptor]  # a field, and the message that holds it
+_Place = tuple[str, FieldDescriptor]  # a field, and its path from the whole message
 
 
-def _slots(message: Message) -> Iterator[Slot]:
+class _Layout:
+    """Where the single values of one kind of message are, each as a path such as "ballot.term"."""
+
+    def __init__(self, blank: Message) -> None:
+        self.values = list(_single_values(blank))
+        self.places = _in_order_of_task(self.values)
+        first = self.places[:1]
+        self.terms = [path for path, field in first if "term" in field.name.lower()]
+
+
+@functools.cache
+def _layout(kind: type[Message]) -> _Layout:
+    return _Layout(kind())
+
+
+def _single_values(message: Message, prefix: str = "") -> Iterator[_Place]:
     """Yield the single values in order. Some wrap the first ones in a message of their own."""
     fields = cast(Descriptor, message.DESCRIPTOR).fields
-    for place, field in enumerate(sorted(fields, key=lambda it: it.number)):
+    for place, field in enumerate(sorted(fields, key=lambda field: field.number)):
         value = getattr(message, field.name)
         if isinstance(value, int | float | str):
-            yield message, field
+            yield prefix + field.name, field
         elif isinstance(value, Message) and place == 0:
-            yield from _slots(value)
+            yield from _single_values(value, f"{prefix}{field.name}.")
 
 
-def places(message: Message) -> list[Slot]:
-    """Return the slots that may hold a number, in the task's order as far as their names tell."""
-    slots = [slot for slot in _slots(message) if slot[1].type != FieldDescriptor.TYPE_BOOL]
+def _in_order_of_task(values: list[_Place]) -> list[_Place]:
+    slots = [slot for slot in values if slot[1].type != FieldDescriptor.TYPE_BOOL]
 
     def are(word: str, place: int) -> list[bool]:
         return [word in field.name.lower() for _, field in slots[place : place + 2]]
@@ -42,6 +60,24 @@ def places(message: Message) -> list[Slot]:
     return slots
 
 
+def _value_at(message: Message, path: str) -> Any:
+    return attrgetter(path)(message) if "." in path else getattr(message, path)
+
+
+def _slot_at(message: Message, path: str, field: FieldDescriptor) -> Slot:
+    holder = path.rpartition(".")[0]
+    return (_value_at(message, holder) if holder else message), field
+
+
+def _slots(message: Message) -> list[Slot]:
+    return [_slot_at(message, path, field) for path, field in _layout(type(message)).values]
+
+
+def places(message: Message) -> list[Slot]:
+    """Return the slots that may hold a number, in the task's order as far as their names tell."""
+    return [_slot_at(message, path, field) for path, field in _layout(type(message)).places]
+
+
 def further(message: Message, known: int, has_result: bool) -> dict[str, Message]:
     """Return the fields beside the task's `known` numbers and its result, each with its holder."""
     flags = [slot for slot in _slots(message) if slot[1].type == FieldDescriptor.TYPE_BOOL]
@@ -50,8 +86,10 @@ def further(message: Message, known: int, has_result: bool) -> dict[str, Message
 
 def numbers(message: Message) -> list[int]:
     """Return the numbers of a message, the term first."""
-    texts = (str(getattr(holder, field.name)) for holder, field in places(message))
-    return [int(text) for text in texts if re.fullmatch(r"-?\d+", text)]
+    values = [_value_at(message, path) for path, _ in _layout(type(message)).places]
+    return [
+        int(value) for value in values if isinstance(value, int) or _WHOLE.fullmatch(str(value))
+    ]
 
 
 def renumber(message: Message, changes: Mapping[int, int]) -> None:
@@ -98,13 +136,19 @@ def value_in(reply: Message) -> str | None:
 
 def stated_result(reply: Message | None) -> bool | None:
     """Return the result in a reply, if it is a truth value."""
-    texts = (str(getattr(holder, field.name)) for holder, field in _slots(reply)) if reply else ()
-    return next((text == "True" for text in texts if text in ("True", "False")), None)
+    if reply is None:
+        return None
+    for path, _ in _layout(type(reply)).values:
+        if (text := str(_value_at(reply, path))) in ("True", "False"):
+            return text == "True"
+    return None
 
 
 def stated_term(message: Message | None) -> int | None:
     """Return the first number of a message, if the name of its field says that it is a term."""
-    for holder, field in places(message)[:1] if message else ():
-        if "term" in field.name.lower() and (text := str(getattr(holder, field.name))).isdecimal():
+    if message is None:
+        return None
+    for path in _layout(type(message)).terms:
+        if (text := str(_value_at(message, path))).isdecimal():
             return int(text)
     return None

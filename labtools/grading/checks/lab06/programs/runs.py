@@ -74,14 +74,14 @@ def is_student(lane: str) -> bool:
     return lane.startswith("server ")
 
 
+@functools.lru_cache
 def number_of(lane: str) -> int:
     """Return the id of a server, also of a fake one; -1 for another lane."""
     found = re.search(r"server (\d+)$", lane)
     return int(found[1]) if found else -1
 
 
-@functools.lru_cache(maxsize=2**14)  # each invariant reads the whole history
-def _read(call: Call) -> Sent | None:
+def read_sent(call: Call) -> Sent | None:
     """Return a RequestVote or AppendEntries, if it is certain which number is its term."""
     if call.method.client_streaming or not call.request or len(found := numbers(call.request)) < 2:
         return None
@@ -90,6 +90,9 @@ def _read(call: Call) -> Sent | None:
     if stated_term(call.request) is None and not is_in_order:
         return None
     return Sent(sender, number_of(call.receiver), found[0], call)
+
+
+_read = functools.lru_cache(maxsize=2**14)(read_sent)  # each invariant reads the whole history
 
 
 def _as_of(call: Call, end: float, deaths: dict[str, float]) -> Call:
@@ -101,25 +104,23 @@ def _as_of(call: Call, end: float, deaths: dict[str, float]) -> Call:
     return replace(call, replies=[], answered=0.0, returned=0.0)
 
 
-class Run:
-    """The calls in one cluster, up to the time `end`."""
+class Elections:
+    """The votes and heartbeats of one cluster, in the order in which they began."""
 
-    def __init__(self, formed: Formed, history: History, end: float) -> None:
-        self.size, self.majority, self.names = formed.size, formed.size // 2 + 1, formed.names
-        deaths = {it.sender: it.time for it in history.of(Killed) if formed.time < it.time < end}
-        calls = (call for call in history.of(Call) if formed.time <= call.began < end)
-        self.calls = [_as_of(call, end, deaths) for call in calls]
-        self.end = end
-        self.announced = [it for it in history.of(Announced) if formed.time < it.time < end]
-        between = [call for call in self.calls if self.names.get(call.method) in (VOTE, APPEND)]
-        self.is_readable = all(_read(call) for call in between if is_student(call.sender))
-        read = [it for it in map(_read, between) if it]
-        self.votes = [it for it in read if self.names[it.call.method] == VOTE]
-        self.beats = [it for it in read if self.names[it.call.method] == APPEND]
-
-    def of(self, name: str) -> list[Call]:
-        """Return the calls of one RPC."""
-        return [call for call in self.calls if self.names.get(call.method) == name]
+    def __init__(
+        self,
+        size: int,
+        names: dict[MethodDescriptor, str],
+        requests: list[Sent],
+        stray: int = STRAY,
+    ) -> None:
+        self.size = size
+        self.majority = size // 2 + 1
+        self.names = names
+        self.votes = [request for request in requests if names[request.call.method] == VOTE]
+        self.beats = [request for request in requests if names[request.call.method] == APPEND]
+        self.announced: list[Announced] = []
+        self._stray = stray
 
     @functools.cached_property
     def reigns(self) -> dict[tuple[int, int], Sent]:
@@ -129,13 +130,32 @@ class Run:
         for beat in self.beats:
             if is_student(beat.call.sender) and not beat.call.is_copy:
                 counts[beat[:3]] += 1
-                if counts[beat[:3]] > STRAY:
+                if counts[beat[:3]] > self._stray:
                     found.setdefault((beat.term, beat.sender), beat)
         return found
 
     def asked(self, candidate: int) -> list[Sent]:
         """Return the requests for votes that a server of the submission has made itself."""
         return [it for it in self.votes if it.sender == candidate and is_student(it.call.sender)]
+
+
+class Run(Elections):
+    """The calls in one cluster, up to the time `end`."""
+
+    def __init__(self, formed: Formed, history: History, end: float) -> None:
+        deaths = {it.sender: it.time for it in history.of(Killed) if formed.time < it.time < end}
+        calls = (call for call in history.of(Call) if formed.time <= call.began < end)
+        self.calls = [_as_of(call, end, deaths) for call in calls]
+        self.end = end
+        between = [call for call in self.calls if formed.names.get(call.method) in (VOTE, APPEND)]
+        self.is_readable = all(_read(call) for call in between if is_student(call.sender))
+        requests = [request for request in map(_read, between) if request]
+        super().__init__(formed.size, formed.names, requests)
+        self.announced = [it for it in history.of(Announced) if formed.time < it.time < end]
+
+    def of(self, name: str) -> list[Call]:
+        """Return the calls of one RPC."""
+        return [call for call in self.calls if self.names.get(call.method) == name]
 
 
 def runs(history: History) -> list[Run]:

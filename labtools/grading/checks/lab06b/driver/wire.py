@@ -5,6 +5,7 @@ the index, the key and the value taken out, is then the template for those of th
 """
 
 import contextlib
+import functools
 import json
 import re
 from collections import Counter
@@ -48,16 +49,23 @@ def items(request: Message) -> list[str]:
     Entries stand in one list, in a list for each of their parts, in one message, or in JSON text.
     """
     columns = []
-    for field in sorted(cast(Descriptor, request.DESCRIPTOR).fields, key=lambda it: it.number)[1:]:
-        value = getattr(request, field.name)
+    first = _first_field(cast(Descriptor, request.DESCRIPTOR))
+    for field, value in request.ListFields():  # those that are set, in the order of their numbers
+        if isinstance(value, int) or field == first:
+            continue
         if isinstance(value, Message):
-            value = [value] if request.HasField(field.name) else []
+            value = [value]
         elif isinstance(value, str) and value.startswith("["):
             with contextlib.suppress(ValueError):
                 value = [json.dumps([item]) for item in json.loads(value)]
         if hasattr(value, "append") and len(value):
             columns.append([_as_text(field, item) for item in value])
     return ["".join(parts) for parts in zip(*columns, strict=False)]
+
+
+@functools.cache
+def _first_field(kind: Descriptor) -> FieldDescriptor | None:
+    return min(kind.fields, key=lambda field: field.number, default=None)
 
 
 def _as_text(field: FieldDescriptor, value: object) -> str:

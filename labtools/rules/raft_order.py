@@ -8,10 +8,9 @@ from labtools.author import Call, Unsafe, show
 from labtools.grading.checks.lab06c import spec
 from labtools.grading.harness.cluster_client import Operation
 from labtools.grading.harness.linearizability import conflicting
-from labtools.launcher.live.raft_logs import Findings
-from labtools.launcher.live.raft_sessions import Sessions, lacks_sequence
-from labtools.launcher.live.recording import Batch
-from labtools.launcher.live.timeline import CLIENT
+from labtools.rules.batch import CLIENT, Batch
+from labtools.rules.raft_logs import Findings
+from labtools.rules.raft_sessions import Sessions, lacks_sequence
 
 _WRITES, _READ = ("SetVal", "CompareAndSet"), "GetVal"
 _OF_THE_TASK = *_WRITES, _READ, "GetLeader", "Suspend"

@@ -11,7 +11,7 @@ from labtools.author import Unsafe
 from labtools.grading.checks.lab06.programs.messages import numbers, stated_result, stated_term
 from labtools.grading.checks.lab06.programs.runs import Sent
 from labtools.grading.checks.lab06b import spec
-from labtools.launcher.live.raft_entries import Append, Entry
+from labtools.rules.raft_entries import Append, Entry
 
 Findings = Iterator[tuple[str, Unsafe]]
 _TERMS = 10  # the latest, of which a server's claims are kept
@@ -30,6 +30,11 @@ class Logs:
         self._claims: dict[str, dict[int, tuple[Entry, Append]]] = defaultdict(dict)  # by term
         self._offers: dict[str, dict[int, float]] = defaultdict(dict)  # a term's first entries
         self._empty_ballot: int | None = None  # the last index of an empty log
+
+    @property
+    def is_excused(self) -> bool:
+        """Whether the task allows that committed entries are lost from now on."""
+        return bool(self.excuse)
 
     def restart(self, lane: str, has_disk: bool = False) -> None:
         claims = self._claims.pop(lane, {})

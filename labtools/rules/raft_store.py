@@ -12,9 +12,9 @@ from collections.abc import Iterator
 from labtools.author import Call, Unsafe, flat, unfold
 from labtools.grading.checks.lab06.programs.messages import stated_result
 from labtools.grading.checks.lab06b import spec
-from labtools.launcher.live.raft_entries import Append, Entries, Entry, Write
-from labtools.launcher.live.raft_logs import Findings, Logs
-from labtools.launcher.live.raft_sessions import Sessions
+from labtools.rules.raft_entries import Append, Entries, Entry, Write
+from labtools.rules.raft_logs import Findings, Logs
+from labtools.rules.raft_sessions import Sessions
 
 # The 3 s of R5 are counted in requests, so that a pause or a busy machine does not use them up.
 _STEP, _STEPS = 0.25, 13  # s between two requests that count, and how many make 3 s
@@ -56,6 +56,10 @@ class Store:
         self._known.pop(lane, None)
         self._shown.pop(lane, None)
         self._promised.clear()  # The terms may begin again.
+
+    def excuse_delay(self, lane: str) -> None:
+        """Give a server its 3 s anew."""
+        self._known.pop(lane, None)
 
     def claim(self, lane: str, it: Append) -> None:
         """Note that a server has sent or accepted a request, and so knows its commit index."""

@@ -1,27 +1,15 @@
-"""The invariants of elections, which need only the calls within a cluster."""
+"""The rules of elections. Each function yields the violations of the rule in its docstring."""
 
-import functools
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
-from labtools.author import History, Unsafe
-from labtools.grading.checks.lab06.programs.invariants import one_leader
+from labtools.author import Unsafe
 from labtools.grading.checks.lab06.programs.messages import stated_term
-from labtools.grading.checks.lab06.programs.runs import Run, Sent, is_student, runs
+from labtools.grading.checks.lab06.programs.runs import Elections, Sent, is_student
 
 _SELF_CALL = 0.1  # s; some candidates ask themselves by a call, which another can overtake
 
 
-def invariant(rule: Callable[[Run], Iterator[Unsafe]]) -> Callable[[History], Unsafe | None]:
-    """Turn a function that yields the violations of a run into an invariant of a history."""
-
-    @functools.wraps(rule)
-    def first_violation(history: History) -> Unsafe | None:
-        return next((violation for run in runs(history) for violation in rule(run)), None)
-
-    return first_violation
-
-
-def _votes_for(run: Run, beat: Sent) -> list[Sent]:
+def _votes_for(run: Elections, beat: Sent) -> list[Sent]:
     """Return the votes, of any term, that may have reached a leader before this heartbeat."""
     asked = run.asked(beat.sender)
     return [it for it in asked if 0 < it.call.returned < beat.call.began and it.result is not False]
@@ -31,7 +19,7 @@ def _voters(votes: list[Sent], term: int) -> set[int]:
     return {it.receiver for it in votes if it.term == term}
 
 
-def _own_vote(run: Run, given: Sent) -> list[Sent]:
+def _own_vote(run: Elections, given: Sent) -> list[Sent]:
     """Return what proves that the receiver of a request has voted for itself in that term.
 
     That it asks for votes is not enough: some ask themselves by a call, which another can overtake.
@@ -53,8 +41,7 @@ def _own_vote(run: Run, given: Sent) -> list[Sent]:
     return [*stood, refusals[0]] if refusals else []
 
 
-@invariant
-def one_vote(run: Run) -> Iterator[Unsafe]:
+def second_votes(run: Elections) -> Iterator[Unsafe]:
     """A server votes for one candidate in a term, which may be itself."""
     firsts: dict[tuple[int, int], Sent] = {}
     for given in run.votes:
@@ -74,8 +61,7 @@ def one_vote(run: Run) -> Iterator[Unsafe]:
             )
 
 
-@invariant
-def own_vote_counts(run: Run) -> Iterator[Unsafe]:
+def votes_of_candidates(run: Elections) -> Iterator[Unsafe]:
     """A candidate has voted for itself, so it has no vote left in that term."""
     for given in (it for it in run.votes if it.result):
         for stood in run.asked(given.receiver):
@@ -88,7 +74,7 @@ def own_vote_counts(run: Run) -> Iterator[Unsafe]:
                 )
 
 
-def _usurpers(run: Run) -> Iterator[tuple[Sent, list[Sent], list[Sent]]]:
+def _usurpers(run: Elections) -> Iterator[tuple[Sent, list[Sent], list[Sent]]]:
     """Yield (heartbeat, votes of its term, late votes) for each leader without a majority.
 
     The late ones are listed only if they would complete the majority.
@@ -104,13 +90,12 @@ def _usurpers(run: Run) -> Iterator[tuple[Sent, list[Sent], list[Sent]]]:
         yield beat, timely, late if len(timely + late) + 1 >= run.majority else []
 
 
-def _without_majority(run: Run, beat: Sent, timely: list[Sent]) -> str:
+def _without_majority(run: Elections, beat: Sent, timely: list[Sent]) -> str:
     count = len(_voters(timely, beat.term)) + 1
     return f"server {beat.sender} leads term {beat.term} with {count} of {run.size} votes"
 
 
-@invariant
-def elected_by_a_majority(run: Run) -> Iterator[Unsafe]:
+def leaders_without_majority(run: Elections) -> Iterator[Unsafe]:
     """A leader has got the votes of more than half of the servers in its term."""
     for beat, timely, late in _usurpers(run):
         if not late:
@@ -123,8 +108,7 @@ def elected_by_a_majority(run: Run) -> Iterator[Unsafe]:
             )
 
 
-@invariant
-def no_late_vote(run: Run) -> Iterator[Unsafe]:
+def late_votes(run: Elections) -> Iterator[Unsafe]:
     """No leader owes its majority to a vote that it has asked for in an earlier term."""
     for beat, timely, late in _usurpers(run):
         if late:
@@ -137,8 +121,7 @@ def no_late_vote(run: Run) -> Iterator[Unsafe]:
             )
 
 
-@invariant
-def no_way_back(run: Run) -> Iterator[Unsafe]:
+def stale_grants(run: Elections) -> Iterator[Unsafe]:
     """A server that has replied with a term grants no later request of a lower one."""
     answered = [it for it in run.votes + run.beats if it.call.answered]
     steps = [(it.call.delivered, False, it) for it in answered]
@@ -157,6 +140,3 @@ def no_way_back(run: Run) -> Iterator[Unsafe]:
                 lane,
                 evidence=[shown.call, it.call],
             )
-
-
-ELECTIONS = one_vote, no_late_vote, elected_by_a_majority, one_leader, no_way_back

@@ -1,0 +1,27 @@
+"""The rules of elections as invariants of a history, under the names that earlier releases had."""
+
+import functools
+from collections.abc import Callable, Iterator
+
+from labtools.author import History, Unsafe
+from labtools.grading.checks.lab06.programs.invariants import one_leader
+from labtools.grading.checks.lab06.programs.runs import Run, runs
+from labtools.rules import elections
+
+
+def invariant(rule: Callable[[Run], Iterator[Unsafe]]) -> Callable[[History], Unsafe | None]:
+    """Turn a function that yields the violations of a run into an invariant of a history."""
+
+    @functools.wraps(rule)
+    def first_violation(history: History) -> Unsafe | None:
+        return next((violation for run in runs(history) for violation in rule(run)), None)
+
+    return first_violation
+
+
+one_vote = invariant(elections.second_votes)
+own_vote_counts = invariant(elections.votes_of_candidates)
+elected_by_a_majority = invariant(elections.leaders_without_majority)
+no_late_vote = invariant(elections.late_votes)
+no_way_back = invariant(elections.stale_grants)
+ELECTIONS = one_vote, no_late_vote, elected_by_a_majority, one_leader, no_way_back

@@ -1,0 +1,23 @@
+"""The rules that judge the calls of a running cluster, for the live page and for the simulation.
+
+raft.py hands each call to the rules of its lab. The numbers are the requirements of the tasks.
+
+Lab 6 and later (elections.py)
+    Judged: stale terms (R3), votes (R4), majorities (R8), and one leader in a term (R10).
+    Not judged: the terms before a restart, except in lab 6c.
+
+Lab 6b and later (raft_logs.py, raft_store.py)
+    Judged: a SetVal that returns True before its commit (R2), reads (R5, R6), replies that
+    contradict a server's log (R7, R9), votes for an older log, and lost entries (R10).
+    Not judged: a stale read in the first 3 s after the server has heard of the commit; logs and
+    reads once a restart has lost entries.
+
+Lab 6c and the full solution (raft_order.py, raft_sessions.py)
+    Each server starts with an empty data directory, and keeps it when it is restarted.
+    Judged: the rules above across restarts, and that each key's writes and confirmed reads are
+    linearizable (R6 to R12).
+    Not judged: unconfirmed reads of a key after a CompareAndSet on it. Linearizability is given up
+    for a key that has had more than 200 operations, more than 4 writes whose outcome is unknown, or
+    a write with a client id and a sequence below 1. It is given up for all keys once a client has
+    called an RPC that the task lacks, such as List.
+"""

@@ -1,0 +1,260 @@
+"""Judge a Raft cluster by its calls, while it runs."""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from typing import NamedTuple
+
+from google.protobuf.descriptor import MethodDescriptor
+
+from labtools.author import Call, Scene, Unsafe, sources
+from labtools.grading.checks.lab06.programs.invariants import second_leaders
+from labtools.grading.checks.lab06.programs.messages import stated_term
+from labtools.grading.checks.lab06.programs.runs import (
+    STRAY,
+    Elections,
+    Sent,
+    number_of,
+    read_sent,
+    sent,
+)
+from labtools.grading.checks.lab06.programs.server import APPEND, VOTE, offered
+from labtools.grading.checks.lab06c.driver.gate import lack_of_proto
+from labtools.rules import elections
+from labtools.rules.batch import CLIENT, Batch
+from labtools.rules.raft_entries import Append, Entries
+from labtools.rules.raft_logs import Findings, Logs
+from labtools.rules.raft_order import Order
+from labtools.rules.raft_sessions import Sessions
+from labtools.rules.raft_store import Store
+
+_ELECTION_RULES = {
+    elections.second_votes: "R4",
+    elections.votes_of_candidates: "R4",
+    elections.late_votes: "R8",
+    elections.leaders_without_majority: "R8",
+    elections.stale_grants: "R3",
+    second_leaders: "R10",
+}
+_TERMS = 10  # the latest, whose calls are kept for those rules
+
+
+class Task(NamedTuple):
+    """Which of the three labs a program does."""
+
+    lab: str  # "6", "6b" or "6c"
+    names: dict[MethodDescriptor, str]  # the task's name for each RPC that lab 6b has too
+
+
+def task_of(scene: Scene) -> Task:
+    """Tell the lab from the .proto and the code of a scene whose stubs are compiled."""
+    names = offered(scene)
+    takes_a_folder = any(b"--data-dir" in path.read_bytes() for path in sources(scene.folder))
+    if takes_a_folder and not lack_of_proto(scene):
+        return Task("6c", names)
+    return Task("6b" if "SetVal" in names.values() else "6", names)
+
+
+class Judge:
+    """Takes the calls of one cluster in their order, and yields each violation once.
+
+    Args:
+        stray: how many heartbeats to one peer a server may send in a term that it does not lead.
+        on_claim: is told when a server has sent or accepted an AppendEntries.
+    """
+
+    def __init__(
+        self,
+        task: Task,
+        size: int,
+        stray: int = STRAY,
+        on_claim: Callable[[str, Append], None] | None = None,
+    ) -> None:
+        self.floor = -1  # the last term that is no longer judged
+        self.highest_term = 0
+        self.is_readable = True  # It is certain which number of each request is its term.
+        self.logs = Logs(size)
+        self._task = task
+        self._size = size
+        self._stray = stray
+        self._on_claim = on_claim
+        self._rules = dict(_ELECTION_RULES)
+        self._broken: dict[object, int] = {}  # by rule: the last term that has violated it
+        self._kept: dict[int, dict[object, list[Sent]]] = {}  # by term: groups of alike calls
+        self._replied: dict[str, int] = defaultdict(int)  # by server: the term of its last reply
+        self._forgot = 0.0  # when a server without a disk was last restarted
+        self._started: dict[str, float] = defaultdict(float)  # when each was restarted
+        self._in_flight: dict[Call, Sent] = {}
+        self._appends: dict[Call, Append] = {}  # in flight
+        self._entries = Entries()
+        self._sessions = Sessions()
+        self._store = Store(self._entries, self.logs, self._sessions)
+        self._order = Order(self._sessions)
+
+    def restart(self, lane: str, when: float, last_calls: float = 0.0) -> None:
+        """Note a restart. Calls of the old process may still begin for `last_calls` seconds."""
+        has_disk = self._task.lab == "6c"
+        if not has_disk:
+            # It has forgotten its votes, so Raft promises nothing for the terms that it has seen.
+            self.floor = self.highest_term
+            self._forgot = when
+        self._started[lane] = when + last_calls
+        self.logs.restart(lane, has_disk)
+        self._store.restart(lane)
+
+    def excuse_delay(self, lane: str) -> None:
+        """Note that a server was held up, so that it may be late to apply its entries."""
+        self._store.excuse_delay(lane)
+
+    def allow_self_calls(self) -> None:
+        """Note that candidates ask themselves by a call, which any delay can let another pass."""
+        del self._rules[elections.votes_of_candidates]
+
+    def notes(self) -> Iterator[str]:
+        """Yield what is not judged now, and what looks wrong but is not proven to be."""
+        yield from self._store.notes()
+        yield from self._order.notes()
+        if self._forgot:
+            yield (
+                "A restarted server has forgotten its vote and its log, which the task does not"
+                f" cover. So only the elections after term {self.floor} are judged."
+            )
+
+    def read(self, batch: Batch) -> Findings:
+        """Take the calls that have begun or ended; yield each violation with its requirement."""
+        begun = list(self.between_servers(batch.begun))
+        for _, request in begun:
+            self._in_flight[request.call] = request
+            self.highest_term = max(self.highest_term, request.term)
+            if request.call.began < self._forgot:  # The server may have voted in this term.
+                self.floor = max(self.floor, request.term)
+        ended = [
+            (self._task.names[call.method], self._in_flight.pop(call))
+            for call in batch.ended
+            if call in self._in_flight
+        ]
+        are_news = [self._keep(name, request) for name, request in ended]
+        if any(are_news):
+            yield from self._judge_elections()
+        if self._task.lab != "6":
+            for requirement, failure in self._judge_replication(batch, begun, ended):
+                yield f"{requirement} of lab 6b", failure
+        if self._task.lab == "6c":
+            yield from self._order.read(batch)
+
+    def between_servers(self, calls: list[Call]) -> Iterator[tuple[str, Sent]]:
+        """Yield each RequestVote and AppendEntries among these calls, with that name."""
+        for call in calls:
+            name = self._task.names.get(call.method, "")
+            if name in (VOTE, APPEND) and call.sender != CLIENT and call.request:
+                yield name, sent(number_of(call.sender), number_of(call.receiver), call)
+
+    # Elections
+
+    def _keep(self, name: str, request: Sent) -> bool:
+        """Keep a call unless it is one more of many alike; return whether it could break a rule."""
+        call = request.call
+        if request.term <= self.floor or (name == VOTE and not call.answered):
+            return False
+        result = request.result
+        replied = self._replied[call.receiver]
+        if call.answered:
+            self._replied[call.receiver] = stated_term(call.reply) or 0
+        is_stale = result and request.term < replied
+        group = name, request.sender, request.receiver, result, is_stale, call.is_copy
+        alike = self._kept.setdefault(request.term, {}).setdefault(group, [])
+        is_new = len(alike) <= self._stray
+        # A candidate may ask again and again, and lead by the only reply that reaches it.
+        may_count = name == VOTE and not any(earlier.call.returned for earlier in alike)
+        if is_new or (may_count and not call.is_copy):
+            alike.append(request)
+            self.is_readable &= read_sent(call) is not None
+        return is_new and (name == APPEND or result is not False)
+
+    def _judge_elections(self) -> Findings:
+        self.floor = max([self.floor, *sorted(self._kept)[:-_TERMS]])
+        for term in [term for term in self._kept if term <= self.floor]:
+            del self._kept[term]
+        if not self.is_readable:
+            return
+        groups = (alike for groups in self._kept.values() for alike in groups.values())
+        requests = [request for alike in groups for request in alike]
+        requests.sort(key=lambda request: request.call.began)
+        whole = self._elections(requests)
+        for rule, requirement in self._rules.items():
+            seen = whole
+            if rule in self._broken:  # Only the terms after its last violation can show a new one.
+                later = [request for request in requests if request.term > self._broken[rule]]
+                seen = self._elections(later)
+            if failure := next(rule(seen), None):
+                self._broken[rule] = _last_term(failure, requests)
+                yield f"{requirement} of lab 6", failure
+
+    def _elections(self, requests: list[Sent]) -> Elections:
+        return Elections(self._size, self._task.names, requests, self._stray)
+
+    # Logs and stores
+
+    def _judge_replication(
+        self, batch: Batch, begun: list[tuple[str, Sent]], ended: list[tuple[str, Sent]]
+    ) -> Findings:
+        for call in batch.begun:
+            self._note_call(call)
+        for name, request in begun:
+            yield from self._read_request(name, request)
+        for name, request in ended:
+            yield from self._read_reply(name, request)
+        for call in batch.ended:
+            if call.sender == CLIENT and call.answered:
+                yield from self._read_answer_to_client(call)
+        yield from self._store.judge_writes()
+
+    def _note_call(self, call: Call) -> None:
+        name = self._task.names.get(call.method, "")
+        if call.sender == CLIENT and call.request:
+            self._sessions.add(call)
+            self._store.asked(name, call)
+        elif call.sender != CLIENT and not name and call.method.name != "CompareAndSet":
+            self.logs.fed.add(call.receiver)
+
+    def _read_request(self, name: str, request: Sent) -> Findings:
+        if name == VOTE:
+            yield from self.logs.asked(request)
+        elif append := self._entries.read(request):
+            self._appends[request.call] = append
+            # After a restart a term can have two leaders, and then no longer names an entry.
+            self.logs.has_lost |= self._entries.is_ambiguous and bool(self._forgot)
+            yield from self.logs.sent(append)
+            self._claim(request.call.sender, append)
+
+    def _read_reply(self, name: str, request: Sent) -> Findings:
+        if name == VOTE and request.result:
+            yield from self.logs.granted(request)
+        elif (append := self._appends.pop(request.call, None)) and request.call.answered:
+            yield from self.logs.answered(append)
+            if request.result:
+                self._claim(request.call.receiver, append)
+
+    def _read_answer_to_client(self, call: Call) -> Findings:
+        name = self._task.names.get(call.method)
+        if name == "SetVal":
+            self._store.written(call)
+        elif name == "GetVal" and self._is_current(call.receiver, call):
+            is_ordered = self._task.lab == "6c" and getattr(call.reply, "confirmed", False)
+            if not is_ordered:
+                yield from self._store.judge_read(call)
+
+    def _claim(self, lane: str, append: Append) -> None:
+        if self._is_current(lane, append.call):
+            self.logs.claim(lane, append)
+            self._store.claim(lane, append)
+            if self._on_claim:
+                self._on_claim(lane, append)
+
+    def _is_current(self, lane: str, call: Call) -> bool:
+        """Tell whether a call is from after a server's last restart."""
+        return call.began > self._started[lane]
+
+
+def _last_term(failure: Unsafe, requests: list[Sent]) -> int:
+    """Return the highest term among the calls that show a violation."""
+    return max(request.term for request in requests if request.call in failure.evidence)
