@@ -15,6 +15,10 @@ COMMANDS = {
     "ring": (LAUNCHER, "start a Chord ring, also of your own programs: labs ring lab5"),
     "cluster": (LAUNCHER, "start a Raft cluster, also of your programs: labs cluster lab6"),
     "watch": (LAUNCHER, "start both, each with a live page"),
+    "simulate": (
+        "labtools.simulation.raft.cli",
+        "find bugs of timing in your Raft, and repeat them: labs simulate lab6",
+    ),
     "new": ("labtools.course.starter", "write a lab's task and starter: labs new 1 lab1"),
     "check": ("labtools.grading.commands.check_lab", "check your own solution: labs check 1 lab1"),
     "kit": ("labtools.course.kit", "write what a teacher gives out: labs kit course"),

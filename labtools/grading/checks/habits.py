@@ -110,7 +110,7 @@ class Role:
         """Note the first form with which `trial` passes; else return its failure in the task's."""
         fixed = self._fixed_ports(scene)
         again = self.forms[:1] if fixed else []
-        others = [*again, *self._named_options(scene), *self.forms[1:]]
+        others = [*again, *self.named_options(scene), *self.forms[1:]]
         failures, deadline = [], time.monotonic() + SEARCH_TIME
         known = scene.known(CommandLines)
         for form, replaced in [(self.forms[0], []), *((other, fixed) for other in others)]:
@@ -128,7 +128,7 @@ class Role:
         """Tell whether it has passed its trial in the gate."""
         return self.name in scene.known(CommandLines).working
 
-    def _named_options(self, scene: Scene) -> list[str]:
+    def named_options(self, scene: Scene) -> list[str]:
         """Return the forms with the options that its script declares for argparse, if any."""
         options = declared_options(scene, self.name)
         has_port = any("port" in option for option in options)

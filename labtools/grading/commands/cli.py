@@ -106,8 +106,7 @@ def as_argument(lab: LabId) -> str:
 
 def command(args: argparse.Namespace, words: Iterable[object]) -> str:
     """Return a line to paste: `labs` with these words, and this run's rubric, task and packages."""
-    parts = ["labs"] if HAS_SOLUTIONS else ["python", "-m", "labtools"]  # A kit has no `labs`.
-    parts += map(str, words)
+    parts = list(words)
     if args.rubric != DEFAULT_RUBRIC:
         parts += ["--rubric", str(args.rubric)]
     if edition := task_edition(args):
@@ -115,6 +114,13 @@ def command(args: argparse.Namespace, words: Iterable[object]) -> str:
     asked = {package for lab in known.every() for package in lab.packages}
     if packages := [package for package in args.packages if package not in asked]:
         parts += ["--with", *packages]
+    return typed(parts)
+
+
+def typed(words: Iterable[object]) -> str:
+    """Return a line to paste: `labs` with these words."""
+    parts = ["labs"] if HAS_SOLUTIONS else ["python", "-m", "labtools"]  # A kit has no `labs`.
+    parts += map(str, words)
     return subprocess.list2cmdline(parts) if sys.platform == "win32" else shlex.join(parts)
 
 

@@ -1,0 +1,23 @@
+"""Run unchanged programs in virtual time, with a seed that decides everything: docs/simulation.md
+
+This folder knows nothing of Raft. From the bottom up:
+
+    scheduler.py   the virtual clock, and threads that run one at a time
+    statements.py  puts a hook before each statement of a program
+    program.py     a folder's compiled sources
+    network.py     calls on their way
+    disk.py        what a crash leaves of a program's files
+    process.py     one running copy of a program
+    modules/       what its `import threading`, `import grpc` and so on give it
+    world.py       the processes of one run, and the guard that keeps them inside it
+
+    chance.py      the choices of a run, and the names of its faults
+    pauses.py      holds threads up between two statements
+    deadlocks.py   finds threads that can never go on
+    races.py       shows what other threads did during a pause
+    shrinking.py   takes away the faults that a finding does not need
+    debugger.py    `breakpoint()` in a simulated thread
+    workers.py     real processes that do the runs
+
+raft/ has the clients, the faults, the search and the command `labs simulate`.
+"""

@@ -1,0 +1,58 @@
+"""Find threads that can never go on: they wait for each other, or for one that never lets go."""
+
+from collections.abc import Callable, Iterable
+
+from labtools.simulation.process import FREE_ROUNDS
+from labtools.simulation.scheduler import Task
+
+
+def find(tasks: Iterable[Task], seconds: float, must_end: Callable[[Task], bool]) -> list[Task]:
+    """Return a thread that is stuck, and then each one that the one before it waits for.
+
+    The list ends with a thread that it has already, or that has ended, or that loops.
+
+    Args:
+        seconds: how long each of them must have waited or looped.
+        must_end: tells whether a thread is one that a right program lets end soon. Only such a
+            thread proves that a loop, or a lock that another thread might release, is no design.
+    """
+    stuck = _stuck(tasks, seconds)
+    chains = [_chain(task) for task in stuck]
+    proven = [chain for chain in chains if _is_certain_circle(chain) or must_end(chain[0])]
+    return min(proven, key=len, default=[])
+
+
+def is_looping(task: Task) -> bool:
+    return task.busy > FREE_ROUNDS and not task.is_waiting and not task.is_done
+
+
+def _holders(task: Task) -> list[Task]:
+    return task.obstacle.holders() if task.obstacle else []
+
+
+def _stuck(tasks: Iterable[Task], seconds: float) -> list[Task]:
+    old = [task for task in tasks if task.scheduler.now - task.since >= seconds]
+    stuck = [task for task in old if _holders(task) or is_looping(task)]
+    while True:
+        known = set(stuck)
+        # A thread is not stuck if any of those that it waits for can go on.
+        still = [
+            task
+            for task in stuck
+            if all(holder.is_done or holder in known for holder in _holders(task))
+        ]
+        if len(still) == len(stuck):
+            return stuck
+        stuck = still
+
+
+def _chain(first: Task) -> list[Task]:
+    chain = [first]
+    while chain[-1] not in chain[:-1] and (holders := _holders(chain[-1])):
+        chain.append(holders[0])
+    return chain
+
+
+def _is_certain_circle(chain: list[Task]) -> bool:
+    is_circle = len(chain) > 1 and chain[0] is chain[-1]
+    return is_circle and all(task.obstacle and task.obstacle.is_certain for task in chain)

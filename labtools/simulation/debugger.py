@@ -1,0 +1,60 @@
+"""`breakpoint()` in a simulated thread. While it waits for a command, no virtual time passes."""
+
+import contextlib
+import os
+import pdb
+import sys
+from collections.abc import Iterator
+from typing import Any
+from unittest import mock
+
+from labtools.simulation.scheduler import running
+
+QUIT = "the run was ended in the debugger"
+
+
+class _Debugger(pdb.Pdb):
+    def interaction(self, *arguments: Any) -> None:
+        with _at_the_terminal():
+            super().interaction(*arguments)
+
+    def set_quit(self) -> None:
+        """End the run here. The usual exception would end one thread, or be caught."""
+        self.set_continue()
+        running().process.around.refusal = QUIT
+        running().scheduler.stop()
+
+
+@contextlib.contextmanager
+def allowed() -> Iterator[None]:
+    """A context in which breakpoints stop, for a worker."""
+    with (
+        open(0, closefd=False) as keyboard,  # multiprocessing has replaced sys.stdin.
+        mock.patch.object(sys, "stdin", keyboard),
+        mock.patch.object(sys, "breakpointhook", _stop),
+    ):
+        yield
+
+
+def _stop(*arguments: object, **options: object) -> None:
+    if os.getenv("PYTHONBREAKPOINT") == "0":
+        return
+    task = running()
+    with _at_the_terminal():
+        print(
+            f"Breakpoint in {task.process.name} at {task.scheduler.now:.3f} s. Time stands still."
+        )
+        debugger = _Debugger(skip=["labtools.*"], nosigint=True)
+    debugger.set_trace(sys._getframe(1))
+
+
+@contextlib.contextmanager
+def _at_the_terminal() -> Iterator[None]:
+    """A context in which output is real, and code that the user calls is never paused."""
+    task = running()
+    task.printing += 1
+    try:
+        with task.process.around.unguarded(), contextlib.redirect_stdout(sys.__stdout__):
+            yield
+    finally:
+        task.printing -= 1

@@ -1,0 +1,112 @@
+"""What a crash leaves of a program's data directory.
+
+The files are real, so every way to write them works. A kill leaves them as they are, without what
+was still in the program's buffers. A power cut also takes away what was not synced:
+
+- A file has the content of its last `fsync`.
+- Files have the names that they had at the last `fsync` of anything. POSIX promises less, but file
+  systems with a journal do this.
+
+Only files that were written from Python lose anything: a library in C is not seen to sync.
+"""
+
+import os
+import shutil
+from dataclasses import dataclass
+from pathlib import Path
+
+_SYNCS_EACH_WRITE = getattr(os, "O_SYNC", 0) | getattr(os, "O_DSYNC", 0)
+
+
+@dataclass(eq=False)
+class _File:
+    synced: bytes
+
+
+class Disk:
+    """Is told of each change to a file just before it is made. Paths are absolute."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self._prefix = f"{folder}{os.sep}"
+        self._names: dict[str, _File] = {}
+        self._synced_names: dict[str, _File] = {}
+        self._exempt: set[str] = set()
+
+    def write(self, path: str, flags: int = 0) -> None:
+        if flags & _SYNCS_EACH_WRITE:
+            self.exempt(path)
+        self._follow(path)
+        if path.startswith(self._prefix) and path not in self._exempt:
+            self._names.setdefault(path, _File(b""))
+
+    def remove(self, path: str) -> None:
+        self._follow(path)
+        self._names.pop(path, None)
+
+    def rename(self, old: str, new: str) -> None:
+        if not os.path.exists(old) or old == new:
+            return
+        self._follow(old)
+        self._follow(new)
+        if old in self._names and new.startswith(self._prefix):
+            self._names[new] = self._names.pop(old)
+        else:  # a folder, or a file from elsewhere
+            self.sync_all()
+
+    def exempt(self, path: str) -> None:
+        """Never take anything from this file."""
+        self._exempt.add(path)
+        self._names.pop(path, None)
+        self._synced_names.pop(path, None)
+
+    def sync(self, descriptor: int) -> None:
+        opened = os.fstat(descriptor)
+        for path, file in list(self._names.items()):
+            try:
+                if os.path.samestat(opened, os.stat(path)):
+                    file.synced = Path(path).read_bytes()
+            except FileNotFoundError:  # Opening it has failed, or its folder was removed.
+                del self._names[path]
+        self._synced_names = dict(self._names)
+
+    def sync_all(self) -> None:
+        self._names.clear()
+        self._synced_names.clear()
+
+    def after_crash(self, copy: Path, loses_power: bool) -> list[str]:
+        """Write what a crash leaves into a new folder; return the files that lose something.
+
+        The old folder still gets what the killed program's file objects flush as they are freed.
+        """
+        if not self.folder.is_dir():
+            return []
+        shutil.copytree(self.folder, copy)
+        if not loses_power:
+            return []
+        # Windows cannot sync a folder, so there a program can do no more for a name than give it.
+        lasting = self._synced_names if os.name == "posix" else self._names
+        damaged = []
+        for path in sorted({*self._names, *lasting}):
+            name = path.removeprefix(self._prefix)
+            if _put_back(copy / name, lasting.get(path)):
+                damaged.append(name)
+        return damaged
+
+    def _follow(self, path: str) -> None:
+        """Begin to follow a file that is there. What it has so far counts as synced."""
+        is_new = path not in self._names and path not in self._exempt
+        if is_new and path.startswith(self._prefix) and os.path.isfile(path):
+            self._names[path] = _File(Path(path).read_bytes())
+            self._synced_names.setdefault(path, self._names[path])
+
+
+def _put_back(path: Path, file: _File | None) -> bool:
+    """Give a path this file, or none; return whether that is a change."""
+    before = path.read_bytes() if path.is_file() else None
+    if file is None:
+        path.unlink(missing_ok=True)
+        return before is not None
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_bytes(file.synced)
+    return before != file.synced

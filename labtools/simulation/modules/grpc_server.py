@@ -1,0 +1,269 @@
+"""gRPC's server, for unary calls."""
+
+import itertools
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
+from typing import Any, NamedTuple, NoReturn
+
+import grpc
+from grpc import StatusCode
+
+from labtools.simulation.modules.grpc_client import Options, port_of, size_error, time_remaining
+from labtools.simulation.modules.locks import Event
+from labtools.simulation.modules.overlays import Identified
+from labtools.simulation.modules.pools import Pool
+from labtools.simulation.network import Outcome, Rpc
+from labtools.simulation.scheduler import Task, running
+
+_FIRST_FREE_PORT = 40000
+
+
+class _Metadatum(NamedTuple):
+    key: str
+    value: Any
+
+
+class _Details(NamedTuple):
+    """What an interceptor is told of a call."""
+
+    method: str
+    invocation_metadata: tuple
+
+
+def _metadata(pairs: Iterable[tuple[str, Any]]) -> tuple:
+    return tuple(_Metadatum(*pair) for pair in pairs)
+
+
+class Server(Identified):
+    def __init__(
+        self,
+        thread_pool: Any,
+        handlers: Sequence[Any] | None = None,
+        interceptors: Sequence[Any] | None = None,
+        options: Options = None,
+        maximum_concurrent_rpcs: int | None = None,
+        compression: object = None,
+        xds: bool = False,
+    ) -> None:
+        self.process = running().process
+        if not hasattr(thread_pool, "simulated_pool"):
+            self.process.refuse("gives gRPC a pool that is no ThreadPoolExecutor")
+        self._network = self.process.around.network
+        self._pool: Pool = thread_pool.simulated_pool
+        self._handlers = list(handlers or ())
+        self._interceptors = list(interceptors or ())
+        self._options = dict(options or ())
+        self._most_calls = maximum_concurrent_rpcs
+        self._ports: list[int] = []
+        self._calls: dict[Rpc, _Context] = {}
+        self._is_started = False
+        self._is_stopping = False
+        self._stopped = Event()
+
+    # What the program calls
+
+    def add_generic_rpc_handlers(self, generic_rpc_handlers: Iterable[Any]) -> None:
+        self._handlers += generic_rpc_handlers
+
+    def add_registered_method_handlers(self, service: str, handlers: Mapping[str, Any]) -> None:
+        self._handlers.append(grpc.method_handlers_generic_handler(service, dict(handlers)))
+
+    def add_insecure_port(self, address: str) -> int:
+        port = port_of(address)
+        if port == 0:
+            ports = itertools.count(_FIRST_FREE_PORT)
+            port = next(port for port in ports if port not in self._network.owners)
+        is_taken = port in self._network.listeners and not self._options.get("grpc.so_reuseport", 1)
+        if is_taken or not 0 < port < 65536:
+            raise RuntimeError(f"Failed to bind to address {address}")
+        self._network.owners[port] = self.process.name
+        self._ports.append(port)
+        return port
+
+    def start(self) -> None:
+        if self._is_started:
+            raise ValueError("Cannot start already-started server!")
+        self._is_started = True
+        self._network.listen(self, self._ports)
+
+    def stop(self, grace: float | None) -> Event:
+        self._is_stopping = True
+        if grace is None or not self._calls:
+            self.break_off()
+        else:
+            self.process.around.scheduler.after(grace, self.break_off)
+        return self._stopped
+
+    def wait_for_termination(self, timeout: float | None = None) -> bool:
+        return not self._stopped.wait(timeout)
+
+    # What the network calls
+
+    def accept(self, rpc: Rpc) -> None:
+        refusal = size_error(rpc.data, self._options)
+        if self._is_stopping:
+            refusal = Outcome(StatusCode.UNAVAILABLE, "failed to connect to all addresses")
+        elif self._most_calls is not None and len(self._calls) >= self._most_calls:
+            refusal = Outcome(StatusCode.RESOURCE_EXHAUSTED, "Concurrent RPC limit exceeded!")
+        if refusal:
+            self._network.answer(rpc, refusal)
+            return
+        context = _Context(rpc, self._pool, self._calls)
+        self._calls[rpc] = context
+        rpc.handler = context
+        self._pool.add(partial(self._serve, rpc, context))
+
+    def break_off(self) -> None:
+        for port in self._ports:
+            if self._network.listeners.get(port) is self:
+                del self._network.listeners[port]
+        for rpc in list(self._calls):
+            self._answer(rpc, Outcome(StatusCode.UNAVAILABLE, "Socket closed"))
+        self._stopped.set()
+
+    def _answer(self, rpc: Rpc, outcome: Outcome) -> None:
+        if not (context := self._calls.pop(rpc, None)):
+            return
+        self._network.answer(rpc, outcome)
+        for callback in context._callbacks:
+            self._pool.add(callback)
+        if self._is_stopping and not self._calls:
+            self.break_off()
+
+    # In a thread of the pool
+
+    def _serve(self, rpc: Rpc, context: "_Context") -> None:
+        task = running()
+        # gRPC leaves out a call whose sender has given up while it waited for a thread.
+        if rpc not in self._calls or (rpc.outcome and not context._was_in_time):
+            self._answer(rpc, Outcome(StatusCode.CANCELLED, "CANCELLED"))
+            return
+        task.serves = rpc
+        task.since = task.scheduler.now
+        task.busy = 0.0
+        context._task = task
+        try:
+            outcome = self._handle(rpc, context)
+        except Exception as error:
+            if not context._is_aborted and not self.process.is_dead:
+                self.process.around.observer.raised(task, error, is_fatal=False)
+            details = f"Exception calling application: {type(error).__name__}: {error}"
+            outcome = context._failure(StatusCode.UNKNOWN, details)
+        task.serves = None
+        self._answer(rpc, outcome)
+
+    def _handle(self, rpc: Rpc, context: "_Context") -> Outcome:
+        find: Callable[[Any], Any] = self._find_handler
+        for interceptor in reversed(self._interceptors):
+            find = partial(interceptor.intercept_service, find)
+        handler = find(_Details(rpc.path, context.invocation_metadata()))
+        if handler is None:
+            return Outcome(StatusCode.UNIMPLEMENTED, "Method not found!")
+        if not handler.unary_unary:
+            self.process.refuse(f"has the streaming RPC {rpc.method}")
+        deserialize = handler.request_deserializer
+        try:
+            request = deserialize(rpc.data) if deserialize else rpc.data
+        except Exception:
+            return context._failure(StatusCode.INTERNAL, "Exception deserializing request!")
+        reply = handler.unary_unary(request, context)
+        serialize = handler.response_serializer
+        try:
+            data = serialize(reply) if serialize else reply
+        except Exception:
+            data = None
+        if data is None:
+            return context._failure(StatusCode.INTERNAL, "Failed to serialize response!")
+        return context._outcome(context._code or StatusCode.OK, "", data)
+
+    def _find_handler(self, details: Any) -> Any:
+        for generic in self._handlers:
+            if handler := generic.service(details):
+                return handler
+        return None
+
+
+class _Context:
+    """The `context` of a handler. It is also what its caller waits for."""
+
+    wanted = "a handler"
+    is_certain = True
+
+    def __init__(self, rpc: Rpc, pool: Pool, open_calls: Mapping[Rpc, object]) -> None:
+        self._rpc = rpc
+        self._pool = pool
+        self._open_calls = open_calls
+        self._was_in_time = not pool.is_full
+        self._task: Task | None = None
+        self._code: StatusCode | None = None
+        self._details: str | None = None
+        self._initial: tuple = ()
+        self._trailing: tuple = ()
+        self._is_aborted = False
+        self._callbacks: list[Callable[[], object]] = []
+
+    def holders(self) -> list[Task]:
+        return [self._task] if self._task else self._pool.holders()
+
+    def _outcome(self, code: StatusCode, details: str, data: bytes = b"") -> Outcome:
+        details = details if self._details is None else self._details
+        return Outcome(code, details, data, self._initial, self._trailing)
+
+    def _failure(self, code: StatusCode, details: str) -> Outcome:
+        return self._outcome(code if self._code in (None, StatusCode.OK) else self._code, details)
+
+    def abort(self, code: StatusCode, details: str) -> NoReturn:
+        is_ok = code is StatusCode.OK
+        self._code = StatusCode.UNKNOWN if is_ok else code
+        self._details = "" if is_ok else details
+        self._is_aborted = True
+        raise Exception()
+
+    def abort_with_status(self, status: Any) -> NoReturn:
+        self.set_trailing_metadata(status.trailing_metadata or ())
+        self.abort(status.code, status.details)
+
+    def cancel(self) -> None:
+        self._code = StatusCode.CANCELLED
+
+    def set_code(self, code: StatusCode) -> None:
+        self._code = code
+
+    def code(self) -> StatusCode | None:
+        return self._code
+
+    def set_details(self, details: str) -> None:
+        self._details = details
+
+    def details(self) -> bytes | None:
+        return None if self._details is None else self._details.encode()
+
+    def is_active(self) -> bool:
+        is_open = self._rpc in self._open_calls and self._code is not StatusCode.CANCELLED
+        return is_open and self._rpc.outcome is None
+
+    def time_remaining(self) -> float:
+        left = time_remaining(self._rpc)
+        return float(2**63) if left is None else left  # gRPC gives a huge number, and not None.
+
+    def add_callback(self, callback: Callable[[], object]) -> bool:
+        self._callbacks.append(callback)
+        return True
+
+    def peer(self) -> str:
+        return f"ipv4:127.0.0.1:{_FIRST_FREE_PORT}"
+
+    def invocation_metadata(self) -> tuple:
+        return _metadata(self._rpc.metadata)
+
+    def send_initial_metadata(self, initial_metadata: Iterable[tuple[str, Any]]) -> None:
+        self._initial = _metadata(initial_metadata)
+
+    def set_trailing_metadata(self, trailing_metadata: Iterable[tuple[str, Any]]) -> None:
+        self._trailing = _metadata(trailing_metadata)
+
+    def trailing_metadata(self) -> tuple:
+        return self._trailing
+
+    def set_compression(self, compression: object) -> None:
+        """Compression changes nothing that a program sees."""

@@ -1,0 +1,264 @@
+"""The locks, conditions and events of `threading`. They serve their waiters in turn."""
+
+from collections.abc import Callable
+from threading import BrokenBarrierError
+from typing import Any, TypeVar
+
+from labtools.simulation.modules.overlays import Identified
+from labtools.simulation.scheduler import Task, Waiters, running
+
+_Result = TypeVar("_Result")
+
+
+class Lock(Identified):
+    wanted = "a lock"
+
+    def __init__(self) -> None:
+        # Any thread may release a Lock, so one that was taken without `with` may be a signal.
+        self.is_certain = False
+        self._owner: Task | None = None
+        self._waiters = Waiters()
+
+    def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
+        if timeout != -1 and (timeout < 0 or not blocking):
+            raise ValueError("a timeout must be positive, and needs a blocking call")
+        task = running()
+        if self._owner is None:
+            self._owner = task
+        elif not blocking or not self._waiters.wait(None if timeout == -1 else timeout, self):
+            return False
+        task.locks += 1
+        return True
+
+    def release(self) -> None:
+        if self._owner is None:
+            raise RuntimeError("release unlocked lock")
+        self.is_certain = False
+        self._owner.locks -= 1
+        self._owner = self._waiters.wake_one()
+
+    def locked(self) -> bool:
+        return self._owner is not None
+
+    def holders(self) -> list[Task]:
+        return [self._owner] if self._owner else []
+
+    def __enter__(self) -> bool:
+        self.acquire()
+        self.is_certain = True
+        return True
+
+    def __exit__(self, *exception: object) -> None:
+        self.release()
+
+
+class RLock(Identified):
+    wanted = "a lock"
+    is_certain = True
+
+    def __init__(self) -> None:
+        self._lock = Lock()
+        self._depth = 0
+
+    def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
+        if not self._is_owned():
+            if not self._lock.acquire(blocking, timeout):
+                return False
+            self._lock.is_certain = True
+        self._depth += 1
+        return True
+
+    def release(self) -> None:
+        if not self._is_owned():
+            raise RuntimeError("cannot release un-acquired lock")
+        self._depth -= 1
+        if not self._depth:
+            self._lock.release()
+
+    def locked(self) -> bool:
+        return self._lock.locked()
+
+    def _is_owned(self) -> bool:
+        return self._lock._owner is running()
+
+    def __enter__(self) -> bool:
+        return self.acquire()
+
+    def __exit__(self, *exception: object) -> None:
+        self.release()
+
+
+class Condition(Identified):
+    def __init__(self, lock: Any = None) -> None:
+        self._lock = RLock() if lock is None else lock
+        self.acquire = self._lock.acquire
+        self.release = self._lock.release
+        self._waiters = Waiters()
+
+    def __enter__(self) -> bool:
+        return self._lock.__enter__()
+
+    def __exit__(self, *exception: object) -> None:
+        self._lock.__exit__(*exception)
+
+    def locked(self) -> bool:
+        return self._lock.locked()
+
+    def wait(self, timeout: float | None = None) -> bool:
+        self._require_lock("wait")
+        depth = self._lock._depth if isinstance(self._lock, RLock) else 1
+        for _ in range(depth):
+            self.release()
+        is_notified = self._waiters.wait(timeout)
+        for _ in range(depth):
+            self.acquire()
+        return is_notified
+
+    def wait_for(self, predicate: Callable[[], _Result], timeout: float | None = None) -> _Result:
+        clock = running().scheduler
+        deadline = None if timeout is None else clock.now + timeout
+        while not (result := predicate()):
+            if deadline is not None and clock.now >= deadline:
+                break
+            self.wait(None if deadline is None else deadline - clock.now)
+        return result
+
+    def notify(self, n: int = 1) -> None:
+        self._require_lock("notify")
+        for _ in range(n):
+            if not self._waiters.wake_one():
+                break
+
+    def notify_all(self) -> None:
+        self._require_lock("notify")
+        self._waiters.wake_all()
+
+    notifyAll = notify_all
+
+    def _require_lock(self, deed: str) -> None:
+        if isinstance(self._lock, RLock):
+            is_held = self._lock._is_owned()
+        elif is_held := not self.acquire(False):
+            return
+        else:
+            self.release()
+        if not is_held:
+            raise RuntimeError(f"cannot {deed} on un-acquired lock")
+
+
+class Semaphore(Identified):
+    def __init__(self, value: int = 1) -> None:
+        if value < 0:
+            raise ValueError("semaphore initial value must be >= 0")
+        self._value = value
+        self._waiters = Waiters()
+
+    def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
+        if not blocking and timeout is not None:
+            raise ValueError("can't specify timeout for non-blocking acquire")
+        if self._value:
+            self._value -= 1
+            return True
+        return blocking and self._waiters.wait(timeout)
+
+    def release(self, n: int = 1) -> None:
+        if n < 1:
+            raise ValueError("n must be one or more")
+        for _ in range(n):
+            if not self._waiters.wake_one():
+                self._value += 1
+
+    def __enter__(self) -> bool:
+        return self.acquire()
+
+    def __exit__(self, *exception: object) -> None:
+        self.release()
+
+
+class BoundedSemaphore(Semaphore):
+    def __init__(self, value: int = 1) -> None:
+        super().__init__(value)
+        self._most = value
+
+    def release(self, n: int = 1) -> None:
+        if self._value + n > self._most:
+            raise ValueError("Semaphore released too many times")
+        super().release(n)
+
+
+class Event(Identified):
+    def __init__(self) -> None:
+        self._flag = False
+        self._waiters = Waiters()
+
+    def is_set(self) -> bool:
+        return self._flag
+
+    isSet = is_set
+
+    def set(self) -> None:
+        self._flag = True
+        self._waiters.wake_all()
+
+    def clear(self) -> None:
+        self._flag = False
+
+    def wait(self, timeout: float | None = None) -> bool:
+        return self._flag or self._waiters.wait(timeout)
+
+
+class _Round:
+    """The threads that pass a barrier together."""
+
+    def __init__(self) -> None:
+        self.arrived = 0
+        self.is_broken = False
+        self.over = Event()
+
+
+class Barrier(Identified):
+    def __init__(
+        self, parties: int, action: Callable[[], object] | None = None, timeout: float | None = None
+    ) -> None:
+        self.parties = parties
+        self._action = action
+        self._timeout = timeout
+        self._round = _Round()
+
+    @property
+    def broken(self) -> bool:
+        return self._round.is_broken
+
+    @property
+    def n_waiting(self) -> int:
+        return 0 if self.broken else self._round.arrived
+
+    def wait(self, timeout: float | None = None) -> int:
+        own = self._round
+        index = own.arrived
+        own.arrived += 1
+        if own.arrived == self.parties and not own.is_broken:
+            self._let_pass(own)
+        elif not own.over.wait(self._timeout if timeout is None else timeout):
+            self.abort()
+        if own.is_broken:
+            raise BrokenBarrierError
+        return index
+
+    def _let_pass(self, own: _Round) -> None:
+        try:
+            if self._action:
+                self._action()
+        except BaseException:
+            self.abort()
+            raise
+        self._round = _Round()
+        own.over.set()
+
+    def abort(self) -> None:
+        self._round.is_broken = True
+        self._round.over.set()
+
+    def reset(self) -> None:
+        self.abort()
+        self._round = _Round()

@@ -1,0 +1,166 @@
+"""Pools of threads: `ThreadPoolExecutor`, and those for the handlers and callbacks of gRPC."""
+
+from collections import deque
+from collections.abc import Callable
+from functools import partial
+from types import ModuleType
+from typing import Any
+
+from labtools.simulation.process import Process
+from labtools.simulation.scheduler import Killed, Task, Waiters, running
+
+_DEFAULT_WORKERS = 12  # as on a machine with eight cores
+_TIME_TO_LOOK = 1.0  # s after which an exception in a Future counts as one that nobody looks at
+
+
+class Pool:
+    """Runs jobs in their order, in at most so many threads. A thread ends when no job is left."""
+
+    wanted = "a free thread of a pool"
+    is_certain = True
+
+    def __init__(self, process: Process, size: int, name: str) -> None:
+        self.prepare: Callable[[], object] | None = None  # runs first in each thread
+        self.is_daemon = True
+        self.jobs: deque[Callable[[], object]] = deque()
+        self._process = process
+        self._size = size
+        self._name = name
+        self._workers: dict[int, Task] = {}
+        self._drained = Waiters()
+
+    @property
+    def is_full(self) -> bool:
+        return len(self._workers) == self._size
+
+    def add(self, job: Callable[[], object]) -> None:
+        if self._process.is_dead:
+            return
+        if self.is_full:
+            self.jobs.append(job)
+            return
+        number = next(number for number in range(self._size) if number not in self._workers)
+        work = partial(self._work, number, job)
+        self._workers[number] = self._process.spawn(f"{self._name}_{number}", work)
+        self._workers[number].is_daemon = self.is_daemon
+
+    def holders(self) -> list[Task]:
+        return list(self._workers.values())
+
+    def drain(self) -> None:
+        """Wait until all jobs are done."""
+        if running() in self._workers.values():
+            raise RuntimeError("cannot join current thread")
+        while self._workers:
+            self._drained.wait(obstacle=self)
+
+    def _work(self, number: int, first_job: Callable[[], object]) -> None:
+        try:
+            if self.prepare:
+                self.prepare()
+            first_job()
+            while self.jobs:
+                self.jobs.popleft()()
+        finally:
+            del self._workers[number]
+            if not self._workers:
+                self._drained.wake_all()
+
+
+class _Future:
+    """Goes before a process's own class `Future`, to learn of exceptions that nobody looks at."""
+
+    is_seen = False
+
+    def result(self, timeout: float | None = None) -> Any:
+        self.exception(timeout)
+        return super().result()  # type: ignore[misc]
+
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        error = super().exception(timeout)  # type: ignore[misc]
+        self.is_seen = True
+        return error
+
+    def add_done_callback(self, fn: Callable[[Any], object]) -> None:
+        super().add_done_callback(partial(call_back, fn))  # type: ignore[misc]
+
+
+class _Executor:
+    """Goes before a process's own class `Executor`."""
+
+    future_class: type
+
+    def __init__(
+        self,
+        max_workers: int | None = None,
+        thread_name_prefix: str = "",
+        initializer: Callable[..., object] | None = None,
+        initargs: tuple = (),
+    ) -> None:
+        self._max_workers = _DEFAULT_WORKERS if max_workers is None else max_workers
+        if self._max_workers <= 0:
+            raise ValueError("max_workers must be greater than 0")
+        process = running().process
+        name = thread_name_prefix or f"ThreadPoolExecutor-{process.next_number('pool') - 1}"
+        self._shutdown = False
+        self.simulated_pool = Pool(process, self._max_workers, name)
+        self.simulated_pool.is_daemon = False
+        if initializer:
+            self.simulated_pool.prepare = partial(initializer, *initargs)
+
+    def submit(self, function: Callable[..., object], /, *args: Any, **kwargs: Any) -> Any:
+        if self._shutdown:
+            raise RuntimeError("cannot schedule new futures after shutdown")
+        future = self.future_class()
+        self.simulated_pool.add(_Job(future, partial(function, *args, **kwargs)))
+        return future
+
+    def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
+        self._shutdown = True
+        for job in list(self.simulated_pool.jobs) if cancel_futures else []:
+            if isinstance(job, _Job):
+                job.future.cancel()
+        if wait:
+            self.simulated_pool.drain()
+
+
+def executor_module(futures: Any) -> ModuleType:
+    """Return `concurrent.futures.thread` for a process's own copy of `concurrent.futures`."""
+    members = {"future_class": type("Future", (_Future, futures.Future), {})}
+    executor = type("ThreadPoolExecutor", (_Executor, futures.Executor), members)
+    module = ModuleType("concurrent.futures.thread")
+    vars(module).update(ThreadPoolExecutor=executor)
+    return module
+
+
+def call_back(callback: Callable[..., object], *arguments: object) -> None:
+    """Run a callback. The real libraries only log its exception."""
+    try:
+        callback(*arguments)
+    except Exception as error:
+        task = running()
+        task.process.around.observer.raised(task, error, is_fatal=False)
+
+
+class _Job:
+    def __init__(self, future: Any, function: Callable[[], object]) -> None:
+        self.future = future
+        self._function = function
+
+    def __call__(self) -> None:
+        if not self.future.set_running_or_notify_cancel():
+            return
+        try:
+            result = self._function()
+        except Killed:
+            raise
+        except BaseException as error:
+            task = running()
+            task.scheduler.after(_TIME_TO_LOOK, partial(self._report, task, error))
+            self.future.set_exception(error)
+        else:
+            self.future.set_result(result)
+
+    def _report(self, task: Task, error: BaseException) -> None:
+        if not self.future.is_seen and not task.process.is_dead:
+            task.process.around.observer.raised(task, error, is_fatal=False)

@@ -1,0 +1,150 @@
+"""The modules through which a process reaches its operating system."""
+
+import atexit
+import io
+import multiprocessing
+import os
+import signal
+import socket
+import sys
+from collections.abc import Callable
+from types import ModuleType
+from typing import Any, NoReturn
+
+from labtools.simulation.modules import locks
+from labtools.simulation.modules.overlays import changed, guarded, picked, refused
+from labtools.simulation.modules.randomness import urandom
+from labtools.simulation.process import Process
+from labtools.simulation.scheduler import Killed, running
+
+_SYNC_TIME = 0.0003  # s
+_CORES = 8
+
+
+def wait_for_ever(*arguments: object) -> Any:
+    """Wait for a key or a signal, of which none comes."""
+    running().wait(None)
+
+
+def _ignore(*arguments: object, **options: object) -> None:
+    pass
+
+
+class _Terminal(io.TextIOBase):
+    read = readline = wait_for_ever
+
+
+def sys_module(process: Process, path: list[str]) -> ModuleType:
+    streams = dict.fromkeys(("stdout", "stderr", "__stdout__", "__stderr__"), process.output)
+    own = {"argv": process.argv, "path": path, "stdin": _Terminal()}
+    settings = dict.fromkeys(("setswitchinterval", "setrecursionlimit"), _ignore)
+    return changed(sys, streams | own | settings)
+
+
+def os_module(process: Process) -> ModuleType:
+    environment = dict(os.environ)
+    pid = 1000 + process.identity(process) // 2**20 % 30000
+    replacements = {
+        "environ": environment,
+        "getenv": lambda key, default=None: environment.get(key, default),
+        "getpid": lambda: pid,
+        "cpu_count": lambda: _CORES,
+        "urandom": urandom,
+        "register_at_fork": _ignore,
+        "_exit": _exit,
+        "abort": _exit,
+        "open": _open,
+        "close": _close,
+        "fdopen": _fdopen,
+        "fsync": _fsync,
+        "fdatasync": _fsync,
+        "sync": _sync_all,
+        "pipe": refused("os.pipe"),
+    }
+    return changed(os, replacements)
+
+
+def _exit(status: int = 1) -> NoReturn:
+    process = running().process
+    process.exit(process.around.program.stack(sys._getframe()))
+    raise Killed
+
+
+def _open(*arguments: Any, **options: Any) -> int:
+    descriptor = os.open(*arguments, **options)
+    running().process.descriptors.add(descriptor)
+    return descriptor
+
+
+def _close(descriptor: int) -> None:
+    running().process.descriptors.discard(descriptor)
+    os.close(descriptor)
+
+
+def _fdopen(descriptor: int, *arguments: Any, **options: Any) -> Any:
+    return open_file(descriptor, *arguments, **options)
+
+
+def open_file(file: Any, *arguments: Any, **options: Any) -> Any:
+    """`open`, after which the file object and not the process has to close a descriptor."""
+    opened = open(file, *arguments, **options)  # noqa: SIM115
+    if options.get("closefd", True):
+        running().process.descriptors.discard(opened.fileno())
+    return opened
+
+
+def _fsync(file: Any) -> None:
+    descriptor = file if isinstance(file, int) else file.fileno()
+    task = running()
+    task.hold(_SYNC_TIME)
+    if task.process.disk:
+        task.process.disk.sync(descriptor)
+
+
+def _sync_all() -> None:
+    if disk := running().process.disk:
+        disk.sync_all()
+
+
+def signal_module() -> ModuleType:
+    harmless = picked(signal, "Signals Handlers getsignal strsignal default_int_handler")
+    waits = dict.fromkeys(("pause", "sigwait"), wait_for_ever)
+    handlers = {"signal": lambda number, handler: signal.SIG_DFL}
+    return guarded(signal, harmless | waits | handlers)
+
+
+def atexit_module() -> ModuleType:
+    return changed(atexit, {"register": lambda function, *_, **__: function})
+
+
+def socket_module() -> ModuleType:
+    names = {"gethostname": lambda: "localhost", "gethostbyname": lambda host: "127.0.0.1"}
+    return guarded(socket, picked(socket, "inet_aton inet_ntoa inet_pton") | names)
+
+
+def multiprocessing_module(load: Callable[[str], Any]) -> ModuleType:
+    """Return the queues and locks of `multiprocessing`, for use among threads."""
+    queue = load("queue")
+    pickle = load("pickle")
+
+    class Queue(queue.Queue):  # type: ignore[name-defined]
+        def put(self, item: object, block: bool = True, timeout: float | None = None) -> None:
+            super().put(pickle.loads(pickle.dumps(item)), block, timeout)
+
+        close = join_thread = cancel_join_thread = _ignore
+
+    queues = dict.fromkeys(("Queue", "SimpleQueue", "JoinableQueue"), Queue)
+    others = picked(locks, "Condition Event Barrier") | {"cpu_count": lambda: _CORES}
+    kinds = locks.Lock, locks.RLock, locks.Semaphore, locks.BoundedSemaphore
+    return guarded(multiprocessing, queues | others | dict(map(_with_block_argument, kinds)))
+
+
+def _with_block_argument(kind: Any) -> tuple[str, type]:
+    """Return a lock's name, and a class whose `acquire` has the arguments of `multiprocessing`."""
+
+    def acquire(lock: Any, block: bool = True, timeout: float | None = None) -> bool:
+        if block and timeout is not None:
+            return kind.acquire(lock, timeout=max(timeout, 0))
+        return kind.acquire(lock, block)
+
+    return kind.__name__, type(kind.__name__, (kind,), {"acquire": acquire})

@@ -1,0 +1,77 @@
+"""Hold threads up between two statements, as an operating system may at any time.
+
+A race needs a pause at one certain place. So each run has a few slow statements, at which threads
+are paused often, and all others cost nothing.
+"""
+
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from labtools.simulation.chance import Fault, Faults
+from labtools.simulation.process import Process
+from labtools.simulation.program import Program
+from labtools.simulation.scheduler import Task
+from labtools.simulation.statements import Statement
+
+PAUSE = "pause"
+_UNDER_A_LOCK = 0.1  # A pause with a lock held mostly stops the whole server, and shows nothing.
+_POLLING = 10  # visits in a tenth of a second, after which a statement is not worth pausing at
+
+
+class Pausing(NamedTuple):
+    """How a run pauses its threads."""
+
+    share: float  # of the statements, that are slow
+    probability: float  # of a pause there
+    longest: float  # s
+
+
+@dataclass(eq=False)
+class Pause:
+    task: Task
+    statement: Statement  # that it comes before
+    fault: Fault
+    seconds: float
+
+
+class Pauses:
+    def __init__(self, program: Program, faults: Faults, pausing: Pausing) -> None:
+        self.made: list[Pause] = []
+        self._slow = [
+            statement
+            for statement in program.statements
+            if faults.seed.chooses(pausing.share, f"slow {statement.key}")
+        ]
+        self._faults = faults
+        self._pausing = pausing
+        self._slow_in: dict[Process, set[Statement]] = {}
+
+    def begin(self, process: Process) -> None:
+        """Pause the threads of this process from now on."""
+        if process in self._slow_in:
+            return
+        self._slow_in[process] = set(self._slow)
+        for statement in self._slow:
+            process.watch(statement)
+
+    def draw(self, task: Task, statement: Statement) -> Pause | None:
+        """Return the pause that a thread is to make before a statement, if any."""
+        slow = self._slow_in.get(task.process)
+        if not slow or statement not in slow:
+            return None
+        occasion, count = self._faults.occasion(f"{task.process.name} {statement.key}")
+        if count == _POLLING or self._faults.are_over:
+            slow.remove(statement)
+            task.process.unwatch(statement)
+        probability = self._pausing.probability / count**2
+        if task.locks:
+            probability *= _UNDER_A_LOCK
+        if not (fault := self._faults.draw(probability, PAUSE, occasion)):
+            return None
+        seconds = round(fault.chance.between(0.2, 1) * self._pausing.longest, 3)
+        fault.text = (
+            f"{task.process.name} pauses a thread for {seconds * 1000:.0f} ms in"
+            f" {statement.function}, before {statement.file}:{statement.line}"
+        )
+        self.made.append(Pause(task, statement, fault, seconds))
+        return self.made[-1]

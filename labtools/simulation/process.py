@@ -1,0 +1,227 @@
+"""One running copy of a program: its threads, its output, and the hooks in its code."""
+
+import contextlib
+import io
+import sys
+import zlib
+from collections import Counter
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from random import Random
+from types import ModuleType
+from typing import Any, NoReturn
+
+from labtools.simulation.disk import Disk
+from labtools.simulation.network import Network
+from labtools.simulation.program import Place, Program
+from labtools.simulation.scheduler import Killed, Scheduler, Task, running
+from labtools.simulation.statements import Statement
+
+# A loop that never waits would stop the clock. After so many rounds it takes virtual time.
+FREE_ROUNDS = 100
+_ROUNDS_AT_ONCE = 5
+_LONGEST_TURN = 0.005  # s for those rounds; it is also how often Python switches threads
+_MOST_THREADS = 1000  # at once, and also new ones for each second
+
+
+class Observer:
+    """Is told what the processes do. This one ignores it all."""
+
+    def statement(self, task: Task, statement: Statement) -> None:
+        """A thread is about to run a statement that its process watches."""
+
+    def printed(self, process: "Process", line: str) -> None:
+        """A process has printed a line."""
+
+    def raised(self, task: Task, error: BaseException, is_fatal: bool) -> None:
+        """Nothing has caught an exception. If it is not fatal, gRPC or a Future has taken it."""
+
+    def exited(self, process: "Process", place: Place | None) -> None:
+        """A process has ended by itself."""
+
+
+@dataclass
+class Surroundings:
+    """What the processes of a run share."""
+
+    program: Program
+    folder: Path  # a copy of the program's folder, which they may change
+    scheduler: Scheduler
+    network: Network
+    observer: Observer
+    refusal: str = ""  # why the run cannot be simulated
+    is_guarded: bool = True
+
+    @contextlib.contextmanager
+    def unguarded(self) -> Iterator[None]:
+        """A context in which a simulated thread may do real things, and prints for real."""
+        was_guarded = self.is_guarded
+        self.is_guarded = False
+        try:
+            yield
+        finally:
+            self.is_guarded = was_guarded
+
+
+class Process:
+    """The seed decides the order of its threads, and its random numbers."""
+
+    def __init__(
+        self, around: Surroundings, name: str, seed: str, arguments: list[str], disk: Disk | None
+    ) -> None:
+        self.around = around
+        self.name = name
+        self.disk = disk
+        self.argv = [Path(around.program.script).name, *arguments]
+        self.is_dead = False
+        self.order = Random(f"{seed} order")
+        self.entropy = Random(f"{seed} entropy")  # in place of the operating system's
+        self.tasks: dict[Task, None] = {}  # a set that keeps its order
+        self._watchers = [0] * len(around.program.statements)  # of each statement
+        self.own_modules: dict[str, ModuleType] = {}
+        self.descriptors: set[int] = set()  # from os.open, which no object closes
+        self.output = _Output(self)
+        self.main: Task | None = None
+        self.last_statement: Statement | None = None  # if an observer keeps track of it
+        self._counts: Counter[str] = Counter()
+        self._identities: dict[int, tuple[int, object]] = {}
+        self._seed = seed
+
+    def hooks(self) -> dict[str, object]:
+        """Return the builtins that statements.py has put into the program's code."""
+        return {
+            "__watched__": self._watchers,
+            "__statement__": self._before_statement,
+            "__loop__": self._before_round,
+            "__printing__": _Printing(),
+        }
+
+    # Threads
+
+    def spawn(self, name: str, function: Callable[[], object]) -> Task:
+        started = self.next_number("task")
+        allowed = _MOST_THREADS * (2 + self.around.scheduler.now)
+        if len(self.tasks) >= _MOST_THREADS:
+            self.refuse(f"starts a flood of threads: {_MOST_THREADS} are alive at once")
+        elif started > allowed:
+            self.refuse(f"starts a flood of threads: more than {_MOST_THREADS} in a second")
+        task = Task(self.around.scheduler, self, name, function)
+        self.tasks[task] = None
+        return task
+
+    def enter(self) -> None:
+        # argparse, pickle and dataclasses look there.
+        sys.argv = self.argv
+        sys.modules.update(self.own_modules)
+
+    def ended(self, task: Task, error: BaseException | None) -> None:
+        del self.tasks[task]
+        if self.is_dead:
+            return
+        if error and not isinstance(error, SystemExit):
+            self.around.observer.raised(task, error, is_fatal=True)
+        if not task.is_daemon and all(other.is_daemon for other in self.tasks):
+            self.exit(self.around.program.trace(error.__traceback__) if error else [])
+
+    def exit(self, stack: list[Place]) -> None:
+        self.kill()
+        self.around.observer.exited(self, stack[-1] if stack else None)
+
+    def kill(self) -> None:
+        """End it at once. Its threads unwind later, and the hooks let them run no statement."""
+        if self.is_dead:
+            return
+        self.is_dead = True
+        self.watch_all()
+        self.around.network.disconnect(self)
+        for task in self.tasks:
+            task.wake()
+
+    def refuse(self, deed: str) -> NoReturn:
+        """End the run, because the running thread does what cannot be simulated."""
+        stack = self.around.program.stack(sys._getframe())
+        where = stack[-1] if stack else self.around.program.script
+        if not self.is_dead and not self.around.refusal:
+            self.around.refusal = f"{where} {deed}"
+            self.around.scheduler.stop()
+        self.kill()
+        raise Killed
+
+    # Numbers that a real process takes from the machine
+
+    def next_number(self, kind: str) -> int:
+        self._counts[kind] += 1
+        return self._counts[kind]
+
+    def identity(self, thing: object) -> int:
+        """Return a number in place of an object's address, which would differ from run to run."""
+        if id(thing) not in self._identities:  # Keeping the object keeps its address taken.
+            # Each class counts for itself, so that a new logger changes no other object's number.
+            kind = type(thing).__name__
+            first = zlib.crc32(f"{self._seed} {kind}".encode()) << 20
+            self._identities[id(thing)] = first + self.next_number(f"id of {kind}"), thing
+        return self._identities[id(thing)][0]
+
+    # Hooks
+
+    def watch(self, statement: Statement) -> None:
+        """Tell the observer of this statement, until each `watch` has had its `unwatch`."""
+        self._watchers[statement.number] += 1
+
+    def unwatch(self, statement: Statement) -> None:
+        self._watchers[statement.number] -= 1
+
+    def watch_all(self) -> None:
+        self._watchers[:] = [count + 1 for count in self._watchers]
+
+    def _before_statement(self, number: int) -> None:
+        task = running()
+        if not self.is_dead and not task.printing:
+            self.around.observer.statement(task, self.around.program.statements[number])
+        if self.is_dead:
+            raise Killed
+
+    def _before_round(self, weight: float) -> None:
+        if self.is_dead:
+            raise Killed
+        task = running()
+        before = task.busy
+        task.busy += weight
+        is_due = task.busy // _ROUNDS_AT_ONCE > before // _ROUNDS_AT_ONCE
+        if is_due and task.busy > FREE_ROUNDS:
+            # The longer it has gone on, the likelier it only waits, and the coarser it may be.
+            spent = self.around.scheduler.now - task.since
+            task.hold(min(spent / 2, _LONGEST_TURN))
+
+
+class _Printing:
+    """The context of a statement that only prints."""
+
+    def __enter__(self) -> None:
+        task = running()
+        if task.process.is_dead:
+            raise Killed
+        task.printing += 1
+
+    def __exit__(self, *exception: object) -> None:
+        running().printing -= 1
+
+
+class _Output(io.TextIOBase):
+    """The stdout and the stderr of a process."""
+
+    encoding = "utf-8"
+
+    def __init__(self, process: Process) -> None:
+        self._process = process
+        self._begun = ""
+
+    def write(self, text: str) -> int:
+        *lines, self._begun = (self._begun + text).split("\n")
+        for line in lines:
+            self._process.around.observer.printed(self._process, line)
+        return len(text)
+
+    def reconfigure(self, **settings: Any) -> None:
+        """Each line is passed on at once anyway."""

@@ -1,0 +1,145 @@
+"""Show what another thread of a process did while one was paused.
+
+Which statements matter is a guess from the names of their variables. It only chooses what is shown.
+"""
+
+import itertools
+from collections import defaultdict
+from collections.abc import Collection, Iterator
+from typing import NamedTuple
+
+from labtools.simulation.network import Rpc
+from labtools.simulation.pauses import Pause
+from labtools.simulation.program import Program
+from labtools.simulation.scheduler import Task
+from labtools.simulation.statements import Statement
+
+_AROUND = 30  # statements of a thread before a pause, among which the race is looked for
+_AFTERMATH = 0.002  # s after a pause, in which the threads that it has held up take their turns
+_SHOWN = 8  # statements
+_INDENT = 20  # of the second thread's column
+
+
+class Step(NamedTuple):
+    """A thread has begun a statement."""
+
+    time: float
+    task: Task
+    serves: Rpc | None  # at that time
+    statement: Statement
+
+
+class Race(NamedTuple):
+    pause: Pause
+    first: Task  # the paused thread, or else one that the pause has held up
+    steps: list[Step]  # of that thread and of one other, in their order
+    variables: set[str]  # that they contest
+    suspicion: int
+
+
+def title_of(task: Task, serves: Rpc | None) -> str:
+    if serves:
+        return f"{serves.method} from {serves.sender.name}"
+    return "the main thread" if task is task.process.main else task.name
+
+
+def find(pauses: list[Pause], steps: list[Step], suspects: Collection[Rpc]) -> Race | None:
+    """Return the most suspicious race around these pauses; of equal ones, the last.
+
+    Args:
+        suspects: calls whose handlers are likelier to have raced than other threads.
+    """
+
+    def rank(race: Race) -> int:
+        handled = {step.serves for step in race.steps}
+        return race.suspicion + 2 * len(handled.intersection(suspects))
+
+    races = [race for pause in reversed(pauses) for race in _races_around(pause, steps)]
+    return max(races, key=rank, default=None)
+
+
+def _races_around(pause: Pause, steps: list[Step]) -> Iterator[Race]:
+    began = pause.fault.time
+    end = began + pause.seconds
+    earlier = [step for step in steps if step.task is pause.task and step.time <= began]
+    paused = earlier[-_AROUND:]
+    others: dict[tuple[Task, Rpc | None], list[Step]] = defaultdict(list)
+    for step in steps:
+        if step.task.process is pause.task.process and began < step.time < end + _AFTERMATH:
+            own = paused if step.task is pause.task else others[step.task, step.serves]
+            own.append(step)
+    held_up = [own for own in others.values() if own[-1].time > end]
+    pairs = [(paused, other) for other in others.values() if paused]
+    for one, other in pairs + list(itertools.combinations(held_up, 2)):
+        both = sorted(one + other, key=lambda step: step.time)
+        first = one[0].task
+        changed = {name for step in both if step.time > began for name in step.statement.writes}
+        suspicions = {name: _suspicion(name, both, first, pause) for name in changed}
+        if most := max(suspicions.values(), default=0):
+            variables = {name for name, suspicion in suspicions.items() if suspicion == most}
+            yield Race(pause, first, both, variables, most)
+
+
+def _turns(steps: list[Step], names: set[str]) -> list[list[Step]]:
+    """Return the steps that use these variables, with a new list wherever the thread changes."""
+    uses = (step for step in steps if names & (step.statement.reads | step.statement.writes))
+    return [list(turn) for _, turn in itertools.groupby(uses, key=lambda step: step.task)]
+
+
+def _suspicion(name: str, steps: list[Step], first: Task, pause: Pause) -> int:
+    """Tell how much the uses of a variable by two threads look like a race; 0 for not at all."""
+    turns = _turns(steps, {name})
+    uses = [step for turn in turns for step in turn]
+    changes = [step for step in uses if name in step.statement.writes]
+    is_interleaved = len(turns) > 2
+    is_changed_meanwhile = first is pause.task and any(
+        step.task is not first and step.time < pause.fault.time + pause.seconds for step in changes
+    )
+    is_stale = is_changed_meanwhile and uses[-1].task is first
+    is_read = any(name in step.statement.reads for step in uses)
+    if not is_read or not (is_interleaved or is_stale):
+        return 0
+    return 2 * is_interleaved + is_changed_meanwhile + len({step.task for step in changes})
+
+
+def _shown(race: Race) -> list[Step]:
+    """Return the statement that the pause has delayed, and a few that use contested variables."""
+    pause = race.pause
+    kept = [step for step in race.steps if step.task is pause.task and step.time > pause.fault.time]
+    del kept[1:]
+    for turn in _turns(race.steps, race.variables):
+        # Of each turn: the last read before its first change, and that change.
+        changes = [step for step in turn if step.statement.writes & race.variables]
+        reads = turn[: turn.index(changes[0])] if changes else turn
+        kept += reads[-1:] + changes[:1]
+    return [step for step in race.steps if step in kept[:_SHOWN]]
+
+
+def rows(race: Race, program: Program) -> list[str]:
+    """Return the statements of the two threads in their order, in a column for each."""
+    pause = race.pause
+    steps = _shown(race)
+    titles = {step.task is race.first: title_of(step.task, step.serves) for step in race.steps}
+    indent = max(_INDENT, len(titles[True]) + 3)
+    files = {step.statement.file for step in steps}
+
+    def row(step: Step) -> str:
+        statement = step.statement
+        margin = "" if step.task is race.first else " " * indent
+        file = f"{statement.file}:" if len(files) > 1 else ""
+        return f"{margin}{file}{statement.line}  {program.text(statement)}"
+
+    if race.first is pause.task:
+        split = sum(step.time <= pause.fault.time for step in steps)
+        gap = f"(paused for {pause.seconds * 1000:.0f} ms)"
+    else:
+        split = len(_turns(steps, race.variables)[0]) if steps[0].task is race.first else 0
+        gap = "(has to wait)"
+    functions = ", ".join(dict.fromkeys(step.statement.function for step in steps))
+    return [
+        f"{titles[True]:<{indent}}{titles[False]}",
+        *map(row, steps[:split]),
+        gap,
+        *map(row, steps[split:]),
+        f"These lines are in {functions}{f' of {min(files)}' if len(files) == 1 else ''}.",
+    ]

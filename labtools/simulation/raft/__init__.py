@@ -1,0 +1,16 @@
+"""`labs simulate`: search a student's Raft cluster for bugs of timing.
+
+lab.py       the student's folder, made ready to run
+mix.py       which faults a seed has, and how many
+cluster.py   the servers of a run: their starts and crashes
+calls.py     hands their calls to labtools.rules
+links.py     makes calls late, loses and repeats them, and cuts servers off
+clients.py   writes, reads and suspends
+attacks.py   aims these faults at leaders and at replies
+findings.py  what can be found
+run.py       one run, from the start to its verdict
+screen.py    a finding in 40 rows
+runner.py    what a worker does
+search.py    many runs, and the shrinking of a finding
+cli.py       the command
+"""

@@ -1,0 +1,219 @@
+"""Aim faults at the moments at which Raft is easiest to get wrong, and scatter some more.
+
+To lose a write as in Figure 8 of the paper, three leaders in a row must each be cut off at the
+right moment. Faults at random times hardly ever do that.
+"""
+
+import math
+from collections import Counter
+from dataclasses import dataclass
+from functools import partial
+
+from labtools.grading.checks.lab06.programs.messages import agrees
+from labtools.grading.checks.lab06.programs.server import VOTE
+from labtools.rules.raft_entries import Append
+from labtools.simulation.chance import Fault, Faults, Seed
+from labtools.simulation.program import Program
+from labtools.simulation.raft.calls import Call
+from labtools.simulation.raft.clients import REQUEST, SUSPENSION, Clients
+from labtools.simulation.raft.cluster import CRASH, Cluster
+from labtools.simulation.raft.links import NETWORK, Cut, Links
+from labtools.simulation.raft.mix import Mix
+from labtools.simulation.scheduler import Scheduler, Task
+from labtools.simulation.statements import Statement
+
+_ELECTED = "as soon as it leads"
+_APPENDED = "as it sends a new entry"
+_COMMITTED = "as it tells of a commit"
+_ACKNOWLEDGED = "just after a write has succeeded"
+_LATER = ""
+_FILE_WORDS = {"dump", "flush", "fsync", "open", "rename", "replace", "truncate", "write"}
+_NEAR_FILES = 10  # times as many statements are deadly in a function with one of these words
+_LONGEST_CUT = 1.5  # s
+
+
+@dataclass
+class _Reign:
+    """A leader's term."""
+
+    leader: str
+    term: int
+    moment: str  # at which it is attacked
+    is_attacked: bool = False
+
+
+def _deadly_statements(program: Program, seed: Seed, share: float) -> set[Statement]:
+    """Return the statements before which a server may crash."""
+    statements = program.statements if share else []
+    savers = {statement.function for statement in statements if statement.reads & _FILE_WORDS}
+    return {
+        statement
+        for statement in statements
+        if seed.chooses(share * (_NEAR_FILES if statement.function in savers else 1), statement.key)
+    }
+
+
+class Attacks:
+    def __init__(
+        self,
+        scheduler: Scheduler,
+        program: Program,
+        faults: Faults,
+        mix: Mix,
+        lab: str,
+        cluster: Cluster,
+        links: Links,
+        clients: Clients,
+    ) -> None:
+        self.deadly = _deadly_statements(program, faults.seed, mix.deadly)
+        self._scheduler = scheduler
+        self._program = program
+        self._faults = faults
+        self._mix = mix
+        self._lab = lab
+        self._cluster = cluster
+        self._links = links
+        self._clients = clients
+        self._reign = _Reign("", -1, _LATER, is_attacked=True)
+        self._deposed = ""  # the leader before this one
+        self._until_next_leader: list[Cut] = []
+        self._commit = 0  # the highest index that a leader has called committed
+        self._has_begun = False
+        self._visits: Counter[tuple[str, Statement]] = Counter()
+        self._promising: set[object] = set()  # AppendEntries with entries
+
+    def begin(self) -> None:
+        """Scatter outages and requests over the time of faults."""
+        self._has_begun = True
+        for rate, action in (self._mix.outages, self._outage), (self._mix.requests, self._request):
+            count = math.ceil(rate * self._mix.seconds)
+            for number in range(count):
+                delay = self._faults.chance.between(0, self._mix.seconds, action.__name__, number)
+                self._scheduler.after(delay, partial(action, number))
+
+    def _outage(self, number: int) -> None:
+        lane = self._faults.chance.pick(self._cluster.lanes, "victim", number)
+        if cut := self._strike(lane, 1, "", ("outage", number)):
+            duration = cut.fault.chance.between(0.1, 0.8, "duration")
+            self._scheduler.after(duration, partial(self._links.heal, cut))
+
+    def _request(self, number: int) -> None:
+        if not (fault := self._faults.draw(1, REQUEST, number)):
+            return
+        lane = fault.chance.pick([self._clients.leader, *self._cluster.lanes], "lane")
+        if fault.chance.number("reads") < 0.4:
+            self._clients.read(fault, lane)
+        else:
+            self._clients.write(fault, fault.chance.pick((lane, self._clients.leader), "writes"))
+
+    def _strike(self, lane: str, probability: float, when: str, key: object) -> Cut | None:
+        """Perhaps cut a server off, suspend it, or crash it; return the cut, if it is one."""
+        kinds = [NETWORK] * 5 + [SUSPENSION] * self._clients.can_suspend
+        kinds += [CRASH] * 2 * (self._lab == "6c")
+        kind = self._faults.chance.pick(kinds, "weapon", key)
+        if not (fault := self._faults.draw(probability, kind, key)):
+            return None
+        if kind == SUSPENSION:
+            self._clients.suspend(fault, lane, when)
+        elif kind == CRASH:
+            self._crash(fault, lane, when)
+        else:
+            other = fault.chance.pick(self._cluster.lanes, "companion")
+            is_pair = len(self._cluster.lanes) > 3 and other != lane
+            return self._links.cut(fault, [lane, other] if is_pair else [lane], when)
+        return None
+
+    # Leaders
+
+    def see_heartbeat(self, leader: str, term: int) -> None:
+        """Take an AppendEntries that is about to set out."""
+        if term <= self._reign.term:
+            return
+        chance = self._faults.chance
+        moments = [_ELECTED, _LATER]
+        if self._lab != "6":
+            moments += [_ELECTED, _APPENDED, _COMMITTED, _COMMITTED, _ACKNOWLEDGED]
+        self._deposed = self._reign.leader
+        self._reign = _Reign(leader, term, chance.pick(moments, "moment", term))
+        self._clients.leader = leader
+        for cut in self._until_next_leader:
+            delay = cut.fault.chance.pick((0, 0, 0.1, 0.3), "healing")
+            self._scheduler.after(delay, partial(self._links.heal, cut))
+        self._until_next_leader.clear()
+        self._greet(leader, term)
+        # A leader that never comes to its moment is attacked all the same.
+        patience = chance.between(0.02, 0.3, term) if self._reign.moment == _LATER else 0.4
+        self._scheduler.after(patience, partial(self._attack, self._reign, _LATER))
+        self._reach(leader, _ELECTED)
+
+    def _greet(self, leader: str, term: int) -> None:
+        """Let clients be the first to call a new leader."""
+        if self._lab == "6" or not self._mix.attack:
+            return
+        if fault := self._faults.draw(0.6, REQUEST, "first write", term):
+            self._clients.write(fault, leader, retries=self._lab == "6c")
+        if self._lab == "6c" and (fault := self._faults.draw(0.5, REQUEST, "first read", term)):
+            self._clients.read(fault, leader)
+
+    def see_append(self, lane: str, append: Append) -> None:
+        """Take what the rules have read in an AppendEntries, before it sets out."""
+        if lane != append.call.sender:
+            return
+        self.see_heartbeat(lane, append.term)
+        if append.entries:
+            self._promising.add(append.call)
+        if any(entry.first is append.call and entry.text for entry in append.entries):
+            self._reach(lane, _APPENDED)
+        if append.commit > self._commit:
+            self._commit = append.commit
+            self._reach(lane, _COMMITTED)
+
+    def see_write(self, key: str, lane: str) -> None:
+        """Take a write that has succeeded at a server."""
+        self._reach(lane, _ACKNOWLEDGED)
+        occasion, _ = self._faults.occasion("written")
+        is_asked = self._deposed and self._lab == "6c"
+        if is_asked and (fault := self._faults.draw(0.5, REQUEST, occasion)):
+            self._clients.read(fault, self._deposed, key)
+
+    def _reach(self, lane: str, moment: str) -> None:
+        if (lane, moment) == (self._reign.leader, self._reign.moment):
+            self._attack(self._reign, moment)
+
+    def _attack(self, reign: _Reign, moment: str) -> None:
+        if reign.is_attacked or reign is not self._reign:
+            return
+        reign.is_attacked = True
+        if cut := self._strike(reign.leader, self._mix.attack, moment, ("reign", reign.term)):
+            self._until_next_leader.append(cut)
+            self._scheduler.after(_LONGEST_CUT, partial(self._links.heal, cut))
+
+    # Crashes
+
+    def see_reply(self, call: Call) -> None:
+        """Take a reply that has set out. What it promises must be on the disk by now."""
+        if not self._mix.crash or not agrees(call.reply):
+            return
+        if call.name in (VOTE, "SetVal", "CompareAndSet") or call in self._promising:
+            occasion, _ = self._faults.occasion(f"{call.receiver} replies")
+            if fault := self._faults.draw(self._mix.crash, CRASH, occasion):
+                self._crash(fault, call.receiver, f"just after its reply to {call.method.name}")
+
+    def see_statement(self, task: Task, statement: Statement) -> None:
+        if statement not in self.deadly or not self._has_begun:
+            return
+        lane = task.process.name
+        self._visits[lane, statement] += 1
+        visit = self._visits[lane, statement]
+        # Without the divisor, most crashes would come in loops that only poll.
+        if fault := self._faults.draw(0.3 / visit, CRASH, lane, statement.key, visit):
+            where = f"{statement.file}:{statement.line} `{self._program.text(statement)}`"
+            self._cluster.crash(fault, lane, f"in {statement.function}, before {where}")
+
+    def _crash(self, fault: Fault, lane: str, when: str) -> None:
+        server = self._cluster.servers[lane]
+        if last := server.last_statement:
+            where = f"{last.file}:{last.line} `{self._program.text(last)}`"
+            when = f"{when}, after {where}" if when else f"after {where}"
+        if not server.is_dead:
+            self._cluster.crash(fault, lane, when)

@@ -1,0 +1,194 @@
+"""Search a Raft cluster for bugs of timing, or repeat one run: labs simulate lab6
+
+Exit status 1: a finding. 0: none. 2: the program cannot be simulated.
+"""
+
+import argparse
+import math
+import os
+import re
+import signal
+import sys
+import tempfile
+import time
+from functools import partial
+from pathlib import Path
+
+from tqdm import tqdm
+
+from labtools.catalog import HAS_SOLUTIONS, plain_folder
+from labtools.common import system
+from labtools.common.arguments import Parser
+from labtools.grading.commands.cli import typed
+from labtools.grading.reports.words import counted, plain
+from labtools.grading.runner.budget import cores
+from labtools.launcher.lab_folder import NotRunnable
+from labtools.simulation.chance import NAME_LENGTH, Seed
+from labtools.simulation.debugger import QUIT
+from labtools.simulation.raft.lab import Lab, prepare
+from labtools.simulation.raft.run import Plan
+from labtools.simulation.raft.runner import Result, Runner
+from labtools.simulation.raft.screen import WIDTH
+from labtools.simulation.raft.search import CannotSimulate, Search, Tally
+from labtools.simulation.workers import HANG, WorkerEnded, Workers
+
+_NO_FAULTS = "none"
+_INTERRUPTED = 130
+
+
+def _seed(text: str) -> Seed:
+    if not re.fullmatch(r"[0-9]+(\.[0-9]+)*", text):
+        raise argparse.ArgumentTypeError(f"expected a seed such as 14 or 14.3, not {text!r}")
+    return Seed(text)
+
+
+def _fault_names(text: str) -> list[str]:
+    names = [] if text == _NO_FAULTS else text.split(",")
+    if not all(re.fullmatch(rf"[a-z2-7]{{{NAME_LENGTH}}}", name) for name in names):
+        raise argparse.ArgumentTypeError(f"{text!r} is not a list that a finding has printed")
+    return names
+
+
+def parse_args(argv: list[str] | None) -> argparse.Namespace:
+    parser = Parser(
+        "simulate",
+        "Run your own lab 6, 6b or 6c in virtual time, with many faults, to find bugs of timing.",
+        "lab6 --seconds 60",
+    )
+    add = parser.add_argument
+    add("folder", nargs="?", type=Path, help="your lab (default: the plain solution of lab 6)")
+    add("--seconds", type=float, default=20, help="how long to search (default: %(default)s)")
+    add("--seed", type=_seed, help="play only this run; a breakpoint() stops in it")
+    add(
+        "--faults", type=_fault_names, help="with --seed: allow only these, as a finding lists them"
+    )
+    add("--verbose", "-v", action="store_true", help="list all calls and prints of the run")
+    args = parser.parse_args(argv)
+    if not args.folder and not HAS_SOLUTIONS:
+        parser.error("name the folder with your programs, such as lab6")
+    if not 0 < args.seconds < math.inf:
+        parser.error(f"--seconds: a number above 0, not {args.seconds:g}")
+    if args.faults is not None and args.seed is None:
+        parser.error("--faults needs the --seed of its run")
+    return args
+
+
+def _search(search: Search, lab: Lab, args: argparse.Namespace) -> int:
+    began = time.monotonic()
+    tqdm.monitor_interval = 0  # Its thread would outlive the bar.
+    form = "{desc} |{bar}| {n:.0f} of {total:g} s"
+    with tqdm(total=args.seconds, disable=None, leave=False, bar_format=form) as bar:
+
+        def show_progress() -> None:
+            bar.set_description_str(f"Lab {lab.name}: {_tried(search.tally)}", refresh=False)
+            bar.update(min(time.monotonic() - began, args.seconds) - bar.n)
+
+        try:
+            found = search.find(args.seconds, show_progress)
+        except KeyboardInterrupt:
+            bar.close()
+            print(f"Stopped after {_tried(search.tally)}.")
+            return _INTERRUPTED
+        if found:
+            bar.set_description_str("Found a bug; taking away the faults that it does not need")
+            plan = search.shrink(search.simplify(found))
+    if not found:
+        _print_nothing_found(search.tally, lab)
+        return 0
+    shown = search.show(plan, is_verbose=args.verbose)
+    if not shown.rule:
+        raise CannotSimulate(
+            "two runs of one seed differ, so it uses something that is not simulated"
+        )
+    _print_finding(shown, args, f", after {counted(search.tally.runs, 'run')}")
+    return 1
+
+
+def _repeat(search: Search, args: argparse.Namespace) -> int:
+    plan = search.plan(args.seed, args.faults)
+    # This run has no breakpoints, so it can be ended if it hangs.
+    first = search.play(plan)
+    if first.rule and args.faults is None:
+        plan = search.shrink(first)
+    shown = search.show(plan, is_repeat=True, is_verbose=args.verbose)
+    if shown.rule:
+        _print_finding(shown, args)
+        return 1
+    print(f"This run shows nothing wrong in its {shown.seconds:.1f} s of virtual time.")
+    print(f"A change to the code can change a run, so search again: {_command(args)}")
+    return 0
+
+
+def _tried(tally: Tally) -> str:
+    return f"{counted(tally.runs, 'run')}, {tally.seconds:.0f} s of virtual time"
+
+
+def _print_nothing_found(tally: Tally, lab: Lab) -> None:
+    print(f"Nothing found in lab {lab.name}: {_tried(tally)}.")
+    print("That proves nothing: a rarer bug needs more runs. --seconds makes the search longer.")
+    if tally.is_excused:
+        print(
+            "Remark: votes compare the last index before the last term. R10 of lab 6b accepts that,"
+            "\nbut it can lose committed entries, so those runs were not judged to their end."
+        )
+
+
+def _print_finding(result: Result, args: argparse.Namespace, after: str = "") -> None:
+    if args.verbose:
+        print()
+    print(f"FAIL  {result.rule}{after}"[:WIDTH], "", *result.rows, "", sep="\n")
+    print("The same run again, also with a breakpoint(); --verbose shows all calls and prints:")
+    print(_command_for(result.plan, args))
+
+
+def _command(args: argparse.Namespace, *options: str) -> str:
+    return typed(["simulate", *([args.folder] if args.folder else []), *options])
+
+
+def _command_for(plan: Plan, args: argparse.Namespace) -> str:
+    seed = "--seed", str(plan.seed)
+    command = _command(args, *seed, "--faults", ",".join(plan.allowed or []) or _NO_FAULTS)
+    # The seed alone gives the same, but only after the run has been shrunk again.
+    is_given = args.faults is not None
+    return command if len(command) <= WIDTH or is_given else _command(args, *seed)
+
+
+def _why_ended(stack: str, lab: Lab) -> str:
+    """Return a line about a worker that has ended, from the stack trace that it has left."""
+    if not stack:
+        return "Python has crashed while it ran the program"
+    frames = re.findall(r'File "(.*)", line (\d+)', stack)
+    own = (
+        f"{Path(file).relative_to(lab.home).as_posix()}:{line}"
+        for file, line in frames
+        if file.startswith(f"{lab.home}{os.sep}")
+    )
+    return f"{next(own, lab.script)} has not returned for {HANG:g} s of real time"
+
+
+def _simulate(args: argparse.Namespace, spare: Path) -> int:
+    lab = prepare(args.folder or plain_folder(6), spare)
+    count = max(1, round(cores())) if args.seed is None else 1
+    with Workers(count, spare, partial(Runner, lab)) as workers:
+        try:
+            search = Search(workers, lab.name)
+            return _search(search, lab, args) if args.seed is None else _repeat(search, args)
+        except WorkerEnded as ended:
+            raise CannotSimulate(_why_ended(str(ended), lab)) from None
+
+
+def main(argv: list[str] | None = None) -> int:
+    args = parse_args(argv)
+    system.on_stop(signal.default_int_handler)  # Each stop signal must end the workers.
+    try:
+        with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as spare:
+            return _simulate(args, Path(spare))
+    except CannotSimulate as error:
+        if str(error) == QUIT:
+            return _INTERRUPTED
+        print(plain(f"labs simulate: cannot simulate this program: {error}"), file=sys.stderr)
+    except (NotRunnable, OSError) as error:
+        print(f"labs simulate: {error}", file=sys.stderr)
+    except KeyboardInterrupt:
+        return _INTERRUPTED
+    return 2

@@ -1,0 +1,160 @@
+"""The clients of a run: they write, read, retry, and suspend servers."""
+
+import itertools
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+from google.protobuf.message import Message
+from grpc import StatusCode
+
+from labtools.author import fill, flat, unfold
+from labtools.grading.checks.lab06.programs.messages import agrees
+from labtools.rules.batch import CLIENT
+from labtools.simulation.chance import Fault
+from labtools.simulation.network import Rpc
+from labtools.simulation.raft.calls import Method, brief
+from labtools.simulation.raft.cluster import Cluster
+from labtools.simulation.scheduler import running
+from labtools.simulation.world import World
+
+REQUEST = "request"
+SUSPENSION = "suspension"
+_KEYS = "x", "x", "y"
+_LOCK = "lock"  # Only this key gets CompareAndSet, after which unconfirmed reads are not judged.
+_MOST_WRITES = 3  # at once; each without a result makes the search for an order longer
+_TRY_TIME = 2.5  # s
+_RETRY_PAUSE = 0.05  # s
+
+
+@dataclass
+class _Session:
+    """A client of lab 6c, which has one write at a time."""
+
+    client_id: int
+    sequence: int = 0
+
+
+class Clients:
+    """Each request has a thread of its own, so that taking one away delays no other.
+
+    Args:
+        on_written: gets the key and the server of each write that has succeeded.
+    """
+
+    def __init__(
+        self,
+        world: World,
+        cluster: Cluster,
+        methods: dict[str, Method],
+        has_sessions: bool,
+        on_written: Callable[[str, str], None],
+    ) -> None:
+        self.leader = cluster.lanes[0]  # as far as anybody knows
+        self.values: dict[str, str] = {}  # the last that was written with success
+        self._world = world
+        self._cluster = cluster
+        self._methods = {method.name: method for method in methods.values()}
+        self._has_sessions = has_sessions
+        self._on_written = on_written
+        self._process = world.add(CLIENT, CLIENT, [])
+        self._writing = 0
+        self._idle: list[_Session] = []
+        self._ids = itertools.count(1)
+        self._numbers = itertools.count(1)
+
+    @property
+    def can_suspend(self) -> bool:
+        return "Suspend" in self._methods
+
+    def suspend(self, fault: Fault, lane: str, when: str = "") -> None:
+        seconds = fault.chance.pick((1, 1, 2), "seconds")
+        fault.text = f"a client suspends {lane} for {seconds} s {when}".strip()
+        self._start(partial(self._call, "Suspend", lane, self._filled("Suspend", seconds)))
+
+    def write(self, fault: Fault, lane: str, retries: bool = True) -> None:
+        if self._writing == _MOST_WRITES:
+            return
+        key = fault.chance.pick(_KEYS + (_LOCK,) * 3 * self._has_sessions, "key")
+        name = "CompareAndSet" if key == _LOCK else "SetVal"
+        session = self._session()
+        request = self._write_request(name, key, session)
+        fault.text = f"a client asks {lane}: {self._in_words(name, request)}"
+        # Without sessions a retry writes again, which hides a write that was lost.
+        tries = 6 if self._has_sessions else fault.chance.pick((1, 1, 3), "tries")
+        self._writing += 1
+        self._start(partial(self._write, name, request, session, lane, tries if retries else 1))
+
+    def read(self, fault: Fault, lane: str, key: str = "") -> None:
+        key = key or fault.chance.pick([*self.values] or _KEYS, "key")
+        if "GetVal" in self._methods:
+            request = self._filled("GetVal", key)
+            fault.text = f"a client asks {lane}: {self._in_words('GetVal', request)}"
+            self._start(partial(self._call, "GetVal", lane, request))
+
+    def read_all(self, lanes: list[str]) -> None:
+        """Ask these servers for each key."""
+        for key, lane in itertools.product(self.values, lanes) if "GetVal" in self._methods else ():
+            self._start(partial(self._call, "GetVal", lane, self._filled("GetVal", key)))
+
+    def write_at_last(self, then: Callable[[], None]) -> None:
+        """Try to write until that succeeds."""
+
+        def persist() -> None:
+            lanes = itertools.cycle(self._cluster.lanes)
+            session = self._session()
+            request = self._write_request("SetVal", "end", session)
+            lane = self.leader
+            while not agrees(self._call("SetVal", lane, request)):
+                running().wait(2 * _RETRY_PAUSE)
+                lane = self.leader if lane != self.leader else next(lanes)
+            then()
+
+        self._start(persist)
+
+    def _start(self, work: Callable[[], object]) -> None:
+        self._process.spawn("a client", work)
+
+    def _session(self) -> _Session:
+        session = self._idle.pop() if self._idle else _Session(next(self._ids))
+        session.sequence += 1
+        return session
+
+    def _write_request(self, name: str, key: str, session: _Session) -> Message:
+        value = f"v{next(self._numbers)}"  # Each is new, so a read tells which write it has seen.
+        if not self._has_sessions:
+            return self._filled(name, key, value)
+        fields: dict[str, Any] = {"key": key, "value": value, **vars(session)}
+        if name == "CompareAndSet" and key in self.values:
+            fields["expected"] = self.values[key]
+        return self._methods[name].request(**fields)
+
+    def _write(self, name: str, request: Any, session: _Session, lane: str, tries: int) -> None:
+        for attempt in range(tries):
+            reply = self._call(name, lane, request)
+            if agrees(reply):
+                key, value = flat(unfold(request))[:2]
+                if getattr(reply, "swapped", True):
+                    self.values[str(key)] = request.value if self._has_sessions else str(value)
+                self._idle.append(session)
+                self._on_written(str(key), lane)
+                break
+            running().wait(_RETRY_PAUSE * 2**attempt)
+            lane = self.leader
+        self._writing -= 1
+
+    def _call(self, name: str, lane: str, request: Message) -> Message | None:
+        """Return the reply, or None if the call has failed."""
+        method = self._methods[name]
+        port = self._cluster.port_of(lane)
+        rpc = Rpc(self._process, port, method.path, request.SerializeToString(), _TRY_TIME)
+        self._world.network.send(rpc)
+        outcome = rpc.wait()
+        return method.reply.FromString(outcome.data) if outcome.code is StatusCode.OK else None
+
+    def _filled(self, name: str, *values: object) -> Message:
+        return fill(self._methods[name].descriptor.input_type, values)
+
+    def _in_words(self, name: str, request: Message) -> str:
+        return f"{self._methods[name].descriptor.name}({brief(request, CLIENT)})"

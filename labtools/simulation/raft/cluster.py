@@ -1,0 +1,97 @@
+"""The servers of a run: their starts, and in lab 6c their crashes."""
+
+from collections import Counter
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+
+from labtools.simulation.chance import Fault, Faults
+from labtools.simulation.process import Process
+from labtools.simulation.raft.lab import FIRST_PORT
+from labtools.simulation.world import World
+
+CRASH = "crash"
+_SPREAD = 0.02  # s within which the servers are started
+_DOWNTIMES = 0.003, 0.05, 0.4  # s
+
+
+class Cluster:
+    """`servers` has the latest process of each lane, which may be dead.
+
+    Args:
+        form: the arguments of a server, with {id}.
+        on_start: is told of each process before it runs, and whether it is a restart.
+    """
+
+    def __init__(
+        self,
+        world: World,
+        faults: Faults,
+        size: int,
+        form: str,
+        has_disk: bool,
+        on_start: Callable[[Process, bool], None],
+    ) -> None:
+        self.lanes = [f"server {number}" for number in range(size)]
+        self.servers: dict[str, Process] = {}
+        self._world = world
+        self._chance = faults.chance
+        self._form = form
+        self._has_disk = has_disk
+        self._on_start = on_start
+        self._lives: Counter[str] = Counter()
+        for number, lane in enumerate(self.lanes):
+            world.network.owners[FIRST_PORT + number] = lane
+            delay = self._chance.between(0, _SPREAD, "start", lane)
+            world.scheduler.after(delay, partial(self._start, lane))
+
+    def port_of(self, lane: str) -> int:
+        """Return the port on which a server has last listened, or else the one that it was given."""
+        return [port for port, owner in self._world.network.owners.items() if owner == lane][-1]
+
+    def crash(self, fault: Fault, lane: str, where: str) -> None:
+        """Kill a server, and start it again soon. The fault may make that a power cut, or hit all.
+
+        Args:
+            where: when or where it comes, as the end of a sentence.
+        """
+        loses_power = fault.chance.number("power") < 0.5
+        hits_all = fault.chance.number("all") < 0.2
+        downtime = fault.chance.pick(_DOWNTIMES, "downtime")
+        losses = []
+        for server in list(self.servers.values()) if hits_all else [self.servers[lane]]:
+            if not server.is_dead:
+                losses += self._kill(server, loses_power)
+                self._world.scheduler.after(downtime, partial(self._start, server.name))
+        deed = "loses its power" if loses_power else "is killed"
+        others = ", and so do all others" if loses_power else ", and so are all others"
+        fault.text = f"{lane} {deed} {where}{others if hits_all else ''}"
+        if losses:
+            fault.text += f"; unsynced changes to {', '.join(dict.fromkeys(losses))} are lost"
+        fault.text += f"; restart after {downtime * 1000:.0f} ms"
+
+    def _kill(self, server: Process, loses_power: bool) -> list[str]:
+        """Return the files that lose something."""
+        assert server.disk
+        server.kill()
+        self._lives[server.name] += 1
+        with self._world.unguarded():
+            return server.disk.after_crash(self._data_of(server.name), loses_power)
+
+    def _data_of(self, lane: str) -> Path:
+        return (
+            self._world.folder / "simulated-data" / f"{self.lanes.index(lane)}.{self._lives[lane]}"
+        )
+
+    def _start(self, lane: str) -> None:
+        arguments = self._form.format(id=self.lanes.index(lane)).split()
+        data = self._data_of(lane) if self._has_disk else None
+        if data:
+            arguments += ["--data-dir", str(data)]
+            self._world.has_changed_folder = True
+            data.parent.mkdir(exist_ok=True)
+        seed = self._chance.digest(lane, self._lives[lane]).hex()
+        is_restart = lane in self.servers
+        self.servers[lane] = self._world.add(lane, seed, arguments, data)
+        self._on_start(self.servers[lane], is_restart)
+        self._world.start(self.servers[lane])

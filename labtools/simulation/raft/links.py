@@ -1,0 +1,162 @@
+"""The network between the servers: it delays, loses and repeats calls, and cuts servers off."""
+
+from dataclasses import dataclass, field
+from functools import partial
+
+from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
+from labtools.rules.batch import CLIENT
+from labtools.simulation.chance import Fault, Faults
+from labtools.simulation.network import Packet
+from labtools.simulation.raft.calls import Call, who
+from labtools.simulation.raft.mix import Mix
+from labtools.simulation.world import World
+
+NETWORK = "network"
+_LATENCY = 0.0002, 0.001  # s, without a fault
+_SILENCE = 0.005, 0.3, 1.0  # s until a sender learns that its connection is broken
+_LONGEST_HOLD = 1.5  # s
+
+
+@dataclass(eq=False)
+class Cut:
+    """These servers reach only each other, and clients."""
+
+    lanes: list[str]
+    fault: Fault
+
+
+@dataclass(eq=False)
+class _Hold:
+    """Packets that wait for a request like the first one's: a rival's, or its sender's next."""
+
+    fault: Fault
+    first: Call
+    is_for_rival: bool
+    packets: list[tuple[Packet, float]] = field(default_factory=list)  # each with its latency
+
+    def awaits(self, request: Call) -> bool:
+        if request.name != self.first.name:
+            return False
+        if self.is_for_rival:
+            return request.sender != self.first.sender and request.term >= self.first.term
+        return request.sender == self.first.sender and request.term > self.first.term
+
+
+class Links:
+    def __init__(self, world: World, faults: Faults, mix: Mix) -> None:
+        self._world = world
+        self._faults = faults
+        self._mix = mix
+        self._cuts: list[Cut] = []
+        self._holds: dict[str, _Hold] = {}
+        self._decided: set[str] = set()  # the keys of packets that are held, or never will be
+        self._first_candidates: dict[int, str] = {}  # by term
+
+    def cut(self, fault: Fault, lanes: list[str], when: str = "") -> Cut:
+        companions = "".join(f", together with {lane}" for lane in lanes[1:])
+        fault.text = f"{lanes[0]} is cut off {when}".strip() + companions
+        self._cuts.append(Cut(lanes, fault))
+        return self._cuts[-1]
+
+    def heal(self, cut: Cut) -> None:
+        if cut in self._cuts:
+            self._cuts.remove(cut)
+            cut.fault.text += f", until {self._world.scheduler.now:.3f} s"
+
+    def heal_all(self) -> None:
+        for cut in list(self._cuts):
+            self.heal(cut)
+
+    def carry(self, packet: Packet, call: Call) -> bool:
+        """Send a packet on its way; return False if it is lost."""
+        is_reply = packet.outcome is not None
+        link = f"{call.sender} {call.receiver} {call.name} {is_reply} {call.is_copy}"
+        occasion, _ = self._faults.occasion(link)
+        latency = self._faults.chance.between(*_LATENCY, occasion)
+        if self._holds and not is_reply:
+            self._release_for(call)
+        is_spared = call.sender == call.receiver or call.name == "Suspend" or call.error
+        if is_spared or call.is_copy or self._faults.are_over:
+            self._world.network.deliver(packet, latency)
+        elif self._is_cut(call) or self._loses(call, is_reply, occasion):
+            self._world.network.drop(packet, self._faults.chance.pick(_SILENCE, occasion, "lost"))
+            return False
+        elif hold := self._hold_for(call, is_reply):
+            hold.packets.append((packet, latency))
+        else:
+            self._world.network.deliver(packet, latency + self._delay(call, is_reply, occasion))
+            if not is_reply:
+                self._repeat(packet, call, occasion)
+        return True
+
+    def _is_cut(self, call: Call) -> bool:
+        return call.sender != CLIENT and any(
+            (call.sender in cut.lanes) != (call.receiver in cut.lanes) for cut in self._cuts
+        )
+
+    def _loses(self, call: Call, is_reply: bool, occasion: str) -> bool:
+        probability = self._mix.loss
+        if is_reply and call.sender == CLIENT and call.name != "GetVal":
+            probability = max(probability, self._mix.lost_answer)
+        if fault := self._faults.draw(probability, NETWORK, "loss", occasion):
+            fault.text = f"{_packet_in_words(call, is_reply)} is lost"
+        return fault is not None
+
+    def _delay(self, call: Call, is_reply: bool, occasion: str) -> float:
+        if not (fault := self._faults.draw(self._mix.delay, NETWORK, "delay", occasion)):
+            return 0.0
+        delay = fault.chance.between(0.1, 1) * self._mix.longest_delay
+        fault.text = f"{_packet_in_words(call, is_reply)} takes {delay * 1000:.0f} ms"
+        return delay
+
+    def _repeat(self, request: Packet, call: Call, occasion: str) -> None:
+        if fault := self._faults.draw(self._mix.repeat, NETWORK, "repeat", occasion):
+            delay = fault.chance.pick((0, 0.1, 1), "when") * self._mix.longest_delay
+            fault.text = f"{_packet_in_words(call, False)} is repeated after {delay * 1000:.0f} ms"
+            self._world.network.repeat(request, delay)
+
+    # Blind delays rarely end at just the wrong moment, so some packets wait for it.
+
+    def _hold_for(self, call: Call, is_reply: bool) -> _Hold | None:
+        if call.name != VOTE and not (call.name == APPEND and is_reply and self._mix.stale_reply):
+            return None
+        # To hold the replies of all followers would only stop the leader.
+        follower = call.receiver if call.name == APPEND else ""
+        key = f"{call.sender} {call.term} {call.name} {is_reply} {follower}"
+        if key not in self._decided:
+            self._decided.add(key)
+            if hold := self._stale_reply(call, key) if is_reply else self._split_vote(call, key):
+                self._holds[key] = hold
+                self._world.scheduler.after(_LONGEST_HOLD, partial(self._release, key))
+        return self._holds.get(key)
+
+    def _split_vote(self, call: Call, key: str) -> _Hold | None:
+        is_first = self._first_candidates.setdefault(call.term, call.sender) == call.sender
+        if not is_first or not (fault := self._faults.draw(self._mix.split_vote, NETWORK, key)):
+            return None
+        fault.text = f"{call.sender} asks for votes in term {call.term}; its requests are delayed"
+        return _Hold(fault, call, is_for_rival=True)
+
+    def _stale_reply(self, call: Call, key: str) -> _Hold | None:
+        if not (fault := self._faults.draw(self._mix.stale_reply, NETWORK, key)):
+            return None
+        follower = f" of {call.receiver}" if call.name == APPEND else ""
+        asked = f"{call.method.name} of {call.sender} in term {call.term}"
+        fault.text = f"the replies{follower} to {asked} are delayed"
+        return _Hold(fault, call, is_for_rival=False)
+
+    def _release_for(self, request: Call) -> None:
+        for key in [key for key, hold in self._holds.items() if hold.awaits(request)]:
+            self._release(key)
+
+    def _release(self, key: str) -> None:
+        if hold := self._holds.pop(key, None):
+            hold.fault.text += f" until {self._world.scheduler.now:.3f} s"
+            for packet, latency in hold.packets:
+                self._world.network.deliver(packet, latency)
+
+
+def _packet_in_words(call: Call, is_reply: bool) -> str:
+    if is_reply:
+        return f"the reply of {call.receiver} to {call.method.name} of {who(call.sender)}"
+    return f"{call.method.name} from {who(call.sender)} to {call.receiver}"

@@ -1,0 +1,78 @@
+"""Which faults a seed has, and how many.
+
+A run with all kinds of faults at once gets nowhere, and a bug may need some kinds to be absent. So
+each seed leaves most kinds out (swarm testing: Groce et al., 2012). Runs are short, since a finding
+in the first seconds needs few faults to be repeated.
+"""
+
+from dataclasses import dataclass, fields, replace
+from typing import Any
+
+from labtools.simulation.chance import Chance, Seed
+from labtools.simulation.pauses import Pausing
+
+_PAUSINGS = (
+    Pausing(0, 0, 0),
+    Pausing(0, 0, 0),
+    Pausing(0.2, 0.7, 0.005),
+    Pausing(0.1, 0.5, 0.03),
+    Pausing(0.3, 0.3, 0.03),
+    Pausing(0.2, 0.4, 0.15),
+    Pausing(0.1, 0.6, 0.6),
+    Pausing(0.25, 0.3, 0.6),
+)
+
+
+@dataclass(frozen=True)
+class Mix:
+    """Unless a comment says otherwise, a number is a probability for each occasion."""
+
+    size: int = 3  # servers
+    seconds: float = 0.0  # of faults, from the first request for a vote on
+    pausing: Pausing = _PAUSINGS[0]
+    loss: float = 0.0
+    delay: float = 0.0
+    longest_delay: float = 0.0  # s
+    repeat: float = 0.0
+    split_vote: float = 0.0  # A candidate's requests wait for those of a rival.
+    stale_reply: float = 0.0  # Replies wait until their receiver is in a later term.
+    attack: float = 0.0  # on a leader
+    outages: float = 0.0  # in a second, of any server
+    requests: float = 0.0  # in a second, of clients
+    lost_answer: float = 0.0  # to a client's write
+    crash: float = 0.0  # of a server that has just promised something
+    deadly: float = 0.0  # the share of the statements at which a server may crash
+    lingers: bool = False  # The run goes on until all servers must have applied their entries.
+
+
+def mix_of(seed: Seed, lab: str, sizes: tuple[int, ...]) -> Mix:
+    mix = _mix_of_family(seed.family, lab, sizes)
+    kinds = (field for field in fields(Mix) if field.name not in ("seconds", "longest_delay"))
+    left_out: dict[str, Any] = {
+        kind.name: kind.default for kind in kinds if not seed.keeps(kind.name)
+    }
+    return replace(mix, **left_out)
+
+
+def _mix_of_family(chance: Chance, lab: str, sizes: tuple[int, ...]) -> Mix:
+    pick = chance.pick
+    has_log = lab != "6"
+    has_disk = lab == "6c"
+    return Mix(
+        size=pick((min(sizes), min(sizes), min(sizes), max(sizes)), "size"),
+        seconds=pick((1, 2, 3, 5) if has_log else (0.5, 1, 2, 4), "seconds"),
+        pausing=pick(_PAUSINGS, "pausing"),
+        loss=pick((0, 0, 0, 0.1, 0.3), "loss"),
+        delay=pick((0, 0, 0.1, 0.4), "delay"),
+        longest_delay=pick((0.02, 0.12, 0.12, 0.6), "longest delay"),
+        repeat=pick((0, 0, 0, 0.2), "repeat"),
+        split_vote=pick((0, 0, 0.6) if has_log else (0, 0.5, 0.9), "split vote"),
+        stale_reply=pick((0, 0, 0.5), "stale reply"),
+        attack=pick((0, 0.6, 1, 1), "attack"),
+        outages=pick((0, 0, 1.5), "outages"),
+        requests=pick((0, 3, 15), "requests") if has_log else 0,
+        lost_answer=pick((0, 0.4), "lost answer") if has_log else 0,
+        crash=pick((0, 0, 0.1, 0.4), "crash") if has_disk else 0,
+        deadly=pick((0, 0.02), "deadly") if has_disk else 0,
+        lingers=has_log and chance.number("lingers") < 0.1,
+    )

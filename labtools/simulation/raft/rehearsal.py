@@ -1,0 +1,64 @@
+"""A first run, without faults, that shows whether a program starts at all, and how it behaves."""
+
+from typing import Any
+
+from labtools.grading.checks.lab06.programs.server import VOTE
+from labtools.simulation.process import Process
+from labtools.simulation.raft import findings
+from labtools.simulation.raft.lab import FIRST_PORT, SIZES, Habits
+from labtools.simulation.raft.run import Run
+from labtools.simulation.scheduler import Task
+
+
+class Rehearsal(Run):
+    """What it finds after the start is left for the search to find again."""
+
+    def __init__(self, *arguments: Any) -> None:
+        super().__init__(*arguments)
+        self._last_line = ""
+        self._failure = ""  # the first exception that nothing has caught
+        self._listening: dict[str, int] = {}  # each server's port
+        self._where = ""  # the main thread of a server that does not listen
+
+    @property
+    def problem(self) -> str:
+        """Why the program cannot be simulated, if it cannot."""
+        if not self.judge.is_readable:
+            return "the first two fields of RequestVote and AppendEntries are not a term and an id"
+        if self._listening:
+            return ""
+        if self._failure:
+            return f"the server does not start: {self._failure}"
+        if self._where:
+            return f"the server never starts to listen: it stays at {self._where}"
+        printed = f". Its last line is: {self._last_line}" if self._last_line else ""
+        return f"the server ends at once{printed}"
+
+    @property
+    def habits(self) -> Habits:
+        given = range(FIRST_PORT, FIRST_PORT + len(self.cluster.lanes))
+        reads_config = all(port in given for port in self._listening.values())
+        votes = (call for call in self.calls.of.values() if call.name == VOTE)
+        asks_itself = any(call.sender == call.receiver for call in votes)
+        return Habits(self.plan.habits.form, SIZES if reads_config else SIZES[:1], asks_itself)
+
+    def printed(self, process: Process, line: str) -> None:
+        if line.strip() and not self.scheduler.is_stopped:
+            self._last_line = line.strip()
+
+    def raised(self, task: Task, error: BaseException, is_fatal: bool) -> None:
+        if not self._failure and task.process.name in self.cluster.lanes:
+            trace = self.world.program.trace(error.__traceback__)
+            self._failure = findings.in_words(error) + (f" at {trace[-1]}" if trace else "")
+        super().raised(task, error, is_fatal)
+
+    def _look(self) -> None:
+        for server in self.cluster.servers.values():
+            if server.main and (stack := self.world.program.stack(server.main.frame)):
+                self._where = str(stack[-1])
+        super()._look()
+
+    def listens(self, process: Process) -> None:
+        super().listens(process)
+        for port, listener in self.world.network.listeners.items():
+            self._listening[listener.process.name] = port

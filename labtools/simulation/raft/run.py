@@ -1,0 +1,262 @@
+"""One run of a cluster: a time of faults, and then a calm one in which it must recover."""
+
+from collections import defaultdict
+from collections.abc import Callable, Collection
+from dataclasses import dataclass
+from pathlib import Path
+
+from labtools.author import Unsafe
+from labtools.grading.checks.lab06.programs.messages import agrees, stated_term
+from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
+from labtools.rules import raft as rules
+from labtools.rules.raft_entries import Append
+from labtools.simulation import deadlocks
+from labtools.simulation.chance import Faults, Seed
+from labtools.simulation.network import Network, Packet, Router
+from labtools.simulation.pauses import Pauses
+from labtools.simulation.process import Observer, Process
+from labtools.simulation.program import Place, Program
+from labtools.simulation.raft import findings
+from labtools.simulation.raft.attacks import Attacks
+from labtools.simulation.raft.calls import Call, Calls, Method
+from labtools.simulation.raft.clients import Clients
+from labtools.simulation.raft.cluster import Cluster
+from labtools.simulation.raft.findings import Finding
+from labtools.simulation.raft.lab import Habits
+from labtools.simulation.raft.links import Links
+from labtools.simulation.raft.mix import Mix
+from labtools.simulation.scheduler import Task
+from labtools.simulation.statements import Statement
+from labtools.simulation.world import World
+
+PATIENCE = 30.0  # s without a fault, in which a cluster must recover: 100 election timeouts
+_HANG = 10.0  # s that threads must be stuck; a suspension or a pause is far shorter
+_SUSPECT = 0.2  # s after which a run goes on to see whether they are
+_APPLYING = 3.6  # s, a little more than R5 of lab 6b allows for applying an entry
+_SLICE = 0.1  # s between two looks at the whole cluster
+_MOST_STEPS = 2_000_000  # of the scheduler; a usual run takes a few thousand
+
+
+@dataclass(frozen=True)
+class Plan:
+    """All that decides a run, besides the program."""
+
+    seed: Seed
+    mix: Mix
+    habits: Habits
+    allowed: Collection[str] | None = None  # the faults that may happen; None for all
+
+
+class Run(Observer, Router):
+    """After `play`, it has a `finding`, or its world has a `refusal`, or neither."""
+
+    def __init__(
+        self,
+        program: Program,
+        folder: Path,
+        task: rules.Task,
+        methods: dict[str, Method],
+        plan: Plan,
+    ) -> None:
+        self.plan = plan
+        self.finding: Finding | None = None
+        self.world = World(program, folder, self, self)
+        self.scheduler = self.world.scheduler
+        self.faults = Faults(plan.seed, self.scheduler, plan.allowed)
+        self.pauses = Pauses(program, self.faults, plan.mix.pausing)
+        # The order of the calls is exact here, so not even one heartbeat may be astray.
+        self.judge = rules.Judge(task, plan.mix.size, stray=0, on_claim=self._see_claim)
+        if plan.habits.asks_itself:
+            self.judge.allow_self_calls()
+        self.calls = Calls(self.world, methods, self.judge, self._violate)
+        self.leaders: list[tuple[float, str, int]] = []  # each with its first heartbeat and term
+        has_disk = task.lab == "6c"
+        self.cluster = Cluster(
+            self.world, self.faults, plan.mix.size, plan.habits.form, has_disk, self._prepare
+        )
+        self._program = program
+        self._lab = task.lab
+        self._methods = methods
+        self._mix = plan.mix
+        self._links = Links(self.world, self.faults, plan.mix)
+        self._clients = Clients(self.world, self.cluster, methods, has_disk, self._see_write)
+        self._attacks = Attacks(
+            self.scheduler,
+            program,
+            self.faults,
+            plan.mix,
+            task.lab,
+            self.cluster,
+            self._links,
+            self._clients,
+        )
+        self._has_begun = False
+        self._calm = 0.0  # when the faults ended, or else the start
+        self._followers: dict[int, set[str]] = defaultdict(set)  # since then, by term
+        self._has_leader = False
+        self._end = float("inf")
+
+    def play(
+        self, until: float = float("inf"), on_slice: Callable[[], None] = lambda: None
+    ) -> None:
+        """Run to the verdict, but no longer than to this time."""
+        with self.world.entered():
+            while not self.scheduler.is_stopped and self.scheduler.now < until:
+                on_slice()
+                self.scheduler.run(self.scheduler.now + _SLICE)
+                if not self.scheduler.is_stopped:
+                    self._look()
+
+    # The phases
+
+    def _begin_faults(self) -> None:
+        """Count from the first election, since some programs wait for seconds before it."""
+        self._has_begun = True
+        self._calm = self.scheduler.now + self._mix.seconds
+        self._attacks.begin()
+        self.scheduler.after(self._mix.seconds, self._end_faults)
+
+    def _end_faults(self) -> None:
+        self.faults.are_over = True
+        self._links.heal_all()
+        if self._lab != "6":
+            self._clients.write_at_last(self._recover)
+
+    def _follow(self, call: Call) -> None:
+        """Take the reply to an AppendEntries of the calm time."""
+        term = call.term
+        if agrees(call.reply) or stated_term(call.reply) == term:
+            self._followers[term].add(call.receiver)
+        if len(self._followers[term] | {call.sender}) > self._mix.size // 2:
+            self._has_leader = True
+            if self._lab == "6":
+                self._recover()
+
+    def _recover(self) -> None:
+        """End the run, after clients have looked at what is left of their writes."""
+        delay = _APPLYING if self._mix.lingers else 0.0
+        if self._lab != "6":
+            self.scheduler.after(delay, lambda: self._clients.read_all(self.cluster.lanes))
+        self._end = self.scheduler.now + delay + 0.05
+
+    def _look(self) -> None:
+        now = self.scheduler.now
+        tasks = [task for server in self.cluster.servers.values() for task in server.tasks]
+        is_suspect = now >= self._end or now >= _HANG
+        is_suspect = is_suspect and bool(deadlocks.find(tasks, _SUSPECT, self._serves_a_peer))
+        if is_suspect and (chain := deadlocks.find(tasks, _HANG, self._serves_a_peer)):
+            self._find(findings.of_deadlock(chain, self._program))
+        elif now >= self._end and (not is_suspect or now > self._end + 2 * _HANG):
+            self.scheduler.stop()
+        elif now > self._calm + PATIENCE and self._end == float("inf"):
+            self._stand_still(tasks)
+        elif self.scheduler.steps > _MOST_STEPS:
+            self._give_up(tasks)
+
+    def _serves_a_peer(self, task: Task) -> bool:
+        method = task.serves and self._methods.get(task.serves.path)
+        return bool(method) and method.name in (VOTE, APPEND)
+
+    def _stand_still(self, tasks: list[Task]) -> None:
+        seen = "no leader that a majority follows"
+        if self._has_leader:
+            seen = "a leader, but no SetVal returns True"
+        elif not self._has_begun:
+            seen = "no server asks for votes"
+        failed = [call for call in self.calls.of.values() if call.error and call.began > self._calm]
+        self._find(findings.of_standstill(seen, PATIENCE, tasks, failed, self._program))
+
+    def _give_up(self, tasks: list[Task]) -> None:
+        stacks = [stack for task in tasks if (stack := self._program.stack(task.frame))]
+        where = stacks[-1][-1] if stacks else self._program.script
+        self.world.refusal = f"{where} keeps so many threads busy that a run takes too long"
+        self.scheduler.stop()
+
+    # Findings
+
+    def _find(self, finding: Finding) -> None:
+        if not self.scheduler.is_stopped:
+            finding.time = self.scheduler.now
+            self.finding = finding
+            self.scheduler.stop()
+
+    def _violate(self, requirement: str, failure: Unsafe) -> None:
+        if not self.judge.logs.is_excused:
+            self._find(findings.of_violation(requirement, failure))
+
+    def raised(self, task: Task, error: BaseException, is_fatal: bool) -> None:
+        if task.process.name not in self.cluster.lanes:
+            raise RuntimeError("a simulated client has failed") from error
+        if findings.is_harmless(task, error, is_fatal, self._program):
+            return
+        if "database is locked" in str(error):
+            self.world.refusal = "sqlite3 waits for another connection, in real time"
+            self.scheduler.stop()
+        calls = [
+            self.calls.of[rpc] for rpc in (task.serves, task.last_call) if rpc in self.calls.of
+        ]
+        self._find(findings.of_exception(task, error, self._program, calls))
+
+    def exited(self, process: Process, place: Place | None) -> None:
+        self._find(findings.of_exit(process.name, place, self._program))
+
+    # What the processes do
+
+    def _prepare(self, process: Process, is_restart: bool) -> None:
+        for statement in self._attacks.deadly:
+            process.watch(statement)
+        if is_restart:
+            self.judge.restart(process.name, self.scheduler.now)
+
+    def listens(self, process: Process) -> None:
+        self.pauses.begin(process)  # An earlier pause would only be a later start.
+
+    def statement(self, task: Task, statement: Statement) -> None:
+        if pause := self.pauses.draw(task, statement):
+            task.hold(pause.seconds)
+            self.judge.excuse_delay(task.process.name)
+        self._attacks.see_statement(task, statement)
+
+    def route(self, network: Network, packet: Packet) -> None:
+        call = self.record(packet)
+        if not call or self.scheduler.is_stopped:
+            super().route(network, packet)
+            return
+        if packet.outcome is None:
+            self._see_request(call)
+        if not self._links.carry(packet, call):
+            self.lose(packet, call)
+        if packet.outcome and call.answered:
+            self._see_reply(call)
+        if self.judge.logs.is_excused:  # The task allows whatever follows from that.
+            self.scheduler.stop()
+
+    def record(self, packet: Packet) -> Call | None:
+        return None if self.scheduler.is_stopped else self.calls.sent(packet)
+
+    def lose(self, packet: Packet, call: Call) -> None:
+        if packet.outcome is None:
+            self.calls.lost(packet)
+
+    def arrives(self, packet: Packet) -> None:
+        self.calls.arrives(packet)
+
+    def _see_request(self, call: Call) -> None:
+        if call.name in (VOTE, APPEND) and not self._has_begun:
+            self._begin_faults()
+        if call.name == APPEND:
+            term = call.term
+            self._attacks.see_heartbeat(call.sender, term)
+            if not self.leaders or term > self.leaders[-1][2]:
+                self.leaders.append((call.began, call.sender, term))
+
+    def _see_reply(self, call: Call) -> None:
+        if call.name == APPEND and call.began > self._calm and not self._has_leader:
+            self._follow(call)
+        self._attacks.see_reply(call)
+
+    def _see_claim(self, lane: str, append: Append) -> None:
+        self._attacks.see_append(lane, append)
+
+    def _see_write(self, key: str, lane: str) -> None:
+        self._attacks.see_write(key, lane)

@@ -1,0 +1,105 @@
+"""What a worker does: it plays runs of one program, and tells how each has ended."""
+
+import contextlib
+import gc
+import shutil
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
+from typing import TypeVar
+
+from labtools.grading.harness.protos import Services
+from labtools.rules.raft import Task
+from labtools.simulation import debugger
+from labtools.simulation.chance import Seed
+from labtools.simulation.program import Program
+from labtools.simulation.raft import screen
+from labtools.simulation.raft.calls import methods_of
+from labtools.simulation.raft.lab import SIZES, Habits, Lab
+from labtools.simulation.raft.mix import Mix
+from labtools.simulation.raft.rehearsal import Rehearsal
+from labtools.simulation.raft.run import Plan, Run
+from labtools.simulation.raft.traced import TracedRun
+from labtools.simulation.workers import Watchdog
+
+_Run = TypeVar("_Run", bound=Run)
+
+
+@dataclass
+class Result:
+    """How a run has ended."""
+
+    plan: Plan
+    seconds: float  # virtual ones
+    steps: int
+    rule: str = ""  # that is broken, if any
+    refusal: str = ""  # why the program cannot be simulated
+    faults: dict[str, str] = field(default_factory=dict)  # the kind of each, by its name
+    is_excused: bool = False  # A server has compared the index of a log before its term.
+    rows: list[str] = field(default_factory=list)  # that explain a finding
+
+
+class Runner:
+    def __init__(self, lab: Lab, folder: Path, watchdog: Watchdog) -> None:
+        copy = lab.copies[SIZES[0]]
+        services = Services(lab.protos)
+        named = [method for method in services.methods if method.full_name in lab.rpcs]
+        self._lab = lab
+        self._folder = folder.resolve()
+        self._watchdog = watchdog
+        self._changed: set[Path] = set()  # copies that a run has written into
+        self._program = Program(copy, sorted(copy.rglob("*.py")), lab.script, lab.home)
+        self._task = Task(lab.name, {method: lab.rpcs[method.full_name] for method in named})
+        self._methods = methods_of(services.methods, self._task)
+
+    def rehearse(self) -> Habits | str:
+        """Return the program's habits, or why it cannot be simulated."""
+        problems = []
+        for form in self._lab.forms:
+            with self._played(Rehearsal, Plan(Seed(0), Mix(), Habits(form))) as run:
+                if run.world.refusal:
+                    return run.world.refusal
+                if not run.problem:
+                    return run.habits
+                problems.append(run.problem)
+        return problems[0]
+
+    def play(self, plan: Plan, until: float = float("inf")) -> Result:
+        with self._played(Run, plan, until) as run:
+            return _result_of(run, plan)
+
+    def show(self, plan: Plan, is_repeat: bool = False, is_verbose: bool = False) -> Result:
+        """Play a run, and explain its finding. In a repeat, breakpoints stop."""
+        self._watchdog.is_on = not is_repeat
+        kind = partial(TracedRun, is_verbose=is_verbose)
+        breakpoints = debugger.allowed() if is_repeat else contextlib.nullcontext()
+        with breakpoints, self._played(kind, plan) as run:
+            rows = screen.rows(run) if run.finding else []
+            return replace(_result_of(run, plan), rows=rows)
+
+    @contextlib.contextmanager
+    def _played(
+        self, kind: Callable[..., _Run], plan: Plan, until: float = float("inf")
+    ) -> Iterator[_Run]:
+        gc.collect()  # This closes the files of the last run.
+        folder = self._folder / f"servers-{plan.mix.size}"
+        if folder in self._changed:
+            shutil.rmtree(folder)
+        if not folder.exists():
+            shutil.copytree(self._lab.copies[plan.mix.size], folder)
+        self._changed.discard(folder)
+        run = kind(self._program, folder, self._task, self._methods, plan)
+        run.play(until, self._watchdog.feed)
+        if run.world.has_changed_folder:
+            self._changed.add(folder)
+        yield run
+
+
+def _result_of(run: Run, plan: Plan) -> Result:
+    result = Result(plan, run.scheduler.now, run.scheduler.steps, refusal=run.world.refusal)
+    result.is_excused = run.judge.logs.is_excused
+    if run.finding:
+        result.rule = run.finding.rule
+        result.faults = {fault.name: fault.kind for fault in run.faults.happened}
+    return result

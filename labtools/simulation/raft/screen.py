@@ -1,0 +1,128 @@
+"""A finding on one screen: the rule, the few events, and where the threads were."""
+
+import textwrap
+from collections import Counter
+from typing import NamedTuple
+
+from labtools.grading.reports.words import plain
+from labtools.simulation import races
+from labtools.simulation.pauses import PAUSE
+from labtools.simulation.raft.calls import reply_in_words, request_in_words
+from labtools.simulation.raft.clients import REQUEST, SUSPENSION
+from labtools.simulation.raft.cluster import CRASH
+from labtools.simulation.raft.findings import Finding
+from labtools.simulation.raft.links import NETWORK
+from labtools.simulation.raft.traced import TracedRun
+
+WIDTH = 100
+_ROWS = 35  # The heading and the command take the rest of 40.
+_MARGIN = len(">  0.412 s  ")
+_NOUNS = {
+    PAUSE: ("pause of a thread", "pauses of threads"),
+    NETWORK: ("fault of the network", "faults of the network"),
+    SUSPENSION: ("suspension", "suspensions"),
+    CRASH: ("crash", "crashes"),
+    REQUEST: ("request of a client", "requests of clients"),
+}
+# What the screen keeps longest when it is full.
+_CONTEXT, _FAULT, _CRASH, _PROOF = range(4)
+
+
+class _Event(NamedTuple):
+    time: float
+    text: str
+    weight: int
+
+
+def rows(run: TracedRun) -> list[str]:
+    """Return the rows that explain the finding of a run."""
+    finding = run.finding
+    assert finding
+    verdict = _wrapped("Expected: ", finding.expected, 2) + _wrapped("Seen:     ", finding.seen, 4)
+    suspects = [rpc for rpc, call in run.calls.of.items() if call in finding.calls]
+    race = races.find(run.pauses.made, run.steps, suspects)
+    needs = _needs(run) + (f" In {race.pause.task.process.name}:" if race else "")
+    below = ["", *(f"  {row}" for row in finding.details[:12])] if finding.details else []
+    below += ["", *textwrap.wrap(needs, WIDTH, initial_indent="  ", subsequent_indent="  ")]
+    below += [f"    {row}" for row in races.rows(race, run.world.program)] if race else []
+    story = _story(_events(run, finding), _ROWS - len(verdict) - len(below))
+    copy = str(run.world.folder)
+    return [_cut(plain(row.replace(copy, "."))) for row in story + verdict + below]
+
+
+def _events(run: TracedRun, finding: Finding) -> list[_Event]:
+    proof = []
+    for call in dict.fromkeys(finding.calls):
+        proof.append(_Event(call.began, request_in_words(call), _PROOF))
+        if call.answered or call.error:
+            when = call.answered or call.delivered or call.began
+            proof.append(_Event(when, reply_in_words(call), _PROOF))
+    proof = [event for event in proof if event.time <= finding.time]
+    known = {event.text for event in proof}
+    events = [
+        _Event(time, f"{lane} leads term {term}", _CONTEXT)
+        for time, lane, term in run.leaders
+        if time < finding.time
+    ]
+    events += [
+        _Event(fault.time, fault.text, _CRASH if fault.kind == CRASH else _FAULT)
+        for fault in run.faults.happened
+        if fault.text and fault.text not in known and fault.time <= finding.time
+    ]
+    # A call sets out before the fault that it meets. The marked event comes last in any case.
+    proof.sort(key=lambda event: event.time)
+    last = _Event(finding.time, finding.event, _PROOF) if finding.event else proof.pop()
+    ordered = sorted(events + proof, key=lambda event: (event.time, _place_at_a_tie(event)))
+    later = [event for event in ordered if event.time > last.time]
+    return [event for event in ordered if event not in later] + [last]
+
+
+def _place_at_a_tie(event: _Event) -> int:
+    return (_CONTEXT, _PROOF, _FAULT, _CRASH).index(event.weight)
+
+
+def _story(events: list[_Event], room: int) -> list[str]:
+    """Return the rows of as many events as fit. The earliest of the least important go first."""
+    shown = list(events)
+    while len(rows := _rows_of(shown, len(events) - len(shown))) > room and len(shown) > 1:
+        shown.remove(min(shown[:-1], key=lambda event: event.weight))
+    return rows
+
+
+def _rows_of(events: list[_Event], left_out: int) -> list[str]:
+    rows = [f"  ({left_out} more events are left out here)"] if left_out else []
+    for event in events:
+        mark = ">" if event is events[-1] else " "
+        first, *more = _wrapped("", event.text, 3 if event.weight == _CRASH else 2)
+        rows += [f"{mark}{event.time:7.3f} s  {first.lstrip()}", *more]
+    return rows
+
+
+def _wrapped(label: str, text: str, most: int) -> list[str]:
+    return textwrap.wrap(
+        text.replace("\n", "; "),
+        WIDTH,
+        initial_indent=" " * _MARGIN + label,
+        subsequent_indent=" " * (_MARGIN + (len(label) or 2)),
+        max_lines=most,
+        placeholder=" ...",
+        break_on_hyphens=False,
+    )
+
+
+def _needs(run: TracedRun) -> str:
+    counts = Counter(fault.kind for fault in run.faults.happened if fault.text)
+    parts = [
+        f"one {one}" if counts[kind] == 1 else f"{counts[kind]} {many}"
+        for kind, (one, many) in _NOUNS.items()
+        if counts[kind]
+    ]
+    servers = f"With {len(run.cluster.lanes)} servers, this"
+    if not parts:
+        return f"{servers} happens without any fault."
+    listed = " and ".join(filter(None, [", ".join(parts[:-1]), parts[-1]]))
+    return f"{servers} takes {listed}."
+
+
+def _cut(row: str) -> str:
+    return row if len(row) <= WIDTH else f"{row[: WIDTH - 3]}..."

@@ -1,0 +1,88 @@
+"""A run that notes every statement and can tell all that happens, for the screen of a finding."""
+
+import sys
+from typing import Any
+
+from labtools.grading.reports.words import plain
+from labtools.simulation.network import Network, Packet
+from labtools.simulation.process import Process
+from labtools.simulation.races import Step
+from labtools.simulation.raft.calls import Call, reply_in_words, request_in_words, who
+from labtools.simulation.raft.clients import REQUEST
+from labtools.simulation.raft.run import Run
+from labtools.simulation.scheduler import Task
+from labtools.simulation.statements import Statement
+
+_LATE = 0.002  # s after which the arrival of a packet is worth a line of its own
+
+
+class TracedRun(Run):
+    """It goes the same way as a `Run` of its plan, only slower.
+
+    Args:
+        is_verbose: print each call, print and fault at once.
+    """
+
+    def __init__(self, *arguments: Any, is_verbose: bool = False) -> None:
+        super().__init__(*arguments)
+        self.steps: list[Step] = []
+        self._is_verbose = is_verbose
+        self._told = 0  # faults
+
+    def _prepare(self, process: Process, is_restart: bool) -> None:
+        super()._prepare(process, is_restart)
+        process.watch_all()
+        self._tell(f"{process.name} {'restarts' if is_restart else 'starts'}")
+
+    def statement(self, task: Task, statement: Statement) -> None:
+        super().statement(task, statement)
+        if not task.process.is_dead:
+            task.process.last_statement = statement
+            self.steps.append(Step(self.scheduler.now, task, task.serves, statement))
+
+    def printed(self, process: Process, line: str) -> None:
+        if not process.is_dead:
+            self._tell(f"{process.name} | {line}")
+
+    def record(self, packet: Packet) -> Call | None:
+        call = super().record(packet)
+        if call and self._is_verbose:
+            self._print(reply_in_words(call) if packet.outcome else request_in_words(call))
+        return call
+
+    def route(self, network: Network, packet: Packet) -> None:
+        super().route(network, packet)
+        self._tell_faults()
+
+    def lose(self, packet: Packet, call: Call) -> None:
+        super().lose(packet, call)
+        self._tell(f"that {'reply' if packet.outcome else 'request'} does not arrive")
+
+    def arrives(self, packet: Packet) -> None:
+        super().arrives(packet)
+        call = self.calls.of.get(packet.rpc)
+        if call and self.scheduler.now - (call.answered or call.began) > _LATE and not call.error:
+            ends = (call.receiver, call.sender) if packet.outcome else (call.sender, call.receiver)
+            what = f"{'reply to ' if packet.outcome else ''}{call.method.name}"
+            sent = call.answered or call.began
+            self._tell(f"{who(ends[1])} gets the {what} that {who(ends[0])} sent at {sent:.3f} s")
+
+    def _tell(self, text: str) -> None:
+        if self._is_verbose and not self.scheduler.is_stopped:
+            self._print(text)
+
+    def _tell_faults(self) -> None:
+        faults = self.faults.happened[self._told :]
+        self._told += len(faults)
+        for fault in faults if self._is_verbose else ():
+            if fault.text and fault.kind != REQUEST:
+                self._write(fault.time, f"fault: {fault.text}")
+
+    def _print(self, text: str) -> None:
+        self._tell_faults()
+        self._write(self.scheduler.now, text)
+
+    def _write(self, time: float, text: str) -> None:
+        text = text.replace(str(self.world.folder), ".")  # That copy has a new name each time.
+        with self.world.unguarded():
+            print(f"{time:7.3f} s  {plain(text)}", file=sys.__stdout__, flush=True)

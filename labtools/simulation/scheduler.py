@@ -1,0 +1,234 @@
+"""The virtual clock, and threads that run one at a time.
+
+Each simulated thread is a greenlet. It runs until it has to wait, and running takes no virtual
+time. The clock then jumps to the next event.
+"""
+
+import heapq
+import itertools
+from collections import deque
+from collections.abc import Callable
+from random import Random
+from typing import Any, Protocol
+
+from greenlet import getcurrent, greenlet
+
+_LATENCY = 0.0001  # s that a thread needs at most to wake up; this decides the order of threads
+_SHORTEST_WAIT = 0.001  # s; a real timer may be late too, and polling in microseconds is costly
+
+Alarm = list[Any]  # [time, number, action], since the heap compares lists fastest
+
+
+class Killed(BaseException):
+    """Unwinds a thread whose process is gone."""
+
+
+class Owner(Protocol):
+    """What the scheduler needs of a process."""
+
+    name: str
+    is_dead: bool
+    order: Random  # of its threads
+
+    def enter(self) -> None:
+        """Get ready to run one of its threads, after another process has run."""
+
+    def ended(self, task: "Task", error: BaseException | None) -> None:
+        """Take note that a thread has ended."""
+
+
+class Obstacle(Protocol):
+    """Something that only certain threads can end a wait for, such as a lock."""
+
+    wanted: str  # what a thread waits for, in words
+    is_certain: bool  # False if some other thread might end the wait after all
+
+    def holders(self) -> list["Task"]:
+        """Return the threads of which one must go on first; none if that is not known."""
+
+
+class Scheduler:
+    """Runs actions in the order of their virtual times."""
+
+    def __init__(self) -> None:
+        self.now = 0.0  # s
+        self.steps = 0  # the actions so far, as a measure of work that no machine changes
+        self.is_stopped = False
+        self._alarms: list[Alarm] = []
+        self._numbers = itertools.count()
+        self._home = getcurrent()
+        self._entered: Owner | None = None
+        self._idle: list[_Carrier] = []
+
+    def after(self, delay: float, action: Callable[[], object]) -> Alarm:
+        alarm = [self.now + delay, next(self._numbers), action]
+        heapq.heappush(self._alarms, alarm)
+        return alarm
+
+    @staticmethod
+    def cancel(alarm: Alarm) -> None:
+        alarm[2] = None
+
+    def run(self, until: float) -> None:
+        """Run all that is due up to this time, unless `stop` is called first."""
+        alarms = self._alarms
+        while alarms and alarms[0][0] <= until and not self.is_stopped:
+            when, _, action = heapq.heappop(alarms)
+            if action:
+                self.now = when
+                self.steps += 1
+                action()
+        if not self.is_stopped:
+            self.now = until
+
+    def stop(self) -> None:
+        self.is_stopped = True
+
+    def close(self) -> None:
+        """End the idle greenlets, which the garbage collector would keep."""
+        self._alarms.clear()
+        while self._idle:
+            self._idle.pop().throw()
+
+
+class _Carrier(greenlet):
+    """Runs one thread after another, because a new greenlet costs more than a short thread."""
+
+    task: "Task"
+
+    def run(self) -> None:
+        while True:
+            scheduler = self.task.scheduler
+            self.task.main()
+            scheduler._idle.append(self)
+            scheduler._home.switch()
+
+
+class Task:
+    """A simulated thread. It begins in a moment."""
+
+    def __init__(
+        self, scheduler: Scheduler, process: Any, name: str, function: Callable[[], object]
+    ) -> None:
+        self.scheduler = scheduler
+        self.process = process  # an Owner
+        self.name = name
+        self.is_done = False
+        self.is_daemon = True
+        self.joiners = Waiters()
+        self.thread: Any = None  # its threading.Thread, once the program has asked for one
+        self.serves: Any = None  # the Rpc that it is the handler of
+        self.last_call: Any = None  # the last Rpc that it has made
+        self.locks = 0  # that it holds
+        self.printing = 0  # the statements that only print, and that it is inside of
+        self.busy = 0.0  # rounds of loops since it last waited
+        self.since = scheduler.now  # when it last began or ceased to wait
+        self.is_waiting = False
+        self.obstacle: Obstacle | None = None  # of a wait without a timeout
+        self._function = function
+        self._carrier: _Carrier | None = None
+        self._is_woken = False
+        self._alarm: Alarm | None = None
+        self.wake()
+
+    @property
+    def frame(self) -> Any:
+        """The innermost frame of a thread that has begun and is not running."""
+        return self._carrier.gr_frame if self._carrier else None
+
+    def main(self) -> None:
+        error = None
+        try:
+            if not self.process.is_dead:
+                self._function()
+        except BaseException as raised:
+            error = raised
+        self.is_done = True
+        self._carrier = None
+        self.joiners.wake_all()
+        self.process.ended(self, error)
+
+    def resume(self) -> None:
+        """Let it run until it waits again. Only the scheduler's own greenlet may call this."""
+        if self.is_done:
+            return
+        scheduler = self.scheduler
+        if scheduler._entered is not self.process:
+            scheduler._entered = self.process
+            self.process.enter()
+        if self._carrier is None:
+            idle = scheduler._idle
+            self._carrier = idle.pop() if idle else _Carrier(parent=scheduler._home)
+            self._carrier.task = self
+        self._carrier.switch()
+
+    def wake(self) -> None:
+        if self._alarm:
+            self.scheduler.cancel(self._alarm)
+        self._is_woken = True
+        self.obstacle = None
+        self._alarm = self.scheduler.after(_LATENCY * self.process.order.random(), self.resume)
+
+    def wait(self, timeout: float | None, obstacle: Obstacle | None = None) -> bool:
+        """Wait for `wake`; return False if the timeout has come first."""
+        self.since = self.scheduler.now
+        self.is_waiting = True
+        self._is_woken = False
+        if timeout is None:
+            self.obstacle = obstacle
+            self._leave(None)
+        else:
+            self.hold(timeout if timeout > _SHORTEST_WAIT else _SHORTEST_WAIT)
+        self.since = self.scheduler.now
+        self.is_waiting = False
+        self.busy = 0.0
+        return self._is_woken
+
+    def hold(self, seconds: float) -> None:
+        """Let time pass, as when the operating system runs something else."""
+        delay = seconds + _LATENCY * self.process.order.random()
+        self._leave(self.scheduler.after(delay, self.resume))
+
+    def _leave(self, alarm: Alarm | None) -> None:
+        self._alarm = alarm
+        if not self.process.is_dead:
+            self.scheduler._home.switch()
+        if self.process.is_dead:
+            raise Killed
+
+
+class Waiters:
+    """The threads that wait for one thing, in the order in which they came."""
+
+    def __init__(self) -> None:
+        self._tasks: deque[Task] = deque()
+
+    def wait(self, timeout: float | None = None, obstacle: Obstacle | None = None) -> bool:
+        """Let the running thread wait until it is woken; return False if it has timed out."""
+        task = running()
+        self._tasks.append(task)
+        is_woken = task.wait(timeout, obstacle)
+        if not is_woken:
+            self._tasks.remove(task)
+        return is_woken
+
+    def wake_one(self) -> Task | None:
+        if not self._tasks:
+            return None
+        task = self._tasks.popleft()
+        task.wake()
+        return task
+
+    def wake_all(self) -> None:
+        while self._tasks:
+            self._tasks.popleft().wake()
+
+
+def running() -> Task:
+    """Return the simulated thread that calls this."""
+    return getcurrent().task
+
+
+def running_or_none() -> Task | None:
+    """Return the simulated thread that calls this; None if the caller is not simulated."""
+    return getattr(getcurrent(), "task", None)

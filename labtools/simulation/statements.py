@@ -1,0 +1,166 @@
+"""Put a hook before each statement of a program, where a thread can be paused or killed.
+
+    self.votes.add(voter)     becomes     if __watched__[17]: __statement__(17)
+                                          self.votes.add(voter)
+
+A statement that only prints gets no hook, and neither does anything that it calls. So a run stays
+the same when its author adds prints to understand it.
+"""
+
+import ast
+import re
+from collections import Counter
+from dataclasses import dataclass
+
+_PRINTS = re.compile(
+    r"print|breakpoint|(pprint\.)?pp(rint)?|\w+\.set_trace|traceback\.print_\w+"
+    r"|sys\.std(out|err)\.\w+|([\w.]*log\w*)\.(debug|info|warn(ing)?|error|critical|exception)",
+    re.IGNORECASE,
+)
+_CHANGES = {"add", "append", "clear", "discard", "extend", "insert", "pop", "remove", "update"}
+_DECLARATIONS = ast.Import, ast.ImportFrom, ast.Global, ast.Nonlocal, ast.Pass
+_DEFINITIONS = ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef
+_BLOCKS = "body", "orelse", "finalbody", "handlers", "cases"
+# What a round of a loop counts as. A `while` is likely to be a busy wait, and a `for` to be work.
+_ROUNDS = {ast.While: 1.0, ast.For: 0.01}
+
+
+@dataclass(frozen=True, eq=False)
+class Statement:
+    """A statement of a program; of a compound one, only the first line."""
+
+    number: int  # its index among those of the program
+    key: str  # names it without its line number, which a new print would change
+    file: str
+    line: int
+    function: str
+    reads: frozenset[str]  # the variables, by their last names: `self.log` is "log"
+    writes: frozenset[str]
+    is_raise: bool
+
+
+def add_hooks(tree: ast.Module, file: str, statements: list[Statement]) -> None:
+    """Change the tree, and append its statements to the list."""
+    tree.body = _Hooks(file, statements).block(tree.body, [], shared=None)
+    ast.fix_missing_locations(tree)
+
+
+class _Hooks:
+    def __init__(self, file: str, statements: list[Statement]) -> None:
+        self._file = file
+        self._statements = statements
+        self._counts: Counter[str] = Counter()
+
+    def block(
+        self, nodes: list[ast.stmt], scope: list[str], shared: set[str] | None
+    ) -> list[ast.stmt]:
+        """Return these statements with their hooks.
+
+        Args:
+            scope: the names of the classes and functions around them.
+            shared: the plain names that they can assign for other threads to see; None for all.
+        """
+        hooked: list[ast.stmt] = []
+        for node in nodes:
+            if isinstance(node, _DEFINITIONS):
+                node.body = self.block(node.body, [*scope, node.name], _declared(node))
+                hooked.append(node)
+            elif _is_print(node):
+                printing = ast.withitem(ast.Name("__printing__", ast.Load()))
+                hooked.append(ast.copy_location(ast.With([printing], [node]), node))
+            else:
+                is_silent = _is_silent(node)
+                if not is_silent:
+                    hooked.append(self._hook(node, scope, shared))
+                self._descend(node, scope, shared)
+                if isinstance(node, ast.While) or (isinstance(node, ast.For) and not is_silent):
+                    node.body.insert(0, _at(node, f"__loop__({_ROUNDS[type(node)]})"))
+                hooked.append(node)
+        return hooked
+
+    def _descend(self, node: ast.AST, scope: list[str], shared: set[str] | None) -> None:
+        for name in _BLOCKS:
+            inner = getattr(node, name, [])
+            if name in ("handlers", "cases"):
+                for clause in inner:
+                    self._descend(clause, scope, shared)
+            elif inner:
+                setattr(node, name, self.block(inner, scope, shared))
+
+    def _hook(self, node: ast.stmt, scope: list[str], shared: set[str] | None) -> ast.stmt:
+        first_line = ast.unparse(node).partition("\n")[0]
+        key = f"{self._file} {'.'.join(scope)} {first_line}"
+        self._counts[key] += 1
+        reads, writes = _variables(node, shared)
+        number = len(self._statements)
+        statement = Statement(
+            number=number,
+            key=f"{key} {self._counts[key]}",
+            file=self._file,
+            line=node.lineno,
+            function=scope[-1] if scope else "the module",
+            reads=reads,
+            writes=writes,
+            is_raise=isinstance(node, ast.Raise),
+        )
+        self._statements.append(statement)
+        return _at(node, f"if __watched__[{number}]: __statement__({number})")
+
+
+def _at(node: ast.stmt, source: str) -> ast.stmt:
+    """Return a new statement on the first line of another, so that a debugger sees no new line."""
+    new = ast.parse(source).body[0]
+    for part in ast.walk(new):
+        if isinstance(part, ast.stmt | ast.expr):
+            part.lineno = part.end_lineno = node.lineno
+            part.col_offset = part.end_col_offset = node.col_offset
+    return new
+
+
+def _is_print(node: ast.stmt) -> bool:
+    if not isinstance(node, ast.Expr) or not isinstance(node.value, ast.Call):
+        return False
+    return bool(_PRINTS.fullmatch(ast.unparse(node.value.func)))
+
+
+def _is_silent(node: ast.stmt) -> bool:
+    """Tell whether a statement does nothing that a pause before it could matter to."""
+    if isinstance(node, ast.If | ast.For):
+        return all(map(_is_silent, [*node.body, *node.orelse]))
+    is_docstring = isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)
+    return is_docstring or isinstance(node, _DECLARATIONS) or _is_print(node)
+
+
+def _declared(definition: ast.AST) -> set[str]:
+    nodes = (node for node in ast.walk(definition) if isinstance(node, ast.Global | ast.Nonlocal))
+    return {name for node in nodes for name in node.names}
+
+
+def _variables(node: ast.stmt, shared: set[str] | None) -> tuple[frozenset[str], frozenset[str]]:
+    """Return the variables that the first line of a statement reads, and those that it changes."""
+    reads: set[str] = set()
+    writes: set[str] = set()
+    inner = [part for name in _BLOCKS for part in getattr(node, name, [])]
+    first_line = (child for child in ast.iter_child_nodes(node) if child not in inner)
+    for part in (part for child in first_line for part in ast.walk(child)):
+        if isinstance(part, ast.Call) and getattr(part.func, "attr", "") in _CHANGES:
+            writes.add(_last_name(part.func.value))  # type: ignore[attr-defined]
+        elif not isinstance(part, ast.Name | ast.Attribute | ast.Subscript):
+            continue
+        elif isinstance(part.ctx, ast.Load):
+            reads.add(_last_name(part))
+        elif not isinstance(part, ast.Name) or shared is None or part.id in shared:
+            writes.add(_last_name(part))
+    return frozenset(reads - {""}), frozenset(writes - {""})
+
+
+def _last_name(node: ast.expr) -> str:
+    """Return "term" for `term`, `self.term`, `state["term"]` and `self.term[peer]`."""
+    match node:
+        case ast.Name(name) | ast.Attribute(attr=name):
+            return name
+        case ast.Subscript(slice=ast.Constant(str(name))):
+            return name
+        case ast.Subscript(container):
+            return _last_name(container)
+    return ""

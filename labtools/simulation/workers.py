@@ -1,0 +1,133 @@
+"""The real processes in which runs take place.
+
+A run needs a process of its own kind: with a fixed seed for the hashes of strings, and with the
+generated messages of one program. And a program that hangs or crashes it must not end the search.
+"""
+
+import contextlib
+import faulthandler
+import gc
+import multiprocessing
+import os
+import signal
+import sys
+import time
+import traceback
+import warnings
+from collections.abc import Callable
+from multiprocessing.connection import wait
+from pathlib import Path
+from typing import Any, TextIO
+from unittest import mock
+
+HANG = 10.0  # real seconds after which a worker ends itself, unless its virtual clock has moved
+
+
+class WorkerEnded(Exception):
+    """A worker has hung or crashed. The argument is the stack trace of where it was, if known."""
+
+
+class Watchdog:
+    """Ends this process if it is not fed, even if it is stuck in a function that is written in C."""
+
+    def __init__(self, report: TextIO) -> None:
+        self._report = report
+        self._fed = 0.0
+        self.is_on = True
+
+    def feed(self) -> None:
+        if self.is_on and time.monotonic() - self._fed > 1:  # Each call starts a thread.
+            faulthandler.dump_traceback_later(HANG, file=self._report, exit=True)
+            self._fed = time.monotonic()
+
+    def rest(self) -> None:
+        faulthandler.cancel_dump_traceback_later()
+        self._fed = 0.0
+
+
+class Workers:
+    """A context with some workers. A job is a picklable function of a worker's state.
+
+    Args:
+        make: is called once in each worker, with a folder of its own and its watchdog, and returns
+            that state.
+    """
+
+    def __init__(self, count: int, spare: Path, make: Callable[[Path, Watchdog], object]) -> None:
+        context = multiprocessing.get_context("spawn")
+        self.idle: list[Any] = []  # their connections
+        self.busy: list[Any] = []
+        self._folders: dict[Any, Path] = {}
+        self._processes = []
+        for number in range(count):
+            ours, theirs = context.Pipe()
+            folder = spare / f"worker-{number}"
+            folder.mkdir()
+            process = context.Process(target=_serve, args=(theirs, folder, make), daemon=True)
+            with mock.patch.dict(os.environ, PYTHONHASHSEED="0"):
+                process.start()
+            theirs.close()
+            self._processes.append(process)
+            self._folders[ours] = folder
+            self.idle.append(ours)
+
+    def __enter__(self) -> "Workers":
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        for process in self._processes:
+            process.kill()
+            process.join()
+        for connection in self._folders:
+            connection.close()
+
+    def give(self, job: Callable[[Any], object]) -> Any:
+        """Hand a job to an idle worker; return its connection."""
+        connection = self.idle.pop()
+        self.busy.append(connection)
+        with contextlib.suppress(OSError):  # Taking the result tells how it has ended.
+            connection.send(job)
+        return connection
+
+    def take(self, timeout: float | None = None) -> list[Any]:
+        """Wait until a job is done, but no longer than this; return the results that are there."""
+        return [self._result_of(connection) for connection in wait(self.busy, timeout)]
+
+    def do(self, job: Callable[[Any], object]) -> Any:
+        """Return the result of a job. Those of earlier jobs may be dropped."""
+        if not self.idle:
+            self.take()
+        return self._result_of(self.give(job))
+
+    def _result_of(self, connection: Any) -> Any:
+        try:
+            result, error = connection.recv()
+        except (EOFError, OSError):
+            report = self._folders[connection] / "stack.txt"
+            text = report.read_text("utf-8", "replace") if report.exists() else ""
+            raise WorkerEnded(text) from None
+        self.busy.remove(connection)
+        self.idle.append(connection)
+        if error:
+            raise RuntimeError(f"a worker has failed:\n{error}")
+        return result
+
+
+def _serve(connection: Any, folder: Path, make: Callable[[Path, Watchdog], object]) -> None:
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # The parent ends its workers.
+    sys.breakpointhook = lambda *arguments, **options: None
+    sys.unraisablehook = lambda unraisable: None  # The finalizers of killed programs fail.
+    warnings.simplefilter("ignore")
+    with (folder / "stack.txt").open("w") as report, contextlib.suppress(EOFError, OSError):
+        watchdog = Watchdog(report)
+        state = make(folder, watchdog)
+        gc.disable()
+        gc.freeze()  # Each run ends with a collection, which need not look at all this again.
+        while True:
+            job = connection.recv()
+            try:
+                answer = job(state), ""
+            except Exception:
+                answer = None, traceback.format_exc()
+            watchdog.rest()
+            connection.send(answer)

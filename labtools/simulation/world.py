@@ -1,0 +1,170 @@
+"""The processes of one run, and the guard that keeps them inside it."""
+
+import contextlib
+import functools
+import gc
+import io
+import os
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, TextIO
+from unittest import mock
+
+from labtools.simulation.disk import Disk
+from labtools.simulation.modules.importer import Importer
+from labtools.simulation.network import Network, Router
+from labtools.simulation.process import Observer, Process, Surroundings
+from labtools.simulation.program import Program
+from labtools.simulation.scheduler import Scheduler, running_or_none
+
+# Python's audit events for what would leave the simulation, by whichever module it is done.
+_ESCAPES = {
+    "socket.__new__": "opens a socket",
+    "_thread.start_new_thread": "starts a real thread",
+    "_thread.start_joinable_thread": "starts a real thread",
+    "subprocess.Popen": "starts another program",
+    "os.exec": "starts another program",
+    "os.fork": "starts another process",
+    "os.kill": "sends a signal",
+    "os.killpg": "sends a signal",
+    "os.posix_spawn": "starts another program",
+    "os.spawn": "starts another program",
+    "os.system": "starts another program",
+}
+_FILE_EVENTS = {  # with the number of arguments that are paths to be changed
+    "open": 1,
+    "os.link": 2,
+    "os.mkdir": 1,
+    "os.remove": 1,
+    "os.rename": 2,
+    "os.rmdir": 1,
+    "os.truncate": 1,
+    "sqlite3.connect": 1,
+}
+
+
+class World(Surroundings):
+    """A run. Its processes may run only within `entered`.
+
+    Args:
+        folder: a copy of the program's folder, as an absolute path without links.
+    """
+
+    def __init__(self, program: Program, folder: Path, router: Router, observer: Observer) -> None:
+        scheduler = Scheduler()
+        super().__init__(program, folder, scheduler, Network(scheduler, router), observer)
+        self.processes: list[Process] = []
+        self.has_changed_folder = False
+
+    def add(self, name: str, seed: str, arguments: list[str], data: Path | None = None) -> Process:
+        """Return a new process without threads. `data` is the folder that a crash can damage."""
+        process = Process(self, name, seed, arguments, Disk(data) if data else None)
+        self.processes.append(process)
+        return process
+
+    def start(self, process: Process) -> None:
+        """Let a process run the program's script."""
+        process.main = process.spawn("MainThread", Importer(process).run_script)
+        process.main.is_daemon = False
+
+    @contextlib.contextmanager
+    def entered(self) -> Iterator[None]:
+        """Lend this real process to the run, and end all simulated ones afterwards."""
+        _install_guard()
+        with contextlib.ExitStack() as undo:
+            undo.callback(os.chdir, os.getcwd())
+            os.chdir((self.folder / self.program.script).parent)
+            undo.callback(self._restore_modules, dict(sys.modules))
+            undo.enter_context(contextlib.redirect_stdout(_SharedOutput(sys.stdout)))
+            undo.enter_context(contextlib.redirect_stderr(_SharedOutput(sys.stderr)))
+            undo.enter_context(mock.patch.object(tempfile, "tempdir", str(self.folder)))
+            undo.enter_context(mock.patch.object(sys, "argv", sys.argv))
+            undo.enter_context(mock.patch.object(sys, "dont_write_bytecode", True))
+            if gc.isenabled():  # When it calls finalizers depends on earlier runs.
+                undo.callback(gc.enable)
+                gc.disable()
+            undo.callback(self._end_all)
+            yield
+
+    def _end_all(self) -> None:
+        self.scheduler.stop()
+        for process in self.processes:
+            process.is_dead = True
+            process.watch_all()
+        for process in self.processes:
+            while process.tasks:
+                next(iter(process.tasks)).resume()
+            for descriptor in process.descriptors:
+                os.close(descriptor)
+        self.scheduler.close()
+
+    def _restore_modules(self, before: dict[str, Any]) -> None:
+        for name in {name for process in self.processes for name in process.own_modules}:
+            sys.modules.pop(name, None)
+            if name in before:
+                sys.modules[name] = before[name]
+
+    def change_files(self, process: Process, event: str, paths: list[str], flags: int) -> None:
+        """Take note of a change that a process is about to make."""
+        for path in paths:
+            if not f"{path}{os.sep}".startswith(f"{self.folder}{os.sep}"):
+                process.refuse(f"changes {path}, which is outside its folder")
+        self.has_changed_folder = True
+        if process.disk:
+            with self.unguarded():
+                _tell_disk(process.disk, event, paths, flags)
+
+
+def _tell_disk(disk: Disk, event: str, paths: list[str], flags: int) -> None:
+    match event:
+        case "open" | "os.truncate":
+            disk.write(paths[0], flags)
+        case "os.remove":
+            disk.remove(paths[0])
+        case "os.rename":
+            disk.rename(*paths)
+        case "os.link":
+            disk.sync_all()
+        case "sqlite3.connect":
+            disk.exempt(paths[0])
+
+
+class _SharedOutput(io.TextIOBase):
+    """The real stdout or stderr during a run: what a simulated thread writes is its process's."""
+
+    def __init__(self, real: TextIO) -> None:
+        self._real = real
+
+    def write(self, text: str) -> int:
+        task = running_or_none()
+        if task and task.process.around.is_guarded:
+            return task.process.output.write(text)
+        return self._real.write(text)
+
+    def flush(self) -> None:
+        self._real.flush()
+
+
+@functools.cache  # An audit hook stays for good.
+def _install_guard() -> None:
+    sys.addaudithook(_guard)
+
+
+def _guard(event: str, arguments: tuple[Any, ...]) -> None:
+    if event not in _ESCAPES and event not in _FILE_EVENTS:
+        return
+    task = running_or_none()
+    if not task or not task.process.around.is_guarded:
+        return
+    if event in _ESCAPES:
+        task.process.refuse(_ESCAPES[event])
+    flags = arguments[2] if event == "open" else 0
+    if event == "open" and not flags & (os.O_WRONLY | os.O_RDWR):
+        return
+    names = [name for name in arguments[: _FILE_EVENTS[event]] if not isinstance(name, int)]
+    paths = [os.path.abspath(os.fsdecode(name)) for name in names if name != os.devnull]
+    is_idle = event == "os.mkdir" and all(map(os.path.isdir, paths))
+    if paths and not is_idle:
+        task.process.around.change_files(task.process, event, paths, flags)
