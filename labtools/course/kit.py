@@ -91,7 +91,7 @@ def for_students(labs: list[LabId], tests: list[Test]) -> Files:
 def task_for_kit(task: str, tests: list[Test]) -> str:
     """Return a task with the kit's command, and with only these checks in its milestones."""
     task = with_checks(task, tests, "none in this kit")
-    return re.sub(r"labs (?=check|ring|cluster)", "python -m labtools ", task)
+    return re.sub(r"labs (?=check|ring|cluster|simulate)", "python -m labtools ", task)
 
 
 def for_gradescope(labs: list[LabId], tests: list[Test]) -> Files:

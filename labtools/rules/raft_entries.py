@@ -20,6 +20,7 @@ from labtools.grading.checks.lab06b.driver.wire import items
 Write = tuple[str, str]  # a key and a value
 _TERM = re.compile(r'(?i)\b\w*term\w*(?:\\")?: (?:\\?")?(\d+)')
 _INDEX = re.compile(r'(?i)\b\w*index\w*(?:\\")?: \d+')
+_NUMBER = re.compile(r"(?<![\w.])\d+(?![\w.])")
 _STRING = re.compile(r'"((?:[^"\\]|\\.)*)"')
 _KEY = re.compile(rf"\bkey: {_STRING.pattern}")
 _LABEL = re.compile(r'\w+"?(: | \{)')
@@ -99,8 +100,7 @@ class Entries:
     def _entry(self, index: int, text: str, before: Entry | None, it: Sent) -> Entry:
         known = self._by_index[index]
         if text not in known:
-            # The first request with an entry is of that entry's term.
-            term = int(named[1]) if (named := _TERM.search(text)) else it.term
+            term = _term_in(text, index, before.term if before else 1, it.term)
             write = self._write_in(_INDEX.sub("", _TERM.sub("", text)))
             words = " ".join(write or map(_unescaped, _STRING.findall(text)))
             self.is_ambiguous |= any(old.term == term for old in known.values())
@@ -121,6 +121,17 @@ class Entries:
             if len(found := {it for it in pairs if it in self.by_write}) == 1:
                 return found.pop()
         return None
+
+
+def _term_in(text: str, index: int, lowest: int, highest: int) -> int:
+    """Return the term of an entry. The highest is that of the first request that has carried it."""
+    if named := _TERM.search(text):
+        return int(named[1])
+    # A leader that was deposed before it could send an entry sends it in a later term.
+    possible = {int(word) for word in _NUMBER.findall(text) if lowest <= int(word) <= highest}
+    if len(possible) > 1:
+        possible.discard(index)
+    return possible.pop() if len(possible) == 1 else highest
 
 
 def _unescaped(text: str) -> str:

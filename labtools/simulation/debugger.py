@@ -3,11 +3,12 @@
 import contextlib
 import os
 import pdb
+import signal
 import sys
 from collections.abc import Iterator
 from typing import Any
-from unittest import mock
 
+from labtools.simulation.replacing import replaced
 from labtools.simulation.scheduler import running
 
 QUIT = "the run was ended in the debugger"
@@ -15,8 +16,12 @@ QUIT = "the run was ended in the debugger"
 
 class _Debugger(pdb.Pdb):
     def interaction(self, *arguments: Any) -> None:
-        with _at_the_terminal():
-            super().interaction(*arguments)
+        before = signal.signal(signal.SIGINT, signal.default_int_handler)
+        try:
+            with _at_the_terminal():
+                super().interaction(*arguments)
+        finally:
+            signal.signal(signal.SIGINT, before)
 
     def set_quit(self) -> None:
         """End the run here. The usual exception would end one thread, or be caught."""
@@ -30,8 +35,8 @@ def allowed() -> Iterator[None]:
     """A context in which breakpoints stop, for a worker."""
     with (
         open(0, closefd=False) as keyboard,  # multiprocessing has replaced sys.stdin.
-        mock.patch.object(sys, "stdin", keyboard),
-        mock.patch.object(sys, "breakpointhook", _stop),
+        replaced(sys, "stdin", keyboard),
+        replaced(sys, "breakpointhook", _stop),
     ):
         yield
 

@@ -34,7 +34,7 @@ class Rpc:
     metadata: tuple = ()
     waits_for_ready: bool = False
     is_copy: bool = False  # The network has made it, so nobody waits for its reply.
-    on_end: Callable[[], object] | None = None
+    on_end: list[Callable[[], object]] = field(default_factory=list)
     outcome: Outcome | None = None  # as the sender sees it
     handler: Obstacle | None = None  # while the receiver has the call
     deadline: Alarm | None = None
@@ -60,8 +60,8 @@ class Rpc:
         if self.deadline:
             Scheduler.cancel(self.deadline)
         self.waiters.wake_all()
-        if self.on_end:
-            self.on_end()
+        for callback in self.on_end:
+            callback()
 
     def wait(self) -> Outcome:
         while self.outcome is None:
@@ -136,7 +136,7 @@ class Network:
 
     def repeat(self, request: Packet, delay: float) -> None:
         """Let a copy of a request arrive later. It sets out now, as its sender may die."""
-        rpc = replace(request.rpc, is_copy=True, on_end=None, deadline=None, waiters=Waiters())
+        rpc = replace(request.rpc, is_copy=True, on_end=[], deadline=None, waiters=Waiters())
         self._router.route(self, Packet(rpc, extra_delay=delay))
 
     def disconnect(self, process: object) -> None:

@@ -1,11 +1,11 @@
 """One running copy of a program: its threads, its output, and the hooks in its code."""
 
-import contextlib
 import io
 import sys
 import zlib
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
@@ -15,6 +15,7 @@ from typing import Any, NoReturn
 from labtools.simulation.disk import Disk
 from labtools.simulation.network import Network
 from labtools.simulation.program import Place, Program
+from labtools.simulation.replacing import replaced
 from labtools.simulation.scheduler import Killed, Scheduler, Task, running
 from labtools.simulation.statements import Statement
 
@@ -31,8 +32,8 @@ class Observer:
     def statement(self, task: Task, statement: Statement) -> None:
         """A thread is about to run a statement that its process watches."""
 
-    def printed(self, process: "Process", line: str) -> None:
-        """A process has printed a line."""
+    def printed(self, process: "Process", line: str, is_error: bool) -> None:
+        """A process has printed a line, to stdout or to stderr."""
 
     def raised(self, task: Task, error: BaseException, is_fatal: bool) -> None:
         """Nothing has caught an exception. If it is not fatal, gRPC or a Future has taken it."""
@@ -53,15 +54,9 @@ class Surroundings:
     refusal: str = ""  # why the run cannot be simulated
     is_guarded: bool = True
 
-    @contextlib.contextmanager
-    def unguarded(self) -> Iterator[None]:
+    def unguarded(self) -> AbstractContextManager[None]:
         """A context in which a simulated thread may do real things, and prints for real."""
-        was_guarded = self.is_guarded
-        self.is_guarded = False
-        try:
-            yield
-        finally:
-            self.is_guarded = was_guarded
+        return replaced(self, "is_guarded", False)
 
 
 class Process:
@@ -81,7 +76,8 @@ class Process:
         self._watchers = [0] * len(around.program.statements)  # of each statement
         self.own_modules: dict[str, ModuleType] = {}
         self.descriptors: set[int] = set()  # from os.open, which no object closes
-        self.output = _Output(self)
+        self.stdout = _Output(self, is_error=False)
+        self.stderr = _Output(self, is_error=True)
         self.main: Task | None = None
         self.last_statement: Statement | None = None  # if an observer keeps track of it
         self._counts: Counter[str] = Counter()
@@ -142,7 +138,7 @@ class Process:
         """End the run, because the running thread does what cannot be simulated."""
         stack = self.around.program.stack(sys._getframe())
         where = stack[-1] if stack else self.around.program.script
-        if not self.is_dead and not self.around.refusal:
+        if not self.is_dead and not self.around.scheduler.is_stopped:
             self.around.refusal = f"{where} {deed}"
             self.around.scheduler.stop()
         self.kill()
@@ -209,18 +205,19 @@ class _Printing:
 
 
 class _Output(io.TextIOBase):
-    """The stdout and the stderr of a process."""
+    """The stdout or the stderr of a process."""
 
     encoding = "utf-8"
 
-    def __init__(self, process: Process) -> None:
+    def __init__(self, process: Process, is_error: bool) -> None:
         self._process = process
+        self._is_error = is_error
         self._begun = ""
 
     def write(self, text: str) -> int:
         *lines, self._begun = (self._begun + text).split("\n")
         for line in lines:
-            self._process.around.observer.printed(self._process, line)
+            self._process.around.observer.printed(self._process, line, self._is_error)
         return len(text)
 
     def reconfigure(self, **settings: Any) -> None:

@@ -108,10 +108,10 @@ def _shown(race: Race) -> list[Step]:
     kept = [step for step in race.steps if step.task is pause.task and step.time > pause.fault.time]
     del kept[1:]
     for turn in _turns(race.steps, race.variables):
-        # Of each turn: the last read before its first change, and that change.
+        # Of each turn: its last read, and its last change.
         changes = [step for step in turn if step.statement.writes & race.variables]
-        reads = turn[: turn.index(changes[0])] if changes else turn
-        kept += reads[-1:] + changes[:1]
+        reads = [step for step in turn if step not in changes]
+        kept += reads[-1:] + changes[-1:]
     return [step for step in race.steps if step in kept[:_SHOWN]]
 
 

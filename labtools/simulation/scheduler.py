@@ -8,7 +8,6 @@ import heapq
 import itertools
 from collections import deque
 from collections.abc import Callable
-from random import Random
 from typing import Any, Protocol
 
 from greenlet import getcurrent, greenlet
@@ -23,25 +22,14 @@ class Killed(BaseException):
     """Unwinds a thread whose process is gone."""
 
 
-class Owner(Protocol):
-    """What the scheduler needs of a process."""
-
-    name: str
-    is_dead: bool
-    order: Random  # of its threads
-
-    def enter(self) -> None:
-        """Get ready to run one of its threads, after another process has run."""
-
-    def ended(self, task: "Task", error: BaseException | None) -> None:
-        """Take note that a thread has ended."""
-
-
 class Obstacle(Protocol):
     """Something that only certain threads can end a wait for, such as a lock."""
 
-    wanted: str  # what a thread waits for, in words
     is_certain: bool  # False if some other thread might end the wait after all
+
+    @property
+    def wanted(self) -> str:
+        """What a thread waits for, in words."""
 
     def holders(self) -> list["Task"]:
         """Return the threads of which one must go on first; none if that is not known."""
@@ -57,7 +45,7 @@ class Scheduler:
         self._alarms: list[Alarm] = []
         self._numbers = itertools.count()
         self._home = getcurrent()
-        self._entered: Owner | None = None
+        self._entered: object = None  # the process that has run last
         self._idle: list[_Carrier] = []
 
     def after(self, delay: float, action: Callable[[], object]) -> Alarm:
@@ -111,7 +99,7 @@ class Task:
         self, scheduler: Scheduler, process: Any, name: str, function: Callable[[], object]
     ) -> None:
         self.scheduler = scheduler
-        self.process = process  # an Owner
+        self.process = process  # a Process
         self.name = name
         self.is_done = False
         self.is_daemon = True
@@ -205,6 +193,8 @@ class Waiters:
 
     def wait(self, timeout: float | None = None, obstacle: Obstacle | None = None) -> bool:
         """Let the running thread wait until it is woken; return False if it has timed out."""
+        if timeout is not None:
+            timeout += 0.0  # A timeout that is no number must fail before the thread is listed.
         task = running()
         self._tasks.append(task)
         is_woken = task.wait(timeout, obstacle)
@@ -226,7 +216,7 @@ class Waiters:
 
 def running() -> Task:
     """Return the simulated thread that calls this."""
-    return getcurrent().task
+    return getcurrent().task  # type: ignore[attr-defined]
 
 
 def running_or_none() -> Task | None:

@@ -18,7 +18,6 @@ from collections.abc import Callable
 from multiprocessing.connection import wait
 from pathlib import Path
 from typing import Any, TextIO
-from unittest import mock
 
 HANG = 10.0  # real seconds after which a worker ends itself, unless its virtual clock has moved
 
@@ -27,8 +26,12 @@ class WorkerEnded(Exception):
     """A worker has hung or crashed. The argument is the stack trace of where it was, if known."""
 
 
+class JobFailed(Exception):
+    """A job has raised an exception. The argument is its stack trace."""
+
+
 class Watchdog:
-    """Ends this process if it is not fed, even if it is stuck in a function that is written in C."""
+    """Ends this process if it is not fed, even if it is stuck in code that is written in C."""
 
     def __init__(self, report: TextIO) -> None:
         self._report = report
@@ -54,6 +57,7 @@ class Workers:
     """
 
     def __init__(self, count: int, spare: Path, make: Callable[[Path, Watchdog], object]) -> None:
+        os.environ["PYTHONHASHSEED"] = "0"  # Only a Python that starts after this reads it.
         context = multiprocessing.get_context("spawn")
         self.idle: list[Any] = []  # their connections
         self.busy: list[Any] = []
@@ -64,8 +68,7 @@ class Workers:
             folder = spare / f"worker-{number}"
             folder.mkdir()
             process = context.Process(target=_serve, args=(theirs, folder, make), daemon=True)
-            with mock.patch.dict(os.environ, PYTHONHASHSEED="0"):
-                process.start()
+            process.start()
             theirs.close()
             self._processes.append(process)
             self._folders[ours] = folder
@@ -109,7 +112,7 @@ class Workers:
         self.busy.remove(connection)
         self.idle.append(connection)
         if error:
-            raise RuntimeError(f"a worker has failed:\n{error}")
+            raise JobFailed(error)
         return result
 
 

@@ -7,16 +7,18 @@ import io
 import os
 import sys
 import tempfile
+import urllib.parse
+import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, TextIO
-from unittest import mock
+from typing import Any
 
 from labtools.simulation.disk import Disk
 from labtools.simulation.modules.importer import Importer
 from labtools.simulation.network import Network, Router
 from labtools.simulation.process import Observer, Process, Surroundings
 from labtools.simulation.program import Program
+from labtools.simulation.replacing import replaced
 from labtools.simulation.scheduler import Scheduler, running_or_none
 
 # Python's audit events for what would leave the simulation, by whichever module it is done.
@@ -77,11 +79,11 @@ class World(Surroundings):
             undo.callback(os.chdir, os.getcwd())
             os.chdir((self.folder / self.program.script).parent)
             undo.callback(self._restore_modules, dict(sys.modules))
-            undo.enter_context(contextlib.redirect_stdout(_SharedOutput(sys.stdout)))
-            undo.enter_context(contextlib.redirect_stderr(_SharedOutput(sys.stderr)))
-            undo.enter_context(mock.patch.object(tempfile, "tempdir", str(self.folder)))
-            undo.enter_context(mock.patch.object(sys, "argv", sys.argv))
-            undo.enter_context(mock.patch.object(sys, "dont_write_bytecode", True))
+            undo.enter_context(contextlib.redirect_stdout(_SharedOutput("stdout")))
+            undo.enter_context(contextlib.redirect_stderr(_SharedOutput("stderr")))
+            undo.enter_context(replaced(tempfile, "tempdir", str(self.folder)))
+            undo.enter_context(replaced(sys, "argv", sys.argv))
+            undo.enter_context(replaced(sys, "dont_write_bytecode", True))
             if gc.isenabled():  # When it calls finalizers depends on earlier runs.
                 undo.callback(gc.enable)
                 gc.disable()
@@ -134,13 +136,14 @@ def _tell_disk(disk: Disk, event: str, paths: list[str], flags: int) -> None:
 class _SharedOutput(io.TextIOBase):
     """The real stdout or stderr during a run: what a simulated thread writes is its process's."""
 
-    def __init__(self, real: TextIO) -> None:
-        self._real = real
+    def __init__(self, name: str) -> None:
+        self._name = name
+        self._real = getattr(sys, name)
 
     def write(self, text: str) -> int:
         task = running_or_none()
         if task and task.process.around.is_guarded:
-            return task.process.output.write(text)
+            return getattr(task.process, self._name).write(text)
         return self._real.write(text)
 
     def flush(self) -> None:
@@ -164,7 +167,13 @@ def _guard(event: str, arguments: tuple[Any, ...]) -> None:
     if event == "open" and not flags & (os.O_WRONLY | os.O_RDWR):
         return
     names = [name for name in arguments[: _FILE_EVENTS[event]] if not isinstance(name, int)]
-    paths = [os.path.abspath(os.fsdecode(name)) for name in names if name != os.devnull]
+    paths = [_path_of(os.fsdecode(name)) for name in names if name != os.devnull]
     is_idle = event == "os.mkdir" and all(map(os.path.isdir, paths))
     if paths and not is_idle:
         task.process.around.change_files(task.process, event, paths, flags)
+
+
+def _path_of(name: str) -> str:
+    if name.startswith("file:"):  # sqlite3 takes a URI too.
+        name = urllib.request.url2pathname(urllib.parse.urlsplit(name).path)
+    return os.path.abspath(name)

@@ -1,8 +1,8 @@
 """Measure the labs and other programs: python -m tests.benchmarks, or with the labs 1 3
 
-Each module lab0N.py, and grader.py, has a generator `rows(stack)`, which yields the Rows to
-measure. It may start servers before a row and end them after it; servers for the whole lab go onto
-the stack. The table and the charts go to bench-results/.
+Each module lab0N.py, grader.py and simulate.py has a generator `rows(stack)`, which yields the Rows
+to measure. It may start servers before a row and end them after it; servers for the whole lab go
+onto the stack. The table and the charts go to bench-results/.
 """
 
 import argparse
@@ -18,7 +18,7 @@ from tests.benchmarks.measure import Missing, Result, measure
 
 RESULTS = ROOT / "bench-results"
 ROUNDS = 5
-MODULES = {lab: f"lab0{lab}" for lab in "123456"} | {"grader": "grader"}
+MODULES = {lab: f"lab0{lab}" for lab in "123456"} | {"grader": "grader", "simulate": "simulate"}
 
 
 def run_part(part: str, rounds: int, only: str, say) -> list[Result]:
@@ -47,7 +47,7 @@ def draw(stem: str, results: list[Result], say) -> None:
 
 def main(argv: list[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="benchmarks", description=__doc__.splitlines()[0])
-    parser.add_argument("parts", nargs="*", metavar="LAB", help="1 to 6, or grader; default: all")
+    parser.add_argument("parts", nargs="*", metavar="LAB", help="1 to 6, grader or simulate")
     parser.add_argument("--rounds", type=int, default=ROUNDS, help="how often each is measured")
     parser.add_argument(
         "--only", default="", metavar="TEXT", help="rows with it in their name: A|B"

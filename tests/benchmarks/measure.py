@@ -29,7 +29,7 @@ class Goal(NamedTuple):
 class Row(NamedTuple):
     """One thing to measure, and the contestants that do it."""
 
-    lab: int | str  # its number, or "grader"
+    lab: int | str  # its number, or "grader" or "simulate"
     what: str
     unit: str
     better: str  # "lower" or "higher"

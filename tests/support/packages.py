@@ -4,7 +4,7 @@ from importlib.util import find_spec
 
 import pytest
 
-TOOLS = {"jinja2", "psutil", "tqdm", "yaml"}  # of the `labs` command
+TOOLS = {"greenlet", "jinja2", "psutil", "tqdm", "yaml"}  # of the `labs` command
 # `pip uninstall` may leave a folder of compiled files, which is found but has no origin.
 MISSING = {name for name in (*TOOLS, "hypothesis") if not getattr(find_spec(name), "origin", None)}
 

@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 from textwrap import indent
 
-from labtools.catalog import HAS_SOLUTIONS, label
+from labtools.catalog import HAS_SOLUTIONS, OPTIONAL, label
 from labtools.common.arguments import Parser
 from labtools.grading import reports, submissions
 from labtools.grading.commands import cli, lab_folders, last_failures
@@ -26,6 +26,7 @@ from labtools.grading.submissions import Found, Unusable
 from labtools.grading.submissions.rubrics import lost_caps
 
 EXPLAINED = 1  # failures of a plain run; the others get a row each
+_RAFT = 6, *OPTIONAL  # the labs that `labs simulate` takes
 _EARLY_TIME = 15.0  # s for a traced run beside the checks
 _LAST_TIME = second_run.LONG_TIME  # and for one after them
 
@@ -125,6 +126,9 @@ def check(args: argparse.Namespace) -> int:
     are_listed = not (lines.is_live or args.repeat)
     report = reports.terminal(result, _most(args), _command(args), are_listed=are_listed)
     _say(f"\n{report}" if are_listed else report)
+    is_whole = len(result.results) == len(options.tests(args.lab))
+    if is_whole and result.score == result.most and args.lab in _RAFT:
+        _say(f"To search for bugs of timing: {cli.typed(['simulate', args.path])}")
     _write_reports(args, top.name, result)
     return _status(result, args)
 

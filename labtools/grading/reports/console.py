@@ -16,7 +16,7 @@ from labtools.grading.reports.words import counted, number, plain
 
 TAGS = {"good": "ok", "bad": "FAIL", "odd": "--"}
 _USUAL_SCREEN = 100, 40  # columns and rows, for output that is piped
-_COMMAND = re.compile(r"(\S[\w ]*: )?(labs|python -m labtools) check ")
+_COMMAND = re.compile(r"(\S[\w ]*: )?(labs|python -m labtools) (?:check|simulate) ")
 # What the rest of a wrapped line stays clear of: indentation, a label, a step's number.
 _MARGIN = re.compile(r"(.{0,13}  (?=\S))?(> )?(\d+\. |Expected: |Seen: +|Rule: )?")
 

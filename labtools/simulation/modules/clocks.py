@@ -21,7 +21,7 @@ def _monotonic() -> float:
 
 
 def _sleep(seconds: float) -> None:
-    if seconds < 0:
+    if not seconds >= 0:
         raise ValueError("sleep length must be non-negative")
     running().wait(seconds)
 

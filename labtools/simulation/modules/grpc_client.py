@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable, Sequence
 from functools import partial
 from types import TracebackType
-from typing import Any, NoReturn
+from typing import Any
 
 import grpc
 from grpc import StatusCode
@@ -74,7 +74,7 @@ class Channel(Identified):
 
 
 class _Stream:
-    def __call__(self, *arguments: object, **options: object) -> NoReturn:
+    def __call__(self, *arguments: object, **options: object) -> None:
         running().process.refuse("uses a streaming RPC")
 
     future = with_call = __call__
@@ -142,7 +142,7 @@ class Call(grpc.RpcError, grpc.Call, grpc.Future):
         self._reply: Any = None
         self._is_cancelled = False
         self._callbacks: list[Callable[[], object]] = []
-        rpc.on_end = self._end
+        rpc.on_end.append(self._end)
 
     def __hash__(self) -> int:
         return self._number

@@ -125,8 +125,7 @@ class Server(Identified):
         if not (context := self._calls.pop(rpc, None)):
             return
         self._network.answer(rpc, outcome)
-        for callback in context._callbacks:
-            self._pool.add(callback)
+        context._call_back()
         if self._is_stopping and not self._calls:
             self.break_off()
 
@@ -174,7 +173,9 @@ class Server(Identified):
             data = None
         if data is None:
             return context._failure(StatusCode.INTERNAL, "Failed to serialize response!")
-        return context._outcome(context._code or StatusCode.OK, "", data)
+        if context._code in (None, StatusCode.OK):
+            return Outcome(StatusCode.OK, "", data, context._initial, context._trailing)
+        return context._failure(StatusCode.UNKNOWN, "")
 
     def _find_handler(self, details: Any) -> Any:
         for generic in self._handlers:
@@ -205,12 +206,16 @@ class _Context:
     def holders(self) -> list[Task]:
         return [self._task] if self._task else self._pool.holders()
 
-    def _outcome(self, code: StatusCode, details: str, data: bytes = b"") -> Outcome:
-        details = details if self._details is None else self._details
-        return Outcome(code, details, data, self._initial, self._trailing)
-
     def _failure(self, code: StatusCode, details: str) -> Outcome:
-        return self._outcome(code if self._code in (None, StatusCode.OK) else self._code, details)
+        """Return the outcome of a failed call. What the handler has set goes first."""
+        code = code if self._code in (None, StatusCode.OK) else self._code
+        details = details if self._details is None else self._details
+        return Outcome(code, details, b"", self._initial, self._trailing)
+
+    def _call_back(self) -> None:
+        """Tell the handler that the call is over, by its reply or because its sender has gone."""
+        while self._callbacks:
+            Pool(self._pool.process, 1, "gRPC callbacks").add(self._callbacks.pop(0))
 
     def abort(self, code: StatusCode, details: str) -> NoReturn:
         is_ok = code is StatusCode.OK
@@ -247,8 +252,10 @@ class _Context:
         return float(2**63) if left is None else left  # gRPC gives a huge number, and not None.
 
     def add_callback(self, callback: Callable[[], object]) -> bool:
-        self._callbacks.append(callback)
-        return True
+        if self.is_active():
+            self._callbacks.append(callback)
+            self._rpc.on_end.append(self._call_back)
+        return self.is_active()
 
     def peer(self) -> str:
         return f"ipv4:127.0.0.1:{_FIRST_FREE_PORT}"

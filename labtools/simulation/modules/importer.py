@@ -29,7 +29,7 @@ _IN_C = {"_queue", "_interpreters"}  # Without these, the modules above use Pyth
 # Whatever a program calls in these would wait in real time, or reach outside.
 _REFUSED = {
     *("_thread", "asyncio", "concurrent", "ctypes", "fcntl", "mmap", "msvcrt"),
-    *("multiprocessing", "runpy", "select", "selectors", "subprocess"),
+    *("multiprocessing", "nt", "posix", "runpy", "select", "selectors", "subprocess"),
 }
 _HARMLESS_PACKAGES = {"colorama", "google", "termcolor", "typing_extensions", "yaml"}
 _PLAIN_GRPC = """
@@ -50,7 +50,9 @@ class Importer:
         self._folder = process.around.folder
         self._path = [str((self._folder / self._program.script).parent)]  # its sys.path
         self._loaded: dict[str, ModuleType] = {}
-        self._builtins = vars(builtins) | process.hooks()
+        self._loaded["builtins"] = changed(builtins, {})
+        self._builtins = vars(self._loaded["builtins"])
+        self._builtins |= process.hooks()
         self._builtins |= {
             "__import__": self._import,
             "__build_class__": _build_class,

@@ -1,13 +1,20 @@
 """The locks, conditions and events of `threading`. They serve their waiters in turn."""
 
 from collections.abc import Callable
-from threading import BrokenBarrierError
-from typing import Any, TypeVar
+from threading import TIMEOUT_MAX, BrokenBarrierError
+from typing import Any, NoReturn, TypeVar
 
 from labtools.simulation.modules.overlays import Identified
 from labtools.simulation.scheduler import Task, Waiters, running
 
 _Result = TypeVar("_Result")
+
+
+def _check_timeout(blocking: bool, timeout: float) -> None:
+    if timeout < 0 or not blocking:
+        raise ValueError("a timeout must be positive, and needs a blocking call")
+    if timeout > TIMEOUT_MAX:
+        raise OverflowError("timeout value is too large")
 
 
 class Lock(Identified):
@@ -20,8 +27,8 @@ class Lock(Identified):
         self._waiters = Waiters()
 
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
-        if timeout != -1 and (timeout < 0 or not blocking):
-            raise ValueError("a timeout must be positive, and needs a blocking call")
+        if timeout != -1:
+            _check_timeout(blocking, timeout)
         task = running()
         if self._owner is None:
             self._owner = task
@@ -39,6 +46,9 @@ class Lock(Identified):
 
     def locked(self) -> bool:
         return self._owner is not None
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("cannot pickle a lock")
 
     def holders(self) -> list[Task]:
         return [self._owner] if self._owner else []
@@ -61,6 +71,8 @@ class RLock(Identified):
         self._depth = 0
 
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
+        if timeout != -1:
+            _check_timeout(blocking, timeout)
         if not self._is_owned():
             if not self._lock.acquire(blocking, timeout):
                 return False

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from types import ModuleType
-from typing import Any, NoReturn
+from typing import Any
 
 from labtools.simulation.scheduler import running
 
@@ -37,7 +37,7 @@ def guarded(real: ModuleType, allowed: Mapping[str, object]) -> ModuleType:
 def refused(name: str) -> type:
     """Return what ends the run when it is called. It is a class, so that annotations can use it."""
 
-    def refuse(*arguments: Any, **options: Any) -> NoReturn:
+    def refuse(*arguments: Any, **options: Any) -> None:
         running().process.refuse(f"uses {name}")
 
     members = {"__new__": refuse, "__class_getitem__": lambda kind, item: kind}
@@ -47,6 +47,13 @@ def refused(name: str) -> type:
 def picked(real: ModuleType, names: str) -> dict[str, object]:
     """Return those of these names that a module has, with their values."""
     return {name: getattr(real, name) for name in names.split() if hasattr(real, name)}
+
+
+def is_missing(thing: object, name: str) -> bool:
+    """Tell whether an object may lack an attribute only because its class is simulated."""
+    kinds = [kind for kind in type(thing).__mro__ if kind is not Identified]
+    are_ours = [kind.__module__.startswith("labtools.simulation.") for kind in kinds]
+    return are_ours[0] or (any(are_ours) and name.startswith("_"))
 
 
 class Identified:

@@ -23,7 +23,7 @@ class Pool:
         self.prepare: Callable[[], object] | None = None  # runs first in each thread
         self.is_daemon = True
         self.jobs: deque[Callable[[], object]] = deque()
-        self._process = process
+        self.process = process
         self._size = size
         self._name = name
         self._workers: dict[int, Task] = {}
@@ -34,14 +34,14 @@ class Pool:
         return len(self._workers) == self._size
 
     def add(self, job: Callable[[], object]) -> None:
-        if self._process.is_dead:
+        if self.process.is_dead:
             return
         if self.is_full:
             self.jobs.append(job)
             return
         number = next(number for number in range(self._size) if number not in self._workers)
         work = partial(self._work, number, job)
-        self._workers[number] = self._process.spawn(f"{self._name}_{number}", work)
+        self._workers[number] = self.process.spawn(f"{self._name}_{number}", work)
         self._workers[number].is_daemon = self.is_daemon
 
     def holders(self) -> list[Task]:

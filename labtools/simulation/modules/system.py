@@ -4,6 +4,7 @@ import atexit
 import io
 import multiprocessing
 import os
+import pickle
 import signal
 import socket
 import sys
@@ -35,7 +36,8 @@ class _Terminal(io.TextIOBase):
 
 
 def sys_module(process: Process, path: list[str]) -> ModuleType:
-    streams = dict.fromkeys(("stdout", "stderr", "__stdout__", "__stderr__"), process.output)
+    streams = dict.fromkeys(("stdout", "__stdout__"), process.stdout)
+    streams |= dict.fromkeys(("stderr", "__stderr__"), process.stderr)
     own = {"argv": process.argv, "path": path, "stdin": _Terminal()}
     settings = dict.fromkeys(("setswitchinterval", "setrecursionlimit"), _ignore)
     return changed(sys, streams | own | settings)
@@ -125,13 +127,19 @@ def socket_module() -> ModuleType:
 def multiprocessing_module(load: Callable[[str], Any]) -> ModuleType:
     """Return the queues and locks of `multiprocessing`, for use among threads."""
     queue = load("queue")
-    pickle = load("pickle")
 
     class Queue(queue.Queue):  # type: ignore[name-defined]
+        is_closed = False
+
         def put(self, item: object, block: bool = True, timeout: float | None = None) -> None:
+            if self.is_closed:
+                raise ValueError("Queue is closed")
             super().put(pickle.loads(pickle.dumps(item)), block, timeout)
 
-        close = join_thread = cancel_join_thread = _ignore
+        def close(self) -> None:
+            self.is_closed = True
+
+        join_thread = cancel_join_thread = _ignore
 
     queues = dict.fromkeys(("Queue", "SimpleQueue", "JoinableQueue"), Queue)
     others = picked(locks, "Condition Event Barrier") | {"cpu_count": lambda: _CORES}

@@ -62,6 +62,8 @@ class Thread(Identified):
         self.__task = task
 
     def start(self) -> None:
+        if not hasattr(self, "_kwargs"):
+            raise RuntimeError("thread.__init__() not called")
         if self.__task:
             raise RuntimeError("threads can only be started once")
         starter = running()

@@ -9,6 +9,8 @@ clients.py   writes, reads and suspends
 attacks.py   aims these faults at leaders and at replies
 findings.py  what can be found
 run.py       one run, from the start to its verdict
+rehearsal.py a first run that shows whether the program starts
+traced.py    a run that notes each statement, for the screen
 screen.py    a finding in 40 rows
 runner.py    what a worker does
 search.py    many runs, and the shrinking of a finding

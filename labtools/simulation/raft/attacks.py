@@ -18,17 +18,13 @@ from labtools.simulation.raft.calls import Call
 from labtools.simulation.raft.clients import REQUEST, SUSPENSION, Clients
 from labtools.simulation.raft.cluster import CRASH, Cluster
 from labtools.simulation.raft.links import NETWORK, Cut, Links
-from labtools.simulation.raft.mix import Mix
+from labtools.simulation.raft.mix import ACKNOWLEDGED, ANY_TIME, APPENDED, COMMITTED, ELECTED, Mix
 from labtools.simulation.scheduler import Scheduler, Task
 from labtools.simulation.statements import Statement
 
-_ELECTED = "as soon as it leads"
-_APPENDED = "as it sends a new entry"
-_COMMITTED = "as it tells of a commit"
-_ACKNOWLEDGED = "just after a write has succeeded"
-_LATER = ""
 _FILE_WORDS = {"dump", "flush", "fsync", "open", "rename", "replace", "truncate", "write"}
 _NEAR_FILES = 10  # times as many statements are deadly in a function with one of these words
+_RESPITE = 0.6  # s after such a crash, since restarts are slow and a cluster must get somewhere
 _LONGEST_CUT = 1.5  # s
 
 
@@ -74,17 +70,17 @@ class Attacks:
         self._cluster = cluster
         self._links = links
         self._clients = clients
-        self._reign = _Reign("", -1, _LATER, is_attacked=True)
+        self._reign = _Reign("", -1, ANY_TIME, is_attacked=True)
         self._deposed = ""  # the leader before this one
         self._until_next_leader: list[Cut] = []
         self._commit = 0  # the highest index that a leader has called committed
-        self._has_begun = False
+        self._next_crash = math.inf  # the earliest time for one at a deadly statement
         self._visits: Counter[tuple[str, Statement]] = Counter()
         self._promising: set[object] = set()  # AppendEntries with entries
 
     def begin(self) -> None:
         """Scatter outages and requests over the time of faults."""
-        self._has_begun = True
+        self._next_crash = 0.0
         for rate, action in (self._mix.outages, self._outage), (self._mix.requests, self._request):
             count = math.ceil(rate * self._mix.seconds)
             for number in range(count):
@@ -130,27 +126,26 @@ class Attacks:
         if term <= self._reign.term:
             return
         chance = self._faults.chance
-        moments = [_ELECTED, _LATER]
-        if self._lab != "6":
-            moments += [_ELECTED, _APPENDED, _COMMITTED, _COMMITTED, _ACKNOWLEDGED]
         self._deposed = self._reign.leader
-        self._reign = _Reign(leader, term, chance.pick(moments, "moment", term))
+        self._reign = _Reign(leader, term, chance.pick(self._mix.moments, "moment", term))
         self._clients.leader = leader
         for cut in self._until_next_leader:
-            delay = cut.fault.chance.pick((0, 0, 0.1, 0.3), "healing")
+            delay = cut.fault.chance.pick(self._mix.healing, "healing")
             self._scheduler.after(delay, partial(self._links.heal, cut))
         self._until_next_leader.clear()
         self._greet(leader, term)
         # A leader that never comes to its moment is attacked all the same.
-        patience = chance.between(0.02, 0.3, term) if self._reign.moment == _LATER else 0.4
-        self._scheduler.after(patience, partial(self._attack, self._reign, _LATER))
-        self._reach(leader, _ELECTED)
+        patience = chance.between(0.02, 0.3, term) if self._reign.moment == ANY_TIME else 0.4
+        self._scheduler.after(patience, partial(self._attack, self._reign, ANY_TIME))
+        self._reach(leader, ELECTED)
 
     def _greet(self, leader: str, term: int) -> None:
         """Let clients be the first to call a new leader."""
         if self._lab == "6" or not self._mix.attack:
             return
-        if fault := self._faults.draw(0.6, REQUEST, "first write", term):
+        if fault := self._faults.draw(
+            0.8 if self._lab == "6c" else 0.6, REQUEST, "first write", term
+        ):
             self._clients.write(fault, leader, retries=self._lab == "6c")
         if self._lab == "6c" and (fault := self._faults.draw(0.5, REQUEST, "first read", term)):
             self._clients.read(fault, leader)
@@ -163,17 +158,16 @@ class Attacks:
         if append.entries:
             self._promising.add(append.call)
         if any(entry.first is append.call and entry.text for entry in append.entries):
-            self._reach(lane, _APPENDED)
+            self._reach(lane, APPENDED)
         if append.commit > self._commit:
             self._commit = append.commit
-            self._reach(lane, _COMMITTED)
+            self._reach(lane, COMMITTED)
 
-    def see_write(self, key: str, lane: str) -> None:
-        """Take a write that has succeeded at a server."""
-        self._reach(lane, _ACKNOWLEDGED)
+    def see_write(self, key: str) -> None:
+        """Take a write whose client has learned of its success."""
         occasion, _ = self._faults.occasion("written")
         is_asked = self._deposed and self._lab == "6c"
-        if is_asked and (fault := self._faults.draw(0.5, REQUEST, occasion)):
+        if is_asked and (fault := self._faults.draw(0.7, REQUEST, occasion)):
             self._clients.read(fault, self._deposed, key)
 
     def _reach(self, lane: str, moment: str) -> None:
@@ -192,21 +186,25 @@ class Attacks:
 
     def see_reply(self, call: Call) -> None:
         """Take a reply that has set out. What it promises must be on the disk by now."""
-        if not self._mix.crash or not agrees(call.reply):
+        is_write = call.name in ("SetVal", "CompareAndSet")
+        is_promise = is_write or call.name == VOTE or call in self._promising
+        if not is_promise or not agrees(call.reply):
             return
-        if call.name in (VOTE, "SetVal", "CompareAndSet") or call in self._promising:
-            occasion, _ = self._faults.occasion(f"{call.receiver} replies")
-            if fault := self._faults.draw(self._mix.crash, CRASH, occasion):
-                self._crash(fault, call.receiver, f"just after its reply to {call.method.name}")
+        if is_write:
+            self._reach(call.receiver, ACKNOWLEDGED)
+        occasion, _ = self._faults.occasion(f"{call.receiver} replies")
+        if fault := self._faults.draw(self._mix.crash, CRASH, occasion):
+            self._crash(fault, call.receiver, f"just after its reply to {call.method.name}")
 
     def see_statement(self, task: Task, statement: Statement) -> None:
-        if statement not in self.deadly or not self._has_begun:
+        if statement not in self.deadly or self._scheduler.now < self._next_crash:
             return
         lane = task.process.name
         self._visits[lane, statement] += 1
         visit = self._visits[lane, statement]
         # Without the divisor, most crashes would come in loops that only poll.
         if fault := self._faults.draw(0.3 / visit, CRASH, lane, statement.key, visit):
+            self._next_crash = self._scheduler.now + _RESPITE
             where = f"{statement.file}:{statement.line} `{self._program.text(statement)}`"
             self._cluster.crash(fault, lane, f"in {statement.function}, before {where}")
 

@@ -2,10 +2,10 @@
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 from google.protobuf import message_factory
-from google.protobuf.descriptor import MethodDescriptor
+from google.protobuf.descriptor import Descriptor, MethodDescriptor
 from google.protobuf.message import DecodeError, Message
 from grpc import StatusCode
 
@@ -144,7 +144,7 @@ def who(lane: str) -> str:
 def brief(message: Message, sender: str = "") -> str:
     """Return a message in one line. A request, which has a sender, leaves out what says nothing."""
     is_set = {field.name for field, _ in message.ListFields()}
-    fields = sorted(message.DESCRIPTOR.fields, key=lambda field: field.number)
+    fields = sorted(cast(Descriptor, message.DESCRIPTOR).fields, key=lambda field: field.number)
     parts = []
     for field in fields:
         value = getattr(message, field.name)

@@ -30,7 +30,7 @@ from labtools.simulation.raft.run import Plan
 from labtools.simulation.raft.runner import Result, Runner
 from labtools.simulation.raft.screen import WIDTH
 from labtools.simulation.raft.search import CannotSimulate, Search, Tally
-from labtools.simulation.workers import HANG, WorkerEnded, Workers
+from labtools.simulation.workers import HANG, JobFailed, WorkerEnded, Workers
 
 _NO_FAULTS = "none"
 _INTERRUPTED = 130
@@ -110,6 +110,7 @@ def _repeat(search: Search, args: argparse.Namespace) -> int:
     first = search.play(plan)
     if first.rule and args.faults is None:
         plan = search.shrink(first)
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # From now on, Ctrl-C is for the debugger.
     shown = search.show(plan, is_repeat=True, is_verbose=args.verbose)
     if shown.rule:
         _print_finding(shown, args)
@@ -138,7 +139,7 @@ def _print_finding(result: Result, args: argparse.Namespace, after: str = "") ->
         print()
     print(f"FAIL  {result.rule}{after}"[:WIDTH], "", *result.rows, "", sep="\n")
     print("The same run again, also with a breakpoint(); --verbose shows all calls and prints:")
-    print(_command_for(result.plan, args))
+    print(_command_for(result.plan, args), flush=True)
 
 
 def _command(args: argparse.Namespace, *options: str) -> str:
@@ -187,6 +188,10 @@ def main(argv: list[str] | None = None) -> int:
         if str(error) == QUIT:
             return _INTERRUPTED
         print(plain(f"labs simulate: cannot simulate this program: {error}"), file=sys.stderr)
+    except JobFailed as error:
+        print(f"{error}labs simulate: this is a bug of ours, not of yours", file=sys.stderr)
+    except BrokenPipeError:  # as with `| head`
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
     except (NotRunnable, OSError) as error:
         print(f"labs simulate: {error}", file=sys.stderr)
     except KeyboardInterrupt:

@@ -9,7 +9,7 @@ from typing import Any
 from google.protobuf.message import Message
 from grpc import StatusCode
 
-from labtools.author import fill, flat, unfold
+from labtools.author import fill
 from labtools.grading.checks.lab06.programs.messages import agrees
 from labtools.rules.batch import CLIENT
 from labtools.simulation.chance import Fault
@@ -40,7 +40,7 @@ class Clients:
     """Each request has a thread of its own, so that taking one away delays no other.
 
     Args:
-        on_written: gets the key and the server of each write that has succeeded.
+        on_written: gets the key of each write that has succeeded.
     """
 
     def __init__(
@@ -49,10 +49,11 @@ class Clients:
         cluster: Cluster,
         methods: dict[str, Method],
         has_sessions: bool,
-        on_written: Callable[[str, str], None],
+        on_written: Callable[[str], None],
     ) -> None:
         self.leader = cluster.lanes[0]  # as far as anybody knows
-        self.values: dict[str, str] = {}  # the last that was written with success
+        self._keys: dict[str, None] = {}  # that were written with success, in that order
+        self._holder: str | None = None  # the last value that CompareAndSet has given its key
         self._world = world
         self._cluster = cluster
         self._methods = {method.name: method for method in methods.values()}
@@ -77,17 +78,16 @@ class Clients:
         if self._writing == _MOST_WRITES:
             return
         key = fault.chance.pick(_KEYS + (_LOCK,) * 3 * self._has_sessions, "key")
-        name = "CompareAndSet" if key == _LOCK else "SetVal"
         session = self._session()
-        request = self._write_request(name, key, session)
-        fault.text = f"a client asks {lane}: {self._in_words(name, request)}"
+        request = self._write_request(key, session)
+        fault.text = f"a client asks {lane}: {self._in_words(_rpc_for(key), request)}"
         # Without sessions a retry writes again, which hides a write that was lost.
         tries = 6 if self._has_sessions else fault.chance.pick((1, 1, 3), "tries")
         self._writing += 1
-        self._start(partial(self._write, name, request, session, lane, tries if retries else 1))
+        self._start(partial(self._write, key, request, session, lane, tries if retries else 1))
 
     def read(self, fault: Fault, lane: str, key: str = "") -> None:
-        key = key or fault.chance.pick([*self.values] or _KEYS, "key")
+        key = key or fault.chance.pick([*self._keys] or _KEYS, "key")
         if "GetVal" in self._methods:
             request = self._filled("GetVal", key)
             fault.text = f"a client asks {lane}: {self._in_words('GetVal', request)}"
@@ -95,7 +95,7 @@ class Clients:
 
     def read_all(self, lanes: list[str]) -> None:
         """Ask these servers for each key."""
-        for key, lane in itertools.product(self.values, lanes) if "GetVal" in self._methods else ():
+        for key, lane in itertools.product(self._keys, lanes) if "GetVal" in self._methods else ():
             self._start(partial(self._call, "GetVal", lane, self._filled("GetVal", key)))
 
     def write_at_last(self, then: Callable[[], None]) -> None:
@@ -104,7 +104,7 @@ class Clients:
         def persist() -> None:
             lanes = itertools.cycle(self._cluster.lanes)
             session = self._session()
-            request = self._write_request("SetVal", "end", session)
+            request = self._write_request("end", session)
             lane = self.leader
             while not agrees(self._call("SetVal", lane, request)):
                 running().wait(2 * _RETRY_PAUSE)
@@ -121,28 +121,32 @@ class Clients:
         session.sequence += 1
         return session
 
-    def _write_request(self, name: str, key: str, session: _Session) -> Message:
+    def _write_request(self, key: str, session: _Session) -> Message:
+        name = _rpc_for(key)
         value = f"v{next(self._numbers)}"  # Each is new, so a read tells which write it has seen.
         if not self._has_sessions:
             return self._filled(name, key, value)
         fields: dict[str, Any] = {"key": key, "value": value, **vars(session)}
-        if name == "CompareAndSet" and key in self.values:
-            fields["expected"] = self.values[key]
+        if name == "CompareAndSet":
+            fields["expected"] = self._holder
         return self._methods[name].request(**fields)
 
-    def _write(self, name: str, request: Any, session: _Session, lane: str, tries: int) -> None:
+    def _write(self, key: str, request: Any, session: _Session, lane: str, tries: int) -> None:
         for attempt in range(tries):
-            reply = self._call(name, lane, request)
+            reply = self._call(_rpc_for(key), lane, request)
             if agrees(reply):
-                key, value = flat(unfold(request))[:2]
-                if getattr(reply, "swapped", True):
-                    self.values[str(key)] = request.value if self._has_sessions else str(value)
-                self._idle.append(session)
-                self._on_written(str(key), lane)
+                self._succeed(key, request, reply, session)
                 break
             running().wait(_RETRY_PAUSE * 2**attempt)
             lane = self.leader
         self._writing -= 1
+
+    def _succeed(self, key: str, request: Any, reply: Any, session: _Session) -> None:
+        self._idle.append(session)
+        self._keys[key] = None
+        if key == _LOCK and reply.swapped:
+            self._holder = request.value
+        self._on_written(key)
 
     def _call(self, name: str, lane: str, request: Message) -> Message | None:
         """Return the reply, or None if the call has failed."""
@@ -158,3 +162,7 @@ class Clients:
 
     def _in_words(self, name: str, request: Message) -> str:
         return f"{self._methods[name].descriptor.name}({brief(request, CLIENT)})"
+
+
+def _rpc_for(key: str) -> str:
+    return "CompareAndSet" if key == _LOCK else "SetVal"

@@ -46,7 +46,7 @@ class Cluster:
             world.scheduler.after(delay, partial(self._start, lane))
 
     def port_of(self, lane: str) -> int:
-        """Return the port on which a server has last listened, or else the one that it was given."""
+        """Return the port on which a server has last listened, or else that in config.conf."""
         return [port for port, owner in self._world.network.owners.items() if owner == lane][-1]
 
     def crash(self, fault: Fault, lane: str, where: str) -> None:

@@ -1,5 +1,6 @@
 """What a run can find: a broken rule, an exception, a deadlock, or a cluster that is stuck."""
 
+import io
 import re
 from collections import Counter
 from collections.abc import Iterable
@@ -8,7 +9,9 @@ from dataclasses import dataclass, field
 import grpc
 
 from labtools.author import Unsafe
+from labtools.grading.reports.words import counted
 from labtools.simulation import deadlocks
+from labtools.simulation.modules.overlays import is_missing
 from labtools.simulation.program import Place, Program
 from labtools.simulation.races import title_of
 from labtools.simulation.raft.calls import Call
@@ -51,9 +54,23 @@ def of_violation(requirement: str, failure: Unsafe) -> Finding:
 
 def is_harmless(task: Task, error: BaseException, is_fatal: bool, program: Program) -> bool:
     """Tell whether an exception that nothing has caught is only an untidy way to give up a call."""
-    if isinstance(error, _CALL_FAILURES):
+    # Before Python 3.11, each process's concurrent.futures has a TimeoutError of its own.
+    if isinstance(error, _CALL_FAILURES) or type(error).__name__ == "TimeoutError":
         return task is not task.process.main
     return not is_fatal and program.raises_itself(error) and not isinstance(error, AssertionError)
+
+
+def gap_behind(error: BaseException, program: Program) -> str:
+    """Return what the simulation lacks, if that is the cause of an exception."""
+    trace = program.trace(error.__traceback__)
+    where = trace[-1] if trace else program.script
+    if type(error).__module__ == "sqlite3" and "locked" in str(error):
+        return f"{where} waits for another connection of sqlite3, which it does in real time"
+    if isinstance(error, io.UnsupportedOperation) and "fileno" in str(error):
+        return f"{where} uses the descriptor of a standard stream"
+    if isinstance(error, AttributeError) and error.name and is_missing(error.obj, error.name):
+        return f"{where} uses {type(error.obj).__name__}.{error.name}"
+    return ""
 
 
 def of_exception(task: Task, error: BaseException, program: Program, calls: list[Call]) -> Finding:
@@ -61,23 +78,24 @@ def of_exception(task: Task, error: BaseException, program: Program, calls: list
     where = f" in {trace[-1].function}" if trace else ""
     lane = task.process.name
     return Finding(
-        rule=f"No exception escapes: {_name_of(error)}{where}",
+        rule=f"No exception escapes: {name_of(error)}{where}",
         expected="no exception, in whatever order calls and threads come",
         seen=in_words(error),
         calls=calls,
-        event=f"{lane} raises {_name_of(error)} in {title_of(task, task.serves)}",
+        time=task.scheduler.now,
+        event=f"{lane} raises {name_of(error)} in {title_of(task, task.serves)}",
         details=["Stack trace, the innermost call last:", *_lines(trace[-_FRAMES:], program)],
     )
 
 
-def _name_of(error: BaseException) -> str:
+def name_of(error: BaseException) -> str:
     return "RpcError" if isinstance(error, grpc.RpcError) else type(error).__name__
 
 
 def in_words(error: BaseException) -> str:
     """Return an exception in one line that is the same in every run."""
     text = re.sub(r" at 0x[0-9a-fA-F]+", "", str(error)).strip().partition("\n")[0]
-    return f"{_name_of(error)}: {text}".removesuffix(": ")
+    return f"{name_of(error)}: {text}".removesuffix(": ")
 
 
 def of_exit(lane: str, place: Place | None, program: Program) -> Finding:
@@ -113,9 +131,18 @@ def of_deadlock(chain: list[Task], program: Program) -> Finding:
 
 
 def of_standstill(
-    seen: str, seconds: float, tasks: Iterable[Task], failed: list[Call], program: Program
+    seen: str,
+    seconds: float,
+    tasks: Iterable[Task],
+    failed: list[Call],
+    endings: list[tuple[str, Place]],
+    program: Program,
 ) -> Finding:
-    """Say where most threads are, and how the last call has failed."""
+    """Say where most threads are, how the last call has failed, and which threads have ended.
+
+    Args:
+        endings: the exceptions that were taken for harmless, each with its place.
+    """
     states = Counter(
         (_state_of(task), stack[-1]) for task in tasks if (stack := program.stack(task.frame))
     )
@@ -123,6 +150,9 @@ def of_standstill(
     for (state, place), count in states.most_common(3):
         threads = "One thread" if count == 1 else f"Each of {count} threads"
         details += [f"{threads} {state}:", *_lines([place], program)]
+    # An exception that comes again and again has ended no thread that the server needs.
+    for (name, place), count in Counter(endings).most_common()[::-1][:2]:
+        details += [f"{name} has ended {counted(count, 'thread')}:", *_lines([place], program)]
     return Finding(
         rule=NO_PROGRESS,
         expected="a leader, and a commit if the lab has a log",

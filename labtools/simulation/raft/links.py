@@ -51,6 +51,7 @@ class Links:
         self._holds: dict[str, _Hold] = {}
         self._decided: set[str] = set()  # the keys of packets that are held, or never will be
         self._first_candidates: dict[int, str] = {}  # by term
+        self._highest_term = 0  # that has had a leader
 
     def cut(self, fault: Fault, lanes: list[str], when: str = "") -> Cut:
         companions = "".join(f", together with {lane}" for lane in lanes[1:])
@@ -73,6 +74,8 @@ class Links:
         link = f"{call.sender} {call.receiver} {call.name} {is_reply} {call.is_copy}"
         occasion, _ = self._faults.occasion(link)
         latency = self._faults.chance.between(*_LATENCY, occasion)
+        if call.name == APPEND:
+            self._highest_term = max(self._highest_term, call.term)
         if self._holds and not is_reply:
             self._release_for(call)
         is_spared = call.sender == call.receiver or call.name == "Suspend" or call.error
@@ -146,8 +149,18 @@ class Links:
         return _Hold(fault, call, is_for_rival=False)
 
     def _release_for(self, request: Call) -> None:
-        for key in [key for key, hold in self._holds.items() if hold.awaits(request)]:
-            self._release(key)
+        for key, hold in list(self._holds.items()):
+            if hold.awaits(request):
+                self._release(key)
+            elif self._may_mislead(hold, request):
+                self._world.scheduler.after(2 * _LATENCY[1], partial(self._release, key))
+
+    def _may_mislead(self, hold: _Hold, request: Call) -> bool:
+        """Tell whether old replies could make a deposed leader confirm this read."""
+        leader = hold.first.sender
+        is_read = request.name == "GetVal" and request.receiver == leader
+        is_deposed = self._highest_term > hold.first.term
+        return is_read and is_deposed and hold.first.name == APPEND
 
     def _release(self, key: str) -> None:
         if hold := self._holds.pop(key, None):

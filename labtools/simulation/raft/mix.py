@@ -6,11 +6,24 @@ in the first seconds needs few faults to be repeated.
 """
 
 from dataclasses import dataclass, fields, replace
-from typing import Any
 
 from labtools.simulation.chance import Chance, Seed
 from labtools.simulation.pauses import Pausing
 
+ELECTED = "as soon as it leads"
+APPENDED = "as it sends a new entry"
+COMMITTED = "as it tells of a commit"
+ACKNOWLEDGED = "as it answers a write"
+ANY_TIME = ""
+
+_MOMENTS_WITHOUT_LOG = (ELECTED, ANY_TIME), (ANY_TIME,)
+_MOMENTS = (
+    (ELECTED, APPENDED, COMMITTED),  # These make logs differ.
+    (ELECTED, APPENDED, COMMITTED, ACKNOWLEDGED, ANY_TIME),
+    (ACKNOWLEDGED, ACKNOWLEDGED, ANY_TIME),  # These leave a leader behind that looks healthy.
+)
+_SETTINGS = "seconds", "longest_delay", "moments", "healing"  # of a Mix, which are no faults
+_OF_LEADERS = "attack", "requests", "lost_answer", "stale_reply"
 _PAUSINGS = (
     Pausing(0, 0, 0),
     Pausing(0, 0, 0),
@@ -37,6 +50,8 @@ class Mix:
     split_vote: float = 0.0  # A candidate's requests wait for those of a rival.
     stale_reply: float = 0.0  # Replies wait until their receiver is in a later term.
     attack: float = 0.0  # on a leader
+    moments: tuple[str, ...] = (ANY_TIME,)  # at one of which a leader is attacked
+    healing: tuple[float, ...] = (0.0,)  # s for which it stays cut off after the next has come
     outages: float = 0.0  # in a second, of any server
     requests: float = 0.0  # in a second, of clients
     lost_answer: float = 0.0  # to a client's write
@@ -47,11 +62,12 @@ class Mix:
 
 def mix_of(seed: Seed, lab: str, sizes: tuple[int, ...]) -> Mix:
     mix = _mix_of_family(seed.family, lab, sizes)
-    kinds = (field for field in fields(Mix) if field.name not in ("seconds", "longest_delay"))
-    left_out: dict[str, Any] = {
-        kind.name: kind.default for kind in kinds if not seed.keeps(kind.name)
-    }
-    return replace(mix, **left_out)
+    kinds = [field.name for field in fields(Mix) if field.name not in _SETTINGS]
+    left_out = [kind for kind in kinds if not seed.keeps(kind)]
+    # Some bugs of the log need several leaders in a row that nothing else disturbs.
+    if lab != "6" and mix.attack and seed.family.number("focus") < 0.35:
+        left_out += [kind for kind in kinds if kind not in _OF_LEADERS]
+    return replace(mix, **{kind: getattr(Mix, kind) for kind in left_out})
 
 
 def _mix_of_family(chance: Chance, lab: str, sizes: tuple[int, ...]) -> Mix:
@@ -69,10 +85,12 @@ def _mix_of_family(chance: Chance, lab: str, sizes: tuple[int, ...]) -> Mix:
         split_vote=pick((0, 0, 0.6) if has_log else (0, 0.5, 0.9), "split vote"),
         stale_reply=pick((0, 0, 0.5), "stale reply"),
         attack=pick((0, 0.6, 1, 1), "attack"),
+        moments=pick(_MOMENTS if has_log else _MOMENTS_WITHOUT_LOG, "moments"),
+        healing=pick(((0, 0, 0.1, 0.3), (0, 0.3), (0.1, 0.3)), "healing"),
         outages=pick((0, 0, 1.5), "outages"),
         requests=pick((0, 3, 15), "requests") if has_log else 0,
         lost_answer=pick((0, 0.4), "lost answer") if has_log else 0,
-        crash=pick((0, 0, 0.1, 0.4), "crash") if has_disk else 0,
-        deadly=pick((0, 0.02), "deadly") if has_disk else 0,
+        crash=pick((0, 0, 0, 0.05, 0.3), "crash") if has_disk else 0,
+        deadly=pick((0, 0, 0.03), "deadly") if has_disk else 0,
         lingers=has_log and chance.number("lingers") < 0.1,
     )

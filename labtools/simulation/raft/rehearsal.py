@@ -42,7 +42,7 @@ class Rehearsal(Run):
         asks_itself = any(call.sender == call.receiver for call in votes)
         return Habits(self.plan.habits.form, SIZES if reads_config else SIZES[:1], asks_itself)
 
-    def printed(self, process: Process, line: str) -> None:
+    def printed(self, process: Process, line: str, is_error: bool) -> None:
         if line.strip() and not self.scheduler.is_stopped:
             self._last_line = line.strip()
 

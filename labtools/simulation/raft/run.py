@@ -90,6 +90,10 @@ class Run(Observer, Router):
             self._links,
             self._clients,
         )
+        self._ready: set[Process] = set()  # that have answered a call
+        self._early_exceptions: dict[Process, Finding] = {}  # the first of each, before that
+        self._endings: list[tuple[str, Place]] = []  # harmless exceptions that have ended threads
+        self._own_error: Exception | None = None
         self._has_begun = False
         self._calm = 0.0  # when the faults ended, or else the start
         self._followers: dict[int, set[str]] = defaultdict(set)  # since then, by term
@@ -106,6 +110,8 @@ class Run(Observer, Router):
                 self.scheduler.run(self.scheduler.now + _SLICE)
                 if not self.scheduler.is_stopped:
                     self._look()
+        if self._own_error:
+            raise self._own_error
 
     # The phases
 
@@ -154,29 +160,38 @@ class Run(Observer, Router):
             self._give_up(tasks)
 
     def _serves_a_peer(self, task: Task) -> bool:
-        method = task.serves and self._methods.get(task.serves.path)
-        return bool(method) and method.name in (VOTE, APPEND)
+        call = self.calls.of.get(task.serves)
+        return call is not None and call.name in (VOTE, APPEND)
 
     def _stand_still(self, tasks: list[Task]) -> None:
+        for process, finding in self._early_exceptions.items():
+            if process not in self._ready:
+                self._find(finding)
         seen = "no leader that a majority follows"
         if self._has_leader:
             seen = "a leader, but no SetVal returns True"
         elif not self._has_begun:
             seen = "no server asks for votes"
         failed = [call for call in self.calls.of.values() if call.error and call.began > self._calm]
-        self._find(findings.of_standstill(seen, PATIENCE, tasks, failed, self._program))
+        self._find(
+            findings.of_standstill(seen, PATIENCE, tasks, failed, self._endings, self._program)
+        )
 
     def _give_up(self, tasks: list[Task]) -> None:
         stacks = [stack for task in tasks if (stack := self._program.stack(task.frame))]
         where = stacks[-1][-1] if stacks else self._program.script
-        self.world.refusal = f"{where} keeps so many threads busy that a run takes too long"
-        self.scheduler.stop()
+        self._refuse(f"{where} keeps so many threads busy that a run takes too long")
+
+    def _refuse(self, why: str) -> None:
+        if not self.scheduler.is_stopped:
+            self.world.refusal = why
+            self.scheduler.stop()
 
     # Findings
 
     def _find(self, finding: Finding) -> None:
         if not self.scheduler.is_stopped:
-            finding.time = self.scheduler.now
+            finding.time = finding.time or self.scheduler.now
             self.finding = finding
             self.scheduler.stop()
 
@@ -187,15 +202,21 @@ class Run(Observer, Router):
     def raised(self, task: Task, error: BaseException, is_fatal: bool) -> None:
         if task.process.name not in self.cluster.lanes:
             raise RuntimeError("a simulated client has failed") from error
+        if gap := findings.gap_behind(error, self._program):
+            self._refuse(gap)
         if findings.is_harmless(task, error, is_fatal, self._program):
+            trace = self._program.trace(error.__traceback__)
+            if is_fatal and trace:
+                self._endings.append((findings.name_of(error), trace[-1]))
             return
-        if "database is locked" in str(error):
-            self.world.refusal = "sqlite3 waits for another connection, in real time"
-            self.scheduler.stop()
-        calls = [
-            self.calls.of[rpc] for rpc in (task.serves, task.last_call) if rpc in self.calls.of
-        ]
-        self._find(findings.of_exception(task, error, self._program, calls))
+        rpcs = task.serves, task.last_call
+        calls = [self.calls.of[rpc] for rpc in rpcs if rpc in self.calls.of]
+        finding = findings.of_exception(task, error, self._program, calls)
+        if task.serves and task.process not in self._ready:
+            # Some servers listen before they are ready, and until then their calls fail.
+            self._early_exceptions.setdefault(task.process, finding)
+        else:
+            self._find(finding)
 
     def exited(self, process: Process, place: Place | None) -> None:
         self._find(findings.of_exit(process.name, place, self._program))
@@ -218,6 +239,13 @@ class Run(Observer, Router):
         self._attacks.see_statement(task, statement)
 
     def route(self, network: Network, packet: Packet) -> None:
+        try:
+            self._route(network, packet)
+        except Exception as error:  # It is ours, so the program must not get it, or the blame.
+            self._own_error = error
+            self.scheduler.stop()
+
+    def _route(self, network: Network, packet: Packet) -> None:
         call = self.record(packet)
         if not call or self.scheduler.is_stopped:
             super().route(network, packet)
@@ -251,6 +279,7 @@ class Run(Observer, Router):
                 self.leaders.append((call.began, call.sender, term))
 
     def _see_reply(self, call: Call) -> None:
+        self._ready.add(self.cluster.servers[call.receiver])
         if call.name == APPEND and call.began > self._calm and not self._has_leader:
             self._follow(call)
         self._attacks.see_reply(call)
@@ -258,5 +287,5 @@ class Run(Observer, Router):
     def _see_claim(self, lane: str, append: Append) -> None:
         self._attacks.see_append(lane, append)
 
-    def _see_write(self, key: str, lane: str) -> None:
-        self._attacks.see_write(key, lane)
+    def _see_write(self, key: str) -> None:
+        self._attacks.see_write(key)

@@ -1,5 +1,6 @@
 """A run that notes every statement and can tell all that happens, for the screen of a finding."""
 
+import contextlib
 import sys
 from typing import Any
 
@@ -40,7 +41,7 @@ class TracedRun(Run):
             task.process.last_statement = statement
             self.steps.append(Step(self.scheduler.now, task, task.serves, statement))
 
-    def printed(self, process: Process, line: str) -> None:
+    def printed(self, process: Process, line: str, is_error: bool) -> None:
         if not process.is_dead:
             self._tell(f"{process.name} | {line}")
 
@@ -84,5 +85,5 @@ class TracedRun(Run):
 
     def _write(self, time: float, text: str) -> None:
         text = text.replace(str(self.world.folder), ".")  # That copy has a new name each time.
-        with self.world.unguarded():
+        with self.world.unguarded(), contextlib.suppress(BrokenPipeError):
             print(f"{time:7.3f} s  {plain(text)}", file=sys.__stdout__, flush=True)

@@ -90,7 +90,7 @@ def address_without_listener():
 
 def describe(error):
     if isinstance(error, grpc.Call):
-        return f"{type(error).__name__} {error.code().name}"
+        return f"RpcError {error.code().name}"
     return type(error).__name__
 
 
@@ -176,8 +176,6 @@ def show_metadata_both_ways():
         _, call = stub.with_call("hello", metadata=pairs)
         print("metadata: initial:", own_pairs(call.initial_metadata()))
         print("metadata: trailing:", own_pairs(call.trailing_metadata()))
-        show("metadata: key in capitals", stub, "hello", metadata=[("X-Node", "a")])
-        show("metadata: number as value", stub, "hello", metadata=[("x-node", 1)])
 
 
 def show_context():

@@ -243,7 +243,7 @@ def show_arguments():
     show("argparse: defaults", parser.parse_args)
     sys.argv.extend(["--node", "4"])
     show("argparse: after extending sys.argv", parser.parse_args)
-    sys.argv = [sys.argv[0], "--node", "four"]
+    sys.argv[-1] = "four"
     try:
         parser.parse_args()
     except SystemExit as error:

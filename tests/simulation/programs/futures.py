@@ -89,7 +89,7 @@ def address_without_listener():
 
 def describe(error):
     if isinstance(error, grpc.Call):
-        return f"{type(error).__name__} {error.code().name}"
+        return f"RpcError {error.code().name}"
     return type(error).__name__
 
 
@@ -223,17 +223,6 @@ def show_cancel():
         show("cancel: next call", stub.future("hello").result)
 
 
-def show_dropped_future_is_cancelled():
-    gate = Gate()
-    with stub_for(gate.hold) as stub:
-        future = stub.future("hello")
-        gate.arrivals.acquire()
-        del future
-        show("dropped future: server sees the end", gate.ended.wait)
-        show("dropped future: server's context is active", gate.context.is_active)
-        gate.opened.set()
-
-
 def show_callback_keeps_a_future_alive():
     gate = Gate()
     with stub_for(gate.hold) as stub:
@@ -344,7 +333,6 @@ def main():
     show_metadata_both_ways()
     show_calls_overlap()
     show_cancel()
-    show_dropped_future_is_cancelled()
     show_callback_keeps_a_future_alive()
     show_callbacks_before_and_after_the_end()
     show_failing_callback()

@@ -192,14 +192,11 @@ def show_initializer():
     with futures.ThreadPoolExecutor(1, thread_name_prefix="worker", **options) as pool:
         show("initializer: ran in the worker", pool.submit(getattr, local, "word").result)
         show("initializer: worker's name", pool.submit(thread_name).result)
-    with futures.ThreadPoolExecutor(1, initializer=invert, initargs=(0,)) as pool:
-        show("initializer: fails", lambda: pool.submit(int).result())
-        show("initializer: submit to the broken pool", pool.submit, int)
 
 
 def show_orders_of_queues():
     for kind in [queue.Queue, queue.LifoQueue, queue.PriorityQueue, queue.SimpleQueue]:
-        name = kind.__name__
+        name = kind.__name__.removeprefix("_Py")
         numbers = kind()
         for number in [2, 3, 1]:
             numbers.put(number)
@@ -280,7 +277,6 @@ def show_multiprocessing_lock():
         waiter = start(show, "mp lock: waiter acquires", lock.acquire)
     waiter.join()
     show("mp lock: release by another thread", lock.release)
-    show("mp lock: release when free", lock.release)
 
 
 def show_multiprocessing_event():

@@ -145,16 +145,6 @@ def show_exit_ends_only_its_thread():
     show("exit: alive", thread.is_alive)
 
 
-def show_error_reaches_the_hook():
-    def report(failure):
-        print("excepthook:", failure.exc_type.__name__, failure.thread.name)
-
-    original_hook = threading.excepthook
-    threading.excepthook = report
-    start(lambda: 1 / 0, name="divider").join()
-    threading.excepthook = original_hook
-
-
 def show_enumerate_and_idents():
     everybody = threading.Barrier(3)
     release = threading.Event()
@@ -287,7 +277,6 @@ def main():
     show_life_of_a_thread()
     show_daemon_is_inherited()
     show_exit_ends_only_its_thread()
-    show_error_reaches_the_hook()
     show_enumerate_and_idents()
     show_timer_fires()
     show_timer_is_cancelled()

@@ -29,8 +29,12 @@ class _Layout:
 
 
 @functools.cache
-def _layout(kind: type[Message]) -> _Layout:
+def _layout_of_class(kind: Any) -> _Layout:
     return _Layout(kind())
+
+
+def _layout(message: Any) -> _Layout:
+    return _layout_of_class(message.__class__)
 
 
 def _single_values(message: Message, prefix: str = "") -> Iterator[_Place]:
@@ -70,12 +74,12 @@ def _slot_at(message: Message, path: str, field: FieldDescriptor) -> Slot:
 
 
 def _slots(message: Message) -> list[Slot]:
-    return [_slot_at(message, path, field) for path, field in _layout(type(message)).values]
+    return [_slot_at(message, path, field) for path, field in _layout(message).values]
 
 
 def places(message: Message) -> list[Slot]:
     """Return the slots that may hold a number, in the task's order as far as their names tell."""
-    return [_slot_at(message, path, field) for path, field in _layout(type(message)).places]
+    return [_slot_at(message, path, field) for path, field in _layout(message).places]
 
 
 def further(message: Message, known: int, has_result: bool) -> dict[str, Message]:
@@ -86,7 +90,7 @@ def further(message: Message, known: int, has_result: bool) -> dict[str, Message
 
 def numbers(message: Message) -> list[int]:
     """Return the numbers of a message, the term first."""
-    values = [_value_at(message, path) for path, _ in _layout(type(message)).places]
+    values = [_value_at(message, path) for path, _ in _layout(message).places]
     return [
         int(value) for value in values if isinstance(value, int) or _WHOLE.fullmatch(str(value))
     ]
@@ -138,7 +142,7 @@ def stated_result(reply: Message | None) -> bool | None:
     """Return the result in a reply, if it is a truth value."""
     if reply is None:
         return None
-    for path, _ in _layout(type(reply)).values:
+    for path, _ in _layout(reply).values:
         if (text := str(_value_at(reply, path))) in ("True", "False"):
             return text == "True"
     return None
@@ -148,7 +152,7 @@ def stated_term(message: Message | None) -> int | None:
     """Return the first number of a message, if the name of its field says that it is a term."""
     if message is None:
         return None
-    for path in _layout(type(message)).terms:
+    for path in _layout(message).terms:
         if (text := str(_value_at(message, path))).isdecimal():
             return int(text)
     return None

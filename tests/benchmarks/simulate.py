@@ -1,0 +1,89 @@
+"""`labs simulate` on the plain solutions, beside the same servers in real time.
+
+One worker plays the first seeds of a search, with all their faults and with the judges. The real
+servers have no fault, no client and no judge.
+"""
+
+import contextlib
+import functools
+import time
+from collections.abc import Iterator
+
+import psutil
+
+from labtools.catalog import plain_folder
+from labtools.common.ports import free_port
+from labtools.common.processes import running
+from labtools.simulation.chance import Seed
+from labtools.simulation.raft.lab import prepare
+from labtools.simulation.raft.runner import Runner
+from labtools.simulation.raft.search import Search
+from labtools.simulation.workers import Workers
+from tests.benchmarks.measure import Goal, Row, one_core
+from tests.benchmarks.processes import folder
+from tests.support.plain import compiled
+
+GOALS = {"6": 50, "6b": 30, "6c": None}  # virtual seconds in a second
+SEEDS = 100
+REAL_TIME = 5  # s
+
+
+def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
+    for lab, least in GOALS.items():
+        contestants = {
+            "simulated": functools.partial(simulated_speed, lab),
+            "real servers": functools.partial(real_speed, lab),
+        }
+        goals = []
+        if least:
+            contestants[f"goal of {least}"] = functools.partial(float, least)
+            goals.append(Goal(f"goal of {least}", 1))
+        what = f"seconds of a cluster of lab {lab} for each second of one core"
+        yield Row("simulate", what, "s", "higher", contestants, goals)
+    contestants = {
+        f"after {seeds} seeds": functools.partial(memory, seeds) for seeds in (10 * SEEDS, SEEDS)
+    }
+    goals = [Goal(f"after {SEEDS} seeds", 1.05)]
+    yield Row("simulate", "memory of a worker for lab 6c", "MB", "lower", contestants, goals, 1)
+
+
+@contextlib.contextmanager
+def searching(lab: str) -> Iterator[Search]:
+    with folder() as spare:
+        make = functools.partial(Runner, prepare(plain_folder(lab), spare))
+        with Workers(1, spare, make) as workers:
+            yield Search(workers, lab)
+
+
+def play(search: Search, seeds: int) -> float:
+    """Return the virtual seconds of so many runs."""
+    return sum(search.play(search.plan(Seed(seed))).seconds for seed in range(1, seeds + 1))
+
+
+def simulated_speed(lab: str) -> float:
+    with one_core(), searching(lab) as search:
+        began = time.monotonic()
+        return play(search, SEEDS) / (time.monotonic() - began)
+
+
+def memory(seeds: int) -> float:
+    with searching("6c") as search:
+        play(search, seeds)
+        return max(child.memory_info().rss for child in psutil.Process().children()) / 1e6
+
+
+def real_speed(lab: str) -> float:
+    with folder() as spare, contextlib.ExitStack() as stack:
+        copy = compiled(lab, spare)
+        lines = [f"{number} 127.0.0.1 {free_port()}" for number in range(3)]
+        (copy / "config.conf").write_text("\n".join(lines))
+        servers = [stack.enter_context(running(copy / "server.py", n, cwd=copy)) for n in range(3)]
+        for server in servers:
+            server.expect("Term: [1-9]")
+        before = processor_time()
+        time.sleep(REAL_TIME)
+        return REAL_TIME / (processor_time() - before)
+
+
+def processor_time() -> float:
+    return sum(sum(child.cpu_times()[:2]) for child in psutil.Process().children())
