@@ -38,6 +38,7 @@ class Program:
         self.home = home
         self.statements: list[Statement] = []
         self.messages: dict[str, ModuleType] = {}  # by file: protobuf can load each only once
+        self.libraries: dict[str, ModuleType] = {}  # by name: those that all its processes share
         self._code: dict[str, CodeType | SyntaxError | ValueError] = {}
         self._lines: dict[str, list[str]] = {}
         self._own: dict[str, str] = {}  # the files that were not generated, by their paths at home

@@ -164,7 +164,7 @@ class Task:
         self._is_woken = False
         if timeout is None:
             self.obstacle = obstacle
-            self._leave(None)
+            self.hold(None)
         else:
             self.hold(timeout if timeout > _SHORTEST_WAIT else _SHORTEST_WAIT)
         self.since = self.scheduler.now
@@ -172,16 +172,17 @@ class Task:
         self.busy = 0.0
         return self._is_woken
 
-    def hold(self, seconds: float) -> None:
+    def hold(self, seconds: float | None) -> None:
         """Let time pass, as when the operating system runs something else."""
-        delay = seconds + _LATENCY * self.process.order.random()
-        self._leave(self.scheduler.after(delay, self.resume))
-
-    def _leave(self, alarm: Alarm | None) -> None:
-        self._alarm = alarm
-        if not self.process.is_dead:
-            self.scheduler._home.switch()
-        if self.process.is_dead:
+        process = self.process
+        scheduler = self.scheduler
+        if seconds is None:
+            self._alarm = None
+        else:
+            self._alarm = scheduler.after(seconds + _LATENCY * process.order.random(), self.resume)
+        if not process.is_dead:
+            scheduler._home.switch()
+        if process.is_dead:
             raise Killed
 
 

@@ -2,28 +2,34 @@
 
 import datetime
 import time
+from collections.abc import Callable
 from types import ModuleType
 from typing import Any
 
+from greenlet import getcurrent
+
 from labtools.simulation.modules.overlays import changed
-from labtools.simulation.scheduler import running
 
 _EPOCH = 1_800_000_000.0  # time.time() at the start of each run
 _UPTIME = 10_000.0  # time.monotonic() then; programs count on it being far from 0
 
 
+# Programs that poll call these all the time, so they spare a call of `scheduler.running`.
+_carrier: Callable[[], Any] = getcurrent
+
+
 def _time() -> float:
-    return _EPOCH + running().scheduler.now
+    return _EPOCH + _carrier().task.scheduler.now
 
 
 def _monotonic() -> float:
-    return _UPTIME + running().scheduler.now
+    return _UPTIME + _carrier().task.scheduler.now
 
 
 def _sleep(seconds: float) -> None:
     if not seconds >= 0:
         raise ValueError("sleep length must be non-negative")
-    running().wait(seconds)
+    _carrier().task.wait(seconds)
 
 
 def _clock_gettime(clock: int) -> float:

@@ -18,13 +18,12 @@ from labtools.simulation.modules.grpc_server import Server
 from labtools.simulation.modules.overlays import Identified, changed, guarded, picked, refused
 from labtools.simulation.modules.pools import executor_module
 from labtools.simulation.process import Process
+from labtools.simulation.scheduler import running
 
 # Modules of the standard library whose own source runs in each process, on the simulated ones.
-_RUN_AGAIN = {
-    *("concurrent", "concurrent.futures", "concurrent.futures._base"),
-    *("logging", "logging.config", "logging.handlers"),
-    *("queue", "sched", "secrets", "timeit"),
-}
+_RUN_AGAIN = {"logging", "logging.config", "logging.handlers", "secrets", "timeit"}
+# So does that of these. But they keep no state, so once is enough for all processes and runs.
+_RUN_ONCE = {"concurrent", "concurrent.futures", "concurrent.futures._base", "queue", "sched"}
 _IN_C = {"_queue", "_interpreters"}  # Without these, the modules above use Python.
 # Whatever a program calls in these would wait in real time, or reach outside.
 _REFUSED = {
@@ -56,7 +55,7 @@ class Importer:
         self._builtins |= {
             "__import__": self._import,
             "__build_class__": _build_class,
-            "id": process.identity,
+            "id": lambda thing: running().process.identity(thing),
             "input": system.wait_for_ever,
             "open": system.open_file,
             "exit": sys.exit,  # The usual two close the real stdin.
@@ -127,6 +126,10 @@ class Importer:
             return self._simulated[name]()
         if name in _RUN_AGAIN:
             return self._run_again(name)
+        if name in _RUN_ONCE:
+            if name not in self._program.libraries:
+                self._program.libraries[name] = self._run_again(name)
+            return changed(self._program.libraries[name], {})
         if name in _IN_C or top in self._process.own_modules:
             raise ModuleNotFoundError(f"No module named {name!r}", name=name)
         is_known = top in sys.stdlib_module_names or top in _HARMLESS_PACKAGES

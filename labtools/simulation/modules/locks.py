@@ -17,87 +17,84 @@ def _check_timeout(blocking: bool, timeout: float) -> None:
         raise OverflowError("timeout value is too large")
 
 
-class Lock(Identified):
+class _Mutex(Identified):
+    """What Lock and RLock have in common."""
+
     wanted = "a lock"
+    is_certain = True
 
     def __init__(self) -> None:
-        # Any thread may release a Lock, so one that was taken without `with` may be a signal.
-        self.is_certain = False
         self._owner: Task | None = None
+        self._depth = 0
         self._waiters = Waiters()
 
-    def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
-        if timeout != -1:
-            _check_timeout(blocking, timeout)
-        task = running()
+    def _take(self, task: Task, blocking: bool, timeout: float) -> bool:
         if self._owner is None:
             self._owner = task
         elif not blocking or not self._waiters.wait(None if timeout == -1 else timeout, self):
             return False
+        self._depth = 1
         task.locks += 1
         return True
 
-    def release(self) -> None:
+    def locked(self) -> bool:
+        return self._owner is not None
+
+    def holders(self) -> list[Task]:
+        return [self._owner] if self._owner else []
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("cannot pickle a lock")
+
+
+class Lock(_Mutex):
+    # Any thread may release it, so if it was taken without `with`, it may be a signal.
+    is_certain = False
+
+    def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
+        if timeout != -1:
+            _check_timeout(blocking, timeout)
+        return self._take(running(), blocking, timeout)
+
+    def __enter__(self) -> bool:
+        self._take(running(), True, -1)
+        self.is_certain = True
+        return True
+
+    def release(self, *exception: object) -> None:
         if self._owner is None:
             raise RuntimeError("release unlocked lock")
         self.is_certain = False
         self._owner.locks -= 1
         self._owner = self._waiters.wake_one()
 
-    def locked(self) -> bool:
-        return self._owner is not None
-
-    def __reduce__(self) -> NoReturn:
-        raise TypeError("cannot pickle a lock")
-
-    def holders(self) -> list[Task]:
-        return [self._owner] if self._owner else []
-
-    def __enter__(self) -> bool:
-        self.acquire()
-        self.is_certain = True
-        return True
-
-    def __exit__(self, *exception: object) -> None:
-        self.release()
+    __exit__ = release
 
 
-class RLock(Identified):
-    wanted = "a lock"
-    is_certain = True
-
-    def __init__(self) -> None:
-        self._lock = Lock()
-        self._depth = 0
-
+class RLock(_Mutex):
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
         if timeout != -1:
             _check_timeout(blocking, timeout)
-        if not self._is_owned():
-            if not self._lock.acquire(blocking, timeout):
-                return False
-            self._lock.is_certain = True
-        self._depth += 1
-        return True
+        task = running()
+        if self._owner is task:
+            self._depth += 1
+            return True
+        return self._take(task, blocking, timeout)
 
-    def release(self) -> None:
-        if not self._is_owned():
+    def release(self, *exception: object) -> None:
+        task = running()
+        if self._owner is not task:
             raise RuntimeError("cannot release un-acquired lock")
         self._depth -= 1
         if not self._depth:
-            self._lock.release()
+            task.locks -= 1
+            self._owner = self._waiters.wake_one()
 
-    def locked(self) -> bool:
-        return self._lock.locked()
+    __enter__ = acquire
+    __exit__ = release
 
     def _is_owned(self) -> bool:
-        return self._lock._owner is running()
-
-    def __enter__(self) -> bool:
-        return self.acquire()
-
-    def __exit__(self, *exception: object) -> None:
-        self.release()
+        return self._owner is running()
 
 
 class Condition(Identified):
