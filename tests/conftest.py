@@ -39,7 +39,7 @@ class NeedsTools(pytest.File):
 
 
 def pytest_collect_directory(path, parent):
-    if MISSING & TOOLS and path.name in ("grading", "tools", "windows"):
+    if MISSING & TOOLS and path.name in ("grading", "simulation", "tools", "windows"):
         return NeedsTools.from_parent(parent, path=path)
     return None
 

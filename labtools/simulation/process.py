@@ -95,13 +95,15 @@ class Process:
 
     # Threads
 
-    def spawn(self, name: str, function: Callable[[], object]) -> Task:
-        started = self.next_number("task")
+    def check_for_flood(self) -> None:
+        """The running thread is about to start another, or to give a job to a pool."""
         allowed = _MOST_THREADS * (2 + self.around.scheduler.now)
         if len(self.tasks) >= _MOST_THREADS:
             self.refuse(f"starts a flood of threads: {_MOST_THREADS} are alive at once")
-        elif started > allowed:
+        elif self.next_number("start") > allowed:
             self.refuse(f"starts a flood of threads: more than {_MOST_THREADS} in a second")
+
+    def spawn(self, name: str, function: Callable[[], object]) -> Task:
         task = Task(self.around.scheduler, self, name, function)
         self.tasks[task] = None
         return task
@@ -155,8 +157,9 @@ class Process:
         if id(thing) not in self._identities:  # Keeping the object keeps its address taken.
             # Each class counts for itself, so that a new logger changes no other object's number.
             kind = type(thing).__name__
-            first = zlib.crc32(f"{self._seed} {kind}".encode()) << 20
-            self._identities[id(thing)] = first + self.next_number(f"id of {kind}"), thing
+            count = self.next_number(f"id of {kind}")
+            scattered = zlib.crc32(f"{self._seed} {kind} {count}".encode())
+            self._identities[id(thing)] = count << 32 | scattered, thing
         return self._identities[id(thing)][0]
 
     # Hooks

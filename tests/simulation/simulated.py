@@ -1,8 +1,7 @@
-"""Run one script in the simulation, and print what it prints: python simulated.py SCRIPT [SEED]"""
+"""Run one script in the simulation, without faults."""
 
+import contextlib
 import shutil
-import sys
-import tempfile
 import traceback
 from pathlib import Path
 
@@ -13,6 +12,8 @@ from labtools.simulation.world import World
 
 
 class Terminal(Observer):
+    """Keeps the stdout of a process, and the exception that ends its main thread."""
+
     def __init__(self):
         self.lines = []
         self.has_exited = False
@@ -30,18 +31,22 @@ class Terminal(Observer):
         process.around.scheduler.stop()
 
 
-def simulate(script, folder, seed=0, seconds=1000):
-    """Return the lines that a script prints in a folder, and last why it has not ended."""
+@contextlib.contextmanager
+def started(script, folder, seed=0):
+    """Yield the world, the process and the terminal of a script, whose disk is the folder data."""
     folder = folder.resolve()
     copy = Path(shutil.copy(script, folder))
+    (folder / "data").mkdir()
     terminal = Terminal()
     world = World(Program(folder, [copy], copy.name, script.parent), folder, Router(), terminal)
     with world.entered():
-        world.start(world.add("program", str(seed), []))
+        process = world.add("program", str(seed), [], folder / "data")
+        world.start(process)
+        yield world, process, terminal
+
+
+def simulate(script, folder, seed=0, seconds=1000):
+    """Return the lines that a script prints in a folder, and last why it has not ended."""
+    with started(script, folder, seed) as (world, _, terminal):
         world.scheduler.run(seconds)
     return terminal.lines + ([] if terminal.has_exited else [world.refusal or "it still runs"])
-
-
-if __name__ == "__main__":
-    with tempfile.TemporaryDirectory() as spare:
-        print(*simulate(Path(sys.argv[1]), Path(spare), *sys.argv[2:]), sep="\n")

@@ -80,6 +80,21 @@ def test_a_kit_checks_a_solution_from_its_own_folder(kit):
 
 
 @pytest.mark.slow
+@pytest.mark.ci
+def test_in_a_kit_full_marks_for_raft_lead_to_a_search_that_runs_there(tmp_path):
+    rubric = tmp_path / "rubric.json"
+    rubric.write_text(json.dumps([{"lab": 6, "test": "one_vote_in_a_term", "points": 1}]))
+    kit = tmp_path / "kit"
+    main(["kit", str(kit), "--rubric", str(rubric)])
+    assert "simulate" not in labs("check", 6, "lab6", cwd=kit).stdout
+    write_missing(starter(6, 9), kit / "mine")
+    last_line = labs("check", 6, "mine", cwd=kit).stdout.splitlines()[-1]
+    assert last_line == "To search for bugs of timing: python -m labtools simulate mine"
+    done = labs("simulate", "mine", "--seconds", 1, cwd=kit)
+    assert done.returncode == 0 and done.stdout.startswith("Nothing found in lab 6")
+
+
+@pytest.mark.slow
 def test_the_workflow_of_a_kit_fails_for_a_starter_and_shows_the_report(kit):
     job = yaml.safe_load((kit / ".github/workflows/check.yml").read_text())["jobs"]["lab"]
     steps = {step.get("name"): step for step in job["steps"]}

@@ -1,4 +1,4 @@
-"""The judges of `--watch`, on calls whose order a real run could not be made to keep."""
+"""The rules of `--watch` and `labs simulate`, on calls in an order that no real run would keep."""
 
 import itertools
 import shutil
@@ -13,7 +13,7 @@ from labtools.grading.checks.lab06.programs.runs import sent
 from labtools.grading.harness.protos import Services
 from labtools.launcher.live.chord_keys import Keys
 from labtools.rules.batch import Batch
-from labtools.rules.raft_entries import Entries
+from labtools.rules.raft_entries import Entries, _term_in
 from labtools.rules.raft_logs import Logs
 from labtools.rules.raft_order import Order
 from labtools.rules.raft_sessions import Sessions
@@ -101,6 +101,20 @@ def test_a_candidate_that_names_less_than_it_has_had_breaks_r10(cluster, end):
     assert not cluster.stand(1, 2, end=(1, 1))
     [found] = cluster.stand(1, 3, end)
     assert found.startswith("R10: server 1 has had entry 1 of term 1, but asks for votes")
+
+
+@pytest.mark.parametrize(
+    ("text", "term"),
+    [
+        ("entries { term: 2 key: 4 }", 2),
+        ('entries: "2 x v1"', 2),  # Its leader was deposed before it could send it.
+        ('entries: "3 2 x v1"', 2),
+        ('entries: "3 3 x v1"', 3),
+        ('entries: "x 77"', 4),
+    ],
+)
+def test_the_term_of_entry_3_that_is_first_sent_in_term_4(text, term):
+    assert _term_in(text, index=3, lowest=1, highest=4) == term
 
 
 def test_a_value_that_nobody_has_written_breaks_r6(cluster):

@@ -111,6 +111,7 @@ class _Executor:
     def submit(self, function: Callable[..., object], /, *args: Any, **kwargs: Any) -> Any:
         if self._shutdown:
             raise RuntimeError("cannot schedule new futures after shutdown")
+        running().process.check_for_flood()
         future = self.future_class()
         self.simulated_pool.add(_Job(future, partial(function, *args, **kwargs)))
         return future

@@ -45,7 +45,7 @@ def sys_module(process: Process, path: list[str]) -> ModuleType:
 
 def os_module(process: Process) -> ModuleType:
     environment = dict(os.environ)
-    pid = 1000 + process.identity(process) // 2**20 % 30000
+    pid = 1000 + process.identity(process) % 30000
     replacements = {
         "environ": environment,
         "getenv": lambda key, default=None: environment.get(key, default),

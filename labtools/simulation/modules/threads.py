@@ -67,6 +67,7 @@ class Thread(Identified):
         if self.__task:
             raise RuntimeError("threads can only be started once")
         starter = running()
+        starter.process.check_for_flood()
         self.__attach(starter.process.spawn(self.name, self.run))
         starter.hold(0)  # Either of the two may go on first.
 

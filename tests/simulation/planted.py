@@ -1,0 +1,57 @@
+"""Plain solutions with edits, and the command that simulates them."""
+
+import ast
+import json
+import shlex
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+from labtools.catalog import ROOT, plain_folder
+from tests.support.edits import change
+from tests.support.releases import plain_of
+
+_FILE = json.loads(Path(__file__).with_name("cases.json").read_bytes())
+CASES = {case["id"]: case for case in _FILE["cases"]}
+UNTIL_FOUND = "--seconds", "250"
+
+
+def edited(parent, lab, *edits, source=None):
+    """Return a folder "lab" with a plain solution; an edit is a file, an old and a new text."""
+    folder = Path(shutil.copytree(source or plain_folder(lab), parent / "lab"))
+    for file, old, new in edits:
+        change(folder / file, old, new)
+    return folder
+
+
+def planted(parent, case):
+    edits = [(edit["file"], edit["old"], edit["new"]) for edit in case["edits"]]
+    return edited(parent, case["lab"], *edits, source=plain_of(_FILE["base"], case["lab"]))
+
+
+def simulate(*arguments, typed="", cwd=ROOT):
+    command = [sys.executable, "-m", "labtools", "simulate", *map(str, arguments)]
+    return subprocess.run(command, cwd=cwd, input=typed, capture_output=True, text=True)
+
+
+def options_in(screen):
+    """Return the options of the command in the last row of a screen."""
+    words = shlex.split(screen.splitlines()[-1])
+    return words[words.index("--seed") :]
+
+
+def story(screen):
+    """Return the rows from the first event to what was seen."""
+    rows = screen.splitlines()
+    first = next(number for number, row in enumerate(rows) if row.startswith("FAIL")) + 2
+    return rows[first : rows.index("", first)]
+
+
+def add_prints(path):
+    """Print something at the start of each function, and move all lines."""
+    tree = ast.parse(path.read_text())
+    for node in ast.walk(tree):
+        if isinstance(node, ast.FunctionDef):
+            node.body.insert(0, ast.parse(f"print('in {node.name}')").body[0])
+    path.write_text(ast.unparse(tree))

@@ -1,0 +1,164 @@
+"""`labs simulate` finds a bug, shows it, and repeats it; or it says why it cannot."""
+
+import re
+
+import pytest
+
+from labtools.catalog import full_folder
+from labtools.course.files import write_missing
+from labtools.course.starter import starter
+from labtools.grading.common.files import digest
+from labtools.simulation.raft.cli import parse_args
+from tests.simulation.planted import (
+    CASES,
+    UNTIL_FOUND,
+    add_prints,
+    edited,
+    options_in,
+    planted,
+    simulate,
+    story,
+)
+from tests.support.edits import change
+
+VOTE = "            if result:\n                self.vote_for(request.candidate_id)\n"
+TWO_LOCKS = "server.py", VOTE, f"        with self.lock:\n{VOTE}"
+OBSERVE = "        if term > self.current_term:\n"
+START = "    server.start()\n"
+
+
+def without_lines(rows):
+    return [re.sub(r"\.py:\d+", "", row) for row in rows]
+
+
+def test_a_race_is_found_and_shown_and_repeats_with_prints_and_a_breakpoint(tmp_path):
+    folder = edited(tmp_path, 6, TWO_LOCKS)
+    before = digest(folder)
+    found = simulate(folder, *UNTIL_FOUND)
+    assert found.returncode == 1
+    assert found.stdout.startswith("FAIL  A server votes once in a term (R4 of lab 6), after ")
+    assert len(re.findall(r"128  self.voted_for = candidate", found.stdout)) == 2
+    assert digest(folder) == before
+
+    change(folder / "server.py", START, f"{START}    if raft.id == 1:\n        breakpoint()\n")
+    add_prints(folder / "server.py")
+    typed = "p time.monotonic()\nprint(raft.id * 111)\np time.monotonic()\nc\n"
+    again = simulate(folder, *options_in(found.stdout), "--verbose", typed=typed)
+    assert again.returncode == 1
+    assert without_lines(story(again.stdout)) == without_lines(story(found.stdout))
+    first, own, second = re.findall(r"\(Pdb\) ([\d.]+)\n", again.stdout)
+    assert (own, second) == ("111", first)
+    request = r"asks (server \d): RequestVote\(term=1\)\n(?s:.*?)\1 \| in RequestVote\n"
+    assert re.search(request, again.stdout)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", CASES)
+def test_a_bug_is_shown_on_one_screen_and_repeats(tmp_path, name):
+    folder = planted(tmp_path, CASES[name])
+    found = simulate("lab", *UNTIL_FOUND, cwd=tmp_path)
+    rows = found.stdout.splitlines()
+    assert found.returncode == 1
+    assert len(rows) <= 40 and max(map(len, rows)) <= 100
+    assert re.search(CASES[name].get("shows", ""), found.stdout)
+    again = simulate(folder, *options_in(found.stdout))
+    assert story(again.stdout) == story(found.stdout)
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+@pytest.mark.parametrize(
+    ("lab", "edit", "shown"),
+    [
+        (
+            6,
+            ("server.py", OBSERVE, f"        self.addresses[term]\n{OBSERVE}"),
+            r"No exception escapes: KeyError in observe.*self.addresses\[term\]",
+        ),
+        (
+            "6b",
+            ("election.py", "threading.RLock()", "threading.Lock()"),
+            "No deadlock.*a thread waits for itself.*with self.lock:",
+        ),
+        (
+            6,
+            ("server.py", OBSERVE, f"        while term == 2:\n            pass\n{OBSERVE}"),
+            "Every loop ends.*a loop in observe does not end.*while term == 2",
+        ),
+        (
+            6,
+            ("server.py", OBSERVE, f"        if term == 2:\n            os._exit(1)\n{OBSERVE}"),
+            "A server keeps running.*os._exit",
+        ),
+        (
+            6,
+            ("server.py", "len(addresses) // 2 + 1", "len(addresses) + 1"),
+            "The cluster recovers.*no leader that a majority follows.*without any fault",
+        ),
+        (
+            "6c",
+            ("server.py", "        os.fsync(file.fileno())\n", ""),
+            "loses its power.*unsynced changes to state.json are lost",
+        ),
+    ],
+    ids=["exception", "deadlock", "loop", "exit", "no leader", "power cut"],
+)
+def test_each_kind_of_finding_names_its_place(tmp_path, lab, edit, shown):
+    found = simulate(edited(tmp_path, lab, edit), *UNTIL_FOUND)
+    assert found.returncode == 1
+    assert re.search(shown, found.stdout, re.DOTALL), found.stdout
+
+
+@pytest.mark.slow
+@pytest.mark.ci
+def test_without_a_folder_the_plain_solution_is_searched_and_nothing_is_proven():
+    done = simulate("--seconds", 1)
+    assert done.returncode == 0
+    assert re.match(r"Nothing found in lab 6: \d+ runs?, .*\nThat proves nothing", done.stdout)
+
+
+@pytest.mark.slow
+def test_a_starter_is_told_that_no_server_asks_for_votes(tmp_path):
+    write_missing(starter(6), tmp_path)
+    assert "Seen:     no server asks for votes" in simulate(tmp_path, *UNTIL_FOUND).stdout
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("new", "reason"),
+    [
+        pytest.param(
+            "    import socket; socket.socket()\n",
+            r"server.py:\d+ uses socket.socket",
+            marks=pytest.mark.ci,
+        ),
+        ("    raft.begin()\n", r"the server does not start: AttributeError: .* at server.py:\d+"),
+        (
+            "    server start()\n",
+            r"the server does not start: SyntaxError: .*server.py, line.*",
+        ),
+        ("    while True: pass\n", r"the server never starts to listen: it stays at server.py:\d+"),
+        ("    sum(iter(int, 1))\n", r"server.py:\d+ has not returned for 10 s of real time"),
+        (f"{START}    server._state\n", r"server.py:\d+ uses Server._state"),
+    ],
+)
+def test_a_program_that_cannot_be_simulated_gets_one_line_and_no_verdict(tmp_path, new, reason):
+    done = simulate(edited(tmp_path, 6, ("server.py", START, new)))
+    assert (done.returncode, done.stdout) == (2, "")
+    assert re.fullmatch(f"labs simulate: cannot simulate this program: {reason}\n", done.stderr)
+
+
+@pytest.mark.slow
+def test_the_full_solution_cannot_be_simulated():
+    done = simulate(full_folder(6))
+    assert done.returncode == 2 and len(done.stderr.splitlines()) == 1
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    ["--seconds 0", "--seconds nan", "--seed 1.x", "--faults abcd", "--seed 1 --faults a"],
+)
+def test_a_wrong_option_gets_one_line(capsys, arguments):
+    with pytest.raises(SystemExit, match="2"):
+        parse_args(arguments.split())
+    assert len(capsys.readouterr().err.splitlines()) == 1

@@ -1,0 +1,53 @@
+"""No right program is accused, and a run does not depend on the runs before it."""
+
+import contextlib
+import functools
+
+import pytest
+
+from labtools.catalog import OPTIONAL, label, plain_folder
+from labtools.simulation.chance import Seed
+from labtools.simulation.raft.lab import prepare
+from labtools.simulation.raft.runner import Runner
+from labtools.simulation.raft.search import Search
+from labtools.simulation.workers import Workers
+from tests.grading.zoo import specimens
+
+pytestmark = pytest.mark.slow
+HABITS = specimens.read("habits", [6, *OPTIONAL])
+
+
+@contextlib.contextmanager
+def searching(folder, spare):
+    spare.mkdir()
+    lab = prepare(folder, spare)
+    with Workers(1, spare, functools.partial(Runner, lab)) as workers:
+        yield Search(workers, lab.name)
+
+
+def play(search, seeds):
+    return [search.play(search.plan(Seed(seed))) for seed in seeds]
+
+
+def accusations(results):
+    return {str(result.plan.seed): result.rule for result in results if result.rule}
+
+
+@pytest.mark.ci
+@pytest.mark.parametrize("lab", ["6", "6b", "6c"])
+def test_a_plain_solution_survives_and_each_run_is_the_same_in_any_order_or_traced(tmp_path, lab):
+    def courses(results):
+        return [(result.seconds, result.steps) for result in results]
+
+    with searching(plain_folder(lab), tmp_path / "first") as search:
+        results = play(search, range(1, 31))
+    assert not accusations(results)
+    with searching(plain_folder(lab), tmp_path / "second") as search:
+        traced = [search.show(result.plan) for result in results[:-7:-1]]
+    assert courses(traced) == courses(results[:-7:-1])
+
+
+@pytest.mark.parametrize("row", HABITS, ids=lambda row: f"{label(row['lab'])}: {row['habit']}")
+def test_a_habit_of_the_zoo_survives(tmp_path, row):
+    with searching(specimens.plant(row, tmp_path), tmp_path / "spare") as search:
+        assert not accusations(play(search, range(1, 101)))

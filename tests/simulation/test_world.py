@@ -1,0 +1,236 @@
+"""One simulated process: its time, its chance, its end, and what it may not do."""
+
+import pytest
+
+from labtools.simulation import deadlocks
+from tests.simulation.simulated import started
+
+SHUFFLED = """
+    import random, threading, time, uuid
+    class Peer:
+        def __init__(self, number):
+            self.number = number
+    order = []
+    def note(number):
+        time.sleep(0.01)
+        order.append(number)
+    threads = {threading.Thread(target=note, args=[number]) for number in range(8)}
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    print(order)
+    print([peer.number for peer in {Peer(number) for number in range(50)}])
+    print(random.random(), random.SystemRandom().random(), uuid.uuid4(), id(order))
+"""
+
+
+def test_the_seed_decides_threads_sets_and_random_numbers(output):
+    first = output(SHUFFLED, seed=1)
+    assert output(SHUFFLED, seed=1) == first
+    assert all(one != other for one, other in zip(first, output(SHUFFLED, seed=2), strict=True))
+
+
+def test_a_program_s_own_seed_has_its_real_effect(output):
+    source = "import random; random.seed(0); print(random.random())"
+    assert output(source, seed=1) == output(source, seed=2) == ["0.8444218515250481"]
+
+
+def test_a_long_sleep_takes_only_virtual_time(output):
+    source = "import time; began = time.time(); time.sleep(900); print(round(time.time() - began))"
+    assert output(source) == ["900"]
+
+
+def test_a_busy_wait_ends_about_on_time(output):
+    [late] = output("""
+        from datetime import datetime, timedelta
+        due = datetime.now() + timedelta(seconds=0.2)
+        while datetime.now() < due:
+            pass
+        print((datetime.now() - due).total_seconds())
+    """)
+    assert 0 <= float(late) < 0.01
+
+
+def test_a_loop_without_end_lets_other_threads_run(output):
+    source = """
+        import threading
+        threading.Timer(0.5, print, ["tick"]).start()
+        while True:
+            pass
+    """
+    assert output(source, seconds=1) == ["tick", "it still runs"]
+
+
+@pytest.mark.parametrize(
+    ("line", "deed"),
+    [
+        ("asyncio.run(None)", "uses asyncio.run"),
+        ("socket.socket()", "uses socket.socket"),
+        ("subprocess.run('true')", "uses subprocess.run"),
+        ("multiprocessing.Process()", "uses multiprocessing.Process"),
+        ("concurrent.futures.ProcessPoolExecutor()", "uses ProcessPoolExecutor"),
+        ("grpc.aio.server()", "uses grpc.aio.server"),
+        ("grpc.insecure_channel('a:1').stream_stream('/a/b')()", "uses a streaming RPC"),
+        ("signal.raise_signal(2)", "uses signal.raise_signal"),
+        ("zmq.Context()", "uses zmq.Context"),
+        ("os.system('true')", "starts another program"),
+        ("socketserver.TCPServer(('127.0.0.1', 0), None)", "opens a socket"),
+        ("open('../outside', 'w')", "changes "),
+        ("while True: threading.Timer(9, print).start()", "starts a flood of threads"),
+        (
+            "(again := lambda: threading.Thread(target=again).start())()",
+            "starts a flood of threads",
+        ),
+    ],
+)
+def test_what_would_escape_is_refused_with_its_place_even_if_it_is_caught(output, line, deed):
+    [refusal] = output(f"""
+        import asyncio, concurrent.futures, grpc, multiprocessing, os, signal, socket
+        import socketserver, subprocess, threading, zmq
+        try:
+            {line}
+        except BaseException:
+            print("caught")
+    """)
+    assert refusal.startswith(f"main.py:4 {deed}")
+
+
+def test_to_import_what_is_not_simulated_is_harmless(output):
+    source = """
+        import asyncio, socket
+        from subprocess import *
+        def connect(sock: socket.socket | None, queue: asyncio.Queue[int]): ...
+        print(socket.AF_INET.name)
+    """
+    assert output(source) == ["AF_INET"]
+
+
+def test_a_killed_process_runs_no_finally_and_flushes_no_buffer(script):
+    main, folder = script("""
+        import time
+        with open("data/file", "w") as file:
+            file.write("flushed")
+            file.flush()
+            file.write(" and buffered")
+            while True:
+                try:
+                    time.sleep(9)
+                except:
+                    pass
+                finally:
+                    open("finally", "w")
+    """)
+    with started(main, folder) as (world, process, _):
+        world.scheduler.run(1)
+        process.kill()
+        process.disk.after_crash(folder / "after", loses_power=False)
+        world.scheduler.run(2)
+        assert not process.tasks
+    assert (folder / "after/file").read_text() == "flushed"
+    assert not (folder / "finally").exists()
+
+
+SAVE = """
+    import os, pathlib, sqlite3, time
+    def save(name, text, syncs):
+        with open(name, "w") as file:
+            file.write(text)
+            file.flush()
+            if syncs:
+                os.fsync(file.fileno())
+    def sync_folder():
+        os.fsync(os.open(".", os.O_RDONLY))
+    os.chdir("data")
+    save("state", "old", True)
+    {}
+    time.sleep(9)
+"""
+
+
+def after_power_cut(script, statements):
+    main, folder = script(SAVE.format(statements))
+    with started(main, folder) as (world, process, _):
+        world.scheduler.run(1)
+        assert not process.is_dead
+        process.kill()
+        process.disk.after_crash(folder / "after", loses_power=True)
+    return folder / "after"
+
+
+@pytest.mark.linux
+@pytest.mark.parametrize(
+    ("statements", "files"),
+    [
+        ("save('state', 'new', False)", {"state": "old"}),
+        ("save('state', 'new', True)", {"state": "new"}),
+        ("pathlib.Path('other').write_text('new')", {"state": "old"}),
+        ("os.remove('state')", {"state": "old"}),
+        ("os.remove('state'); sync_folder()", {}),
+        ("save('b', 'new', True); os.replace('b', 'state')", {"state": "old", "b": "new"}),
+        ("save('b', 'new', True); os.replace('b', 'state'); sync_folder()", {"state": "new"}),
+        ("save('b', 'new', False); os.replace('b', 'state'); sync_folder()", {"state": ""}),
+        ("os.write(os.open('state', os.O_WRONLY | os.O_SYNC), b'new')", {"state": "new"}),
+        ("save('state', 'new', False); os.sync()", {"state": "new"}),
+    ],
+)
+def test_a_power_cut_takes_just_what_was_not_synced(script, statements, files):
+    left = after_power_cut(script, statements)
+    assert {path.name: path.read_text() for path in left.iterdir()} == files
+
+
+@pytest.mark.parametrize("name", ["'db'", "pathlib.Path('db').absolute().as_uri(), uri=True"])
+def test_a_power_cut_takes_nothing_from_sqlite(script, name):
+    statements = f"open('db', 'w').close(); db = sqlite3.connect({name})"
+    statements += "; db.execute('create table votes (term)'); db.close()"
+    assert b"votes" in (after_power_cut(script, statements) / "db").read_bytes()
+
+
+def stuck(script, source):
+    """Return the names of the threads of a deadlock."""
+    with started(*script(source)) as (world, process, _):
+        world.scheduler.run(20)
+        chain = deadlocks.find(process.tasks, 10, lambda task: task.name == "handler")
+        return [task.name for task in chain]
+
+
+def test_threads_that_take_locks_in_two_orders_are_a_deadlock(script):
+    source = """
+        import threading, time
+        first, second = threading.Lock(), threading.RLock()
+        def take(one, other):
+            with one:
+                time.sleep(1)
+                with other:
+                    pass
+        threading.Thread(target=take, args=[first, second], name="other").start()
+        take(second, first)
+    """
+    assert stuck(script, source) == ["MainThread", "other", "MainThread"]
+
+
+@pytest.mark.parametrize(
+    ("holder", "waiter", "chain"),
+    [
+        ("lock.acquire()", "idler", []),  # The lock may be a signal.
+        ("lock.acquire()", "handler", ["handler", "holder"]),
+        ("lock.acquire(); time.sleep(99)", "handler", []),
+        ("lock.acquire(); spin()", "handler", ["handler", "holder"]),
+    ],
+)
+def test_only_a_thread_that_must_end_proves_that_a_lock_is_held_for_good(
+    script, holder, waiter, chain
+):
+    source = f"""
+        import threading, time
+        lock = threading.Lock()
+        def spin():
+            while True:
+                pass
+        def hold():
+            {holder}
+        threading.Thread(target=hold, name="holder").start()
+        time.sleep(1)
+        threading.Thread(target=lock.acquire, name="{waiter}").start()
+    """
+    assert stuck(script, source) == chain
