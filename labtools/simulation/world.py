@@ -146,9 +146,6 @@ class _SharedOutput(io.TextIOBase):
             return getattr(task.process, self._name).write(text)
         return self._real.write(text)
 
-    def flush(self) -> None:
-        self._real.flush()
-
 
 @functools.cache  # An audit hook stays for good.
 def _install_guard() -> None:

@@ -98,7 +98,7 @@ class Importer:
         if not fromlist:
             return self.load(name.partition(".")[0])
         for item in fromlist if hasattr(module, "__path__") else ():
-            if item != "*" and not hasattr(module, item):
+            if item != "*" and not _has(module, item):
                 self._load_if_there(f"{name}.{item}")
         return module
 
@@ -207,6 +207,12 @@ class Importer:
 
     def _pdb_module(self) -> ModuleType:
         return guarded(self._real("pdb"), {"set_trace": breakpoint})
+
+
+def _has(package: ModuleType, name: str) -> bool:
+    """From Python 3.15 on, `hasattr` alone could load the real submodule of a lazy import."""
+    names = vars(package)
+    return name in names or ("__getattr__" in names and hasattr(package, name))
 
 
 @functools.cache

@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import grpc
 
 MESSAGE_LIMIT = 4 * 1024 * 1024  # bytes
+NO_LISTENER = "127.0.0.1:1"  # No test can be given this port.
 SHORT = 0.01  # s, only for waits that nothing can end
 LONG = 60  # s, for waits that something does end
 
@@ -64,12 +65,17 @@ def make_stub(channel, path="/test.Service/Call", deserializer=decode):
     return channel.unary_unary(path, request_serializer=encode, response_deserializer=deserializer)
 
 
+def connect(address):
+    # A shared connection may still be backing off from an earlier server on the same port.
+    return grpc.insecure_channel(address, [("grpc.use_local_subchannel_pool", 1)])
+
+
 @contextlib.contextmanager
 def serving(behaviour, **options):
     server, address = make_server(behaviour, **options)
     server.start()
     try:
-        with grpc.insecure_channel(address) as channel:
+        with connect(address) as channel:
             yield server, channel
     finally:
         server.stop(None).wait()
@@ -79,13 +85,6 @@ def serving(behaviour, **options):
 def stub_for(behaviour, **options):
     with serving(behaviour, **options) as (_, channel):
         yield make_stub(channel)
-
-
-def address_without_listener():
-    server, address = make_server(echo)
-    server.start()
-    server.stop(None).wait()
-    return address
 
 
 def describe(error):
@@ -146,7 +145,7 @@ def show_readiness(cleanup):
     ready = grpc.channel_ready_future(channel)
     show("ready future: result", ready.result, timeout=LONG)
     show("ready future: done", ready.done)
-    dead_channel = cleanup.enter_context(grpc.insecure_channel(address_without_listener()))
+    dead_channel = cleanup.enter_context(connect(NO_LISTENER))
     never_ready = grpc.channel_ready_future(dead_channel)
     show_timed("ready future: no listener", never_ready.result)
     show("ready future: done without listener", never_ready.done)
@@ -215,7 +214,7 @@ def show_deadline_exceeded():
 
 
 def show_no_listener():
-    with grpc.insecure_channel(address_without_listener()) as channel:
+    with connect(NO_LISTENER) as channel:
         stub = make_stub(channel)
         show("no listener", stub, "hello")
         show("no listener: with a timeout", stub, "hello", timeout=LONG)
@@ -224,7 +223,7 @@ def show_no_listener():
 
 def show_wait_for_ready_outlasts_a_late_start():
     server, address = make_server(echo)
-    with grpc.insecure_channel(address) as channel:
+    with connect(address) as channel:
         outcome = in_background(make_stub(channel), "hello", wait_for_ready=True)
         show("wait_for_ready: before the start", outcome.result, SHORT)
         server.start()

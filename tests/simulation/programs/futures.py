@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 
+NO_LISTENER = "127.0.0.1:1"  # No test can be given this port.
 SHORT = 0.01  # s, only for waits that nothing can end
 LONG = 60  # s, for waits that something does end
 
@@ -63,12 +64,17 @@ def make_stub(channel, path="/test.Service/Call", deserializer=decode):
     return channel.unary_unary(path, request_serializer=encode, response_deserializer=deserializer)
 
 
+def connect(address):
+    # A shared connection may still be backing off from an earlier server on the same port.
+    return grpc.insecure_channel(address, [("grpc.use_local_subchannel_pool", 1)])
+
+
 @contextlib.contextmanager
 def serving(behaviour, **options):
     server, address = make_server(behaviour, **options)
     server.start()
     try:
-        with grpc.insecure_channel(address) as channel:
+        with connect(address) as channel:
             yield server, channel
     finally:
         server.stop(None).wait()
@@ -78,13 +84,6 @@ def serving(behaviour, **options):
 def stub_for(behaviour, **options):
     with serving(behaviour, **options) as (_, channel):
         yield make_stub(channel)
-
-
-def address_without_listener():
-    server, address = make_server(echo)
-    server.start()
-    server.stop(None).wait()
-    return address
 
 
 def describe(error):
@@ -289,7 +288,7 @@ def show_deadline_exceeded():
 
 
 def show_no_listener():
-    with grpc.insecure_channel(address_without_listener()) as channel:
+    with connect(NO_LISTENER) as channel:
         stub = make_stub(channel)
         show_failure("no listener", stub.future("hello"))
         waiting = stub.future("hello", wait_for_ready=True)
