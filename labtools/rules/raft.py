@@ -219,7 +219,7 @@ class Judge:
     def _read_request(self, name: str, request: Sent) -> Findings:
         if name == VOTE:
             yield from self.logs.asked(request)
-        elif append := self._entries.read(request):
+        elif append := self._entries.read(request, self.logs.empty_ballot):
             self._appends[request.call] = append
             # After a restart a term can have two leaders, and then no longer names an entry.
             self.logs.has_lost |= self._entries.is_ambiguous and bool(self._forgot)

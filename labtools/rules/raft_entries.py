@@ -5,12 +5,16 @@ leaders form a tree, and each log is a path from its root.
 """
 
 import codecs
+import functools
 import itertools
 import re
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
+
+from google.protobuf import message_factory
+from google.protobuf.descriptor import Descriptor
 
 from labtools.author import Call
 from labtools.grading.checks.lab06.programs.messages import numbers
@@ -79,13 +83,19 @@ class Entries:
         self.is_ambiguous = False  # Two entries have had the same index and term.
         self._empty: tuple[int, int] | None = None  # the index and the commit index of no entries
 
-    def read(self, it: Sent) -> Append | None:
-        """Take a request that has begun. Return None if it says nothing of a log."""
-        values, texts = numbers(it.call.requests[0]), items(it.call.requests[0])
+    def read(self, it: Sent, empty_ballot: int | None = None) -> Append | None:
+        """Take a request that has begun. Return None if it says nothing of a log.
+
+        Args:
+            empty_ballot: the last index in the RequestVote of an empty log, if that is known.
+        """
+        values = numbers(it.call.requests[0])
+        texts = items(it.call.requests[0], only_lists=_has_list(it.call.method.input_type))
         if len(values) < 5:
             return None
         # Some count from -1 or 1. The first entries of a run follow no entry, and no commit.
-        if texts and not self._empty and min(values[2:4]) <= 0:
+        follows_nothing = values[3] <= 0 or values[2] <= min(empty_ballot or 0, 0)
+        if texts and not self._empty and follows_nothing:
             self._empty = values[2], values[4]
         if not self._empty:
             return None
@@ -100,8 +110,8 @@ class Entries:
     def _entry(self, index: int, text: str, before: Entry | None, it: Sent) -> Entry:
         known = self._by_index[index]
         if text not in known:
-            term = _term_in(text, index, before.term if before else 1, it.term)
             write = self._write_in(_INDEX.sub("", _TERM.sub("", text)))
+            term = _term_in(text, write, index, range(before.term if before else 1, it.term + 1))
             words = " ".join(write or map(_unescaped, _STRING.findall(text)))
             self.is_ambiguous |= any(old.term == term for old in known.values())
             # The text of an entry can change, as when it has a flag for its commit.
@@ -123,15 +133,31 @@ class Entries:
         return None
 
 
-def _term_in(text: str, index: int, lowest: int, highest: int) -> int:
-    """Return the term of an entry. The highest is that of the first request that has carried it."""
+@functools.cache
+def _has_list(request: Descriptor) -> bool:
+    """Beside a list of entries, a single message is something else, such as a time stamp."""
+    blank = message_factory.GetMessageClass(request)()
+    return any(hasattr(getattr(blank, field.name), "append") for field in request.fields)
+
+
+def _term_in(text: str, write: Write | None, index: int, terms: range) -> int:
+    """Return the term of an entry.
+
+    Args:
+        terms: those that it can have. The last is that of the first request that has carried it,
+            and is the likeliest. But a leader may be deposed before it sends an entry.
+    """
     if named := _TERM.search(text):
         return int(named[1])
-    # A leader that was deposed before it could send an entry sends it in a later term.
-    possible = {int(word) for word in _NUMBER.findall(text) if lowest <= int(word) <= highest}
-    if len(possible) > 1:
-        possible.discard(index)
-    return possible.pop() if len(possible) == 1 else highest
+    words = _NUMBER.findall(text)
+    for part in write or ():
+        if part in words:
+            words.remove(part)
+    position = next((word for word in words if int(word) in (index, index - 1)), None)
+    if len(words) > 1 and position:
+        words.remove(position)
+    possible = {int(word) for word in words if int(word) in terms}
+    return possible.pop() if len(possible) == 1 else terms.stop - 1
 
 
 def _unescaped(text: str) -> str:

@@ -25,16 +25,12 @@ class Logs:
         self.committed: dict[int, Entry] = {}  # by index
         self.has_lost = False  # Committed entries may be gone, so stores may differ from now on.
         self.excuse = ""  # why the task would allow that
+        self.compares_index_first = False  # A vote has shown that beyond doubt.
         self.fed: set[str] = set()  # servers that may get entries by another RPC, as in a snapshot
         self._commit: Append | None = None  # the request that has committed the last entry
         self._claims: dict[str, dict[int, tuple[Entry, Append]]] = defaultdict(dict)  # by term
-        self._offers: dict[str, dict[int, float]] = defaultdict(dict)  # a term's first entries
-        self._empty_ballot: int | None = None  # the last index of an empty log
-
-    @property
-    def is_excused(self) -> bool:
-        """Whether the task allows that committed entries are lost from now on."""
-        return bool(self.excuse)
+        self._offers: dict[str, dict[int, float]] = defaultdict(dict)  # a term's first request
+        self.empty_ballot: int | None = None  # the last index of an empty log
 
     def restart(self, lane: str, has_disk: bool = False) -> None:
         claims = self._claims.pop(lane, {})
@@ -51,7 +47,8 @@ class Logs:
     def sent(self, it: Append) -> Findings:
         """Take a request that has begun."""
         call = it.call
-        if it.entries and (call.delivered or not call.done):
+        # Even without entries it may cut a log: some delete a previous entry that differs.
+        if call.delivered or not call.done:
             self._offers[call.receiver].setdefault(it.term, call.began)
         if not it.last or self.has_lost:
             return
@@ -113,19 +110,27 @@ class Logs:
             if end[0] < entry.index or end[1] < entry.term:
                 seen = f"{call.sender} has had {_named(entry)}, but asks for votes with a log that"
                 seen += f" ends at index {end[0]}, term {end[1]}"
-                expected = "RequestVote names the last entry, and no stale one stays in a log (R9)"
+                expected = (
+                    "a log keeps its entries and no stale one (R9), and RequestVote names its end"
+                )
                 yield "R10", Unsafe(expected, seen, evidence=[claim.call, call])
 
     def granted(self, vote: Sent) -> Findings:
         """Take a request that has got True."""
         call, end = vote.call, self._end_in(vote)
-        if not end or not (claimed := self._claimed(call.receiver, vote.term, call.answered)):
+        if not end:
+            return
+        if not (claimed := self._claimed(call.receiver, vote.term, call.answered)):
+            had = [entry for entry, _ in self._claims[call.receiver].values()]
+            if any(end[0] > entry.index and end[1] < entry.term for entry in had):
+                self.excuse = self.excuse or "a vote that may have compared the index first"
             return
         entry, claim = claimed
         if self._may_grant(entry, vote, end, index_first=False):
             return
         if self._may_grant(entry, vote, end, index_first=True):
             self.excuse = "a vote that compared the index first"
+            self.compares_index_first = True
         else:
             seen = f"{call.receiver} has {_named(entry)}, but has voted for {call.sender}, whose"
             seen += f" log ends at index {end[0]}, term {end[1]}"
@@ -141,9 +146,9 @@ class Logs:
         """Return the index and the term of a candidate's last entry. The first one has none."""
         if len(values := numbers(vote.call.requests[0])) < 4:
             return None
-        if self._empty_ballot is None:
-            self._empty_ballot = values[2]
-        return values[2] - self._empty_ballot, values[3]
+        if self.empty_ballot is None:
+            self.empty_ballot = values[2]
+        return values[2] - self.empty_ballot, values[3]
 
     def _claimed(self, lane: str, term: int, when: float) -> tuple[Entry, Append] | None:
         """Return a server's last claim before a term, unless a later leader may have undone it."""

@@ -9,7 +9,7 @@ from labtools.simulation.scheduler import Task
 def find(tasks: Iterable[Task], seconds: float, must_end: Callable[[Task], bool]) -> list[Task]:
     """Return a thread that is stuck, and then each one that the one before it waits for.
 
-    The list ends with a thread that it has already, or that has ended, or that loops.
+    The list ends with a thread that it has already, or that has ended, loops, or keeps a lock.
 
     Args:
         seconds: how long each of them must have waited or looped.
@@ -17,7 +17,8 @@ def find(tasks: Iterable[Task], seconds: float, must_end: Callable[[Task], bool]
             thread proves that a loop, or a lock that another thread might release, is no design.
     """
     stuck = _stuck(tasks, seconds)
-    chains = [_chain(task) for task in stuck]
+    known = set(stuck)
+    chains = [_chain(task, known) for task in stuck]
     proven = [chain for chain in chains if _is_certain_circle(chain) or must_end(chain[0])]
     return min(proven, key=len, default=[])
 
@@ -30,6 +31,10 @@ def _holders(task: Task) -> list[Task]:
     return task.obstacle.holders() if task.obstacle else []
 
 
+def _is_kept_out(task: Task, seconds: float) -> bool:
+    return task.obstacle is not None and task.scheduler.now - task.obstacle.taken >= seconds
+
+
 def _stuck(tasks: Iterable[Task], seconds: float) -> list[Task]:
     old = [task for task in tasks if task.scheduler.now - task.since >= seconds]
     stuck = [task for task in old if _holders(task) or is_looping(task)]
@@ -39,17 +44,18 @@ def _stuck(tasks: Iterable[Task], seconds: float) -> list[Task]:
         still = [
             task
             for task in stuck
-            if all(holder.is_done or holder in known for holder in _holders(task))
+            if _is_kept_out(task, seconds)
+            or all(holder.is_done or holder in known for holder in _holders(task))
         ]
         if len(still) == len(stuck):
             return stuck
         stuck = still
 
 
-def _chain(first: Task) -> list[Task]:
+def _chain(first: Task, stuck: set[Task]) -> list[Task]:
     chain = [first]
-    while chain[-1] not in chain[:-1] and (holders := _holders(chain[-1])):
-        chain.append(holders[0])
+    while chain[-1] in stuck and chain[-1] not in chain[:-1] and _holders(chain[-1]):
+        chain.append(_holders(chain[-1])[0])
     return chain
 
 

@@ -6,6 +6,7 @@ import pdb
 import signal
 import sys
 from collections.abc import Iterator
+from types import FrameType
 from typing import Any
 
 from labtools.simulation.replacing import replaced
@@ -22,6 +23,10 @@ class _Debugger(pdb.Pdb):
                 super().interaction(*arguments)
         finally:
             signal.signal(signal.SIGINT, before)
+
+    def stop_here(self, frame: FrameType) -> bool:
+        """Step only through the program's own lines."""
+        return running().process.around.program.owns(frame) and super().stop_here(frame)
 
     def set_quit(self) -> None:
         """End the run here. The usual exception would end one thread, or be caught."""
@@ -49,7 +54,7 @@ def _stop(*arguments: object, **options: object) -> None:
         print(
             f"Breakpoint in {task.process.name} at {task.scheduler.now:.3f} s. Time stands still."
         )
-        debugger = _Debugger(skip=["labtools.*"], nosigint=True)
+        debugger = _Debugger(nosigint=True)
     debugger.set_trace(sys._getframe(1))
 
 

@@ -10,6 +10,7 @@ was still in the program's buffers. A power cut also takes away what was not syn
 Only files that were written from Python lose anything: a library in C is not seen to sync.
 """
 
+import contextlib
 import os
 import shutil
 from dataclasses import dataclass
@@ -37,7 +38,7 @@ class Disk:
         if flags & _SYNCS_EACH_WRITE:
             self.exempt(path)
         self._follow(path)
-        if path.startswith(self._prefix) and path not in self._exempt:
+        if path.startswith(self._prefix) and path not in self._exempt and not os.path.isdir(path):
             self._names.setdefault(path, _File(b""))
 
     def remove(self, path: str) -> None:
@@ -107,6 +108,25 @@ def _put_back(path: Path, file: _File | None) -> bool:
     if file is None:
         path.unlink(missing_ok=True)
         return before is not None
-    path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_bytes(file.synced)
+    if before != file.synced:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(file.synced)
     return before != file.synced
+
+
+class Descriptors:
+    """What `os.open` has returned in a run. A real process would close them as it ends."""
+
+    def __init__(self) -> None:
+        self._opened: dict[int, os.stat_result] = {}
+
+    def add(self, descriptor: int) -> None:
+        self._opened[descriptor] = os.fstat(descriptor)
+
+    def close(self) -> None:
+        """Close those that are still open. A file object may own one, so free these first."""
+        for descriptor, opened in self._opened.items():
+            with contextlib.suppress(OSError):
+                if os.path.samestat(opened, os.fstat(descriptor)):
+                    os.close(descriptor)
+        self._opened.clear()

@@ -1,5 +1,6 @@
 """Calls on their way. Whoever routes their packets decides which are late, lost or repeated."""
 
+import math
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -40,6 +41,7 @@ class Rpc:
     deadline: Alarm | None = None
     waiters: Waiters = field(default_factory=Waiters)
     is_certain: bool = True
+    taken: float = math.inf
 
     @property
     def method(self) -> str:
@@ -65,7 +67,7 @@ class Rpc:
 
     def wait(self) -> Outcome:
         while self.outcome is None:
-            self.waiters.wait(obstacle=self)
+            self.waiters.wait(obstacle=self if self.timeout is None else None)
         return self.outcome
 
 

@@ -1,18 +1,19 @@
 """One running copy of a program: its threads, its output, and the hooks in its code."""
 
 import io
+import os
 import sys
 import zlib
 from collections import Counter
 from collections.abc import Callable
 from contextlib import AbstractContextManager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
 from types import ModuleType
 from typing import Any, NoReturn
 
-from labtools.simulation.disk import Disk
+from labtools.simulation.disk import Descriptors, Disk
 from labtools.simulation.network import Network
 from labtools.simulation.program import Place, Program
 from labtools.simulation.replacing import replaced
@@ -53,6 +54,8 @@ class Surroundings:
     observer: Observer
     refusal: str = ""  # why the run cannot be simulated
     is_guarded: bool = True
+    directory: str = ""  # the current one of the real process
+    descriptors: Descriptors = field(default_factory=Descriptors)
 
     def unguarded(self) -> AbstractContextManager[None]:
         """A context in which a simulated thread may do real things, and prints for real."""
@@ -75,7 +78,8 @@ class Process:
         self.tasks: dict[Task, None] = {}  # a set that keeps its order
         self._watchers = [0] * len(around.program.statements)  # of each statement
         self.own_modules: dict[str, ModuleType] = {}
-        self.descriptors: set[int] = set()  # from os.open, which no object closes
+        self.directory = str((around.folder / around.program.script).parent)  # its current one
+        self.last_reading = 0.0  # of its clock
         self.stdout = _Output(self, is_error=False)
         self.stderr = _Output(self, is_error=True)
         self.main: Task | None = None
@@ -112,6 +116,17 @@ class Process:
         # argparse, pickle and dataclasses look there.
         sys.argv = self.argv
         sys.modules.update(self.own_modules)
+        if self.around.directory != self.directory:
+            self.around.directory = self.directory
+            os.chdir(self.directory)
+
+    def change_directory(self, path: Any) -> None:
+        """Take note of an `os.chdir` that it is about to make."""
+        if isinstance(path, int):
+            self.refuse("uses os.fchdir")
+        if os.path.isdir(path):
+            self.directory = os.path.abspath(os.fsdecode(path))
+            self.around.directory = self.directory
 
     def ended(self, task: Task, error: BaseException | None) -> None:
         del self.tasks[task]
@@ -119,6 +134,8 @@ class Process:
             return
         if error and not isinstance(error, SystemExit):
             self.around.observer.raised(task, error, is_fatal=True)
+        elif isinstance(error, SystemExit) and isinstance(error.code, str) and task is self.main:
+            print(error.code, file=self.stderr)
         if not task.is_daemon and all(other.is_daemon for other in self.tasks):
             self.exit(self.around.program.trace(error.__traceback__) if error else [])
 

@@ -4,6 +4,7 @@ import ast
 import importlib.util
 import re
 import traceback
+from collections import deque
 from collections.abc import Iterable
 from pathlib import Path
 from types import CodeType, FrameType, ModuleType, TracebackType
@@ -12,6 +13,7 @@ from typing import NamedTuple
 from labtools.simulation.statements import Statement, add_hooks
 
 _GENERATED = re.compile(r".+_pb2(_grpc)?\.py")
+_COMPREHENSIONS = {"<listcomp>", "<setcomp>", "<dictcomp>", "<genexpr>"}  # Some have frames.
 
 
 class Place(NamedTuple):
@@ -38,7 +40,6 @@ class Program:
         self.home = home
         self.statements: list[Statement] = []
         self.messages: dict[str, ModuleType] = {}  # by file: protobuf can load each only once
-        self.libraries: dict[str, ModuleType] = {}  # by name: those that all its processes share
         self._code: dict[str, CodeType | SyntaxError | ValueError] = {}
         self._lines: dict[str, list[str]] = {}
         self._own: dict[str, str] = {}  # the files that were not generated, by their paths at home
@@ -72,6 +73,9 @@ class Program:
         """Return a line of the source, without its indentation and its comment."""
         return self._lines[place.file][place.line - 1].partition("  # ")[0].strip()
 
+    def owns(self, frame: FrameType) -> bool:
+        return frame.f_code.co_filename in self._own
+
     def stack(self, frame: FrameType | None) -> list[Place]:
         """Return the program's own lines on a stack, the innermost last."""
         return self._own_places(traceback.walk_stack(frame))[::-1] if frame else []
@@ -82,7 +86,7 @@ class Program:
 
     def raises_itself(self, error: BaseException) -> bool:
         """Tell whether an exception comes from a `raise` that the program's author has written."""
-        innermost = self._own_places(list(traceback.walk_tb(error.__traceback__))[-1:])
+        innermost = self._own_places(deque(traceback.walk_tb(error.__traceback__), maxlen=1))
         lines = {(place.file, place.line) for place in innermost}
         return any(each.is_raise and (each.file, each.line) in lines for each in self.statements)
 
@@ -90,5 +94,5 @@ class Program:
         return [
             Place(self._own[frame.f_code.co_filename], line, frame.f_code.co_name)
             for frame, line in frames
-            if frame.f_code.co_filename in self._own and line
+            if self.owns(frame) and line and frame.f_code.co_name not in _COMPREHENSIONS
         ]

@@ -17,7 +17,7 @@ from labtools.simulation.statements import Statement
 _AROUND = 30  # statements of a thread before a pause, among which the race is looked for
 _AFTERMATH = 0.002  # s after a pause, in which the threads that it has held up take their turns
 _SHOWN = 8  # statements
-_INDENT = 20  # of the second thread's column
+_INDENT = 24  # of the second thread's column
 
 
 class Step(NamedTuple):
@@ -39,7 +39,8 @@ class Race(NamedTuple):
 
 def title_of(task: Task, serves: Rpc | None) -> str:
     if serves:
-        return f"{serves.method} from {serves.sender.name}"
+        sender = serves.sender.name
+        return f"{serves.method} from {sender if serves.sender.main else f'a {sender}'}"
     return "the main thread" if task is task.process.main else task.name
 
 
@@ -115,19 +116,28 @@ def _shown(race: Race) -> list[Step]:
     return [step for step in race.steps if step in kept[:_SHOWN]]
 
 
-def rows(race: Race, program: Program) -> list[str]:
+def files_of(race: Race) -> set[str]:
+    return {step.statement.file for step in _shown(race)}
+
+
+def rows(race: Race, program: Program, width: int) -> list[str]:
     """Return the statements of the two threads in their order, in a column for each."""
     pause = race.pause
     steps = _shown(race)
     titles = {step.task is race.first: title_of(step.task, step.serves) for step in race.steps}
     indent = max(_INDENT, len(titles[True]) + 3)
-    files = {step.statement.file for step in steps}
+    files = files_of(race)
 
     def row(step: Step) -> str:
         statement = step.statement
         margin = "" if step.task is race.first else " " * indent
-        file = f"{statement.file}:" if len(files) > 1 else ""
-        return f"{margin}{file}{statement.line}  {program.text(statement)}"
+        line = f"{statement.file}:{statement.line}" if len(files) > 1 else f"{statement.line:>3}"
+        is_handler = step.serves and step.serves.method == statement.function
+        function = "" if is_handler else f"  (in {statement.function})"
+        room = width - len(f"{margin}{line}  {function}")
+        text = program.text(statement)
+        text = text if len(text) <= room else f"{text[: max(room - 3, 0)]}..."
+        return f"{margin}{line}  {text}{function}"
 
     if race.first is pause.task:
         split = sum(step.time <= pause.fault.time for step in steps)
@@ -135,11 +145,9 @@ def rows(race: Race, program: Program) -> list[str]:
     else:
         split = len(_turns(steps, race.variables)[0]) if steps[0].task is race.first else 0
         gap = "(has to wait)"
-    functions = ", ".join(dict.fromkeys(step.statement.function for step in steps))
     return [
         f"{titles[True]:<{indent}}{titles[False]}",
         *map(row, steps[:split]),
         gap,
         *map(row, steps[split:]),
-        f"These lines are in {functions}{f' of {min(files)}' if len(files) == 1 else ''}.",
     ]

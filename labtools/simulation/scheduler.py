@@ -31,6 +31,10 @@ class Obstacle(Protocol):
     def wanted(self) -> str:
         """What a thread waits for, in words."""
 
+    @property
+    def taken(self) -> float:
+        """The time since which the same thread has been in the way; infinite if it is not known."""
+
     def holders(self) -> list["Task"]:
         """Return the threads of which one must go on first; none if that is not known."""
 
@@ -109,11 +113,15 @@ class Task:
         self.last_call: Any = None  # the last Rpc that it has made
         self.locks = 0  # that it holds
         self.printing = 0  # the statements that only print, and that it is inside of
+        self.locals: dict[int, tuple[object, dict[str, Any]]] = {}  # by id: each threading.local
         self.busy = 0.0  # rounds of loops since it last waited
         self.since = scheduler.now  # when it last began or ceased to wait
         self.is_waiting = False
         self.obstacle: Obstacle | None = None  # of a wait without a timeout
         self._function = function
+        # Its latencies are its own, so that waking another thread, as a logger may, changes none.
+        self._latency = _LATENCY * process.order.random()
+        self._stride = _LATENCY * process.order.random()
         self._carrier: _Carrier | None = None
         self._is_woken = False
         self._alarm: Alarm | None = None
@@ -133,6 +141,7 @@ class Task:
             error = raised
         self.is_done = True
         self._carrier = None
+        self.locals = {}
         self.joiners.wake_all()
         self.process.ended(self, error)
 
@@ -148,6 +157,7 @@ class Task:
             idle = scheduler._idle
             self._carrier = idle.pop() if idle else _Carrier(parent=scheduler._home)
             self._carrier.task = self
+            self._carrier.gr_context = None  # A new thread has no context variables.
         self._carrier.switch()
 
     def wake(self) -> None:
@@ -155,7 +165,8 @@ class Task:
             self.scheduler.cancel(self._alarm)
         self._is_woken = True
         self.obstacle = None
-        self._alarm = self.scheduler.after(_LATENCY * self.process.order.random(), self.resume)
+        self._latency = (self._latency + self._stride) % _LATENCY
+        self._alarm = self.scheduler.after(self._latency, self.resume)
 
     def wait(self, timeout: float | None, obstacle: Obstacle | None = None) -> bool:
         """Wait for `wake`; return False if the timeout has come first."""
@@ -179,7 +190,8 @@ class Task:
         if seconds is None:
             self._alarm = None
         else:
-            self._alarm = scheduler.after(seconds + _LATENCY * process.order.random(), self.resume)
+            self._latency = (self._latency + self._stride) % _LATENCY
+            self._alarm = scheduler.after(seconds + self._latency, self.resume)
         if not process.is_dead:
             scheduler._home.switch()
         if process.is_dead:

@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Any, TextIO
 
 HANG = 10.0  # real seconds after which a worker ends itself, unless its virtual clock has moved
+_FILES = 10240  # open at once; macOS allows no more
 
 
 class WorkerEnded(Exception):
@@ -121,6 +122,7 @@ def _serve(connection: Any, folder: Path, make: Callable[[Path, Watchdog], objec
     sys.breakpointhook = lambda *arguments, **options: None
     sys.unraisablehook = lambda unraisable: None  # The finalizers of killed programs fail.
     warnings.simplefilter("ignore")
+    _allow_many_files()
     with (folder / "stack.txt").open("w") as report, contextlib.suppress(EOFError, OSError):
         watchdog = Watchdog(report)
         state = make(folder, watchdog)
@@ -134,3 +136,14 @@ def _serve(connection: Any, folder: Path, make: Callable[[Path, Watchdog], objec
                 answer = None, traceback.format_exc()
             watchdog.rest()
             connection.send(answer)
+
+
+def _allow_many_files() -> None:
+    """All servers share this process's descriptors, and no garbage is collected during a run."""
+    if sys.platform != "win32":
+        import resource
+
+        soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+        most = _FILES if hard == resource.RLIM_INFINITY else min(hard, _FILES)
+        with contextlib.suppress(ValueError, OSError):
+            resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, most), hard))

@@ -6,7 +6,6 @@ import gc
 import io
 import os
 import sys
-import tempfile
 import urllib.parse
 import urllib.request
 from collections.abc import Iterator
@@ -45,6 +44,7 @@ _FILE_EVENTS = {  # with the number of arguments that are paths to be changed
     "os.truncate": 1,
     "sqlite3.connect": 1,
 }
+_WATCHED = {*_ESCAPES, *_FILE_EVENTS, "os.chdir"}
 
 
 class World(Surroundings):
@@ -77,11 +77,9 @@ class World(Surroundings):
         _install_guard()
         with contextlib.ExitStack() as undo:
             undo.callback(os.chdir, os.getcwd())
-            os.chdir((self.folder / self.program.script).parent)
             undo.callback(self._restore_modules, dict(sys.modules))
             undo.enter_context(contextlib.redirect_stdout(_SharedOutput("stdout")))
             undo.enter_context(contextlib.redirect_stderr(_SharedOutput("stderr")))
-            undo.enter_context(replaced(tempfile, "tempdir", str(self.folder)))
             undo.enter_context(replaced(sys, "argv", sys.argv))
             undo.enter_context(replaced(sys, "dont_write_bytecode", True))
             if gc.isenabled():  # When it calls finalizers depends on earlier runs.
@@ -98,8 +96,6 @@ class World(Surroundings):
         for process in self.processes:
             while process.tasks:
                 next(iter(process.tasks)).resume()
-            for descriptor in process.descriptors:
-                os.close(descriptor)
         self.scheduler.close()
 
     def _restore_modules(self, before: dict[str, Any]) -> None:
@@ -112,7 +108,7 @@ class World(Surroundings):
         """Take note of a change that a process is about to make."""
         for path in paths:
             if not f"{path}{os.sep}".startswith(f"{self.folder}{os.sep}"):
-                process.refuse(f"changes {path}, which is outside its folder")
+                process.refuse(f"changes {path}; only a copy of its folder may be changed")
         self.has_changed_folder = True
         if process.disk:
             with self.unguarded():
@@ -153,13 +149,20 @@ def _install_guard() -> None:
 
 
 def _guard(event: str, arguments: tuple[Any, ...]) -> None:
-    if event not in _ESCAPES and event not in _FILE_EVENTS:
+    if event not in _WATCHED:
         return
     task = running_or_none()
     if not task or not task.process.around.is_guarded:
         return
     if event in _ESCAPES:
         task.process.refuse(_ESCAPES[event])
+    elif event == "os.chdir":
+        task.process.change_directory(arguments[0])
+    else:
+        _guard_files(task.process, event, arguments)
+
+
+def _guard_files(process: Any, event: str, arguments: tuple[Any, ...]) -> None:
     flags = arguments[2] if event == "open" else 0
     if event == "open" and not flags & (os.O_WRONLY | os.O_RDWR):
         return
@@ -167,7 +170,7 @@ def _guard(event: str, arguments: tuple[Any, ...]) -> None:
     paths = [_path_of(os.fsdecode(name)) for name in names if name != os.devnull]
     is_idle = event == "os.mkdir" and all(map(os.path.isdir, paths))
     if paths and not is_idle:
-        task.process.around.change_files(task.process, event, paths, flags)
+        process.around.change_files(process, event, paths, flags)
 
 
 def _path_of(name: str) -> str:

@@ -43,6 +43,7 @@ def started(script, folder, seed=0):
         process = world.add("program", str(seed), [], folder / "data")
         world.start(process)
         yield world, process, terminal
+    world.descriptors.close()
 
 
 def simulate(script, folder, seed=0, seconds=1000):

@@ -81,6 +81,11 @@ def test_a_bug_is_shown_on_one_screen_and_repeats(tmp_path, name):
             "No deadlock.*a thread waits for itself.*with self.lock:",
         ),
         (
+            "6b",
+            ("server.py", "self.committed.wait_for(", "while True: election.time.sleep(1); ("),
+            "a thread keeps a lock while it waits.*SetVal from a client.*in append",
+        ),
+        (
             6,
             ("server.py", OBSERVE, f"        while term == 2:\n            pass\n{OBSERVE}"),
             "Every loop ends.*a loop in observe does not end.*while term == 2",
@@ -93,7 +98,7 @@ def test_a_bug_is_shown_on_one_screen_and_repeats(tmp_path, name):
         (
             6,
             ("server.py", "len(addresses) // 2 + 1", "len(addresses) + 1"),
-            "The cluster recovers.*no leader that a majority follows.*without any fault",
+            "A majority elects a leader.*Server 2 has last sent RequestVote.*without any fault",
         ),
         (
             "6c",
@@ -101,7 +106,7 @@ def test_a_bug_is_shown_on_one_screen_and_repeats(tmp_path, name):
             "loses its power.*unsynced changes to state.json are lost",
         ),
     ],
-    ids=["exception", "deadlock", "loop", "exit", "no leader", "power cut"],
+    ids=["exception", "deadlock", "kept lock", "loop", "exit", "no leader", "power cut"],
 )
 def test_each_kind_of_finding_names_its_place(tmp_path, lab, edit, shown):
     found = simulate(edited(tmp_path, lab, edit), *UNTIL_FOUND)
@@ -114,7 +119,7 @@ def test_each_kind_of_finding_names_its_place(tmp_path, lab, edit, shown):
 def test_without_a_folder_the_plain_solution_is_searched_and_nothing_is_proven():
     done = simulate("--seconds", 1)
     assert done.returncode == 0
-    assert re.match(r"Nothing found in lab 6: \d+ runs?, .*\nThat proves nothing", done.stdout)
+    assert re.match(r"Nothing found in our plain .* 6: \d+ run.*\nThat proves nothing", done.stdout)
 
 
 @pytest.mark.slow
@@ -137,8 +142,12 @@ def test_a_starter_is_told_that_no_server_asks_for_votes(tmp_path):
             "    server start()\n",
             r"the server does not start: SyntaxError: .*server.py, line.*",
         ),
-        ("    while True: pass\n", r"the server never starts to listen: it stays at server.py:\d+"),
+        ("    while True: pass\n", r"the server never starts to listen: .* server.py:\d+ .*"),
         ("    sum(iter(int, 1))\n", r"server.py:\d+ has not returned for 10 s of real time"),
+        (
+            "    sys.exit('no')\n",
+            r"the server ends at once, at server.py:\d+. Its last line is: no",
+        ),
         (f"{START}    server._state\n", r"server.py:\d+ uses Server._state"),
     ],
 )

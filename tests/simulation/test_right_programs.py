@@ -12,9 +12,42 @@ from labtools.simulation.raft.runner import Runner
 from labtools.simulation.raft.search import Search
 from labtools.simulation.workers import Workers
 from tests.grading.zoo import specimens
+from tests.simulation.planted import edited
 
 pytestmark = pytest.mark.slow
 HABITS = specimens.read("habits", [6, *OPTIONAL])
+STATE_FILE = '        self.file = folder / "state.json"\n'
+MISMATCH = "request.prev_log_term:\n"
+DESIGNS = {
+    "it works in its data directory": (
+        "6c",
+        ("server.py", STATE_FILE, "        os.chdir(folder)\n        self.file = Path('state')\n"),
+    ),
+    "it has saved the path of its file": (
+        "6c",
+        (
+            "server.py",
+            STATE_FILE,
+            "        if not (folder / 'manifest').exists():\n"
+            "            replace_file(folder / 'manifest', bytes(folder / 'state.json'))\n"
+            "        self.file = Path((folder / 'manifest').read_text())\n",
+        ),
+    ),
+    "a follower deletes a previous entry that differs": (
+        "6b",
+        ("server.py", MISMATCH, f"{MISMATCH}            del self.log[previous:]\n"),
+    ),
+    "each AppendEntries has a time stamp": (
+        "6b",
+        ("raft.proto", "message Entry", "message Stamp { double time = 1; }\nmessage Entry"),
+        ("raft.proto", "leader_commit = 6;", "leader_commit = 6; Stamp sent = 7;"),
+        (
+            "server.py",
+            "= self.commit_index\n",
+            "= self.commit_index\n        request.sent.time = 1\n",
+        ),
+    ),
+}
 
 
 @contextlib.contextmanager
@@ -50,4 +83,10 @@ def test_a_plain_solution_survives_and_each_run_is_the_same_in_any_order_or_trac
 @pytest.mark.parametrize("row", HABITS, ids=lambda row: f"{label(row['lab'])}: {row['habit']}")
 def test_a_habit_of_the_zoo_survives(tmp_path, row):
     with searching(specimens.plant(row, tmp_path), tmp_path / "spare") as search:
+        assert not accusations(play(search, range(1, 101)))
+
+
+@pytest.mark.parametrize("design", DESIGNS)
+def test_another_design_survives(tmp_path, design):
+    with searching(edited(tmp_path, *DESIGNS[design]), tmp_path / "spare") as search:
         assert not accusations(play(search, range(1, 101)))

@@ -6,8 +6,8 @@ from labtools.simulation import deadlocks
 from tests.simulation.simulated import started
 
 SHUFFLED = """
-    import random, threading, time, uuid
-    class Peer:
+    import abc, random, tempfile, threading, time, uuid
+    class Peer(abc.ABC):
         def __init__(self, number):
             self.number = number
     order = []
@@ -22,6 +22,7 @@ SHUFFLED = """
     print(order)
     print([peer.number for peer in {Peer(number) for number in range(50)}])
     print(random.random(), random.SystemRandom().random(), uuid.uuid4(), id(order))
+    print(tempfile.mktemp()[-8:])
 """
 
 
@@ -39,6 +40,37 @@ def test_a_program_s_own_seed_has_its_real_effect(output):
 def test_a_long_sleep_takes_only_virtual_time(output):
     source = "import time; began = time.time(); time.sleep(900); print(round(time.time() - began))"
     assert output(source) == ["900"]
+
+
+def test_a_clock_never_reads_the_same_twice_and_a_print_does_not_move_it(output):
+    source = """
+        import time
+        class Timer:
+            clock = time.monotonic
+        first = Timer().clock()
+        {}
+        print(Timer().clock() > first, time.time())
+    """
+    [line] = output(source.format("pass"))
+    assert line.startswith("True")
+    assert output(source.format("print(time.time())"))[1:] == [line]
+
+
+def test_a_pool_s_thread_keeps_its_locals_and_no_thread_inherits_context_variables(output):
+    source = """
+        import concurrent.futures, contextvars, threading
+        local = threading.local()
+        variable = contextvars.ContextVar("variable", default="unset")
+        pool = concurrent.futures.ThreadPoolExecutor(1)
+        pool.submit(setattr, local, "connection", "kept").result()
+        threading.Event().wait(1)
+        print(pool.submit(getattr, local, "connection").result())
+        for work in lambda: variable.set("set"), lambda: print(variable.get()):
+            thread = threading.Thread(target=work)
+            thread.start()
+            thread.join()
+    """
+    assert output(source) == ["kept", "unset"]
 
 
 def test_a_busy_wait_ends_about_on_time(output):
@@ -69,11 +101,13 @@ def test_a_loop_without_end_lets_other_threads_run(output):
         ("socket.socket()", "uses socket.socket"),
         ("subprocess.run('true')", "uses subprocess.run"),
         ("multiprocessing.Process()", "uses multiprocessing.Process"),
-        ("concurrent.futures.ProcessPoolExecutor()", "uses ProcessPoolExecutor"),
+        ("concurrent.futures.ProcessPoolExecutor()", "uses concurrent.futures.ProcessPool"),
         ("grpc.aio.server()", "uses grpc.aio.server"),
         ("grpc.insecure_channel('a:1').stream_stream('/a/b')()", "uses a streaming RPC"),
         ("signal.raise_signal(2)", "uses signal.raise_signal"),
         ("zmq.Context()", "uses zmq.Context"),
+        ("zmq.Context.instance()", "uses zmq.Context.instance"),
+        ("concurrent.futures.ThreadPoolExecutor()._work_queue", "uses ThreadPoolExecutor._work_q"),
         ("os.system('true')", "starts another program"),
         ("socketserver.TCPServer(('127.0.0.1', 0), None)", "opens a socket"),
         ("open('../outside', 'w')", "changes "),
@@ -132,7 +166,7 @@ def test_a_killed_process_runs_no_finally_and_flushes_no_buffer(script):
 
 
 SAVE = """
-    import os, pathlib, sqlite3, time
+    import os, pathlib, sqlite3, tempfile, time
     def save(name, text, syncs):
         with open(name, "w") as file:
             file.write(text)
@@ -171,6 +205,7 @@ def after_power_cut(script, statements):
         ("save('b', 'new', True); os.replace('b', 'state'); sync_folder()", {"state": "new"}),
         ("save('b', 'new', False); os.replace('b', 'state'); sync_folder()", {"state": ""}),
         ("os.write(os.open('state', os.O_WRONLY | os.O_SYNC), b'new')", {"state": "new"}),
+        ("tempfile.NamedTemporaryFile(dir='.').close(); sync_folder()", {"state": "old"}),
         ("save('state', 'new', False); os.sync()", {"state": "new"}),
     ],
 )
@@ -214,7 +249,8 @@ def test_threads_that_take_locks_in_two_orders_are_a_deadlock(script):
     [
         ("lock.acquire()", "idler", []),  # The lock may be a signal.
         ("lock.acquire()", "handler", ["handler", "holder"]),
-        ("lock.acquire(); time.sleep(99)", "handler", []),
+        ("lock.acquire(); time.sleep(99)", "handler", ["handler", "holder"]),
+        ("lock.acquire(); time.sleep(5); lock.release()", "handler", []),
         ("lock.acquire(); spin()", "handler", ["handler", "holder"]),
     ],
 )

@@ -91,7 +91,7 @@ def test_in_a_kit_full_marks_for_raft_lead_to_a_search_that_runs_there(tmp_path)
     last_line = labs("check", 6, "mine", cwd=kit).stdout.splitlines()[-1]
     assert last_line == "To search for bugs of timing: python -m labtools simulate mine"
     done = labs("simulate", "mine", "--seconds", 1, cwd=kit)
-    assert done.returncode == 0 and done.stdout.startswith("Nothing found in lab 6")
+    assert done.returncode == 0 and done.stdout.startswith("Nothing found in mine")
 
 
 @pytest.mark.slow

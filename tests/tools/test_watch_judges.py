@@ -110,11 +110,21 @@ def test_a_candidate_that_names_less_than_it_has_had_breaks_r10(cluster, end):
         ('entries: "2 x v1"', 2),  # Its leader was deposed before it could send it.
         ('entries: "3 2 x v1"', 2),
         ('entries: "3 3 x v1"', 3),
-        ('entries: "x 77"', 4),
+        ('entries: "2 3 x v1"', 3),
+        ('entries: "3 x 2"', 3),
+        ('entries: "x 2"', 4),
     ],
 )
 def test_the_term_of_entry_3_that_is_first_sent_in_term_4(text, term):
-    assert _term_in(text, index=3, lowest=1, highest=4) == term
+    assert _term_in(text, ("x", "2") if "x 2" in text else None, 3, range(1, 5)) == term
+
+
+def test_a_heartbeat_of_a_later_term_may_cut_a_log(cluster):
+    assert not cluster.append(0, 1, 1, {"term": 1}, after=(1, 1))
+    heartbeat = {"term": 2, "prev_log_index": 2, "prev_log_term": 2}
+    refused = cluster.entries.read(cluster._sent("AppendEntries", 2, 1, heartbeat, term=2))
+    assert not told(cluster.logs.sent(refused))
+    assert not cluster.stand(1, 3, end=(1, 1))
 
 
 def test_a_value_that_nobody_has_written_breaks_r6(cluster):

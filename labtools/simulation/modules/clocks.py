@@ -6,30 +6,36 @@ from collections.abc import Callable
 from types import ModuleType
 from typing import Any
 
-from greenlet import getcurrent
-
 from labtools.simulation.modules.overlays import changed
+from labtools.simulation.scheduler import running
 
 _EPOCH = 1_800_000_000.0  # time.time() at the start of each run
 _UPTIME = 10_000.0  # time.monotonic() then; programs count on it being far from 0
+_TICK = 1e-6  # s between two readings at the same instant; programs count on a difference
 
 
-# Programs that poll call these all the time, so they spare a call of `scheduler.running`.
-_carrier: Callable[[], Any] = getcurrent
+def _clock(start: float) -> Callable[[], float]:
+    def read() -> float:
+        task = running()
+        process = task.process
+        now = task.scheduler.now
+        if now <= process.last_reading:
+            now = process.last_reading + _TICK
+        if not task.printing:
+            process.last_reading = now
+        return start + now
+
+    return read
 
 
-def _time() -> float:
-    return _EPOCH + _carrier().task.scheduler.now
-
-
-def _monotonic() -> float:
-    return _UPTIME + _carrier().task.scheduler.now
+_time = _clock(_EPOCH)
+_monotonic = _clock(_UPTIME)
 
 
 def _sleep(seconds: float) -> None:
     if not seconds >= 0:
         raise ValueError("sleep length must be non-negative")
-    _carrier().task.wait(seconds)
+    running().wait(seconds)
 
 
 def _clock_gettime(clock: int) -> float:
@@ -47,9 +53,8 @@ _TIME: dict[str, object] = {
     "clock_gettime": _clock_gettime,
     "clock_gettime_ns": lambda clock: int(_clock_gettime(clock) * 1e9),
     "ctime": lambda seconds=None: time.ctime(_or_now(seconds)),
-    # logging keeps these two in a class, where a function would become a method.
-    "gmtime": staticmethod(lambda seconds=None: time.gmtime(_or_now(seconds))),
-    "localtime": staticmethod(lambda seconds=None: time.localtime(_or_now(seconds))),
+    "gmtime": lambda seconds=None: time.gmtime(_or_now(seconds)),
+    "localtime": lambda seconds=None: time.localtime(_or_now(seconds)),
     "asctime": lambda moment=None: time.asctime(moment or time.localtime(_time())),
     "strftime": lambda form, moment=None: time.strftime(form, moment or time.localtime(_time())),
 }

@@ -9,7 +9,7 @@ from typing import Any
 import grpc
 from grpc import StatusCode
 
-from labtools.simulation.modules.overlays import Identified, refused
+from labtools.simulation.modules.overlays import Identified, refused, stands_for
 from labtools.simulation.modules.pools import Pool, call_back
 from labtools.simulation.network import Outcome, Rpc
 from labtools.simulation.scheduler import Killed, running
@@ -37,6 +37,7 @@ def size_error(data: bytes, options: dict[str, Any]) -> Outcome | None:
     return None
 
 
+@stands_for(grpc.Channel)
 class Channel(Identified):
     def __init__(self, target: str, options: Options = None, compression: object = None) -> None:
         self._port = port_of(target)

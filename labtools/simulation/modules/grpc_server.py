@@ -1,6 +1,7 @@
 """gRPC's server, for unary calls."""
 
 import itertools
+import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any, NamedTuple, NoReturn
@@ -10,7 +11,7 @@ from grpc import StatusCode
 
 from labtools.simulation.modules.grpc_client import Options, port_of, size_error, time_remaining
 from labtools.simulation.modules.locks import Event
-from labtools.simulation.modules.overlays import Identified
+from labtools.simulation.modules.overlays import Identified, stands_for
 from labtools.simulation.modules.pools import Pool
 from labtools.simulation.network import Outcome, Rpc
 from labtools.simulation.scheduler import Task, running
@@ -34,6 +35,7 @@ def _metadata(pairs: Iterable[tuple[str, Any]]) -> tuple:
     return tuple(_Metadatum(*pair) for pair in pairs)
 
 
+@stands_for(grpc.Server)
 class Server(Identified):
     def __init__(
         self,
@@ -143,8 +145,8 @@ class Server(Identified):
         context._task = task
         try:
             outcome = self._handle(rpc, context)
-        except Exception as error:
-            if not context._is_aborted and not self.process.is_dead:
+        except (Exception, SystemExit) as error:
+            if not context._is_aborted:
                 self.process.around.observer.raised(task, error, is_fatal=False)
             details = f"Exception calling application: {type(error).__name__}: {error}"
             outcome = context._failure(StatusCode.UNKNOWN, details)
@@ -184,11 +186,13 @@ class Server(Identified):
         return None
 
 
+@stands_for(grpc.ServicerContext)
 class _Context:
     """The `context` of a handler. It is also what its caller waits for."""
 
     wanted = "a handler"
     is_certain = True
+    taken = math.inf
 
     def __init__(self, rpc: Rpc, pool: Pool, open_calls: Mapping[Rpc, object]) -> None:
         self._rpc = rpc

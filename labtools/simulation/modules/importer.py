@@ -1,7 +1,7 @@
 """The `import` of a simulated process. Each process has its own copy of the program's modules."""
 
 import builtins
-import functools
+import concurrent
 import importlib
 import importlib.util
 import os
@@ -13,21 +13,16 @@ from typing import Any
 
 import grpc
 
-from labtools.simulation.modules import clocks, grpc_client, randomness, system, threads
+from labtools.simulation.modules import clocks, grpc_client, libraries, randomness, system, threads
 from labtools.simulation.modules.grpc_server import Server
-from labtools.simulation.modules.overlays import Identified, changed, guarded, picked, refused
-from labtools.simulation.modules.pools import executor_module
+from labtools.simulation.modules.overlays import changed, guarded, identity, picked
 from labtools.simulation.process import Process
-from labtools.simulation.scheduler import running
 
 # Modules of the standard library whose own source runs in each process, on the simulated ones.
-_RUN_AGAIN = {"logging", "logging.config", "logging.handlers", "secrets", "timeit"}
-# So does that of these. But they keep no state, so once is enough for all processes and runs.
-_RUN_ONCE = {"concurrent", "concurrent.futures", "concurrent.futures._base", "queue", "sched"}
-_IN_C = {"_queue", "_interpreters"}  # Without these, the modules above use Python.
+_RUN_AGAIN = {"logging", "logging.config", "logging.handlers", "secrets", "tempfile", "timeit"}
 # Whatever a program calls in these would wait in real time, or reach outside.
 _REFUSED = {
-    *("_thread", "asyncio", "concurrent", "ctypes", "fcntl", "mmap", "msvcrt"),
+    *("asyncio", "concurrent", "ctypes", "fcntl", "mmap", "msvcrt"),
     *("multiprocessing", "nt", "posix", "runpy", "select", "selectors", "subprocess"),
 }
 _HARMLESS_PACKAGES = {"colorama", "google", "termcolor", "typing_extensions", "yaml"}
@@ -47,23 +42,25 @@ class Importer:
         self._process = process
         self._program = process.around.program
         self._folder = process.around.folder
-        self._path = [str((self._folder / self._program.script).parent)]  # its sys.path
-        self._loaded: dict[str, ModuleType] = {}
-        self._loaded["builtins"] = changed(builtins, {})
-        self._builtins = vars(self._loaded["builtins"])
-        self._builtins |= process.hooks()
-        self._builtins |= {
+        own = {
             "__import__": self._import,
-            "__build_class__": _build_class,
-            "id": lambda thing: running().process.identity(thing),
+            "__build_class__": libraries.build_class,
+            "id": identity,
             "input": system.wait_for_ever,
-            "open": system.open_file,
             "exit": sys.exit,  # The usual two close the real stdin.
             "quit": sys.exit,
         }
+        self._sys = system.sys_module(process)
+        self._loaded = {"builtins": changed(builtins, own), "sys": self._sys}
+        self._builtins = vars(self._loaded["builtins"])
+        self._builtins |= process.hooks()
         self._simulated: dict[str, Callable[[], ModuleType]] = {
+            "_thread": threads.low_level_module,
             "atexit": system.atexit_module,
-            "concurrent.futures.thread": lambda: executor_module(self.load("concurrent.futures")),
+            "concurrent": lambda: guarded(concurrent, {"futures": self._futures()}),
+            "concurrent.futures": self._futures,
+            "concurrent.futures._base": lambda: self._shared("concurrent.futures._base"),
+            "concurrent.futures.thread": self._futures,
             "datetime": clocks.datetime_module,
             "grpc": _grpc_module,
             "grpc._channel": _grpc_errors,
@@ -72,10 +69,11 @@ class Importer:
             "multiprocessing": lambda: system.multiprocessing_module(self.load),
             "os": lambda: system.os_module(process),
             "pdb": self._pdb_module,
+            "queue": lambda: self._shared("queue"),
             "random": randomness.random_module,
+            "sched": lambda: self._shared("sched"),
             "signal": system.signal_module,
             "socket": system.socket_module,
-            "sys": lambda: system.sys_module(process, self._path),
             "threading": threads.threading_module,
             "time": clocks.time_module,
             "uuid": randomness.uuid_module,
@@ -126,11 +124,7 @@ class Importer:
             return self._simulated[name]()
         if name in _RUN_AGAIN:
             return self._run_again(name)
-        if name in _RUN_ONCE:
-            if name not in self._program.libraries:
-                self._program.libraries[name] = self._run_again(name)
-            return changed(self._program.libraries[name], {})
-        if name in _IN_C or top in self._process.own_modules:
+        if top in self._process.own_modules:
             raise ModuleNotFoundError(f"No module named {name!r}", name=name)
         is_known = top in sys.stdlib_module_names or top in _HARMLESS_PACKAGES
         real = self._real(name)
@@ -144,7 +138,7 @@ class Importer:
             return None
         if parent and parent.__name__ not in self._process.own_modules:
             return None
-        for entry in getattr(parent, "__path__", []) if parent else self._path:
+        for entry in getattr(parent, "__path__", []) if parent else self._sys.path:
             path = os.path.join(os.path.abspath(entry), name.rpartition(".")[2])
             stem = path.removeprefix(f"{self._folder}{os.sep}").replace(os.sep, "/")
             for file in f"{stem}/__init__.py", f"{stem}.py":
@@ -163,6 +157,7 @@ class Importer:
         if self._program.has(file) and file not in self._program.messages:
             self._execute(self._program.code(file), module)
         if file.endswith("_pb2.py"):
+            vars(module).pop("__builtins__", None)  # It would keep this whole run alive.
             self._program.messages[file] = module
         return module
 
@@ -193,11 +188,16 @@ class Importer:
         real = self._real(name)
         module = self._new_module(name, Path(str(real.__file__)))
         self._loaded[name] = module
-        self._execute(_code_of(real), module)
-        if name == "concurrent.futures":  # It would load these two on first use.
-            vars(module).update(picked(self.load(f"{name}.thread"), "ThreadPoolExecutor"))
-            vars(module).update(ProcessPoolExecutor=refused("ProcessPoolExecutor"))
+        self._execute(libraries.code_of(name), module)
         return module
+
+    def _shared(self, name: str) -> ModuleType:
+        with self._process.around.unguarded():
+            return changed(libraries.shared(name), {})
+
+    def _futures(self) -> ModuleType:
+        with self._process.around.unguarded():
+            return libraries.futures_module()
 
     def _importlib_module(self) -> ModuleType:
         def import_module(name: str, package: str | None = None) -> ModuleType:
@@ -213,17 +213,6 @@ def _has(package: ModuleType, name: str) -> bool:
     """From Python 3.15 on, `hasattr` alone could load the real submodule of a lazy import."""
     names = vars(package)
     return name in names or ("__getattr__" in names and hasattr(package, name))
-
-
-@functools.cache
-def _code_of(module: ModuleType) -> CodeType:
-    return module.__loader__.get_code(module.__name__)  # type: ignore[union-attr]
-
-
-def _build_class(body: Callable[..., Any], name: str, *bases: Any, **options: Any) -> Any:
-    if not bases or (len(bases) == 1 and bases[0] is object):
-        bases = (Identified,)
-    return builtins.__build_class__(body, name, *bases, **options)
 
 
 def _grpc_module() -> ModuleType:

@@ -25,6 +25,7 @@ class _Mutex(Identified):
 
     def __init__(self) -> None:
         self._owner: Task | None = None
+        self.taken = 0.0
         self._depth = 0
         self._waiters = Waiters()
 
@@ -33,6 +34,7 @@ class _Mutex(Identified):
             self._owner = task
         elif not blocking or not self._waiters.wait(None if timeout == -1 else timeout, self):
             return False
+        self.taken = task.scheduler.now
         self._depth = 1
         task.locks += 1
         return True

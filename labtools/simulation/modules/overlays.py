@@ -1,18 +1,27 @@
 """Make the modules of a process out of real ones."""
 
-from collections.abc import Mapping
-from types import ModuleType
-from typing import Any
+from collections.abc import Callable, Mapping
+from types import BuiltinFunctionType, FunctionType, ModuleType
+from typing import Any, TypeVar
 
 from labtools.simulation.scheduler import running
+
+_Class = TypeVar("_Class", bound=type)
 
 
 def changed(real: ModuleType, replacements: Mapping[str, object]) -> ModuleType:
     """Return a copy of a module in which some names are replaced, as far as it has them."""
     module = ModuleType(real.__name__)
     vars(module).update(vars(real))
-    vars(module).update({name: new for name, new in replacements.items() if hasattr(real, name)})
+    for name in replacements.keys() & vars(real).keys():
+        vars(module)[name] = _like(vars(real)[name], replacements[name])
     return module
+
+
+def _like(real: object, new: Any) -> object:
+    """A built-in function that is kept in a class does not become a method, so ours must not."""
+    is_built_in = isinstance(real, BuiltinFunctionType)
+    return staticmethod(new) if is_built_in and isinstance(new, FunctionType) else new
 
 
 def guarded(real: ModuleType, allowed: Mapping[str, object]) -> ModuleType:
@@ -34,14 +43,44 @@ def guarded(real: ModuleType, allowed: Mapping[str, object]) -> ModuleType:
     return module
 
 
+class _Refused(type):
+    """The class of what cannot be simulated. That is a class, so that annotations can use it."""
+
+    def __call__(cls, *arguments: Any, **options: Any) -> None:
+        running().process.refuse(f"uses {cls.__name__}")
+
+    def __getitem__(cls, item: object) -> type:
+        return cls
+
+    def __getattr__(cls, name: str) -> type:
+        if name.startswith("_"):
+            raise AttributeError(name)
+        return refused(f"{cls.__name__}.{name}")
+
+
 def refused(name: str) -> type:
-    """Return what ends the run when it is called. It is a class, so that annotations can use it."""
+    """Return what ends the run when it is called."""
+    return _Refused(name, (), {})
 
-    def refuse(*arguments: Any, **options: Any) -> None:
-        running().process.refuse(f"uses {name}")
 
-    members = {"__new__": refuse, "__class_getitem__": lambda kind, item: kind}
-    return type(name.rpartition(".")[2], (), members)
+def stands_for(real: type) -> Callable[[_Class], _Class]:
+    """Let a class end the run at the use of an attribute that only the real one has.
+
+    An AttributeError would not do, because the program might catch it and go wrong.
+    """
+    assigned = getattr(getattr(real.__init__, "__code__", None), "co_names", ())  # type: ignore[misc]
+    known = {name for name in (*dir(real), *assigned) if not name.startswith("__")}
+
+    def look_up(thing: object, name: str) -> None:
+        if name in known:
+            running().process.refuse(f"uses {real.__name__}.{name}")
+        raise AttributeError(f"{type(thing).__name__!r} object has no attribute {name!r}")
+
+    def decorate(kind: _Class) -> _Class:
+        kind.__getattr__ = look_up  # type: ignore[attr-defined]
+        return kind
+
+    return decorate
 
 
 def picked(real: ModuleType, names: str) -> dict[str, object]:
@@ -56,6 +95,11 @@ def is_missing(thing: object, name: str) -> bool:
     return are_ours[0] or (any(are_ours) and name.startswith("_"))
 
 
+def identity(thing: object) -> int:
+    """The built-in `id`."""
+    return running().process.identity(thing)
+
+
 class Identified:
     """A base class whose hash does not depend on an address, so that sets keep their order."""
 
@@ -65,4 +109,4 @@ class Identified:
         inherited = super().__hash__
         if inherited != object.__hash__.__get__(self):  # as in a class that is also a tuple
             return inherited()
-        return running().process.identity(self)
+        return identity(self)

@@ -1,11 +1,13 @@
 """Pools of threads: `ThreadPoolExecutor`, and those for the handlers and callbacks of gRPC."""
 
+import math
 from collections import deque
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from types import ModuleType
 from typing import Any
 
+from labtools.simulation.modules.overlays import stands_for
 from labtools.simulation.process import Process
 from labtools.simulation.scheduler import Killed, Task, Waiters, running
 
@@ -18,6 +20,7 @@ class Pool:
 
     wanted = "a free thread of a pool"
     is_certain = True
+    taken = math.inf
 
     def __init__(self, process: Process, size: int, name: str) -> None:
         self.prepare: Callable[[], object] | None = None  # runs first in each thread
@@ -27,6 +30,7 @@ class Pool:
         self._size = size
         self._name = name
         self._workers: dict[int, Task] = {}
+        self._locals: dict[int, dict] = {}  # by number: what a real thread would keep while idle
         self._drained = Waiters()
 
     @property
@@ -55,8 +59,10 @@ class Pool:
             self._drained.wait(obstacle=self)
 
     def _work(self, number: int, first_job: Callable[[], object]) -> None:
+        is_new = number not in self._locals
+        running().locals = self._locals.setdefault(number, {})
         try:
-            if self.prepare:
+            if self.prepare and is_new:
                 self.prepare()
             first_job()
             while self.jobs:
@@ -68,7 +74,7 @@ class Pool:
 
 
 class _Future:
-    """Goes before a process's own class `Future`, to learn of exceptions that nobody looks at."""
+    """Goes before the library's class `Future`, to learn of exceptions that nobody looks at."""
 
     is_seen = False
 
@@ -85,8 +91,9 @@ class _Future:
         super().add_done_callback(partial(call_back, fn))  # type: ignore[misc]
 
 
+@stands_for(ThreadPoolExecutor)
 class _Executor:
-    """Goes before a process's own class `Executor`."""
+    """Goes before the library's class `Executor`."""
 
     future_class: type
 
@@ -125,13 +132,10 @@ class _Executor:
             self.simulated_pool.drain()
 
 
-def executor_module(futures: Any) -> ModuleType:
-    """Return `concurrent.futures.thread` for a process's own copy of `concurrent.futures`."""
+def executor_class(futures: Any) -> type:
+    """Return `ThreadPoolExecutor`, for a module whose `Future` waits in virtual time."""
     members = {"future_class": type("Future", (_Future, futures.Future), {})}
-    executor = type("ThreadPoolExecutor", (_Executor, futures.Executor), members)
-    module = ModuleType("concurrent.futures.thread")
-    vars(module).update(ThreadPoolExecutor=executor)
-    return module
+    return type("ThreadPoolExecutor", (_Executor, futures.Executor), members)
 
 
 def call_back(callback: Callable[..., object], *arguments: object) -> None:
@@ -163,5 +167,5 @@ class _Job:
             self.future.set_result(result)
 
     def _report(self, task: Task, error: BaseException) -> None:
-        if not self.future.is_seen and not task.process.is_dead:
+        if not self.future.is_seen and not isinstance(error, SystemExit):
             task.process.around.observer.raised(task, error, is_fatal=False)

@@ -35,16 +35,16 @@ class _Terminal(io.TextIOBase):
     read = readline = wait_for_ever
 
 
-def sys_module(process: Process, path: list[str]) -> ModuleType:
+def sys_module(process: Process) -> ModuleType:
     streams = dict.fromkeys(("stdout", "__stdout__"), process.stdout)
     streams |= dict.fromkeys(("stderr", "__stderr__"), process.stderr)
-    own = {"argv": process.argv, "path": path, "stdin": _Terminal()}
+    own = {"argv": process.argv, "path": [process.directory], "stdin": _Terminal()}
     settings = dict.fromkeys(("setswitchinterval", "setrecursionlimit"), _ignore)
     return changed(sys, streams | own | settings)
 
 
 def os_module(process: Process) -> ModuleType:
-    environment = dict(os.environ)
+    environment = dict(os.environ, TMPDIR=str(process.around.folder))
     pid = 1000 + process.identity(process) % 30000
     replacements = {
         "environ": environment,
@@ -56,8 +56,6 @@ def os_module(process: Process) -> ModuleType:
         "_exit": _exit,
         "abort": _exit,
         "open": _open,
-        "close": _close,
-        "fdopen": _fdopen,
         "fsync": _fsync,
         "fdatasync": _fsync,
         "sync": _sync_all,
@@ -74,25 +72,8 @@ def _exit(status: int = 1) -> NoReturn:
 
 def _open(*arguments: Any, **options: Any) -> int:
     descriptor = os.open(*arguments, **options)
-    running().process.descriptors.add(descriptor)
+    running().process.around.descriptors.add(descriptor)
     return descriptor
-
-
-def _close(descriptor: int) -> None:
-    running().process.descriptors.discard(descriptor)
-    os.close(descriptor)
-
-
-def _fdopen(descriptor: int, *arguments: Any, **options: Any) -> Any:
-    return open_file(descriptor, *arguments, **options)
-
-
-def open_file(file: Any, *arguments: Any, **options: Any) -> Any:
-    """`open`, after which the file object and not the process has to close a descriptor."""
-    opened = open(file, *arguments, **options)  # noqa: SIM115
-    if options.get("closefd", True):
-        running().process.descriptors.discard(opened.fileno())
-    return opened
 
 
 def _fsync(file: Any) -> None:

@@ -1,12 +1,14 @@
 """The module `threading`."""
 
+import _thread
+import math
 import threading
 from collections.abc import Callable, Iterable, Mapping
 from types import ModuleType
 from typing import Any
 
 from labtools.simulation.modules import locks
-from labtools.simulation.modules.overlays import Identified, guarded
+from labtools.simulation.modules.overlays import Identified, guarded, stands_for
 from labtools.simulation.scheduler import Task, running
 
 _LOCKS = "Lock", "RLock", "Condition", "Semaphore", "BoundedSemaphore", "Event", "Barrier"
@@ -17,6 +19,7 @@ class _End:
 
     wanted = "the end of a thread"
     is_certain = True
+    taken = math.inf
 
     def __init__(self, task: Task) -> None:
         self._task = task
@@ -25,6 +28,7 @@ class _End:
         return [self._task]
 
 
+@stands_for(threading.Thread)
 class Thread(Identified):
     """Its own attributes have two underscores, so that those of a subclass do not replace them."""
 
@@ -62,7 +66,7 @@ class Thread(Identified):
         self.__task = task
 
     def start(self) -> None:
-        if not hasattr(self, "_kwargs"):
+        if "_kwargs" not in vars(self):
             raise RuntimeError("thread.__init__() not called")
         if self.__task:
             raise RuntimeError("threads can only be started once")
@@ -148,13 +152,12 @@ class Timer(Thread):
 class Local:
     """`threading.local`: before each use, it takes on the attributes of the running thread."""
 
-    __slots__ = "_by_task", "_arguments", "__dict__"
+    __slots__ = "_arguments", "__dict__"
 
     def __new__(cls, *arguments: Any, **options: Any) -> "Local":
         local = object.__new__(cls)
         object.__setattr__(local, "_arguments", (arguments, options))
-        attributes = object.__getattribute__(local, "__dict__")
-        object.__setattr__(local, "_by_task", {running(): attributes})
+        running().locals[id(local)] = local, object.__getattribute__(local, "__dict__")
         return local
 
     def __getattribute__(self, name: str) -> Any:
@@ -171,9 +174,10 @@ class Local:
 
 
 def _switch(local: Local) -> None:
-    by_task = object.__getattribute__(local, "_by_task")
-    is_new = running() not in by_task
-    object.__setattr__(local, "__dict__", by_task.setdefault(running(), {}))
+    own = running().locals
+    is_new = id(local) not in own
+    _, attributes = own.setdefault(id(local), (local, {}))
+    object.__setattr__(local, "__dict__", attributes)
     if is_new:
         arguments, options = object.__getattribute__(local, "_arguments")
         type(local).__init__(local, *arguments, **options)
@@ -210,3 +214,8 @@ _NAMES = {
 
 def threading_module() -> ModuleType:
     return guarded(threading, _NAMES)
+
+
+def low_level_module() -> ModuleType:
+    """Return `_thread`, from which `tempfile` takes its lock."""
+    return guarded(_thread, {"allocate_lock": locks.Lock, "get_ident": _NAMES["get_ident"]})

@@ -7,7 +7,9 @@ calls.py     hands their calls to labtools.rules
 links.py     makes calls late, loses and repeats them, and cuts servers off
 clients.py   writes, reads and suspends
 attacks.py   aims these faults at leaders and at replies
-findings.py  what can be found
+findings.py  broken rules and exceptions, in words
+hangs.py     deadlocks and clusters that do not recover, in words
+recovery.py  the calm end of a run
 run.py       one run, from the start to its verdict
 rehearsal.py a first run that shows whether the program starts
 traced.py    a run that notes each statement, for the screen

@@ -97,7 +97,9 @@ class Attacks:
         if not (fault := self._faults.draw(1, REQUEST, number)):
             return
         lane = fault.chance.pick([self._clients.leader, *self._cluster.lanes], "lane")
-        if fault.chance.number("reads") < 0.4:
+        if self._lab == "6" or fault.chance.number("asks") < 0.05:
+            self._clients.ask_for_leader(fault, lane)
+        elif fault.chance.number("reads") < 0.4:
             self._clients.read(fault, lane)
         else:
             self._clients.write(fault, fault.chance.pick((lane, self._clients.leader), "writes"))

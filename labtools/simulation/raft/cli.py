@@ -10,6 +10,7 @@ import re
 import signal
 import sys
 import tempfile
+import textwrap
 import time
 from functools import partial
 from pathlib import Path
@@ -33,7 +34,8 @@ from labtools.simulation.raft.search import CannotSimulate, Search, Tally
 from labtools.simulation.workers import HANG, JobFailed, WorkerEnded, Workers
 
 _NO_FAULTS = "none"
-_INTERRUPTED = 130
+_INTERRUPTED = 130  # as a shell reports SIGINT
+_PIPE_CLOSED = 141  # and SIGPIPE
 
 
 def _seed(text: str) -> Seed:
@@ -56,45 +58,57 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
         "lab6 --seconds 60",
     )
     add = parser.add_argument
-    add("folder", nargs="?", type=Path, help="your lab (default: the plain solution of lab 6)")
+    default = " (default: our plain solution of lab 6)" if HAS_SOLUTIONS else ""
+    add("folder", nargs="?", type=Path, help=f"the folder with your server.py{default}")
     add("--seconds", type=float, default=20, help="how long to search (default: %(default)s)")
     add("--seed", type=_seed, help="play only this run; a breakpoint() stops in it")
     add(
         "--faults", type=_fault_names, help="with --seed: allow only these, as a finding lists them"
     )
     add("--verbose", "-v", action="store_true", help="list all calls and prints of the run")
-    args = parser.parse_args(argv)
+    args, others = parser.parse_known_args(argv)
+    if others:
+        hint = "" if others[0].startswith("-") else "; name only the folder, which tells the lab"
+        parser.error(f"unrecognized arguments: {' '.join(others)}{hint}")
+    if args.folder and args.folder.is_file():
+        parser.error(f"{args.folder} is a file; name its folder")
     if not args.folder and not HAS_SOLUTIONS:
         parser.error("name the folder with your programs, such as lab6")
     if not 0 < args.seconds < math.inf:
-        parser.error(f"--seconds: a number above 0, not {args.seconds:g}")
+        parser.error(f"--seconds: expected a number above 0, not {args.seconds:g}")
     if args.faults is not None and args.seed is None:
         parser.error("--faults needs the --seed of its run")
     return args
 
 
-def _search(search: Search, lab: Lab, args: argparse.Namespace) -> int:
+def _find(search: Search, lab: Lab, seconds: float) -> Result | None:
     began = time.monotonic()
     tqdm.monitor_interval = 0  # Its thread would outlive the bar.
     form = "{desc} |{bar}| {n:.0f} of {total:g} s"
-    with tqdm(total=args.seconds, disable=None, leave=False, bar_format=form) as bar:
+    title = f"Lab {lab.name}"
+    with tqdm(desc=title, total=seconds, disable=None, leave=False, bar_format=form) as bar:
 
         def show_progress() -> None:
-            bar.set_description_str(f"Lab {lab.name}: {_tried(search.tally)}", refresh=False)
-            bar.update(min(time.monotonic() - began, args.seconds) - bar.n)
+            bar.set_description_str(f"{title}: {_tried(search.tally)}", refresh=False)
+            bar.update(min(time.monotonic() - began, seconds) - bar.n)
 
-        try:
-            found = search.find(args.seconds, show_progress)
-        except KeyboardInterrupt:
-            bar.close()
-            print(f"Stopped after {_tried(search.tally)}.")
-            return _INTERRUPTED
-        if found:
-            bar.set_description_str("Found a bug; taking away the faults that it does not need")
+        return search.find(seconds, show_progress)
+
+
+def _search(search: Search, lab: Lab, args: argparse.Namespace) -> int:
+    found = None
+    try:
+        if not (found := _find(search, lab, args.seconds)):
+            _print_nothing_found(search.tally, lab, args)
+            return 0
+        status = "Found a bug. Taking away the faults that it does not need..."
+        with tqdm(disable=None, leave=False, bar_format=status):
             plan = search.shrink(search.simplify(found))
-    if not found:
-        _print_nothing_found(search.tally, lab)
-        return 0
+    except KeyboardInterrupt:
+        print(f"Stopped after {_tried(search.tally)}.")
+        if found:
+            print(f"To see what was found: {_command(args, '--seed', str(found.plan.seed))}")
+        return _INTERRUPTED
     shown = search.show(plan, is_verbose=args.verbose)
     if not shown.rule:
         raise CannotSimulate(
@@ -116,6 +130,8 @@ def _repeat(search: Search, args: argparse.Namespace) -> int:
         _print_finding(shown, args)
         return 1
     print(f"This run shows nothing wrong in its {shown.seconds:.1f} s of virtual time.")
+    if absent := set(args.faults or ()) - shown.faults.keys():
+        print(f"These faults have not come up in it: {','.join(sorted(absent))}.")
     print(f"A change to the code can change a run, so search again: {_command(args)}")
     return 0
 
@@ -124,14 +140,20 @@ def _tried(tally: Tally) -> str:
     return f"{counted(tally.runs, 'run')}, {tally.seconds:.0f} s of virtual time"
 
 
-def _print_nothing_found(tally: Tally, lab: Lab) -> None:
-    print(f"Nothing found in lab {lab.name}: {_tried(tally)}.")
+def _print_nothing_found(tally: Tally, lab: Lab, args: argparse.Namespace) -> None:
+    subject = f"our plain solution of lab {lab.name}"
+    if args.folder:
+        subject = f"{_path_of_script(lab, args.folder)} (lab {lab.name})"
+    print(plain(f"Nothing found in {subject}: {_tried(tally)}."))
     print("That proves nothing: a rarer bug needs more runs. --seconds makes the search longer.")
-    if tally.is_excused:
-        print(
-            "Remark: votes compare the last index before the last term. R10 of lab 6b accepts that,"
-            "\nbut it can lose committed entries, so those runs were not judged to their end."
-        )
+    for remark in sorted(tally.remarks):
+        print(textwrap.fill(f"Remark: {remark}", WIDTH))
+    if not args.folder:
+        print(f"To search your own lab, name its folder: {typed(['simulate', 'lab6'])}")
+
+
+def _path_of_script(lab: Lab, folder: Path) -> Path:
+    return folder / os.path.relpath(lab.home / lab.script, folder.resolve())
 
 
 def _print_finding(result: Result, args: argparse.Namespace, after: str = "") -> None:
@@ -169,6 +191,8 @@ def _why_ended(stack: str, lab: Lab) -> str:
 
 def _simulate(args: argparse.Namespace, spare: Path) -> int:
     lab = prepare(args.folder or plain_folder(6), spare)
+    if args.folder and lab.home != args.folder.resolve():
+        print(plain(f"Taken for this lab: {_path_of_script(lab, args.folder)}"), file=sys.stderr)
     count = max(1, round(cores())) if args.seed is None else 1
     with Workers(count, spare, partial(Runner, lab)) as workers:
         try:
@@ -192,6 +216,7 @@ def main(argv: list[str] | None = None) -> int:
         print(f"{error}labs simulate: this is a bug of ours, not of yours", file=sys.stderr)
     except BrokenPipeError:  # as with `| head`
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        return _PIPE_CLOSED
     except (NotRunnable, OSError) as error:
         print(f"labs simulate: {error}", file=sys.stderr)
     except KeyboardInterrupt:

@@ -93,6 +93,13 @@ class Clients:
             fault.text = f"a client asks {lane}: {self._in_words('GetVal', request)}"
             self._start(partial(self._call, "GetVal", lane, request))
 
+    def ask_for_leader(self, fault: Fault, lane: str) -> None:
+        """No rule judges the answer, but the handler may race with others, and raise."""
+        if "GetLeader" in self._methods:
+            request = self._filled("GetLeader")
+            fault.text = f"a client asks {lane}: {self._in_words('GetLeader', request)}"
+            self._start(partial(self._call, "GetLeader", lane, request))
+
     def read_all(self, lanes: list[str]) -> None:
         """Ask these servers for each key."""
         for key, lane in itertools.product(self._keys, lanes) if "GetVal" in self._methods else ():

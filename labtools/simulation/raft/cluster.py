@@ -40,6 +40,7 @@ class Cluster:
         self._has_disk = has_disk
         self._on_start = on_start
         self._lives: Counter[str] = Counter()
+        self._remains: dict[str, Path] = {}  # what a crash has left of each data directory
         for number, lane in enumerate(self.lanes):
             world.network.owners[FIRST_PORT + number] = lane
             delay = self._chance.between(0, _SPREAD, "start", lane)
@@ -63,9 +64,11 @@ class Cluster:
             if not server.is_dead:
                 losses += self._kill(server, loses_power)
                 self._world.scheduler.after(downtime, partial(self._start, server.name))
-        deed = "loses its power" if loses_power else "is killed"
-        others = ", and so do all others" if loses_power else ", and so are all others"
-        fault.text = f"{lane} {deed} {where}{others if hits_all else ''}"
+        if hits_all:
+            deed = "all servers lose their power" if loses_power else "all servers are killed"
+            fault.text = f"{deed}, {lane} {where}"
+        else:
+            fault.text = f"{lane} {'loses its power' if loses_power else 'is killed'} {where}"
         if losses:
             fault.text += f"; unsynced changes to {', '.join(dict.fromkeys(losses))} are lost"
         fault.text += f"; restart after {downtime * 1000:.0f} ms"
@@ -76,20 +79,33 @@ class Cluster:
         server.kill()
         self._lives[server.name] += 1
         with self._world.unguarded():
-            return server.disk.after_crash(self._data_of(server.name), loses_power)
+            self._remains[server.name] = self._data_of(server.name, "after")
+            return server.disk.after_crash(self._remains[server.name], loses_power)
 
-    def _data_of(self, lane: str) -> Path:
-        return (
-            self._world.folder / "simulated-data" / f"{self.lanes.index(lane)}.{self._lives[lane]}"
-        )
+    def _data_of(self, lane: str, stage: str = "") -> Path:
+        """Return a server's data directory, or its copy of "before" or "after" the last crash."""
+        name = str(self.lanes.index(lane))
+        name += f".{stage}-{self._lives[lane]}" if stage else ""
+        return self._world.folder / "simulated-data" / name
+
+    def _prepare_data(self, lane: str) -> Path:
+        data = self._data_of(lane)
+        self._world.has_changed_folder = True
+        data.parent.mkdir(exist_ok=True)
+        remains = self._remains.pop(lane, None)
+        if remains and remains.exists():
+            try:
+                data.rename(self._data_of(lane, "before"))
+            except OSError:  # Windows moves no folder in which the dead process has open files.
+                return remains
+            remains.rename(data)
+        return data
 
     def _start(self, lane: str) -> None:
         arguments = self._form.format(id=self.lanes.index(lane)).split()
-        data = self._data_of(lane) if self._has_disk else None
+        data = self._prepare_data(lane) if self._has_disk else None
         if data:
             arguments += ["--data-dir", str(data)]
-            self._world.has_changed_folder = True
-            data.parent.mkdir(exist_ok=True)
         seed = self._chance.digest(lane, self._lives[lane]).hex()
         is_restart = lane in self.servers
         self.servers[lane] = self._world.add(lane, seed, arguments, data)

@@ -1,23 +1,20 @@
 """What a run can find: a broken rule, an exception, a deadlock, or a cluster that is stuck."""
 
 import io
+import os
 import re
-from collections import Counter
-from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 import grpc
 
 from labtools.author import Unsafe
 from labtools.grading.reports.words import counted
-from labtools.simulation import deadlocks
 from labtools.simulation.modules.overlays import is_missing
 from labtools.simulation.program import Place, Program
 from labtools.simulation.races import title_of
 from labtools.simulation.raft.calls import Call
 from labtools.simulation.scheduler import Task
 
-NO_PROGRESS = "The cluster recovers when the faults are over (R10 of lab 6)"
 _TITLES = {
     "R3 of lab 6": "A stale term changes nothing",
     "R4 of lab 6": "A server votes once in a term",
@@ -31,6 +28,7 @@ _TITLES = {
     "R10 of lab 6b": "No committed entry is lost",
 }
 _CALL_FAILURES = grpc.RpcError, grpc.FutureTimeoutError, grpc.FutureCancelledError
+_GIVING_UP = "TimeoutError", "CancelledError"  # by name, since several modules have their own
 _FRAMES = 4  # the innermost ones of a stack trace
 
 
@@ -43,19 +41,21 @@ class Finding:
     event: str = ""  # what happened at that moment, unless it is the last of the calls
     details: list[str] = field(default_factory=list)
     time: float = 0.0
+    is_standstill: bool = False
 
 
 def of_violation(requirement: str, failure: Unsafe) -> Finding:
     title = _TITLES.get(requirement, "The store is linearizable")
     calls = [record for record in failure.evidence if isinstance(record, Call)]
     rule = f"{title} ({requirement.removeprefix('One of ')})"
+    if requirement == "R2 of lab 6b":  # The wrong answer counts, and not a request after it.
+        calls = [call for call in calls if call.began < calls[0].answered]
     return Finding(rule, failure.expected, failure.seen, calls)
 
 
 def is_harmless(task: Task, error: BaseException, is_fatal: bool, program: Program) -> bool:
     """Tell whether an exception that nothing has caught is only an untidy way to give up a call."""
-    # Before Python 3.11, each process's concurrent.futures has a TimeoutError of its own.
-    if isinstance(error, _CALL_FAILURES) or type(error).__name__ == "TimeoutError":
+    if isinstance(error, _CALL_FAILURES) or type(error).__name__ in _GIVING_UP:
         return task is not task.process.main
     return not is_fatal and program.raises_itself(error) and not isinstance(error, AssertionError)
 
@@ -66,11 +66,21 @@ def gap_behind(error: BaseException, program: Program) -> str:
     where = trace[-1] if trace else program.script
     if type(error).__module__ == "sqlite3" and "locked" in str(error):
         return f"{where} waits for another connection of sqlite3, which it does in real time"
+    if _lacks_descriptors():
+        return f"{where} opens a file, and the servers together have too many open"
     if isinstance(error, io.UnsupportedOperation) and "fileno" in str(error):
         return f"{where} uses the descriptor of a standard stream"
     if isinstance(error, AttributeError) and error.name and is_missing(error.obj, error.name):
         return f"{where} uses {type(error.obj).__name__}.{error.name}"
     return ""
+
+
+def _lacks_descriptors() -> bool:
+    try:
+        os.close(os.open(os.devnull, os.O_RDONLY))
+    except OSError:
+        return True
+    return False
 
 
 def of_exception(task: Task, error: BaseException, program: Program, calls: list[Call]) -> Finding:
@@ -84,8 +94,15 @@ def of_exception(task: Task, error: BaseException, program: Program, calls: list
         calls=calls,
         time=task.scheduler.now,
         event=f"{lane} raises {name_of(error)} in {title_of(task, task.serves)}",
-        details=["Stack trace, the innermost call last:", *_lines(trace[-_FRAMES:], program)],
+        details=["Stack trace, the innermost call last:", *_short_trace(trace, program)],
     )
+
+
+def _short_trace(trace: list[Place], program: Program) -> list[str]:
+    shown = list(dict.fromkeys(trace[::-1]))[::-1][-_FRAMES:]  # A recursion is shown once.
+    left_out = len(trace) - len(shown)
+    note = [f"  ({counted(left_out, 'more call')} left out)"] if left_out else []
+    return note + lines(shown, program)
 
 
 def name_of(error: BaseException) -> str:
@@ -104,72 +121,9 @@ def of_exit(lane: str, place: Place | None, program: Program) -> Finding:
         expected=f"{lane} runs until it is stopped",
         seen="it has ended by itself",
         event=f"{lane} exits" if place else f"the last thread of {lane} ends",
-        details=["It exits here:", *_lines([place], program)] if place else [],
+        details=["It exits here:", *lines([place], program)] if place else [],
     )
 
 
-def of_deadlock(chain: list[Task], program: Program) -> Finding:
-    """Explain a result of `deadlocks.find`."""
-    last = chain[-1]
-    is_circle = last in chain[:-1]
-    details = []
-    for task in chain[:-1] if is_circle else chain:
-        details.append(f"In {task.process.name}, {title_of(task, task.serves)} {_state_of(task)}:")
-        details += _lines(program.stack(task.frame)[-2:], program)
-    rule = "No deadlock"
-    if is_circle:
-        seen = "a thread waits for itself" if len(chain) == 2 else "threads wait for each other"
-        details.append(f"That is {title_of(last, last.serves)} of {last.process.name} again.")
-    elif last.is_done:
-        seen = "a thread has ended without releasing a lock"
-        details[-1] = details[-1].removesuffix(":") + "."
-    else:
-        rule = "Every loop ends"
-        seen = f"a loop in {program.stack(last.frame)[-1].function} does not end"
-    lane = chain[0].process.name
-    return Finding(rule, f"{lane} goes on", seen, event=f"{lane} still hangs", details=details)
-
-
-def of_standstill(
-    seen: str,
-    seconds: float,
-    tasks: Iterable[Task],
-    failed: list[Call],
-    endings: list[tuple[str, Place]],
-    program: Program,
-) -> Finding:
-    """Say where most threads are, how the last call has failed, and which threads have ended.
-
-    Args:
-        endings: the exceptions that were taken for harmless, each with its place.
-    """
-    states = Counter(
-        (_state_of(task), stack[-1]) for task in tasks if (stack := program.stack(task.frame))
-    )
-    details = []
-    for (state, place), count in states.most_common(3):
-        threads = "One thread" if count == 1 else f"Each of {count} threads"
-        details += [f"{threads} {state}:", *_lines([place], program)]
-    # An exception that comes again and again has ended no thread that the server needs.
-    for (name, place), count in Counter(endings).most_common()[::-1][:2]:
-        details += [f"{name} has ended {counted(count, 'thread')}:", *_lines([place], program)]
-    return Finding(
-        rule=NO_PROGRESS,
-        expected="a leader, and a commit if the lab has a log",
-        seen=seen,
-        calls=failed[-1:],
-        event=f"there has been no fault for {seconds:.0f} s",
-        details=details,
-    )
-
-
-def _state_of(task: Task) -> str:
-    if task.is_done:
-        return "has ended"
-    if task.obstacle:
-        return f"waits for {task.obstacle.wanted}"
-    return "loops" if deadlocks.is_looping(task) else "waits"
-
-
-def _lines(places: list[Place], program: Program) -> list[str]:
+def lines(places: list[Place], program: Program) -> list[str]:
     return [f"  {place} in {place.function}:  {program.text(place)}" for place in places]

@@ -99,7 +99,7 @@ class Links:
 
     def _loses(self, call: Call, is_reply: bool, occasion: str) -> bool:
         probability = self._mix.loss
-        if is_reply and call.sender == CLIENT and call.name != "GetVal":
+        if is_reply and call.sender == CLIENT and not call.name.startswith("Get"):
             probability = max(probability, self._mix.lost_answer)
         if fault := self._faults.draw(probability, NETWORK, "loss", occasion):
             fault.text = f"{_packet_in_words(call, is_reply)} is lost"
@@ -109,13 +109,17 @@ class Links:
         if not (fault := self._faults.draw(self._mix.delay, NETWORK, "delay", occasion)):
             return 0.0
         delay = fault.chance.between(0.1, 1) * self._mix.longest_delay
-        fault.text = f"{_packet_in_words(call, is_reply)} takes {delay * 1000:.0f} ms"
+        fault.text = (
+            f"{_packet_in_words(call, is_reply)} is delayed until {fault.time + delay:.3f} s"
+        )
         return delay
 
     def _repeat(self, request: Packet, call: Call, occasion: str) -> None:
         if fault := self._faults.draw(self._mix.repeat, NETWORK, "repeat", occasion):
             delay = fault.chance.pick((0, 0.1, 1), "when") * self._mix.longest_delay
-            fault.text = f"{_packet_in_words(call, False)} is repeated after {delay * 1000:.0f} ms"
+            fault.text = (
+                f"{_packet_in_words(call, False)} comes again at {fault.time + delay:.3f} s"
+            )
             self._world.network.repeat(request, delay)
 
     # Blind delays rarely end at just the wrong moment, so some packets wait for it.

@@ -1,8 +1,8 @@
 """Which faults a seed has, and how many.
 
 A run with all kinds of faults at once gets nowhere, and a bug may need some kinds to be absent. So
-each seed leaves most kinds out (swarm testing: Groce et al., 2012). Runs are short, since a finding
-in the first seconds needs few faults to be repeated.
+each seed leaves most kinds out (swarm testing: Groce et al., 2012). Runs are short, so that a search
+tries many mixes.
 """
 
 from dataclasses import dataclass, fields, replace
@@ -76,7 +76,7 @@ def _mix_of_family(chance: Chance, lab: str, sizes: tuple[int, ...]) -> Mix:
     has_disk = lab == "6c"
     return Mix(
         size=pick((min(sizes), min(sizes), min(sizes), max(sizes)), "size"),
-        seconds=pick((1, 2, 3, 5) if has_log else (0.5, 1, 2, 4), "seconds"),
+        seconds=pick((1, 2, 3, 5), "seconds"),
         pausing=pick(_PAUSINGS, "pausing"),
         loss=pick((0, 0, 0, 0.1, 0.3), "loss"),
         delay=pick((0, 0, 0.1, 0.4), "delay"),
@@ -88,7 +88,7 @@ def _mix_of_family(chance: Chance, lab: str, sizes: tuple[int, ...]) -> Mix:
         moments=pick(_MOMENTS if has_log else _MOMENTS_WITHOUT_LOG, "moments"),
         healing=pick(((0, 0, 0.1, 0.3), (0, 0.3), (0.1, 0.3)), "healing"),
         outages=pick((0, 0, 1.5), "outages"),
-        requests=pick((0, 3, 15), "requests") if has_log else 0,
+        requests=pick((0, 3, 15) if has_log else (0, 0, 0, 15), "requests"),
         lost_answer=pick((0, 0.4), "lost answer") if has_log else 0,
         crash=pick((0, 0, 0, 0.05, 0.3), "crash") if has_disk else 0,
         deadly=pick((0, 0, 0.03), "deadly") if has_disk else 0,

@@ -4,6 +4,7 @@ from typing import Any
 
 from labtools.grading.checks.lab06.programs.server import VOTE
 from labtools.simulation.process import Process
+from labtools.simulation.program import Place
 from labtools.simulation.raft import findings
 from labtools.simulation.raft.lab import FIRST_PORT, SIZES, Habits
 from labtools.simulation.raft.run import Run
@@ -18,6 +19,7 @@ class Rehearsal(Run):
         self._last_line = ""
         self._failure = ""  # the first exception that nothing has caught
         self._listening: dict[str, int] = {}  # each server's port
+        self._exit: Place | None = None
         self._where = ""  # the main thread of a server that does not listen
 
     @property
@@ -31,8 +33,8 @@ class Rehearsal(Run):
             return f"the server does not start: {self._failure}"
         if self._where:
             return f"the server never starts to listen: it stays at {self._where}"
-        printed = f". Its last line is: {self._last_line}" if self._last_line else ""
-        return f"the server ends at once{printed}"
+        printed = f" Its last line is: {self._last_line}" if self._last_line else ""
+        return f"the server ends at once{f', at {self._exit}' if self._exit else ''}.{printed}"
 
     @property
     def habits(self) -> Habits:
@@ -52,10 +54,15 @@ class Rehearsal(Run):
             self._failure = findings.in_words(error) + (f" at {trace[-1]}" if trace else "")
         super().raised(task, error, is_fatal)
 
+    def exited(self, process: Process, place: Place | None) -> None:
+        self._exit = place
+        self._where = ""
+        super().exited(process, place)
+
     def _look(self) -> None:
         for server in self.cluster.servers.values():
             if server.main and (stack := self.world.program.stack(server.main.frame)):
-                self._where = str(stack[-1])
+                self._where = f"{stack[-1]} `{self.world.program.text(stack[-1])}`"
         super()._look()
 
     def listens(self, process: Process) -> None:

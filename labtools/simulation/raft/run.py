@@ -1,16 +1,13 @@
 """One run of a cluster: a time of faults, and then a calm one in which it must recover."""
 
-from collections import defaultdict
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from pathlib import Path
 
 from labtools.author import Unsafe
-from labtools.grading.checks.lab06.programs.messages import agrees, stated_term
 from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
 from labtools.rules import raft as rules
 from labtools.rules.raft_entries import Append
-from labtools.simulation import deadlocks
 from labtools.simulation.chance import Faults, Seed
 from labtools.simulation.network import Network, Packet, Router
 from labtools.simulation.pauses import Pauses
@@ -25,14 +22,13 @@ from labtools.simulation.raft.findings import Finding
 from labtools.simulation.raft.lab import Habits
 from labtools.simulation.raft.links import Links
 from labtools.simulation.raft.mix import Mix
+from labtools.simulation.raft.recovery import HANG, Recovery
 from labtools.simulation.scheduler import Task
 from labtools.simulation.statements import Statement
 from labtools.simulation.world import World
 
-PATIENCE = 30.0  # s without a fault, in which a cluster must recover: 100 election timeouts
-_HANG = 10.0  # s that threads must be stuck; a suspension or a pause is far shorter
-_SUSPECT = 0.2  # s after which a run goes on to see whether they are
-_APPLYING = 3.6  # s, a little more than R5 of lab 6b allows for applying an entry
+# What a handler raises if it comes before the variables that it needs.
+_NOT_READY = AttributeError, KeyError, NameError, TypeError
 _SLICE = 0.1  # s between two looks at the whole cluster
 _MOST_STEPS = 2_000_000  # of the scheduler; a usual run takes a few thousand
 
@@ -75,8 +71,6 @@ class Run(Observer, Router):
             self.world, self.faults, plan.mix.size, plan.habits.form, has_disk, self._prepare
         )
         self._program = program
-        self._lab = task.lab
-        self._methods = methods
         self._mix = plan.mix
         self._links = Links(self.world, self.faults, plan.mix)
         self._clients = Clients(self.world, self.cluster, methods, has_disk, self._see_write)
@@ -90,15 +84,14 @@ class Run(Observer, Router):
             self._links,
             self._clients,
         )
+        self._recovery = Recovery(
+            self.world, self.cluster, self.calls, self._clients, task.lab != "6", plan.mix.lingers
+        )
         self._ready: set[Process] = set()  # that have answered a call
         self._early_exceptions: dict[Process, Finding] = {}  # the first of each, before that
-        self._endings: list[tuple[str, Place]] = []  # harmless exceptions that have ended threads
+        self._unwritten: set[str] = set()  # RPCs
         self._own_error: Exception | None = None
         self._has_begun = False
-        self._calm = 0.0  # when the faults ended, or else the start
-        self._followers: dict[int, set[str]] = defaultdict(set)  # since then, by term
-        self._has_leader = False
-        self._end = float("inf")
 
     def play(
         self, until: float = float("inf"), on_slice: Callable[[], None] = lambda: None
@@ -113,71 +106,44 @@ class Run(Observer, Router):
         if self._own_error:
             raise self._own_error
 
+    def remarks(self) -> list[str]:
+        """Say what this run could not judge."""
+        remarks = [f"{rpc} is not written yet, so it was not tested." for rpc in self._unwritten]
+        if self.judge.logs.compares_index_first:
+            remarks.append(
+                "Votes compare the last index before the last term. R10 of lab 6b accepts that,"
+                " but it can lose committed entries, so those runs were not judged to their end."
+            )
+        return remarks
+
     # The phases
 
     def _begin_faults(self) -> None:
         """Count from the first election, since some programs wait for seconds before it."""
         self._has_begun = True
-        self._calm = self.scheduler.now + self._mix.seconds
+        self._recovery.calm = self.scheduler.now + self._mix.seconds
         self._attacks.begin()
         self.scheduler.after(self._mix.seconds, self._end_faults)
 
     def _end_faults(self) -> None:
         self.faults.are_over = True
         self._links.heal_all()
-        if self._lab != "6":
-            self._clients.write_at_last(self._recover)
-
-    def _follow(self, call: Call) -> None:
-        """Take the reply to an AppendEntries of the calm time."""
-        term = call.term
-        if agrees(call.reply) or stated_term(call.reply) == term:
-            self._followers[term].add(call.receiver)
-        if len(self._followers[term] | {call.sender}) > self._mix.size // 2:
-            self._has_leader = True
-            if self._lab == "6":
-                self._recover()
-
-    def _recover(self) -> None:
-        """End the run, after clients have looked at what is left of their writes."""
-        delay = _APPLYING if self._mix.lingers else 0.0
-        if self._lab != "6":
-            self.scheduler.after(delay, lambda: self._clients.read_all(self.cluster.lanes))
-        self._end = self.scheduler.now + delay + 0.05
+        self._recovery.begin()
 
     def _look(self) -> None:
-        now = self.scheduler.now
-        tasks = [task for server in self.cluster.servers.values() for task in server.tasks]
-        is_suspect = now >= self._end or now >= _HANG
-        is_suspect = is_suspect and bool(deadlocks.find(tasks, _SUSPECT, self._serves_a_peer))
-        if is_suspect and (chain := deadlocks.find(tasks, _HANG, self._serves_a_peer)):
-            self._find(findings.of_deadlock(chain, self._program))
-        elif now >= self._end and (not is_suspect or now > self._end + 2 * _HANG):
+        for process, early in self._early_exceptions.items():
+            is_alive = not process.is_dead
+            if is_alive and process not in self._ready and self.scheduler.now > early.time + HANG:
+                self._find(early)
+        if finding := self._recovery.look():
+            self._find(finding)
+        elif self._recovery.is_over:
             self.scheduler.stop()
-        elif now > self._calm + PATIENCE and self._end == float("inf"):
-            self._stand_still(tasks)
         elif self.scheduler.steps > _MOST_STEPS:
-            self._give_up(tasks)
+            self._give_up()
 
-    def _serves_a_peer(self, task: Task) -> bool:
-        call = self.calls.of.get(task.serves)
-        return call is not None and call.name in (VOTE, APPEND)
-
-    def _stand_still(self, tasks: list[Task]) -> None:
-        for process, finding in self._early_exceptions.items():
-            if process not in self._ready:
-                self._find(finding)
-        seen = "no leader that a majority follows"
-        if self._has_leader:
-            seen = "a leader, but no SetVal returns True"
-        elif not self._has_begun:
-            seen = "no server asks for votes"
-        failed = [call for call in self.calls.of.values() if call.error and call.began > self._calm]
-        self._find(
-            findings.of_standstill(seen, PATIENCE, tasks, failed, self._endings, self._program)
-        )
-
-    def _give_up(self, tasks: list[Task]) -> None:
+    def _give_up(self) -> None:
+        tasks = [task for server in self.cluster.servers.values() for task in server.tasks]
         stacks = [stack for task in tasks if (stack := self._program.stack(task.frame))]
         where = stacks[-1][-1] if stacks else self._program.script
         self._refuse(f"{where} keeps so many threads busy that a run takes too long")
@@ -190,29 +156,34 @@ class Run(Observer, Router):
     # Findings
 
     def _find(self, finding: Finding) -> None:
-        if not self.scheduler.is_stopped:
+        # The task accepts a vote that can lose entries, and so all that may follow from one.
+        if not self.scheduler.is_stopped and not self.judge.logs.excuse:
             finding.time = finding.time or self.scheduler.now
             self.finding = finding
-            self.scheduler.stop()
+        self.scheduler.stop()
 
     def _violate(self, requirement: str, failure: Unsafe) -> None:
-        if not self.judge.logs.is_excused:
-            self._find(findings.of_violation(requirement, failure))
+        self._find(findings.of_violation(requirement, failure))
 
     def raised(self, task: Task, error: BaseException, is_fatal: bool) -> None:
+        if task.process.is_dead:
+            return
         if task.process.name not in self.cluster.lanes:
             raise RuntimeError("a simulated client has failed") from error
         if gap := findings.gap_behind(error, self._program):
             self._refuse(gap)
-        if findings.is_harmless(task, error, is_fatal, self._program):
-            trace = self._program.trace(error.__traceback__)
-            if is_fatal and trace:
-                self._endings.append((findings.name_of(error), trace[-1]))
-            return
+        elif task.serves and isinstance(error, NotImplementedError):
+            self._unwritten.add(task.serves.method)
+        elif not findings.is_harmless(task, error, is_fatal, self._program):
+            self._blame(task, error)
+        elif is_fatal and (trace := self._program.trace(error.__traceback__)):
+            self._recovery.endings.append((findings.name_of(error), trace[-1]))
+
+    def _blame(self, task: Task, error: BaseException) -> None:
         rpcs = task.serves, task.last_call
         calls = [self.calls.of[rpc] for rpc in rpcs if rpc in self.calls.of]
         finding = findings.of_exception(task, error, self._program, calls)
-        if task.serves and task.process not in self._ready:
+        if task.serves and task.process not in self._ready and isinstance(error, _NOT_READY):
             # Some servers listen before they are ready, and until then their calls fail.
             self._early_exceptions.setdefault(task.process, finding)
         else:
@@ -234,6 +205,7 @@ class Run(Observer, Router):
 
     def statement(self, task: Task, statement: Statement) -> None:
         if pause := self.pauses.draw(task, statement):
+            self.judge.excuse_delay(task.process.name)
             task.hold(pause.seconds)
             self.judge.excuse_delay(task.process.name)
         self._attacks.see_statement(task, statement)
@@ -256,8 +228,6 @@ class Run(Observer, Router):
             self.lose(packet, call)
         if packet.outcome and call.answered:
             self._see_reply(call)
-        if self.judge.logs.is_excused:  # The task allows whatever follows from that.
-            self.scheduler.stop()
 
     def record(self, packet: Packet) -> Call | None:
         return None if self.scheduler.is_stopped else self.calls.sent(packet)
@@ -280,8 +250,7 @@ class Run(Observer, Router):
 
     def _see_reply(self, call: Call) -> None:
         self._ready.add(self.cluster.servers[call.receiver])
-        if call.name == APPEND and call.began > self._calm and not self._has_leader:
-            self._follow(call)
+        self._recovery.see_reply(call)
         self._attacks.see_reply(call)
 
     def _see_claim(self, lane: str, append: Append) -> None:

@@ -13,6 +13,7 @@ from labtools.grading.harness.protos import Services
 from labtools.rules.raft import Task
 from labtools.simulation import debugger
 from labtools.simulation.chance import Seed
+from labtools.simulation.disk import Descriptors
 from labtools.simulation.program import Program
 from labtools.simulation.raft import screen
 from labtools.simulation.raft.calls import methods_of
@@ -36,7 +37,8 @@ class Result:
     rule: str = ""  # that is broken, if any
     refusal: str = ""  # why the program cannot be simulated
     faults: dict[str, str] = field(default_factory=dict)  # the kind of each, by its name
-    is_excused: bool = False  # A server has compared the index of a log before its term.
+    is_standstill: bool = False
+    remarks: list[str] = field(default_factory=list)  # on what the run could not judge
     rows: list[str] = field(default_factory=list)  # that explain a finding
 
 
@@ -48,6 +50,7 @@ class Runner:
         self._lab = lab
         self._folder = folder.resolve()
         self._watchdog = watchdog
+        self._descriptors = Descriptors()  # of the last run
         self._changed: set[Path] = set()  # copies that a run has written into
         self._program = Program(copy, sorted(copy.rglob("*.py")), lab.script, lab.home)
         self._task = Task(lab.name, {method: lab.rpcs[method.full_name] for method in named})
@@ -83,6 +86,7 @@ class Runner:
         self, kind: Callable[..., _Run], plan: Plan, until: float = float("inf")
     ) -> Iterator[_Run]:
         gc.collect()  # This closes the files of the last run.
+        self._descriptors.close()
         folder = self._folder / f"servers-{plan.mix.size}"
         if folder in self._changed:
             shutil.rmtree(folder)
@@ -90,6 +94,7 @@ class Runner:
             shutil.copytree(self._lab.copies[plan.mix.size], folder)
         self._changed.discard(folder)
         run = kind(self._program, folder, self._task, self._methods, plan)
+        self._descriptors = run.world.descriptors
         run.play(until, self._watchdog.feed)
         if run.world.has_changed_folder:
             self._changed.add(folder)
@@ -98,8 +103,9 @@ class Runner:
 
 def _result_of(run: Run, plan: Plan) -> Result:
     result = Result(plan, run.scheduler.now, run.scheduler.steps, refusal=run.world.refusal)
-    result.is_excused = run.judge.logs.is_excused
+    result.faults = {fault.name: fault.kind for fault in run.faults.happened}
+    result.remarks = run.remarks()
     if run.finding:
         result.rule = run.finding.rule
-        result.faults = {fault.name: fault.kind for fault in run.faults.happened}
+        result.is_standstill = run.finding.is_standstill
     return result

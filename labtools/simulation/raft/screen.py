@@ -1,10 +1,13 @@
 """A finding on one screen: the rule, the few events, and where the threads were."""
 
+import re
 import textwrap
 from collections import Counter
 from typing import NamedTuple
 
+from labtools.grading.checks.lab06.programs.messages import agrees
 from labtools.grading.reports.words import plain
+from labtools.rules.batch import CLIENT
 from labtools.simulation import races
 from labtools.simulation.pauses import PAUSE
 from labtools.simulation.raft.calls import reply_in_words, request_in_words
@@ -16,7 +19,9 @@ from labtools.simulation.raft.traced import TracedRun
 
 WIDTH = 100
 _ROWS = 35  # The heading and the command take the rest of 40.
+_DETAILS = 13  # of those rows
 _MARGIN = len(">  0.412 s  ")
+_WRITES = "SetVal", "CompareAndSet"
 _NOUNS = {
     PAUSE: ("pause of a thread", "pauses of threads"),
     NETWORK: ("fault of the network", "faults of the network"),
@@ -41,13 +46,33 @@ def rows(run: TracedRun) -> list[str]:
     verdict = _wrapped("Expected: ", finding.expected, 2) + _wrapped("Seen:     ", finding.seen, 4)
     suspects = [rpc for rpc, call in run.calls.of.items() if call in finding.calls]
     race = races.find(run.pauses.made, run.steps, suspects)
-    needs = _needs(run) + (f" In {race.pause.task.process.name}:" if race else "")
-    below = ["", *(f"  {row}" for row in finding.details[:12])] if finding.details else []
-    below += ["", *textwrap.wrap(needs, WIDTH, initial_indent="  ", subsequent_indent="  ")]
-    below += [f"    {row}" for row in races.rows(race, run.world.program)] if race else []
+    below = _details(finding)
+    below += ["", *_paragraph(_needs(run))]
+    if race:
+        files = " and ".join(sorted(races.files_of(race)))
+        lane = race.pause.task.process.name
+        below += _paragraph(f"Two threads of {lane} run these lines of {files}, from the top down:")
+        below += [f"    {row}" for row in races.rows(race, run.world.program, WIDTH - 4)]
     story = _story(_events(run, finding), _ROWS - len(verdict) - len(below))
     copy = str(run.world.folder)
     return [_cut(plain(row.replace(copy, "."))) for row in story + verdict + below]
+
+
+def _details(finding: Finding) -> list[str]:
+    rows = [""] if finding.details else []
+    for detail in finding.details:
+        place, is_source, text = detail.partition(":  ")
+        if not is_source:
+            rows += _paragraph(detail)
+        elif len(detail) > WIDTH - 2:
+            rows += [f"  {place}:", f"      {text}"]
+        else:
+            rows.append(f"  {detail}")
+    return rows[:_DETAILS]
+
+
+def _paragraph(text: str) -> list[str]:
+    return textwrap.wrap(text, WIDTH, initial_indent="  ", subsequent_indent="  ")
 
 
 def _events(run: TracedRun, finding: Finding) -> list[_Event]:
@@ -68,6 +93,12 @@ def _events(run: TracedRun, finding: Finding) -> list[_Event]:
         _Event(fault.time, fault.text, _CRASH if fault.kind == CRASH else _FAULT)
         for fault in run.faults.happened
         if fault.text and fault.text not in known and fault.time <= finding.time
+    ]
+    events += [
+        _Event(call.answered, reply_in_words(call), _CONTEXT)
+        for call in run.calls.of.values()
+        if call.name in _WRITES and call.sender == CLIENT and call not in finding.calls
+        if agrees(call.reply) and call.answered < finding.time
     ]
     # A call sets out before the fault that it meets. The marked event comes last in any case.
     proof.sort(key=lambda event: event.time)
@@ -99,8 +130,8 @@ def _rows_of(events: list[_Event], left_out: int) -> list[str]:
 
 
 def _wrapped(label: str, text: str, most: int) -> list[str]:
-    return textwrap.wrap(
-        text.replace("\n", "; "),
+    rows = textwrap.wrap(
+        re.sub(r"(?<=\d) (?=m?s\b)", "\0", text.replace("\n", "; ")),  # A number keeps its unit.
         WIDTH,
         initial_indent=" " * _MARGIN + label,
         subsequent_indent=" " * (_MARGIN + (len(label) or 2)),
@@ -108,6 +139,7 @@ def _wrapped(label: str, text: str, most: int) -> list[str]:
         placeholder=" ...",
         break_on_hyphens=False,
     )
+    return [row.replace("\0", " ") for row in rows]
 
 
 def _needs(run: TracedRun) -> str:
@@ -121,7 +153,8 @@ def _needs(run: TracedRun) -> str:
     if not parts:
         return f"{servers} happens without any fault."
     listed = " and ".join(filter(None, [", ".join(parts[:-1]), parts[-1]]))
-    return f"{servers} takes {listed}."
+    hint = " What a server has sent must outlast a crash (R2 to R5 of lab 6c)."
+    return f"{servers} takes {listed}.{hint if counts[CRASH] else ''}"
 
 
 def _cut(row: str) -> str:

@@ -4,12 +4,11 @@ import itertools
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from operator import methodcaller
 
 from labtools.simulation import shrinking
 from labtools.simulation.chance import Seed
-from labtools.simulation.raft.findings import NO_PROGRESS
 from labtools.simulation.raft.lab import Habits
 from labtools.simulation.raft.mix import mix_of
 from labtools.simulation.raft.run import Plan
@@ -37,7 +36,7 @@ class Tally:
 
     runs: int = 0
     seconds: float = 0.0  # virtual ones
-    is_excused: bool = False
+    remarks: set[str] = field(default_factory=set)
 
 
 class Search:
@@ -60,7 +59,7 @@ class Search:
             if result:
                 self.tally.runs += 1
                 self.tally.seconds += result.seconds
-                self.tally.is_excused |= result.is_excused
+                self.tally.remarks.update(result.remarks)
             if result and result.rule:
                 return result
             on_progress()
@@ -81,7 +80,8 @@ class Search:
             plan = self.plan(parent.variant(next(numbers[str(parent)])))
             return methodcaller("play", plan, best.seconds + _SLACK / 2)
 
-        for result in filter(None, self._results(next_job, _VARYING)):
+        is_simple = len(found.faults) <= _SIMPLE
+        for result in () if is_simple else filter(None, self._results(next_job, _VARYING)):
             fruitless += 1
             if result.rule and _complexity(result) < _complexity(best):
                 best = result
@@ -128,4 +128,4 @@ def _checked(result: Result) -> Result:
 
 def _complexity(result: Result) -> tuple[bool, int]:
     """A cluster that is stuck tells least of why."""
-    return result.rule == NO_PROGRESS, len(result.faults)
+    return result.is_standstill, len(result.faults)

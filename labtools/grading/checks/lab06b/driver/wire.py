@@ -43,10 +43,11 @@ class LogHabits:
             raise Unobservable(self.unwritable)
 
 
-def items(request: Message) -> list[str]:
+def items(request: Message, only_lists: bool = False) -> list[str]:
     """Return each entry as the text of a request that has nothing else.
 
     Entries stand in one list, in a list for each of their parts, in one message, or in JSON text.
+    With `only_lists`, one message is not taken for an entry.
     """
     columns = []
     first = _first_field(cast(Descriptor, request.DESCRIPTOR))
@@ -54,7 +55,7 @@ def items(request: Message) -> list[str]:
         if isinstance(value, int) or field == first:
             continue
         if isinstance(value, Message):
-            value = [value]
+            value = [] if only_lists else [value]
         elif isinstance(value, str) and value.startswith("["):
             with contextlib.suppress(ValueError):
                 value = [json.dumps([item]) for item in json.loads(value)]

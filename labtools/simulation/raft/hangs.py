@@ -1,0 +1,102 @@
+"""The findings in which nothing happens any more: deadlocks, and clusters that do not recover."""
+
+from collections import Counter
+from collections.abc import Iterable
+
+from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
+from labtools.grading.reports.words import counted
+from labtools.simulation import deadlocks
+from labtools.simulation.program import Place, Program
+from labtools.simulation.races import title_of
+from labtools.simulation.raft.calls import Call
+from labtools.simulation.raft.findings import Finding, lines
+from labtools.simulation.scheduler import Task
+
+_CROWD = 6  # threads at one place; each of five servers may well have one there
+
+
+def of_deadlock(chain: list[Task], program: Program) -> Finding:
+    """Explain a result of `deadlocks.find`."""
+    last = chain[-1]
+    is_circle = last in chain[:-1]
+    details: list[str] = []
+    for task in chain[:-1] if is_circle else chain:
+        subject = _name_of(task)
+        if details:
+            subject = f"That needs {subject}, which"
+        details.append(f"{subject[0].upper()}{subject[1:]} {_state_of(task)}")
+        details += lines(program.stack(task.frame)[-2:], program)
+    rule = "No deadlock"
+    if is_circle:
+        seen = "a thread waits for itself" if len(chain) == 2 else "threads wait for each other"
+        details.append(f"That needs {_name_of(last)}, which is waiting, as shown above.")
+    elif last.is_done:
+        seen = "a thread has ended without releasing a lock"
+    elif deadlocks.is_looping(last):
+        rule = "Every loop ends"
+        seen = f"a loop in {program.stack(last.frame)[-1].function} does not end"
+    else:
+        seen = "a thread keeps a lock while it waits"
+    lane = chain[0].process.name
+    return Finding(rule, f"{lane} goes on", seen, event=f"{lane} still hangs", details=details)
+
+
+def _name_of(task: Task) -> str:
+    return f"{title_of(task, task.serves)} in {task.process.name}"
+
+
+def _state_of(task: Task) -> str:
+    if task.is_done:
+        return "has ended."
+    if task.obstacle:
+        return f"waits for {task.obstacle.wanted}:"
+    return "loops:" if deadlocks.is_looping(task) else "waits here:"
+
+
+def of_standstill(
+    has_leader: bool, calls: list[Call], failed: list[Call], seconds: float, details: list[str]
+) -> Finding:
+    rule = "A majority elects a leader (R10 of lab 6)"
+    expected = "a leader that a majority follows"
+    seen = "there is none"
+    if has_leader:
+        rule = "A leader with a majority commits (R2 and R4 of lab 6b)"
+        expected = "a SetVal returns True"
+        seen = "there is a leader, but each try of a client fails"
+    elif not any(call.name == VOTE for call in calls):
+        seen = "no server asks for votes"
+        details = [*details, "If the lab is not finished, go on with `labs check` first."]
+    event = f"there has been no fault for {seconds:.0f} s"
+    return Finding(rule, expected, seen, failed, event, details, is_standstill=True)
+
+
+def last_acts(lanes: list[str], calls: list[Call]) -> list[str]:
+    """Say what each server has last sent to a peer."""
+    last = {call.sender: call for call in calls if call.name in (VOTE, APPEND)}
+    acts = []
+    for lane in lanes if last else ():
+        act = "has sent nothing"
+        if call := last.get(lane):
+            act = f"has last sent {call.method.name} in term {call.term}, at {call.began:.3f} s"
+        acts.append(f"{lane.capitalize()} {act}.")
+    return acts
+
+
+def crowds(tasks: Iterable[Task], program: Program) -> list[str]:
+    """Say where many threads have piled up."""
+    states = Counter(
+        (_state_of(task), stack[-1]) for task in tasks if (stack := program.stack(task.frame))
+    )
+    rows = []
+    for (state, place), count in states.most_common(2):
+        if count >= _CROWD:
+            rows += [f"Each of {count} threads {state}", *lines([place], program)]
+    return rows
+
+
+def ended(endings: list[tuple[str, Place]], program: Program) -> list[str]:
+    """Name the rarest exception that has ended a thread; a frequent one is likely harmless."""
+    rows = []
+    for (name, place), count in Counter(endings).most_common()[-1:]:
+        rows += [f"{name} has ended {counted(count, 'thread')}:", *lines([place], program)]
+    return rows

@@ -1,0 +1,95 @@
+"""The calm end of a run: does the cluster recover, or does it hang?"""
+
+import math
+from collections import defaultdict
+
+from labtools.grading.checks.lab06.programs.messages import agrees, stated_term
+from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
+from labtools.simulation import deadlocks
+from labtools.simulation.program import Place
+from labtools.simulation.raft import hangs
+from labtools.simulation.raft.calls import Call, Calls
+from labtools.simulation.raft.clients import Clients
+from labtools.simulation.raft.cluster import Cluster
+from labtools.simulation.raft.findings import Finding
+from labtools.simulation.scheduler import Task
+from labtools.simulation.world import World
+
+PATIENCE = 30.0  # s without a fault, in which a cluster must recover: 100 election timeouts
+HANG = 10.0  # s that threads must be stuck; a suspension or a pause is far shorter
+_SUSPECT = 0.2  # s after which a run goes on to see whether they are
+_APPLYING = 3.6  # s, a little more than R5 of lab 6b allows for applying an entry
+_LAST_READS = 0.05  # s
+
+
+class Recovery:
+    """`is_over` tells when the run may end without a finding.
+
+    Args:
+        lingers: the last reads come only when all servers must have applied their entries.
+    """
+
+    def __init__(
+        self,
+        world: World,
+        cluster: Cluster,
+        calls: Calls,
+        clients: Clients,
+        has_log: bool,
+        lingers: bool,
+    ) -> None:
+        self.is_over = False
+        self.calm = 0.0  # when the faults end, or the start of a run that has had no election
+        self.endings: list[tuple[str, Place]] = []  # harmless exceptions that have ended threads
+        self._world = world
+        self._cluster = cluster
+        self._calls = calls
+        self._clients = clients
+        self._has_log = has_log
+        self._lingers = lingers
+        self._followers: dict[int, set[str]] = defaultdict(set)  # in the calm time, by term
+        self._has_leader = False
+        self._end = math.inf
+
+    def begin(self) -> None:
+        """The faults are over."""
+        if self._has_log:
+            self._clients.write_at_last(self._read_at_last)
+
+    def see_reply(self, call: Call) -> None:
+        if call.name != APPEND or call.began < self.calm or self._has_leader:
+            return
+        if agrees(call.reply) or stated_term(call.reply) == call.term:
+            self._followers[call.term].add(call.receiver)
+        if len(self._followers[call.term] | {call.sender}) > len(self._cluster.lanes) // 2:
+            self._has_leader = True
+            if not self._has_log:
+                self._end = self._world.scheduler.now
+
+    def _read_at_last(self) -> None:
+        delay = _APPLYING if self._lingers else 0.0
+        self._world.scheduler.after(delay, lambda: self._clients.read_all(self._cluster.lanes))
+        self._end = self._world.scheduler.now + delay + _LAST_READS
+
+    def look(self) -> Finding | None:
+        """Return a finding if threads hang, or if the cluster has had its time."""
+        now = self._world.scheduler.now
+        if now < self._end and now < HANG:
+            return None
+        program = self._world.program
+        tasks = [task for server in self._cluster.servers.values() for task in server.tasks]
+        is_suspect = bool(deadlocks.find(tasks, _SUSPECT, self._serves_a_peer))
+        if is_suspect and (chain := deadlocks.find(tasks, HANG, self._serves_a_peer)):
+            return hangs.of_deadlock(chain, program)
+        if now > self.calm + PATIENCE and self._end == math.inf:
+            calls = list(self._calls.of.values())
+            details = hangs.last_acts(self._cluster.lanes, calls)
+            details += hangs.crowds(tasks, program) + hangs.ended(self.endings, program)
+            failed = [call for call in calls if call.error and call.began > self.calm]
+            return hangs.of_standstill(self._has_leader, calls, failed[-1:], PATIENCE, details)
+        self.is_over = now >= self._end + (2 * HANG if is_suspect else 0)
+        return None
+
+    def _serves_a_peer(self, task: Task) -> bool:
+        call = self._calls.of.get(task.serves)
+        return call is not None and call.name in (VOTE, APPEND)
