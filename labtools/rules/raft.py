@@ -58,7 +58,8 @@ class Judge:
     """Takes the calls of one cluster in their order, and yields each violation once.
 
     Args:
-        stray: how many heartbeats to one peer a server may send in a term that it does not lead.
+        is_exact: each call is read at the instant at which it begins or is answered. Otherwise a
+            few heartbeats are allowed from a server that has just ceased to lead.
         on_claim: is told when a server has sent or accepted an AppendEntries.
     """
 
@@ -66,7 +67,7 @@ class Judge:
         self,
         task: Task,
         size: int,
-        stray: int = STRAY,
+        is_exact: bool = False,
         on_claim: Callable[[str, Append], None] | None = None,
     ) -> None:
         self.floor = -1  # the last term that is no longer judged
@@ -75,7 +76,8 @@ class Judge:
         self.logs = Logs(size)
         self._task = task
         self._size = size
-        self._stray = stray
+        self._is_exact = is_exact
+        self._stray = 0 if is_exact else STRAY
         self._on_claim = on_claim
         self._rules = dict(_ELECTION_RULES)
         self._broken: dict[object, int] = {}  # by rule: the last term that has violated it
@@ -132,9 +134,9 @@ class Judge:
             for call in batch.ended
             if call in self._in_flight
         ]
-        are_news = [self._keep(name, request) for name, request in ended]
-        if any(are_news):
-            yield from self._judge_elections()
+        new_terms = [request.term for name, request in ended if self._keep(name, request)]
+        if new_terms:
+            yield from self._judge_elections(min(new_terms))
         if self._task.lab != "6":
             for requirement, failure in self._judge_replication(batch, begun, ended):
                 yield f"{requirement} of lab 6b", failure
@@ -170,26 +172,27 @@ class Judge:
             self.is_readable &= read_sent(call) is not None
         return is_new and (name == APPEND or result is not False)
 
-    def _judge_elections(self) -> Findings:
+    def _judge_elections(self, lowest_new_term: int) -> Findings:
         self.floor = max([self.floor, *sorted(self._kept)[:-_TERMS]])
         for term in [term for term in self._kept if term <= self.floor]:
             del self._kept[term]
         if not self.is_readable:
             return
-        groups = (alike for groups in self._kept.values() for alike in groups.values())
-        requests = [request for alike in groups for request in alike]
-        requests.sort(key=lambda request: request.call.began)
-        whole = self._elections(requests)
+        if self._is_exact:  # Then earlier terms can only explain a violation, and that is rare.
+            latest = self._elections_after(lowest_new_term - 1)
+            if not any(next(rule(latest), None) for rule in self._rules):
+                return
         for rule, requirement in self._rules.items():
-            seen = whole
-            if rule in self._broken:  # Only the terms after its last violation can show a new one.
-                later = [request for request in requests if request.term > self._broken[rule]]
-                seen = self._elections(later)
+            # A rule tells of its first violation, so it gets the terms after the last one.
+            seen = self._elections_after(self._broken.get(rule, self.floor))
             if failure := next(rule(seen), None):
-                self._broken[rule] = _last_term(failure, requests)
+                self._broken[rule] = _last_term(failure, seen.votes + seen.beats)
                 yield f"{requirement} of lab 6", failure
 
-    def _elections(self, requests: list[Sent]) -> Elections:
+    def _elections_after(self, last_term: int) -> Elections:
+        terms = (groups for term, groups in self._kept.items() if term > last_term)
+        requests = [request for groups in terms for alike in groups.values() for request in alike]
+        requests.sort(key=lambda request: request.call.began)
         return Elections(self._size, self._task.names, requests, self._stray)
 
     # Logs and stores

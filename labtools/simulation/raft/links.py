@@ -1,5 +1,6 @@
 """The network between the servers: it delays, loses and repeats calls, and cuts servers off."""
 
+import zlib
 from dataclasses import dataclass, field
 from functools import partial
 
@@ -12,7 +13,8 @@ from labtools.simulation.raft.mix import Mix
 from labtools.simulation.world import World
 
 NETWORK = "network"
-_LATENCY = 0.0002, 0.001  # s, without a fault
+_LATENCY = 0.0002  # s at least
+_SPREAD = 0.0008  # s that a packet may take longer without a fault
 _SILENCE = 0.005, 0.3, 1.0  # s until a sender learns that its connection is broken
 _LONGEST_HOLD = 1.5  # s
 
@@ -47,6 +49,7 @@ class Links:
         self._world = world
         self._faults = faults
         self._mix = mix
+        self._salt = zlib.crc32(faults.chance.digest("latency"))
         self._cuts: list[Cut] = []
         self._holds: dict[str, _Hold] = {}
         self._decided: set[str] = set()  # the keys of packets that are held, or never will be
@@ -73,7 +76,8 @@ class Links:
         is_reply = packet.outcome is not None
         link = f"{call.sender} {call.receiver} {call.name} {is_reply} {call.is_copy}"
         occasion, _ = self._faults.occasion(link)
-        latency = self._faults.chance.between(*_LATENCY, occasion)
+        # Every packet needs this, and a checksum is cheaper than a draw.
+        latency = _LATENCY + _SPREAD * zlib.crc32(occasion.encode(), self._salt) / 2**32
         if call.name == APPEND:
             self._highest_term = max(self._highest_term, call.term)
         if self._holds and not is_reply:
@@ -157,7 +161,7 @@ class Links:
             if hold.awaits(request):
                 self._release(key)
             elif self._may_mislead(hold, request):
-                self._world.scheduler.after(2 * _LATENCY[1], partial(self._release, key))
+                self._world.scheduler.after(2 * (_LATENCY + _SPREAD), partial(self._release, key))
 
     def _may_mislead(self, hold: _Hold, request: Call) -> bool:
         """Tell whether old replies could make a deposed leader confirm this read."""

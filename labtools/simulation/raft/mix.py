@@ -1,8 +1,8 @@
 """Which faults a seed has, and how many.
 
 A run with all kinds of faults at once gets nowhere, and a bug may need some kinds to be absent. So
-each seed leaves most kinds out (swarm testing: Groce et al., 2012). Runs are short, so that a search
-tries many mixes.
+each seed leaves most kinds out (swarm testing: Groce et al., 2012). Runs are short, so that a
+search tries many mixes.
 """
 
 from dataclasses import dataclass, fields, replace

@@ -60,8 +60,7 @@ class Run(Observer, Router):
         self.scheduler = self.world.scheduler
         self.faults = Faults(plan.seed, self.scheduler, plan.allowed)
         self.pauses = Pauses(program, self.faults, plan.mix.pausing)
-        # The order of the calls is exact here, so not even one heartbeat may be astray.
-        self.judge = rules.Judge(task, plan.mix.size, stray=0, on_claim=self._see_claim)
+        self.judge = rules.Judge(task, plan.mix.size, is_exact=True, on_claim=self._see_claim)
         if plan.habits.asks_itself:
             self.judge.allow_self_calls()
         self.calls = Calls(self.world, methods, self.judge, self._violate)
