@@ -111,7 +111,7 @@ class Logs:
                 seen = f"{call.sender} has had {_named(entry)}, but asks for votes with a log that"
                 seen += f" ends at index {end[0]}, term {end[1]}"
                 expected = (
-                    "a log keeps its entries and no stale one (R9), and RequestVote names its end"
+                    "a log loses only conflicting entries (R9), and RequestVote names its end"
                 )
                 yield "R10", Unsafe(expected, seen, evidence=[claim.call, call])
 

@@ -50,6 +50,8 @@ def _deadly_statements(program: Program, seed: Seed, share: float) -> set[Statem
 
 
 class Attacks:
+    """Is told what happens in a run, and answers with faults."""
+
     def __init__(
         self,
         scheduler: Scheduler,
@@ -145,11 +147,10 @@ class Attacks:
         """Let clients be the first to call a new leader."""
         if self._lab == "6" or not self._mix.attack:
             return
-        if fault := self._faults.draw(
-            0.8 if self._lab == "6c" else 0.6, REQUEST, "first write", term
-        ):
-            self._clients.write(fault, leader, retries=self._lab == "6c")
-        if self._lab == "6c" and (fault := self._faults.draw(0.5, REQUEST, "first read", term)):
+        has_sessions = self._lab == "6c"
+        if fault := self._faults.draw(0.8 if has_sessions else 0.6, REQUEST, "first write", term):
+            self._clients.write(fault, leader, retries=has_sessions)
+        if has_sessions and (fault := self._faults.draw(0.5, REQUEST, "first read", term)):
             self._clients.read(fault, leader)
 
     def see_append(self, lane: str, append: Append) -> None:

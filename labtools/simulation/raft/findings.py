@@ -1,4 +1,4 @@
-"""What a run can find: a broken rule, an exception, a deadlock, or a cluster that is stuck."""
+"""What a run can find: a broken rule, an exception, or a server that ends. See also hangs.py."""
 
 import io
 import os

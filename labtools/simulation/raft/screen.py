@@ -19,7 +19,8 @@ from labtools.simulation.raft.traced import TracedRun
 
 WIDTH = 100
 _ROWS = 35  # The heading and the command take the rest of 40.
-_DETAILS = 13  # of those rows
+_DETAILS = 18  # of those rows, at most
+_DETAILS_WITH_RACE = 10
 _MARGIN = len(">  0.412 s  ")
 _WRITES = "SetVal", "CompareAndSet"
 _NOUNS = {
@@ -30,7 +31,10 @@ _NOUNS = {
     REQUEST: ("request of a client", "requests of clients"),
 }
 # What the screen keeps longest when it is full.
-_CONTEXT, _FAULT, _CRASH, _PROOF = range(4)
+_CONTEXT = 0
+_FAULT = 1
+_CRASH = 2
+_PROOF = 3
 
 
 class _Event(NamedTuple):
@@ -46,7 +50,7 @@ def rows(run: TracedRun) -> list[str]:
     verdict = _wrapped("Expected: ", finding.expected, 2) + _wrapped("Seen:     ", finding.seen, 4)
     suspects = [rpc for rpc, call in run.calls.of.items() if call in finding.calls]
     race = races.find(run.pauses.made, run.steps, suspects)
-    below = _details(finding)
+    below = _details(finding)[: _DETAILS_WITH_RACE if race else _DETAILS]
     below += ["", *_paragraph(_needs(run))]
     if race:
         files = " and ".join(sorted(races.files_of(race)))
@@ -68,7 +72,7 @@ def _details(finding: Finding) -> list[str]:
             rows += [f"  {place}:", f"      {text}"]
         else:
             rows.append(f"  {detail}")
-    return rows[:_DETAILS]
+    return rows
 
 
 def _paragraph(text: str) -> list[str]:

@@ -15,9 +15,7 @@ from labtools.simulation.raft.run import Plan
 from labtools.simulation.raft.runner import Result, Runner
 from labtools.simulation.workers import Workers
 
-_VARYING = (
-    6.0  # s at most, in which the variants of a finding's seed are searched for a simpler one
-)
+_VARYING = 6.0  # s at most, in which variants of a seed are searched for a simpler finding
 _FRUITLESS = 120  # variants in a row after which that ends sooner
 _SIMPLE = 4  # faults of a finding that needs no variants
 _UPDATE = 0.2  # s between two looks at the time
@@ -71,6 +69,8 @@ class Search:
         Shrinking alone cannot get rid of a long prelude: without any one of its faults, all later
         events would come at other times.
         """
+        if len(found.faults) <= _SIMPLE:
+            return found
         best = found
         numbers: dict[str, Iterator[int]] = defaultdict(lambda: itertools.count(1))  # by parent
         fruitless = 0
@@ -80,8 +80,7 @@ class Search:
             plan = self.plan(parent.variant(next(numbers[str(parent)])))
             return methodcaller("play", plan, best.seconds + _SLACK / 2)
 
-        is_simple = len(found.faults) <= _SIMPLE
-        for result in () if is_simple else filter(None, self._results(next_job, _VARYING)):
+        for result in filter(None, self._results(next_job, _VARYING)):
             fruitless += 1
             if result.rule and _complexity(result) < _complexity(best):
                 best = result
