@@ -44,18 +44,28 @@ def title_of(task: Task, serves: Rpc | None) -> str:
     return "the main thread" if task is task.process.main else task.name
 
 
-def find(pauses: list[Pause], steps: list[Step], suspects: Collection[Rpc]) -> Race | None:
+def find(
+    pauses: list[Pause], steps: list[Step], culprit: str, suspects: Collection[Rpc]
+) -> Race | None:
     """Return the most suspicious race around these pauses; of equal ones, the last.
 
     Args:
+        culprit: the process that has gone wrong. In another, only a clear race counts.
         suspects: calls whose handlers are likelier to have raced than other threads.
     """
 
-    def rank(race: Race) -> int:
-        handled = {step.serves for step in race.steps}
-        return race.suspicion + 2 * len(handled.intersection(suspects))
+    def rank(race: Race) -> tuple[bool, int, int]:
+        handled = {step.serves for step in race.steps}.intersection(suspects)
+        is_culprit = race.pause.task.process.name == culprit
+        clarity = race.suspicion + 2 * len(handled)
+        return is_culprit and race.suspicion > 0, clarity, len(race.variables)
 
-    races = [race for pause in reversed(pauses) for race in _races_around(pause, steps)]
+    races = [
+        race
+        for pause in reversed(pauses)
+        for race in _races_around(pause, steps)
+        if pause.task.process.name == culprit or (race.suspicion and race.first is pause.task)
+    ]
     return max(races, key=rank, default=None)
 
 
@@ -79,6 +89,10 @@ def _races_around(pause: Pause, steps: list[Step]) -> Iterator[Race]:
         if most := max(suspicions.values(), default=0):
             variables = {name for name, suspicion in suspicions.items() if suspicion == most}
             yield Race(pause, first, both, variables, most)
+        elif first is pause.task:  # Its bug may be that it does not look at what has changed.
+            meanwhile = [step for step in other if step.time < end]
+            if variables := {name for step in meanwhile for name in step.statement.writes}:
+                yield Race(pause, first, both, variables, 0)
 
 
 def _turns(steps: list[Step], names: set[str]) -> list[list[Step]]:
@@ -100,7 +114,9 @@ def _suspicion(name: str, steps: list[Step], first: Task, pause: Pause) -> int:
     is_read = any(name in step.statement.reads for step in uses)
     if not is_read or not (is_interleaved or is_stale):
         return 0
-    return 2 * is_interleaved + is_changed_meanwhile + len({step.task for step in changes})
+    is_next = is_changed_meanwhile and name in pause.statement.reads | pause.statement.writes
+    changers = {step.task for step in changes}
+    return 3 * is_next + 2 * is_interleaved + is_changed_meanwhile + len(changers)
 
 
 def _shown(race: Race) -> list[Step]:
@@ -109,10 +125,12 @@ def _shown(race: Race) -> list[Step]:
     kept = [step for step in race.steps if step.task is pause.task and step.time > pause.fault.time]
     del kept[1:]
     for turn in _turns(race.steps, race.variables):
-        # Of each turn: its last read, and its last change.
+        # Of each turn: its last change, and the read on which that may rest.
         changes = [step for step in turn if step.statement.writes & race.variables]
         reads = [step for step in turn if step not in changes]
-        kept += reads[-1:] + changes[-1:]
+        before_change = turn[: turn.index(changes[-1])] if changes else []
+        reasons = [step for step in reads if step in before_change] or reads
+        kept += reasons[-1:] + changes[-1:]
     return [step for step in race.steps if step in kept[:_SHOWN]]
 
 

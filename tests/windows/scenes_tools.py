@@ -9,6 +9,7 @@ import pytest
 from labtools.catalog import plain_folder
 from labtools.common.ports import free_port, listens
 from labtools.common.waiting import wait_until
+from tests.support.edits import change
 from tests.support.live_page import Events, do
 from tests.windows.assignments import stop
 
@@ -43,6 +44,13 @@ def test_a_ring_and_a_cluster_start_and_end(labs, what, sign):
     launcher.expect(sign, LONG)
     stop(launcher)
     assert not listens(port) and not listens(port + 1)
+
+
+def test_a_search_finds_what_a_power_cut_loses(labs, tmp_path):
+    folder = shutil.copytree(plain_folder("6c"), tmp_path / "lab6c")
+    change(folder / "server.py", "os.fsync(file.fileno())", "pass")
+    search = labs("simulate", folder, "--seconds", LONG)
+    assert status(search) == 1 and "unsynced changes" in search.transcript()
 
 
 def test_both_pages_are_served_show_their_servers_and_act(labs):

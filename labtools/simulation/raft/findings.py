@@ -40,6 +40,7 @@ class Finding:
     calls: list[Call] = field(default_factory=list)  # that show it
     event: str = ""  # what happened at that moment, unless it is the last of the calls
     details: list[str] = field(default_factory=list)
+    lane: str = ""  # of the server that has gone wrong, if that is known
     time: float = 0.0
     is_standstill: bool = False
 
@@ -50,7 +51,9 @@ def of_violation(requirement: str, failure: Unsafe) -> Finding:
     rule = f"{title} ({requirement.removeprefix('One of ')})"
     if requirement == "R2 of lab 6b":  # The wrong answer counts, and not a request after it.
         calls = [call for call in calls if call.began < calls[0].answered]
-    return Finding(rule, failure.expected, failure.seen, calls)
+    named = re.search(r"server \d+", failure.seen)  # The rules name the one at fault first.
+    lane = failure.lane or (named[0] if named else "")
+    return Finding(rule, failure.expected, failure.seen, calls, lane=lane)
 
 
 def is_harmless(task: Task, error: BaseException, is_fatal: bool, program: Program) -> bool:
@@ -92,6 +95,7 @@ def of_exception(task: Task, error: BaseException, program: Program, calls: list
         expected="no exception, in whatever order calls and threads come",
         seen=in_words(error),
         calls=calls,
+        lane=lane,
         time=task.scheduler.now,
         event=f"{lane} raises {name_of(error)} in {title_of(task, task.serves)}",
         details=["Stack trace, the innermost call last:", *_short_trace(trace, program)],

@@ -49,7 +49,7 @@ def rows(run: TracedRun) -> list[str]:
     assert finding
     verdict = _wrapped("Expected: ", finding.expected, 2) + _wrapped("Seen:     ", finding.seen, 4)
     suspects = [rpc for rpc, call in run.calls.of.items() if call in finding.calls]
-    race = races.find(run.pauses.made, run.steps, suspects)
+    race = races.find(run.pauses.made, run.steps, finding.lane, suspects)
     below = _details(finding)[: _DETAILS_WITH_RACE if race else _DETAILS]
     below += ["", *_paragraph(_needs(run))]
     if race:

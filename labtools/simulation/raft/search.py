@@ -127,4 +127,4 @@ def _checked(result: Result) -> Result:
 
 def _complexity(result: Result) -> tuple[bool, int]:
     """A cluster that is stuck tells least of why."""
-    return result.is_standstill, len(result.faults)
+    return result.is_standstill, len(result.faults) + result.plan.mix.size
