@@ -82,7 +82,7 @@ class Disk:
         """
         if not self.folder.is_dir():
             return []
-        shutil.copytree(self.folder, copy)
+        shutil.copytree(self.folder, copy, copy_function=_copy_with_times)
         if not loses_power:
             return []
         # Windows cannot sync a folder, so there a program can do no more for a name than give it.
@@ -100,6 +100,12 @@ class Disk:
         if is_new and path.startswith(self._prefix) and os.path.isfile(path):
             self._names[path] = _File(Path(path).read_bytes())
             self._synced_names.setdefault(path, self._names[path])
+
+
+def _copy_with_times(source: str, target: str) -> None:
+    """As `shutil.copy2`, which needs a call of Windows that Wine lacks."""
+    shutil.copyfile(source, target)
+    shutil.copystat(source, target)
 
 
 def _put_back(path: Path, file: _File | None) -> bool:

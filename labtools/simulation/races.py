@@ -90,8 +90,7 @@ def _races_around(pause: Pause, steps: list[Step]) -> Iterator[Race]:
             variables = {name for name, suspicion in suspicions.items() if suspicion == most}
             yield Race(pause, first, both, variables, most)
         elif first is pause.task:  # Its bug may be that it does not look at what has changed.
-            meanwhile = [step for step in other if step.time < end]
-            if variables := {name for step in meanwhile for name in step.statement.writes}:
+            if variables := {name for step in other for name in step.statement.writes}:
                 yield Race(pause, first, both, variables, 0)
 
 

@@ -41,7 +41,7 @@ class Statement:
 
 def add_hooks(tree: ast.Module, file: str, statements: list[Statement]) -> None:
     """Change the tree, and append its statements to the list."""
-    tree.body = _Hooks(file, statements).block(tree.body, [], shared=None)
+    tree.body = _Hooks(file, statements).block(tree.body, [], own=set())
     ast.fix_missing_locations(tree)
 
 
@@ -51,19 +51,17 @@ class _Hooks:
         self._statements = statements
         self._counts: Counter[str] = Counter()
 
-    def block(
-        self, nodes: list[ast.stmt], scope: list[str], shared: set[str] | None
-    ) -> list[ast.stmt]:
+    def block(self, nodes: list[ast.stmt], scope: list[str], own: set[str]) -> list[ast.stmt]:
         """Return these statements with their hooks.
 
         Args:
             scope: the names of the classes and functions around them.
-            shared: the plain names that they can assign for other threads to see; None for all.
+            own: the local variables of these functions.
         """
         hooked: list[ast.stmt] = []
         for node in nodes:
             if isinstance(node, _DEFINITIONS):
-                node.body = self.block(node.body, [*scope, node.name], _declared(node))
+                node.body = self.block(node.body, [*scope, node.name], own | _locals_of(node))
                 hooked.append(node)
             elif _is_print(node):
                 printing = ast.withitem(ast.Name("__printing__", ast.Load()))
@@ -71,27 +69,27 @@ class _Hooks:
             else:
                 is_silent = _is_silent(node)
                 if not is_silent:
-                    hooked.append(self._hook(node, scope, shared))
-                self._descend(node, scope, shared)
+                    hooked.append(self._hook(node, scope, own))
+                self._descend(node, scope, own)
                 if isinstance(node, ast.While) or (isinstance(node, ast.For) and not is_silent):
                     node.body.insert(0, _at(node, f"__loop__({_ROUNDS[type(node)]})"))
                 hooked.append(node)
         return hooked
 
-    def _descend(self, node: ast.AST, scope: list[str], shared: set[str] | None) -> None:
+    def _descend(self, node: ast.AST, scope: list[str], own: set[str]) -> None:
         for name in _BLOCKS:
             inner = getattr(node, name, [])
             if name in ("handlers", "cases"):
                 for clause in inner:
-                    self._descend(clause, scope, shared)
+                    self._descend(clause, scope, own)
             elif inner:
-                setattr(node, name, self.block(inner, scope, shared))
+                setattr(node, name, self.block(inner, scope, own))
 
-    def _hook(self, node: ast.stmt, scope: list[str], shared: set[str] | None) -> ast.stmt:
+    def _hook(self, node: ast.stmt, scope: list[str], own: set[str]) -> ast.stmt:
         first_line = ast.unparse(node).partition("\n")[0]
         key = f"{self._file} {'.'.join(scope)} {first_line}"
         self._counts[key] += 1
-        reads, writes = _variables(node, shared)
+        reads, writes = _variables(node, own)
         number = len(self._statements)
         statement = Statement(
             number=number,
@@ -131,27 +129,44 @@ def _is_silent(node: ast.stmt) -> bool:
     return is_docstring or isinstance(node, _DECLARATIONS) or _is_print(node)
 
 
-def _declared(definition: ast.AST) -> set[str]:
-    nodes = (node for node in ast.walk(definition) if isinstance(node, ast.Global | ast.Nonlocal))
-    return {name for node in nodes for name in node.names}
+def _locals_of(definition: ast.AST) -> set[str]:
+    if isinstance(definition, ast.ClassDef):
+        return set()
+    nodes = list(ast.walk(definition))
+    names = {node.arg for node in nodes if isinstance(node, ast.arg)} - {"self", "cls"}
+    names |= {node.id for node in nodes if isinstance(node, ast.Name) and _is_stored(node)}
+    declarations = (node for node in nodes if isinstance(node, ast.Global))
+    return names.difference(*(node.names for node in declarations))
 
 
-def _variables(node: ast.stmt, shared: set[str] | None) -> tuple[frozenset[str], frozenset[str]]:
-    """Return the variables that the first line of a statement reads, and those that it changes."""
+def _is_stored(node: ast.Name | ast.Attribute | ast.Subscript) -> bool:
+    return not isinstance(node.ctx, ast.Load)
+
+
+def _variables(node: ast.stmt, own: set[str]) -> tuple[frozenset[str], frozenset[str]]:
+    """Return the variables that the first line of a statement reads, and those that it changes.
+
+    What it changes in or through a local variable is left out, since that is rarely shared.
+    """
     reads: set[str] = set()
-    writes: set[str] = set()
+    changed: list[ast.expr] = []
     inner = [part for name in _BLOCKS for part in getattr(node, name, [])]
     first_line = (child for child in ast.iter_child_nodes(node) if child not in inner)
     for part in (part for child in first_line for part in ast.walk(child)):
-        if isinstance(part, ast.Call) and getattr(part.func, "attr", "") in _CHANGES:
-            writes.add(_last_name(part.func.value))  # type: ignore[attr-defined]
-        elif not isinstance(part, ast.Name | ast.Attribute | ast.Subscript):
-            continue
-        elif isinstance(part.ctx, ast.Load):
+        if isinstance(part, ast.Attribute) and part.attr in _CHANGES:
+            changed.append(part.value)
+        elif isinstance(part, ast.Name | ast.Attribute | ast.Subscript) and _is_stored(part):
+            changed.append(part)
+        elif isinstance(part, ast.expr):
             reads.add(_last_name(part))
-        elif not isinstance(part, ast.Name) or shared is None or part.id in shared:
-            writes.add(_last_name(part))
-    return frozenset(reads - {""}), frozenset(writes - {""})
+    writes = {_last_name(target) for target in changed if _first_name(target) not in own}
+    return frozenset(reads - {""}), frozenset(writes - {"", "self"})
+
+
+def _first_name(node: ast.expr) -> str:
+    while isinstance(node, ast.Attribute | ast.Subscript):
+        node = node.value
+    return _last_name(node)
 
 
 def _last_name(node: ast.expr) -> str:

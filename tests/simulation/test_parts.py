@@ -54,9 +54,10 @@ def step(self):
     state["role"] = own
     self.next_index[peer] = 0
     self.votes.add(own)
+    own.term = term
 """
     changed = [set(statement.writes) for statement in statements_of(source)]
-    assert changed == [{"term"}, set(), {"role"}, {"next_index"}, {"votes"}]
+    assert changed == [{"term"}, set(), {"role"}, {"next_index"}, {"votes"}, set()]
 
 
 def test_a_fault_that_is_taken_away_leaves_the_others_where_they_were():

@@ -26,5 +26,6 @@ def spawn():
 def labs(spawn, tmp_path):
     """Start the `labs` command in tmp_path: `labs("demo", 1)`."""
     script = tmp_path / "labs.py"  # what pip installs as the command
-    script.write_text("from labtools.__main__ import main\nraise SystemExit(main())\n")
+    start = "if __name__ == '__main__':\n    raise SystemExit(main())\n"
+    script.write_text(f"from labtools.__main__ import main\n{start}")
     return lambda *words: spawn(script, *words, env={"PYTHONPATH": str(ROOT)})

@@ -47,7 +47,7 @@ def test_a_ring_and_a_cluster_start_and_end(labs, what, sign):
 
 
 def test_a_search_finds_what_a_power_cut_loses(labs, tmp_path):
-    folder = shutil.copytree(plain_folder("6c"), tmp_path / "lab6c")
+    folder = shutil.copytree(plain_folder("6c"), tmp_path / "lab6c", copy_function=shutil.copyfile)
     change(folder / "server.py", "os.fsync(file.fileno())", "pass")
     search = labs("simulate", folder, "--seconds", LONG)
     assert status(search) == 1 and "unsynced changes" in search.transcript()

@@ -91,7 +91,7 @@ class Runner:
         if folder in self._changed:
             shutil.rmtree(folder)
         if not folder.exists():
-            shutil.copytree(self._lab.copies[plan.mix.size], folder)
+            shutil.copytree(self._lab.copies[plan.mix.size], folder, copy_function=shutil.copyfile)
         self._changed.discard(folder)
         run = kind(self._program, folder, self._task, self._methods, plan)
         self._descriptors = run.world.descriptors
