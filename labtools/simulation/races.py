@@ -85,13 +85,14 @@ def _races_around(pause: Pause, steps: list[Step]) -> Iterator[Race]:
         both = sorted(one + other, key=lambda step: step.time)
         first = one[0].task
         changed = {name for step in both if step.time > began for name in step.statement.writes}
+        changed_by_other = {name for step in other for name in step.statement.writes}
         suspicions = {name: _suspicion(name, both, first, pause) for name in changed}
         if most := max(suspicions.values(), default=0):
             variables = {name for name, suspicion in suspicions.items() if suspicion == most}
             yield Race(pause, first, both, variables, most)
-        elif first is pause.task:  # Its bug may be that it does not look at what has changed.
-            if variables := {name for step in other for name in step.statement.writes}:
-                yield Race(pause, first, both, variables, 0)
+        elif first is pause.task and changed_by_other:
+            # Its bug may be that it does not look at what has changed.
+            yield Race(pause, first, both, changed_by_other, 0)
 
 
 def _turns(steps: list[Step], names: set[str]) -> list[list[Step]]:

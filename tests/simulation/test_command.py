@@ -66,6 +66,14 @@ def test_a_bug_is_shown_on_one_screen_and_repeats(tmp_path, name):
 
 
 @pytest.mark.slow
+def test_a_seed_alone_is_shrunk_again_to_the_same_faults(tmp_path):
+    folder = edited(tmp_path, 6, TWO_LOCKS)
+    found = simulate(folder, *UNTIL_FOUND)
+    again = simulate(folder, *options_in(found.stdout)[:2])
+    assert again.stdout.splitlines()[1:] == found.stdout.splitlines()[1:]
+
+
+@pytest.mark.slow
 @pytest.mark.ci
 @pytest.mark.parametrize(
     ("lab", "edit", "shown"),

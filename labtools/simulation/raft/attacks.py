@@ -25,7 +25,7 @@ from labtools.simulation.statements import Statement
 _FILE_WORDS = {"dump", "flush", "fsync", "open", "rename", "replace", "truncate", "write"}
 _NEAR_FILES = 10  # times as many statements are deadly in a function with one of these words
 _RESPITE = 0.6  # s after such a crash, since restarts are slow and a cluster must get somewhere
-_LONGEST_CUT = 1.5  # s
+_LONGEST_CUT = 1.5  # s for which a leader is cut off if no other comes
 
 
 @dataclass
@@ -183,7 +183,8 @@ class Attacks:
         reign.is_attacked = True
         if cut := self._strike(reign.leader, self._mix.attack, moment, ("reign", reign.term)):
             self._until_next_leader.append(cut)
-            self._scheduler.after(_LONGEST_CUT, partial(self._links.heal, cut))
+            longest = max(_LONGEST_CUT, *self._mix.healing)
+            self._scheduler.after(longest, partial(self._links.heal, cut))
 
     # Crashes
 

@@ -34,6 +34,7 @@ from labtools.simulation.raft.search import CannotSimulate, Search, Tally
 from labtools.simulation.workers import HANG, JobFailed, WorkerEnded, Workers
 
 _NO_FAULTS = "none"
+_LONGEST_OPTIONS = 80  # characters, so that a command fits into a row
 _INTERRUPTED = 130  # as a shell reports SIGINT
 _PIPE_CLOSED = 141  # and SIGPIPE
 
@@ -169,11 +170,10 @@ def _command(args: argparse.Namespace, *options: str) -> str:
 
 
 def _command_for(plan: Plan, args: argparse.Namespace) -> str:
-    seed = "--seed", str(plan.seed)
-    command = _command(args, *seed, "--faults", ",".join(plan.allowed or []) or _NO_FAULTS)
-    # The seed alone gives the same, but only after the run has been shrunk again.
-    is_given = args.faults is not None
-    return command if len(command) <= WIDTH or is_given else _command(args, *seed)
+    options = ["--seed", str(plan.seed), "--faults", ",".join(plan.allowed or []) or _NO_FAULTS]
+    if len(" ".join(options)) > _LONGEST_OPTIONS and args.faults is None:
+        del options[2:]  # The seed alone gives the same, after the run has been shrunk again.
+    return _command(args, *options)
 
 
 def _why_ended(stack: str, lab: Lab) -> str:

@@ -22,6 +22,8 @@ _MOMENTS = (
     (ELECTED, APPENDED, COMMITTED, ACKNOWLEDGED, ANY_TIME),
     (ACKNOWLEDGED, ACKNOWLEDGED, ANY_TIME),  # These leave a leader behind that looks healthy.
 )
+_HEALINGS = (0, 0, 0.1, 0.3), (0, 0.3), (0.1, 0.3)
+_HEALINGS_WITH_LOG = *_HEALINGS, (0.1, 2.6)  # In that time, a write gives up its wait for a commit.
 _SETTINGS = "seconds", "longest_delay", "moments", "healing"  # of a Mix, which are no faults
 _OF_LEADERS = "attack", "requests", "lost_answer", "stale_reply"
 _PAUSINGS = (
@@ -86,7 +88,7 @@ def _mix_of_family(chance: Chance, lab: str, sizes: tuple[int, ...]) -> Mix:
         stale_reply=pick((0, 0, 0.5), "stale reply"),
         attack=pick((0, 0.6, 1, 1), "attack"),
         moments=pick(_MOMENTS if has_log else _MOMENTS_WITHOUT_LOG, "moments"),
-        healing=pick(((0, 0, 0.1, 0.3), (0, 0.3), (0.1, 0.3)), "healing"),
+        healing=pick(_HEALINGS_WITH_LOG if has_log else _HEALINGS, "healing"),
         outages=pick((0, 0, 1.5), "outages"),
         requests=pick((0, 3, 15) if has_log else (0, 0, 0, 15), "requests"),
         lost_answer=pick((0, 0.4), "lost answer") if has_log else 0,

@@ -6,7 +6,7 @@ from collections import Counter
 from typing import NamedTuple
 
 from labtools.grading.checks.lab06.programs.messages import agrees
-from labtools.grading.reports.words import plain
+from labtools.grading.reports.words import counted, plain
 from labtools.rules.batch import CLIENT
 from labtools.simulation import races
 from labtools.simulation.pauses import PAUSE
@@ -21,6 +21,7 @@ WIDTH = 100
 _ROWS = 35  # The heading and the command take the rest of 40.
 _DETAILS = 18  # of those rows, at most
 _DETAILS_WITH_RACE = 10
+_LEADERS = 8  # the latest, that are named
 _MARGIN = len(">  0.412 s  ")
 _WRITES = "SetVal", "CompareAndSet"
 _NOUNS = {
@@ -51,7 +52,7 @@ def rows(run: TracedRun) -> list[str]:
     suspects = [rpc for rpc, call in run.calls.of.items() if call in finding.calls]
     race = races.find(run.pauses.made, run.steps, finding.lane, suspects)
     below = _details(finding)[: _DETAILS_WITH_RACE if race else _DETAILS]
-    below += ["", *_paragraph(_needs(run))]
+    below += ["", *_paragraph(_needs(run, finding))]
     if race:
         files = " and ".join(sorted(races.files_of(race)))
         lane = race.pause.task.process.name
@@ -90,7 +91,7 @@ def _events(run: TracedRun, finding: Finding) -> list[_Event]:
     known = {event.text for event in proof}
     events = [
         _Event(time, f"{lane} leads term {term}", _CONTEXT)
-        for time, lane, term in run.leaders
+        for time, lane, term in run.leaders[-_LEADERS:]
         if time < finding.time
     ]
     events += [
@@ -125,7 +126,7 @@ def _story(events: list[_Event], room: int) -> list[str]:
 
 
 def _rows_of(events: list[_Event], left_out: int) -> list[str]:
-    rows = [f"  ({left_out} more events are left out here)"] if left_out else []
+    rows = [f"  (left out: {counted(left_out, 'event')})"] if left_out else []
     for event in events:
         mark = ">" if event is events[-1] else " "
         first, *more = _wrapped("", event.text, 3 if event.weight == _CRASH else 2)
@@ -146,7 +147,7 @@ def _wrapped(label: str, text: str, most: int) -> list[str]:
     return [row.replace("\0", " ") for row in rows]
 
 
-def _needs(run: TracedRun) -> str:
+def _needs(run: TracedRun, finding: Finding) -> str:
     counts = Counter(fault.kind for fault in run.faults.happened if fault.text)
     parts = [
         f"one {one}" if counts[kind] == 1 else f"{counts[kind]} {many}"
@@ -157,8 +158,10 @@ def _needs(run: TracedRun) -> str:
     if not parts:
         return f"{servers} happens without any fault."
     listed = " and ".join(filter(None, [", ".join(parts[:-1]), parts[-1]]))
-    hint = " What a server has sent must outlast a crash (R2 to R5 of lab 6c)."
-    return f"{servers} takes {listed}.{hint if counts[CRASH] else ''}"
+    needs = f"{servers} takes {listed}."
+    if counts[CRASH] and "lab 6c" not in finding.rule:
+        needs += " What a server has sent must outlast a crash (R2 to R5 of lab 6c)."
+    return needs
 
 
 def _cut(row: str) -> str:
