@@ -6,7 +6,6 @@ time. The clock then jumps to the next event.
 
 import heapq
 import itertools
-from collections import deque
 from collections.abc import Callable
 from typing import Any, Protocol
 
@@ -191,7 +190,10 @@ class Task:
             self._alarm = None
         else:
             self._latency = (self._latency + self._stride) % _LATENCY
-            self._alarm = scheduler.after(seconds + self._latency, self.resume)
+            # This is `scheduler.after`, written out: polling programs come here all the time.
+            when = scheduler.now + (seconds + self._latency)
+            self._alarm = [when, next(scheduler._numbers), self.resume]
+            heapq.heappush(scheduler._alarms, self._alarm)
         if not process.is_dead:
             scheduler._home.switch()
         if process.is_dead:
@@ -202,7 +204,7 @@ class Waiters:
     """The threads that wait for one thing, in the order in which they came."""
 
     def __init__(self) -> None:
-        self._tasks: deque[Task] = deque()
+        self._tasks: list[Task] = []
 
     def wait(self, timeout: float | None = None, obstacle: Obstacle | None = None) -> bool:
         """Let the running thread wait until it is woken; return False if it has timed out."""
@@ -218,13 +220,13 @@ class Waiters:
     def wake_one(self) -> Task | None:
         if not self._tasks:
             return None
-        task = self._tasks.popleft()
+        task = self._tasks.pop(0)
         task.wake()
         return task
 
     def wake_all(self) -> None:
         while self._tasks:
-            self._tasks.popleft().wake()
+            self._tasks.pop(0).wake()
 
 
 def running() -> Task:

@@ -86,7 +86,7 @@ class Run(Observer, Router):
         self._recovery = Recovery(
             self.world, self.cluster, self.calls, self._clients, task.lab != "6", plan.mix.lingers
         )
-        self._ready: set[Process] = set()  # that have answered a call
+        self._ready: set[Process] = set()  # that have answered a peer, or have led
         self._early_exceptions: dict[Process, Finding] = {}  # the first of each, before that
         self._unwritten: set[str] = set()  # RPCs
         self._own_error: Exception | None = None
@@ -242,13 +242,15 @@ class Run(Observer, Router):
         if call.name in (VOTE, APPEND) and not self._has_begun:
             self._begin_faults()
         if call.name == APPEND:
+            self._ready.add(self.cluster.servers[call.sender])
             term = call.term
             self._attacks.see_heartbeat(call.sender, term)
             if not self.leaders or term > self.leaders[-1][2]:
                 self.leaders.append((call.began, call.sender, term))
 
     def _see_reply(self, call: Call) -> None:
-        self._ready.add(self.cluster.servers[call.receiver])
+        if call.name in (VOTE, APPEND):
+            self._ready.add(self.cluster.servers[call.receiver])
         self._recovery.see_reply(call)
         self._attacks.see_reply(call)
 
