@@ -19,9 +19,18 @@ def invariant(rule: Callable[[Run], Iterator[Unsafe]]) -> Callable[[History], Un
     return first_violation
 
 
-one_vote = invariant(elections.second_votes)
-own_vote_counts = invariant(elections.votes_of_candidates)
-elected_by_a_majority = invariant(elections.leaders_without_majority)
-no_late_vote = invariant(elections.late_votes)
-no_way_back = invariant(elections.stale_grants)
+def _named(
+    name: str, rule: Callable[[Run], Iterator[Unsafe]]
+) -> Callable[[History], Unsafe | None]:
+    """A lab's rubric knows an invariant by the name of its function."""
+    function = invariant(rule)
+    function.__name__ = function.__qualname__ = name
+    return function
+
+
+one_vote = _named("one_vote", elections.second_votes)
+own_vote_counts = _named("own_vote_counts", elections.votes_of_candidates)
+elected_by_a_majority = _named("elected_by_a_majority", elections.leaders_without_majority)
+no_late_vote = _named("no_late_vote", elections.late_votes)
+no_way_back = _named("no_way_back", elections.stale_grants)
 ELECTIONS = one_vote, no_late_vote, elected_by_a_majority, one_leader, no_way_back
