@@ -11,7 +11,8 @@ import os
 import random
 import sqlite3
 import sys
-from concurrent.futures import ThreadPoolExecutor, wait
+import threading
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
@@ -72,10 +73,20 @@ async def look_after(
     write-ahead log: it would spoil a backup that is copied over the database.
     """
 
+    emptied = threading.Event()
+
+    def empty_for_good() -> None:
+        try:
+            disk.checkpoint()
+        finally:
+            emptied.set()
+        threading.Event().wait()  # The node still runs, and its next save would refill the file.
+
     def tidy() -> None:
         if raft:
             saver.submit(lambda: disk.save_commit(*raft.replica.last_place()))
-        wait([saver.submit(disk.checkpoint)], CHECKPOINT_TIMEOUT)
+        saver.submit(empty_for_good)
+        emptied.wait(CHECKPOINT_TIMEOUT)
         printer.close()
 
     cli.end_on_signal(tidy=tidy)
