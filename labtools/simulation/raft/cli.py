@@ -67,10 +67,10 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
         "--faults", type=_fault_names, help="with --seed: allow only these, as a finding lists them"
     )
     add("--verbose", "-v", action="store_true", help="list all calls and prints of the run")
-    args, others = parser.parse_known_args(argv)
-    if others:
-        hint = "" if others[0].startswith("-") else "; name only the folder, which tells the lab"
-        parser.error(f"unrecognized arguments: {' '.join(others)}{hint}")
+    add("others", nargs="*", help=argparse.SUPPRESS)  # as in `labs check 6 lab6`
+    args = parser.parse_intermixed_args(argv)
+    if args.others:
+        parser.error("name only the folder; its .proto file tells the lab")
     if args.folder and args.folder.is_file():
         parser.error(f"{args.folder} is a file; name its folder")
     if not args.folder and not HAS_SOLUTIONS:
