@@ -1,5 +1,6 @@
 """Judge a Raft cluster by its calls, while it runs."""
 
+import functools
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
@@ -182,9 +183,10 @@ class Judge:
             latest = self._elections_after(lowest_new_term - 1)
             if not any(next(rule(latest), None) for rule in self._rules):
                 return
+        elections_after = functools.cache(self._elections_after)  # Most rules get the same terms.
         for rule, requirement in self._rules.items():
             # A rule tells of its first violation, so it gets the terms after the last one.
-            seen = self._elections_after(self._broken.get(rule, self.floor))
+            seen = elections_after(self._broken.get(rule, self.floor))
             if failure := next(rule(seen), None):
                 self._broken[rule] = _last_term(failure, seen.votes + seen.beats)
                 yield f"{requirement} of lab 6", failure

@@ -83,14 +83,16 @@ class Entries:
         self.is_ambiguous = False  # Two entries have had the same index and term.
         self._empty: tuple[int, int] | None = None  # the index and the commit index of no entries
 
-    def read(self, it: Sent, empty_ballot: int | None = None) -> Append | None:
+    def read(self, request: Sent, empty_ballot: int | None = None) -> Append | None:
         """Take a request that has begun. Return None if it says nothing of a log.
 
         Args:
             empty_ballot: the last index in the RequestVote of an empty log, if that is known.
         """
-        values = numbers(it.call.requests[0])
-        texts = items(it.call.requests[0], only_lists=_has_list(it.call.method.input_type))
+        values = numbers(request.call.requests[0])
+        texts = items(
+            request.call.requests[0], only_lists=_has_list(request.call.method.input_type)
+        )
         if len(values) < 5:
             return None
         # Some count from -1 or 1. The first entries of a run follow no entry, and no commit.
@@ -103,20 +105,22 @@ class Entries:
         known = reversed(self._by_index.get(start, {}).values())
         previous = next((entry for entry in known if entry.term == values[3]), None)
         for index, text in enumerate(texts, start + 1):
-            entries.append(self._entry(index, text, entries[-1] if entries else previous, it))
-            entries[-1].note(it.call)
-        return Append(it.call, it.term, previous, entries, values[4] - self._empty[1])
+            entries.append(self._entry(index, text, entries[-1] if entries else previous, request))
+            entries[-1].note(request.call)
+        return Append(request.call, request.term, previous, entries, values[4] - self._empty[1])
 
-    def _entry(self, index: int, text: str, before: Entry | None, it: Sent) -> Entry:
+    def _entry(self, index: int, text: str, before: Entry | None, request: Sent) -> Entry:
         known = self._by_index[index]
         if text not in known:
             write = self._write_in(_INDEX.sub("", _TERM.sub("", text)))
-            term = _term_in(text, write, index, range(before.term if before else 1, it.term + 1))
+            term = _term_in(
+                text, write, index, range(before.term if before else 1, request.term + 1)
+            )
             words = " ".join(write or map(_unescaped, _STRING.findall(text)))
             self.is_ambiguous |= any(old.term == term for old in known.values())
             # The text of an entry can change, as when it has a flag for its commit.
             same = (old for old in known.values() if (old.term, old.write) == (term, write))
-            known[text] = next(same, Entry(index, term, words, write, before, it.call))
+            known[text] = next(same, Entry(index, term, words, write, before, request.call))
             if write:
                 self.by_write[write].append(known[text])
         known[text].before = known[text].before or before  # A leader may send that one only later.

@@ -70,7 +70,6 @@ class Run(Observer, Router):
             self.world, self.faults, plan.mix.size, plan.habits.form, has_disk, self._prepare
         )
         self._program = program
-        self._mix = plan.mix
         self._links = Links(self.world, self.faults, plan.mix)
         self._clients = Clients(self.world, self.cluster, methods, has_disk, self._see_write)
         self._attacks = Attacks(
@@ -120,9 +119,9 @@ class Run(Observer, Router):
     def _begin_faults(self) -> None:
         """Count from the first election, since some programs wait for seconds before it."""
         self._has_begun = True
-        self._recovery.calm = self.scheduler.now + self._mix.seconds
+        self._recovery.calm = self.scheduler.now + self.plan.mix.seconds
         self._attacks.begin()
-        self.scheduler.after(self._mix.seconds, self._end_faults)
+        self.scheduler.after(self.plan.mix.seconds, self._end_faults)
 
     def _end_faults(self) -> None:
         self.faults.are_over = True

@@ -143,7 +143,8 @@ class Run(Elections):
     """The calls in one cluster, up to the time `end`."""
 
     def __init__(self, formed: Formed, history: History, end: float) -> None:
-        deaths = {it.sender: it.time for it in history.of(Killed) if formed.time < it.time < end}
+        kills = (kill for kill in history.of(Killed) if formed.time < kill.time < end)
+        deaths = {kill.sender: kill.time for kill in kills}
         calls = (call for call in history.of(Call) if formed.time <= call.began < end)
         self.calls = [_as_of(call, end, deaths) for call in calls]
         self.end = end
@@ -151,7 +152,7 @@ class Run(Elections):
         self.is_readable = all(_read(call) for call in between if is_student(call.sender))
         requests = [request for request in map(_read, between) if request]
         super().__init__(formed.size, formed.names, requests)
-        self.announced = [it for it in history.of(Announced) if formed.time < it.time < end]
+        self.announced = [line for line in history.of(Announced) if formed.time < line.time < end]
 
     def of(self, name: str) -> list[Call]:
         """Return the calls of one RPC."""
