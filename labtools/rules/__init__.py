@@ -6,9 +6,10 @@ Lab 6 and later (elections.py)
     Judged: stale terms (R3), votes (R4), majorities (R8), and one leader in a term (R10).
     Not judged: the terms before a restart, except in lab 6c.
 
-Lab 6b and later (raft_logs.py, raft_store.py)
+Lab 6b and later (raft_logs.py, raft_copies.py, raft_store.py)
     Judged: a SetVal that returns True before its commit (R2), reads (R5, R6), replies that
-    contradict a server's log (R7, R9), votes for an older log, and lost entries (R10).
+    contradict a server's log (R7, R9), votes for an older log, and lost entries (R10, or R4 if
+    their commit has counted copies of an earlier term).
     Not judged: a stale read in the first 3 s after the server has heard of the commit; logs and
     reads once a restart has lost entries.
 

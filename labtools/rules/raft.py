@@ -112,9 +112,9 @@ class Judge:
         """Note that candidates ask themselves by a call, which any delay can let another pass."""
         del self._rules[elections.votes_of_candidates]
 
-    def notes(self) -> Iterator[str]:
+    def notes(self, now: float) -> Iterator[str]:
         """Yield what is not judged now, and what looks wrong but is not proven to be."""
-        yield from self._store.notes()
+        yield from self._store.notes(now)
         yield from self._order.notes()
         if self._forgot:
             yield (

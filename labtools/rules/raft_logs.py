@@ -1,4 +1,4 @@
-"""Hold each server of lab 6b to what it has said about its log (R7, R9, R10).
+"""Hold each server of lab 6b to what it has said about its log (R4, R7, R9, R10).
 
 A log cannot be seen. But a server that sends an entry, or answers True to it, claims to have that
 entry and all before it, and only a later leader can take them away.
@@ -7,10 +7,11 @@ entry and all before it, and only a later leader can take them away.
 from collections import defaultdict
 from collections.abc import Iterator
 
-from labtools.author import Unsafe
+from labtools.author import Call, Unsafe
 from labtools.grading.checks.lab06.programs.messages import numbers, stated_result, stated_term
 from labtools.grading.checks.lab06.programs.runs import Sent
 from labtools.grading.checks.lab06b import spec
+from labtools.rules.raft_copies import Copies
 from labtools.rules.raft_entries import Append, Entry
 
 Findings = Iterator[tuple[str, Unsafe]]
@@ -28,6 +29,11 @@ class Logs:
         self.compares_index_first = False  # A vote has shown that beyond doubt.
         self.fed: set[str] = set()  # servers that may get entries by another RPC, as in a snapshot
         self._commit: Append | None = None  # the request that has committed the last entry
+        self._copies = Copies(size)
+        self._highest_term = 0  # of a leader
+        # By index, until a request tells of the commit: an entry, its SetVal that has returned
+        # True, and the highest term at that time.
+        self._promised: dict[int, tuple[Entry, Call, int]] = {}
         self._claims: dict[str, dict[int, tuple[Entry, Append]]] = defaultdict(dict)  # by term
         self._offers: dict[str, dict[int, float]] = defaultdict(dict)  # a term's first request
         self.empty_ballot: int | None = None  # the last index of an empty log
@@ -42,11 +48,17 @@ class Logs:
     def holders(self, entry: Entry, when: float) -> set[str]:
         return entry.holders(when) | self.fed
 
+    def promise(self, entry: Entry, write: Call) -> None:
+        """Note that a client has been told of an entry's commit."""
+        if entry.index not in self.committed:
+            self._promised.setdefault(entry.index, (entry, write, self._highest_term))
+
     # AppendEntries
 
     def sent(self, it: Append) -> Findings:
         """Take a request that has begun."""
         call = it.call
+        self._highest_term = max(self._highest_term, it.term)
         # Even without entries it may cut a log: some delete a previous entry that differs.
         if call.delivered or not call.done:
             self._offers[call.receiver].setdefault(it.term, call.began)
@@ -56,24 +68,47 @@ class Logs:
         path = list(it.last.back_to(min(top, it.last.index - len(it.entries)) - 1))[::-1]
         if rival := next((new for new in path if self.committed.get(new.index, new) != new), None):
             yield from self._judge_rival(rival, it)
-        elif new := {each.index: each for each in path if top < each.index <= it.commit}:
+            return
+        yield from self._judge_promises(path, it)
+        if new := {each.index: each for each in path if top < each.index <= it.commit}:
             self.committed |= new
             self._commit = it
+            for index in new:
+                self._promised.pop(index, None)
 
-    def _judge_rival(self, rival: Entry, it: Append) -> Findings:
+    def _judge_rival(self, rival: Entry, append: Append) -> Findings:
         """Judge a request that has another entry at the index of a committed one."""
         assert self._commit
+        is_old_leader = append.term < self._commit.term and append.commit < rival.index
         if self.excuse:
             self.has_lost = True
-        elif it.term >= self._commit.term or it.commit >= rival.index:  # Else it is an old leader.
-            self.has_lost, old = True, self.committed[rival.index]
-            seen = f"{_named(old)} is committed, but {it.call.sender} leads with {_named(rival)}"
+        elif not is_old_leader:
+            self.has_lost = True
+            lost = self.committed[rival.index]
+            commit = self._commit.call
+            if copied := self._copies.too_late(lost):
+                yield "R4", _figure_8(lost, copied, commit, rival, append)
+                return
+            seen = f"{_named(lost)} is committed, but {append.call.sender} leads with"
+            seen += f" {_named(rival)}"
             expected = "every later leader has each committed entry (see also R4 and R9)"
-            yield "R10", Unsafe(expected, seen, evidence=[old.first, self._commit.call, it.call])
+            yield "R10", Unsafe(expected, seen, evidence=[_arrival_of(lost), commit, append.call])
+
+    def _judge_promises(self, path: list[Entry], append: Append) -> Findings:
+        """A leader may tell only its client of a commit, and lose its place before a heartbeat."""
+        for rival in (entry for entry in path if entry.index in self._promised):
+            lost, write, term = self._promised[rival.index]
+            is_lost = rival is not lost and append.term > term and not self.excuse
+            if is_lost and (copied := self._copies.too_late(lost)):
+                self.has_lost = True
+                yield "R4", _figure_8(lost, copied, write, rival, append)
+                return
 
     def answered(self, it: Append) -> Findings:
         """Take a request that has got its reply."""
         call, lane, result = it.call, it.call.receiver, stated_result(it.call.reply)
+        if result:
+            self._copies.accepted(it)
         if not it.previous or self.has_lost:
             return
         if result and lane not in self.holders(it.previous, call.answered):
@@ -155,6 +190,24 @@ class Logs:
         last = max((it for it in self._claims[lane] if it < term), default=0)
         is_undone = any(it > last and began < when for it, began in self._offers[lane].items())
         return None if is_undone or self.has_lost else self._claims[lane].get(last)
+
+
+def _figure_8(lost: Entry, copied: Append, commit: Call, rival: Entry, append: Append) -> Unsafe:
+    """Explain the loss of an entry that was committed by counting its copies in a later term."""
+    write = f" ({'='.join(lost.write)[:40]})" if lost.write else ""
+    return Unsafe(
+        "a leader counts copies only for an entry of its own term, since a later leader can still"
+        " replace an older one (Figure 8 of the paper)",
+        f"{copied.call.sender} has committed {_named(lost)}{write}, which reached a majority only"
+        f" in term {copied.term}; now {append.call.sender} replaces it with {_named(rival)}",
+        evidence=[copied.call, commit, append.call],
+    )
+
+
+def _arrival_of(entry: Entry) -> Call:
+    """Return a request that has brought an entry to a follower, or else the first that had it."""
+    calls = (call for carriers in entry.carriers.values() for call in carriers)
+    return next((call for call in calls if call.delivered), entry.first)
 
 
 def _named(entry: Entry) -> str:

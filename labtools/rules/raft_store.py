@@ -5,7 +5,6 @@ The task allows stale reads. A server must show a write only when it has known o
 """
 
 import itertools
-import time
 from collections import defaultdict, deque
 from collections.abc import Iterator
 
@@ -39,13 +38,13 @@ class Store:
         self._has_sessions = False  # If so, the entry of a retry may change no store.
         self._skipped = ""  # the key of the latest read, if that could not be judged
 
-    def notes(self) -> Iterator[str]:
+    def notes(self, now: float) -> Iterator[str]:
         if self._logs.has_lost:
             why = f"The logs differ after {self._logs.excuse}, which the task allows"
             why = why if self._logs.excuse else "A committed entry is lost"
             yield f"{why}. Logs and reads are no longer judged."
             return
-        due = time.perf_counter() - _SENDING_TIME
+        due = now - _SENDING_TIME
         if unseen := [it for it in self._pending if it.answered < due and not self._entries_of(it)]:
             write = "=".join(_write_of(unseen[-1]))[:40]
             yield f"SetVal has returned True for {write}, but no AppendEntries shows such an entry."
@@ -109,6 +108,7 @@ class Store:
                 if len(kept) == 1 and not self._has_sessions:
                     self._told[entry := kept[0]] = call
                     self._promised[entry.term] = call.answered, entry.index
+                    logs.promise(entry, call)
                 if any(it.index in logs.committed for it in kept):
                     self._pending.remove(call)
                 continue

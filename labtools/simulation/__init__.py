@@ -9,6 +9,7 @@ This folder knows nothing of Raft. From the bottom up:
     disk.py        what a crash leaves of a program's files
     process.py     one running copy of a program
     modules/       what its `import threading`, `import grpc` and so on give it
+    variables.py   the variables of a process, and the statements that change them
     world.py       the processes of one run, and the guard that keeps them inside it
 
     chance.py      the choices of a run, and the names of its faults

@@ -26,7 +26,7 @@ class _Debugger(pdb.Pdb):
 
     def stop_here(self, frame: FrameType) -> bool:
         """Step only through the program's own lines."""
-        return running().process.around.program.owns(frame) and super().stop_here(frame)
+        return running().process.program.owns(frame) and super().stop_here(frame)
 
     def set_quit(self) -> None:
         """End the run here. The usual exception would end one thread, or be caught."""

@@ -90,6 +90,8 @@ class Listener(Protocol):
     def break_off(self) -> None:
         """End all its calls at once."""
 
+    def servicer_of(self, path: str) -> object: ...
+
 
 class Router:
     """Decides the fate of packets. This one delivers each at once."""
@@ -97,6 +99,10 @@ class Router:
     def route(self, network: "Network", packet: Packet) -> None:
         """Call `deliver` or `drop` of the network, now or later."""
         network.deliver(packet, 0.0005)
+
+    def carry(self, network: "Network", packet: Packet, delay: float) -> None:
+        """Let a packet that is to be delivered `arrive` after this delay."""
+        network.scheduler.after(delay, partial(network.arrive, packet))
 
     def listens(self, process: Any) -> None:
         """Take note that a process has started a server."""
@@ -111,7 +117,7 @@ class Network:
     def __init__(self, scheduler: Scheduler, router: Router) -> None:
         self.listeners: dict[int, Listener] = {}
         self.owners: dict[int, str] = {}  # by port: the process that has last listened there
-        self._scheduler = scheduler
+        self.scheduler = scheduler
         self._router = router
 
     def listen(self, listener: Listener, ports: list[int]) -> None:
@@ -121,7 +127,8 @@ class Network:
     def send(self, rpc: Rpc) -> None:
         if rpc.timeout is not None:
             too_late = Outcome(StatusCode.DEADLINE_EXCEEDED, "Deadline Exceeded")
-            rpc.deadline = self._scheduler.after(max(rpc.timeout, 0), partial(rpc.end, too_late))
+            give_up = partial(rpc.end, too_late)
+            rpc.deadline = self.scheduler.after(max(rpc.timeout, 0), give_up, rpc.sender)
         self._router.route(self, Packet(rpc))
 
     def answer(self, rpc: Rpc, outcome: Outcome) -> None:
@@ -129,12 +136,12 @@ class Network:
         self._router.route(self, Packet(rpc, outcome))
 
     def deliver(self, packet: Packet, delay: float) -> None:
-        self._scheduler.after(delay + packet.extra_delay, partial(self._arrive, packet))
+        self._router.carry(self, packet, delay + packet.extra_delay)
 
     def drop(self, packet: Packet, delay: float) -> None:
         """Lose a packet. As with TCP, the sender learns of it in the end, even without deadline."""
         broken = Outcome(StatusCode.UNAVAILABLE, "Connection reset by peer")
-        self._scheduler.after(delay, partial(packet.rpc.end, broken))
+        self.scheduler.after(delay, partial(packet.rpc.end, broken), packet.rpc.sender)
 
     def repeat(self, request: Packet, delay: float) -> None:
         """Let a copy of a request arrive later. It sets out now, as its sender may die."""
@@ -147,7 +154,7 @@ class Network:
             if listener.process is process:
                 listener.break_off()
 
-    def _arrive(self, packet: Packet) -> None:
+    def arrive(self, packet: Packet) -> None:
         rpc = packet.rpc
         if packet.outcome:
             if rpc.outcome is None and not rpc.is_copy:

@@ -47,7 +47,7 @@ class Observer:
 class Surroundings:
     """What the processes of a run share."""
 
-    program: Program
+    program: Program  # of the processes that start from now on
     folder: Path  # a copy of the program's folder, which they may change
     scheduler: Scheduler
     network: Network
@@ -69,16 +69,19 @@ class Process:
         self, around: Surroundings, name: str, seed: str, arguments: list[str], disk: Disk | None
     ) -> None:
         self.around = around
+        self.program = around.program
         self.name = name
         self.disk = disk
-        self.argv = [Path(around.program.script).name, *arguments]
+        self.argv = [Path(self.program.script).name, *arguments]
         self.is_dead = False
+        self.syncs = 0  # calls of fsync that have not returned
         self.order = Random(f"{seed} order")
         self.entropy = Random(f"{seed} entropy")  # in place of the operating system's
         self.tasks: dict[Task, None] = {}  # a set that keeps its order
-        self._watchers = [0] * len(around.program.statements)  # of each statement
+        self._watchers = [0] * len(self.program.statements)  # of each statement
         self.own_modules: dict[str, ModuleType] = {}
-        self.directory = str((around.folder / around.program.script).parent)  # its current one
+        self.directory = str((around.folder / self.program.script).parent)  # its current one
+        self.clock_lead = 0.0  # s by which its clock is ahead of the run's
         self.last_reading = 0.0  # of its clock
         self.stdout = _Output(self, is_error=False)
         self.stderr = _Output(self, is_error=True)
@@ -97,11 +100,26 @@ class Process:
             "__printing__": _Printing(),
         }
 
+    def defines(self, kind: type) -> bool:
+        """Tell whether a class is from one of the program's modules, and not generated."""
+        return kind.__module__ in self.own_modules and "_pb2" not in kind.__module__
+
+    # Its clock
+
+    @property
+    def now(self) -> float:
+        return self.around.scheduler.now + self.clock_lead
+
+    def put_clock_forward(self, seconds: float) -> None:
+        self.clock_lead += seconds
+        for task in self.tasks:
+            task.since -= seconds
+
     # Threads
 
     def check_for_flood(self) -> None:
         """The running thread is about to start another, or to give a job to a pool."""
-        allowed = _MOST_THREADS * (2 + self.around.scheduler.now)
+        allowed = _MOST_THREADS * (2 + self.now)
         if len(self.tasks) >= _MOST_THREADS:
             self.refuse(f"starts a flood of threads: {_MOST_THREADS} are alive at once")
         elif self.next_number("start") > allowed:
@@ -137,7 +155,7 @@ class Process:
         elif isinstance(error, SystemExit) and isinstance(error.code, str) and task is self.main:
             print(error.code, file=self.stderr)
         if not task.is_daemon and all(other.is_daemon for other in self.tasks):
-            self.exit(self.around.program.trace(error.__traceback__) if error else [])
+            self.exit(self.program.trace(error.__traceback__) if error else [])
 
     def exit(self, stack: list[Place]) -> None:
         self.kill()
@@ -155,8 +173,8 @@ class Process:
 
     def refuse(self, deed: str) -> NoReturn:
         """End the run, because the running thread does what cannot be simulated."""
-        stack = self.around.program.stack(sys._getframe())
-        where = stack[-1] if stack else self.around.program.script
+        stack = self.program.stack(sys._getframe())
+        where = stack[-1] if stack else self.program.script
         if not self.is_dead and not self.around.scheduler.is_stopped:
             self.around.refusal = f"{where} {deed}"
             self.around.scheduler.stop()
@@ -194,7 +212,7 @@ class Process:
     def _before_statement(self, number: int) -> None:
         task = running()
         if not self.is_dead and not task.printing:
-            self.around.observer.statement(task, self.around.program.statements[number])
+            self.around.observer.statement(task, self.program.statements[number])
         if self.is_dead:
             raise Killed
 

@@ -51,6 +51,13 @@ class Program:
                 self._code[file] = error
         self.folders = {parent.as_posix() for file in self._code for parent in Path(file).parents}
 
+    def edited(self, folder: Path) -> "Program":
+        """Return the version in a folder with the same .proto files; this one if it is equal."""
+        later = Program(folder, sorted(folder.rglob("*.py")), self.script, self.home)
+        later.messages = self.messages
+        is_equal = later._lines == self._lines and later._code.keys() == self._code.keys()
+        return self if is_equal else later
+
     def _compile(self, file: str, data: bytes) -> CodeType:
         at_home = str(self.home / file)
         tree = ast.parse(data, at_home)

@@ -11,10 +11,13 @@ from typing import Any, Protocol
 
 from greenlet import getcurrent, greenlet
 
-_LATENCY = 0.0001  # s that a thread needs at most to wake up; this decides the order of threads
+LATENCY = 0.0001  # s that a thread needs at most to wake up; this decides the order of threads
 _SHORTEST_WAIT = 0.001  # s; a real timer may be late too, and polling in microseconds is costly
+_INSTANT = 1e-9  # s; too short to show, but it gives events an order
 
-Alarm = list[Any]  # [time, number, action], since the heap compares lists fastest
+# [time, number, action, owner], since the heap compares lists fastest. The owner is the process on
+# whose clock the alarm is set, or None.
+Alarm = list[Any]
 
 
 class Killed(BaseException):
@@ -51,8 +54,8 @@ class Scheduler:
         self._entered: object = None  # the process that has run last
         self._idle: list[_Carrier] = []
 
-    def after(self, delay: float, action: Callable[[], object]) -> Alarm:
-        alarm = [self.now + delay, next(self._numbers), action]
+    def after(self, delay: float, action: Callable[[], object], owner: object = None) -> Alarm:
+        alarm = [self.now + delay, next(self._numbers), action, owner]
         heapq.heappush(self._alarms, alarm)
         return alarm
 
@@ -64,13 +67,54 @@ class Scheduler:
         """Run all that is due up to this time, unless `stop` is called first."""
         alarms = self._alarms
         while alarms and alarms[0][0] <= until and not self.is_stopped:
-            when, _, action = heapq.heappop(alarms)
+            when, _, action, _ = heapq.heappop(alarms)
             if action:
                 self.now = when
                 self.steps += 1
                 action()
         if not self.is_stopped:
             self.now = until
+
+    def upcoming(self) -> Alarm | None:
+        """Return the alarm that is due next."""
+        while self._alarms and not self._alarms[0][2]:
+            heapq.heappop(self._alarms)
+        return self._alarms[0] if self._alarms else None
+
+    def step(self) -> None:
+        """Run only the upcoming action."""
+        self.upcoming()
+        when, _, action, _ = heapq.heappop(self._alarms)
+        self.now = max(self.now, when)
+        self.steps += 1
+        action()
+
+    def tick(self) -> None:
+        """Let what happens next come after all that has happened, but at no later time to see."""
+        self.now += _INSTANT
+
+    def hurry(self, process: Any, most: float) -> bool:
+        """Run the next action of one process now, by putting only its own clock forward.
+
+        Return False, and do nothing, if that would take more than `most` seconds.
+        """
+        own = [alarm for alarm in self._alarms if alarm[3] is process and alarm[2]]
+        if not own:
+            return False
+        first = min(own)
+        seconds = max(first[0] - self.now, 0)
+        if seconds > most:
+            return False
+        for alarm in own:
+            alarm[0] -= seconds
+        heapq.heapify(self._alarms)
+        process.put_clock_forward(seconds)
+        action = first[2]
+        self.cancel(first)
+        self.tick()
+        self.steps += 1
+        action()
+        return True
 
     def stop(self) -> None:
         self.is_stopped = True
@@ -119,8 +163,8 @@ class Task:
         self.obstacle: Obstacle | None = None  # of a wait without a timeout
         self._function = function
         # Its latencies are its own, so that waking another thread, as a logger may, changes none.
-        self._latency = _LATENCY * process.order.random()
-        self._stride = _LATENCY * process.order.random()
+        self._latency = LATENCY * process.order.random()
+        self._stride = LATENCY * process.order.random()
         self._carrier: _Carrier | None = None
         self._is_woken = False
         self._alarm: Alarm | None = None
@@ -164,8 +208,8 @@ class Task:
             self.scheduler.cancel(self._alarm)
         self._is_woken = True
         self.obstacle = None
-        self._latency = (self._latency + self._stride) % _LATENCY
-        self._alarm = self.scheduler.after(self._latency, self.resume)
+        self._latency = (self._latency + self._stride) % LATENCY
+        self._alarm = self.scheduler.after(self._latency, self.resume, self.process)
 
     def wait(self, timeout: float | None, obstacle: Obstacle | None = None) -> bool:
         """Wait for `wake`; return False if the timeout has come first."""
@@ -189,10 +233,10 @@ class Task:
         if seconds is None:
             self._alarm = None
         else:
-            self._latency = (self._latency + self._stride) % _LATENCY
+            self._latency = (self._latency + self._stride) % LATENCY
             # This is `scheduler.after`, written out: polling programs come here all the time.
             when = scheduler.now + (seconds + self._latency)
-            self._alarm = [when, next(scheduler._numbers), self.resume]
+            self._alarm = [when, next(scheduler._numbers), self.resume, process]
             heapq.heappush(scheduler._alarms, self._alarm)
         if not process.is_dead:
             scheduler._home.switch()

@@ -17,7 +17,10 @@ _PRINTS = re.compile(
     r"|sys\.std(out|err)\.\w+|([\w.]*log\w*)\.(debug|info|warn(ing)?|error|critical|exception)",
     re.IGNORECASE,
 )
-_CHANGES = {"add", "append", "clear", "discard", "extend", "insert", "pop", "remove", "update"}
+_CHANGES = {
+    *("add", "append", "appendleft", "clear", "discard", "extend", "insert", "pop", "popitem"),
+    *("popleft", "remove", "setdefault", "update"),
+}
 _DECLARATIONS = ast.Import, ast.ImportFrom, ast.Global, ast.Nonlocal, ast.Pass
 _DEFINITIONS = ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef
 _BLOCKS = "body", "orelse", "finalbody", "handlers", "cases"
@@ -36,6 +39,7 @@ class Statement:
     function: str
     reads: frozenset[str]  # the variables, by their last names: `self.log` is "log"
     writes: frozenset[str]
+    aliased_writes: frozenset[str]  # through a local variable: `peer.next_index = 1`
     is_raise: bool
 
 
@@ -89,7 +93,9 @@ class _Hooks:
         first_line = ast.unparse(node).partition("\n")[0]
         key = f"{self._file} {'.'.join(scope)} {first_line}"
         self._counts[key] += 1
-        reads, writes = _variables(node, own)
+        reads, changed = _variables(node)
+        shared = [target for target in changed if _first_name(target) not in own]
+        aliased = [target for target in changed if target not in shared and _has_effect(target)]
         number = len(self._statements)
         statement = Statement(
             number=number,
@@ -97,8 +103,9 @@ class _Hooks:
             file=self._file,
             line=node.lineno,
             function=scope[-1] if scope else "the module",
-            reads=reads,
-            writes=writes,
+            reads=_names_of(reads),
+            writes=_names_of(shared) - {"self"},
+            aliased_writes=_names_of(aliased),
             is_raise=isinstance(node, ast.Raise),
         )
         self._statements.append(statement)
@@ -143,12 +150,9 @@ def _is_stored(node: ast.Name | ast.Attribute | ast.Subscript) -> bool:
     return not isinstance(node.ctx, ast.Load)
 
 
-def _variables(node: ast.stmt, own: set[str]) -> tuple[frozenset[str], frozenset[str]]:
-    """Return the variables that the first line of a statement reads, and those that it changes.
-
-    What it changes in or through a local variable is left out, since that is rarely shared.
-    """
-    reads: set[str] = set()
+def _variables(node: ast.stmt) -> tuple[list[ast.expr], list[ast.expr]]:
+    """Return what the first line of a statement reads, and what it changes."""
+    reads: list[ast.expr] = []
     changed: list[ast.expr] = []
     inner = [part for name in _BLOCKS for part in getattr(node, name, [])]
     first_line = (child for child in ast.iter_child_nodes(node) if child not in inner)
@@ -158,9 +162,17 @@ def _variables(node: ast.stmt, own: set[str]) -> tuple[frozenset[str], frozenset
         elif isinstance(part, ast.Name | ast.Attribute | ast.Subscript) and _is_stored(part):
             changed.append(part)
         elif isinstance(part, ast.expr):
-            reads.add(_last_name(part))
-    writes = {_last_name(target) for target in changed if _first_name(target) not in own}
-    return frozenset(reads - {""}), frozenset(writes - {"", "self"})
+            reads.append(part)
+    return reads, changed
+
+
+def _has_effect(target: ast.expr) -> bool:
+    """Tell whether a change can outlast the function: `log.append(entry)`, but not `log = []`."""
+    return not (isinstance(target, ast.Name) and _is_stored(target))
+
+
+def _names_of(nodes: list[ast.expr]) -> frozenset[str]:
+    return frozenset(map(_last_name, nodes)) - {""}
 
 
 def _first_name(node: ast.expr) -> str:

@@ -1,11 +1,43 @@
 """The faults of the network that the user has asked for. The client's calls meet none of them."""
 
+from typing import NamedTuple
+
 from labtools.author import GRADER, Call, Fault, Scene
 from labtools.grading.harness.network import Network
 from labtools.launcher.live.programs import Programs
 from labtools.rules.batch import CLIENT
 
 _LONGEST_DELAY = 10_000  # ms
+
+
+class Disturbance(NamedTuple):
+    """A fault of the calls of all programs, of one, or between two."""
+
+    text: str
+    ends: frozenset[str]
+    loss: float = 0.0  # the share of the messages
+    delay: float = 0.0  # s
+
+    def applies(self, call: Call) -> bool:
+        return call.sender != CLIENT and self.ends <= {call.sender, call.receiver}
+
+
+def disturbance(kind: str, ends: list[str], amount: object, names: dict[str, str]) -> Disturbance:
+    """Read a request to "cut", "lose" or "delay".
+
+    Args:
+        amount: the percentage of messages to lose, or the milliseconds of a delay.
+        names: of all programs, by their lanes.
+    """
+    if len(set(ends)) < len(ends):
+        raise ValueError("a link needs two different programs")
+    place = _place([name for lane, name in names.items() if lane in ends])
+    if kind == "delay":
+        ms = _number(amount, _LONGEST_DELAY, "a delay is from 1 to {} ms")
+        return Disturbance(f"{ms:g} ms delay {place}", frozenset(ends), delay=ms / 1000)
+    share = 100 if kind == "cut" else _number(amount, 100, "a loss is from 1 to {} %")
+    text = f"no calls {place}" if share == 100 else f"{share:g} % loss {place}"
+    return Disturbance(text, frozenset(ends), loss=share / 100)
 
 
 class Faults:
@@ -17,29 +49,20 @@ class Faults:
         scene.network = Network("", tell=lambda text: None)  # These have their own descriptions.
         scene.network.reaches_streams = True
 
-    def add(self, kind: str, ends: set[str], amount: object) -> None:
-        """Cut, lose or delay the calls of all programs, of one, or between two.
-
-        Args:
-            amount: the percentage of messages to lose, or the milliseconds of a delay.
-        """
-
-        def applies(call: Call) -> bool:
-            return call.sender != CLIENT and ends <= {call.sender, call.receiver}
-
+    def add(self, kind: str, ends: list[str], amount: object) -> None:
+        """See `disturbance`."""
         if not self._programs.is_relayed:
             raise ValueError("these programs do not call each other through relays")
-        network, place = self._scene.network, self._place(ends)
-        if kind == "delay":
-            ms = _number(amount, _LONGEST_DELAY, "a delay is from 1 to {} ms")
-            text, make = f"{ms:g} ms delay {place}", lambda: network.delay(ms / 1000, applies)
+        names = {lane: self._programs.name(lane) for lane in self._programs.lanes}
+        asked = disturbance(kind, ends, amount, names)
+        if asked.text in self.active:
+            return
+        self._scene.trace.fault(GRADER, asked.text)
+        network = self._scene.network
+        if asked.delay:
+            self.active[asked.text] = network.delay(asked.delay, asked.applies)
         else:
-            share = 100 if kind == "cut" else _number(amount, 100, "a loss is from 1 to {} %")
-            text = f"no calls {place}" if share == 100 else f"{share:g} % loss {place}"
-            make = lambda: network.disturb(loss=share / 100, when=applies)  # noqa: E731
-        if text not in self.active:
-            self._scene.trace.fault(GRADER, text)
-            self.active[text] = make()
+            self.active[asked.text] = network.disturb(loss=asked.loss, when=asked.applies)
 
     def heal(self, text: str) -> None:
         """End the fault with this description; without one, all."""
@@ -54,11 +77,11 @@ class Faults:
         for fault in self.active.values():
             fault.caught.clear()
 
-    def _place(self, ends: set[str]) -> str:
-        names = [self._programs.name(lane) for lane in self._programs.lanes if lane in ends]
-        if len(names) == 2:
-            return f"between {names[0]} and {names[1]}"
-        return f"to or from {names[0]}" if names else "on any link"
+
+def _place(names: list[str]) -> str:
+    if len(names) == 2:
+        return f"between {names[0]} and {names[1]}"
+    return f"to or from {names[0]}" if names else "on any link"
 
 
 def _number(amount: object, most: int, rule: str) -> float:

@@ -4,21 +4,40 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
+from google.protobuf.descriptor import MethodDescriptor
+
 from labtools.author import Cluster, Program
 from labtools.grading.checks.lab06.programs.habits import SERVER
 from labtools.grading.checks.lab06.programs.server import APPEND, VOTE, configure
+from labtools.grading.harness.protos import Services
 from labtools.launcher.live.edits import Edits
 from labtools.launcher.live.programs import Programs
 from labtools.launcher.live.raft_state import Servers
+from labtools.launcher.live.views import LogsView, ServerView
 from labtools.launcher.rehearsal import Trial
 from labtools.rules.batch import Batch
-from labtools.rules.raft import Judge, task_of
+from labtools.rules.raft import Judge, Task, task_of
 from labtools.rules.raft_logs import Findings
 
+_SHOWN = 6  # the last entries of a log
 _LAST_CALLS = 0.2  # s after a restart in which a relay may still record calls of the old process
 _JUDGED = ["stale terms", "one vote in a term", "majorities", "one leader in a term"]
 _JUDGED_LOG = ["votes for older logs", "what a server says of its log", "True from SetVal", "reads"]
 _JUDGED_DISK = ["votes and logs after a restart", "the order of writes and confirmed reads"]
+
+
+def judged_in(lab: str) -> list[str]:
+    """Return what the page can find wrong in a cluster."""
+    return _JUDGED + _JUDGED_LOG * (lab != "6") + _JUDGED_DISK * (lab == "6c")
+
+
+def requests_of(task: Task, services: Services) -> list[MethodDescriptor]:
+    """Return the RPCs that a client calls, those of the store first."""
+    requests = [rpc for rpc, name in task.names.items() if name not in (VOTE, APPEND)]
+    requests.sort(key=lambda rpc: not task.names[rpc].endswith("Val"))
+    if task.lab == "6c":
+        requests.insert(2, services.find("compare", "the RPC CompareAndSet"))
+    return requests
 
 
 class Raft:
@@ -36,13 +55,9 @@ class Raft:
         self._is_lab_6c = task.lab == "6c"
         self._edits = Edits(trial.found.folder)
         self.has_log = task.lab != "6"
-        judged = _JUDGED + _JUDGED_LOG * self.has_log + _JUDGED_DISK * self._is_lab_6c
-        self.judged = judged * self._is_relayed
-        self.requests = [rpc for rpc, name in task.names.items() if name not in (VOTE, APPEND)]
-        self.requests.sort(key=lambda rpc: not task.names[rpc].endswith("Val"))
-        if self._is_lab_6c:
-            self.requests.insert(2, trial.scene.services.find("compare", "the RPC CompareAndSet"))
-        self.state = Servers(len(ports))
+        self.judged = judged_in(task.lab) * self._is_relayed
+        self.requests = requests_of(task, trial.scene.services)
+        self.state = Servers(len(ports), time.perf_counter)
         self._judge = Judge(task, len(ports), on_claim=self.state.claim)
         self.programs = Programs(
             trial.scene, "server", ports, self._start, is_relayed=self._is_relayed
@@ -70,8 +85,17 @@ class Raft:
         elif self._size == 1:
             yield "A single server calls no peer, so next to nothing is judged."
         else:
-            yield from self.state.notes()
-            yield from self._judge.notes()
+            down = [lane for lane in self.programs.ports if self.programs.state(lane) != "runs"]
+            yield from self.state.notes(down)
+            yield from self._judge.notes(time.perf_counter())
+
+    @property
+    def servers(self) -> dict[str, ServerView]:
+        return {lane: self.state.view(lane) for lane in self.programs.ports}
+
+    @property
+    def logs(self) -> LogsView | None:
+        return self.state.logs(_SHOWN)
 
     def buttons(self, lane: str) -> list[str]:
         return []

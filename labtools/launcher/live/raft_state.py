@@ -1,18 +1,20 @@
 """What the calls between Raft servers prove of each one's term, role and log."""
 
-import time
 from collections import defaultdict
-from collections.abc import Iterator
-from dataclasses import dataclass, field
-from typing import NamedTuple
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import dataclass
 
-from labtools.author import Box
 from labtools.grading.checks.lab06.programs.messages import stated_term
 from labtools.grading.checks.lab06.programs.runs import Sent
 from labtools.grading.checks.lab06.programs.server import APPEND
+from labtools.launcher.live.ballots import Ballots
+from labtools.launcher.live.views import LogsView, LogView, ServerView, entry_box, side_by_side
 from labtools.rules.raft_entries import Append, Entry
 
-_SHOWN = 6  # the last entries of a log
+_CAPTION = (
+    "The entries that each server has sent or accepted. Solid: it knows that they are committed."
+    " “?”: no message tells."
+)
 _REIGN = 1.0  # s for which a leader must keep a majority, to count as one that has come
 _PATIENCE = 5.0  # s without such a leader, after which the page says so
 
@@ -26,36 +28,27 @@ class Server:
     why: str = "no message yet"
     time: float = 0.0
     last: Entry | None = None  # that it has sent, or has answered True to
-    sent: set[Entry] = field(default_factory=set)
-    commit: int = 0  # that it has sent
-
-    @property
-    def age(self) -> float:
-        return time.perf_counter() - self.time
-
-
-class _Logs(NamedTuple):
-    """The ends of the logs, as picture.html draws rows."""
-
-    caption: str
-    columns: list[int]
-    rows: dict[str, list[Box | None]]
-    kind: str = "rows"
-    blank: str = "?"
+    commit: int = 0  # that it has sent, or has been told of
 
 
 class Servers:
-    """`by_lane` has what is known of each server."""
+    """`by_lane` has what is known of each server. The times of calls are those of `clock`."""
 
-    def __init__(self, size: int) -> None:
+    def __init__(self, size: int, clock: Callable[[], float]) -> None:
         self.by_lane: dict[str, Server] = defaultdict(Server)
+        self.ballots = Ballots(size)
         self.highest_term = 0
         self._size = size
+        self._clock = clock
         self._followed: dict[str, tuple[int, float, float]] = {}  # a term, since and until when
-        self._led = time.perf_counter(), 0  # when a leader last had a majority, and the term then
+        self._led = clock(), 0  # when a leader last had a majority, and the term then
 
-    def notes(self) -> Iterator[str]:
-        seconds, terms = time.perf_counter() - self._led[0], self.highest_term - self._led[1]
+    def notes(self, down: Collection[str]) -> Iterator[str]:
+        """Yield what keeps the cluster from having a leader, while these servers do not run."""
+        if split := self.ballots.split(down):
+            yield split
+        seconds = self._clock() - self._led[0]
+        terms = self.highest_term - self._led[1]
         if seconds > _PATIENCE:
             yield (
                 f"No leader has kept a majority for {seconds:.0f} s (new terms: {terms}). One must"
@@ -63,12 +56,16 @@ class Servers:
             )
 
     def restart(self, lane: str) -> None:
-        self.by_lane[lane] = Server(time=time.perf_counter())
+        self.by_lane[lane] = Server(time=self._clock())
 
     def read(self, name: str, it: Sent) -> None:
         """Take a RequestVote or AppendEntries that has begun or ended."""
         call, is_append = it.call, name == APPEND
         self.highest_term = max(self.highest_term, it.term)
+        if is_append:
+            self.ballots.see_leader(it.term)
+        else:
+            self.ballots.see_request(it)
         role, why = ("leader", "sends heartbeats") if is_append else ("candidate", "asks for votes")
         self._note(call.sender, call.began, it.term, role, why)
         if it.result:
@@ -102,29 +99,33 @@ class Servers:
             return
         if not server.last or it.last not in server.last.back_to(it.last.index - 1):
             server.last = it.last
-        if lane == it.call.sender:
-            server.sent.update(it.entries)
-            server.commit = max(server.commit, it.commit)
+        server.commit = max(server.commit, min(it.commit, it.last.index))
 
-    def logs(self) -> _Logs | None:
-        servers = sorted(self.by_lane.items(), key=lambda pair: (len(pair[0]), pair[0]))
-        ends = {server.last.index for _, server in servers if server.last}
-        if not ends:
+    def view(self, lane: str) -> ServerView:
+        server = self.by_lane[lane]
+        is_candidate = server.role == "candidate"
+        return ServerView(
+            server.role,
+            server.term,
+            vote=self.ballots.vote_of(lane, server.term),
+            votes=self.ballots.votes_for(lane, server.term) if is_candidate else (),
+            why=server.why,
+            age=self._clock() - server.time,
+        )
+
+    def logs(self, width: int) -> LogsView | None:
+        """Return the last entries of the logs, once a message has had one."""
+        if not any(server.last for server in self.by_lane.values()):
             return None
-        # The end of each log has a column, however far it lags.
-        others = [it for it in range(max(ends), 0, -1)[:_SHOWN] if it not in ends]
-        columns = sorted([*ends, *others][: max(_SHOWN, len(ends))])
-        rows = {lane: _boxes(server, columns) for lane, server in servers}
-        caption = "Entries that a server has sent as leader; solid if it has called them committed."
-        caption += " “True”: it has only said that it has the entry. “?”: no message tells."
-        return _Logs(caption, columns, rows)
+        lanes = sorted(self.by_lane, key=lambda lane: (len(lane), lane))
+        logs = {lane: _log_of(self.by_lane[lane], width) for lane in lanes}
+        return side_by_side(logs, width, _CAPTION, blank="?")
 
 
-def _boxes(server: Server, columns: list[int]) -> list[Box | None]:
-    boxes: dict[int, Box] = {}
-    for entry in server.last.back_to(columns[0] - 1) if server.last else ():
-        if entry.index in columns:
-            is_sent = entry in server.sent
-            text = f"t{entry.term}\n{entry.text[:16] if is_sent else 'True'}"
-            boxes[entry.index] = Box(text, entry.term, is_sent and entry.index <= server.commit)
-    return [boxes.get(index) for index in columns]
+def _log_of(server: Server, width: int) -> LogView:
+    entries = server.last.back_to(server.last.index - width) if server.last else ()
+    boxes = {
+        entry.index: entry_box(entry.term, entry.text, entry.index <= server.commit)
+        for entry in entries
+    }
+    return LogView(boxes, server.commit)

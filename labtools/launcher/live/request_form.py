@@ -9,10 +9,11 @@ from collections.abc import Iterable
 import grpc
 from google.protobuf import json_format, message_factory
 from google.protobuf.descriptor import MethodDescriptor
+from google.protobuf.message import Message
 
 from labtools.author import HOST, Caller, fill, show, status_of
 
-_TIMEOUT = 10.0  # s
+TIMEOUT = 10.0  # s
 _FIELDS = 2  # Most requests have only a key and a value. Further fields stay empty.
 _SESSION = "client_id", "sequence"  # With these, a write that is sent again is a retry.
 
@@ -24,8 +25,8 @@ class RequestForm:
         self._methods = {method.name: method for method in methods}
         self.fields = {name: _inputs(method) for name, method in self._methods.items()}
 
-    def send(self, port: int, name: str, fields: object) -> str:
-        """Make a call; return its reply or its error in one line."""
+    def filled(self, name: str, fields: object) -> tuple[MethodDescriptor, Message]:
+        """Return an RPC and its request; raise ValueError if the inputs do not fit."""
         if not (method := self._methods.get(name)) or not isinstance(fields, dict):
             raise ValueError(f"a request needs its fields and one of {', '.join(self._methods)}")
         request = message_factory.GetMessageClass(method.input_type)()
@@ -36,9 +37,14 @@ class RequestForm:
                 json_format.ParseDict({field: text}, request)
             except json_format.ParseError:
                 raise ValueError(f"{name} does not take {text!r} as its {field}") from None
+        return method, request
+
+    def send(self, port: int, name: str, fields: object) -> str:
+        """Make a call; return its reply or its error in one line."""
+        method, request = self.filled(name, fields)
         with contextlib.closing(Caller(f"{HOST}:{port}")) as caller:
             try:
-                replies = caller.stream(method, iter([request]), _TIMEOUT)  # also for a unary call
+                replies = caller.stream(method, iter([request]), TIMEOUT)  # also for a unary call
                 return "; ".join(map(show, replies)) or "an empty reply"
             except grpc.RpcError as error:
                 return f"failed: {status_of(error)}"

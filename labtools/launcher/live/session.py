@@ -10,38 +10,33 @@ import functools
 import os
 import shutil
 import sys
-import threading
 import time
 import traceback
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
-from typing import Any, NamedTuple, Protocol
+from typing import Any, Protocol
 
-import jinja2
 from google.protobuf.descriptor import MethodDescriptor
 
-from labtools.author import HOST, Unsafe
+from labtools.author import Unsafe
 from labtools.catalog import HAS_SOLUTIONS, full_folder, plain_folder
 from labtools.common import system
 from labtools.grading.common.jobs import Findings
-from labtools.grading.harness.pictures import as_json
 from labtools.grading.harness.protos import Services
-from labtools.grading.reports import pages, words
-from labtools.grading.reports.diagram import Row
+from labtools.grading.reports import words
 from labtools.grading.runner.judge import compile_protos
 from labtools.launcher.children import show
 from labtools.launcher.live import web_server
+from labtools.launcher.live.drawing import PARTS, Page, served
 from labtools.launcher.live.faults import Faults
 from labtools.launcher.live.programs import Programs
 from labtools.launcher.live.recording import Recording
 from labtools.launcher.live.request_form import RequestForm
 from labtools.launcher.live.timeline import Timeline
+from labtools.launcher.live.views import ProgramView, Violation
 from labtools.launcher.rehearsal import Trial
 from labtools.rules.batch import Batch
 
-_FOLDER = Path(__file__).with_name("page")
-_MAX_LATER = 99  # violations of a requirement that are listed after its first
 _INTERVAL = 0.125  # s between two readings of the run
 _SWITCH_INTERVAL = 0.001  # s that a relay waits at most while the page is drawn; Python's is 0.005
 
@@ -66,32 +61,20 @@ class Subject(Protocol):
         """Take what has happened; yield each violation with its requirement."""
 
 
-class _Finding(NamedTuple):
-    failure: Unsafe
-    rows: list[Row]  # of its evidence
-    later: list[str]  # what was seen in other violations of that requirement
-
-
-class _Session:
+class _Session(Page):
     """A run that is being watched."""
 
     def __init__(self, trial: Trial, start: Callable[[Trial], Subject]) -> None:
-        self.title = trial.found.folder.resolve().name
-        self.file_name = f"{self.title}-run.html"
+        super().__init__(trial.found.folder.resolve().name)
         self._recording = Recording(trial.scene)
         self.subject = start(trial)
         self.programs = self.subject.programs
         self.faults = Faults(trial.scene, self.programs)
         self.form = RequestForm(self.subject.requests)
         self.timeline = Timeline(self.programs.lanes, self.programs.public, _task_rpcs(trial))
-        self.findings: dict[str, _Finding] = {}  # the first violation of each requirement
+        self.findings: dict[str, Violation] = {}  # the first violation of each requirement
         self.error = ""  # the exception that has ended the judging
         self._renewed = 0.0
-        reports = pages.environment()
-        assert reports.loader
-        loader = jinja2.ChoiceLoader([jinja2.FileSystemLoader(_FOLDER), reports.loader])
-        self._templates = reports.overlay(loader=loader, auto_reload=False)
-        self._templates.globals["as_json"] = as_json
 
     def read(self) -> None:
         batch = self._recording.take()
@@ -111,10 +94,8 @@ class _Session:
     def _report(self, requirement: str, failure: Unsafe) -> None:
         if requirement not in self.findings:
             rows = self.timeline.mark(failure, f"{failure.expected} ({requirement})")
-            self.findings[requirement] = _Finding(failure, rows, [])
-        first, _, later = self.findings[requirement]
-        if failure.seen not in (first.seen, *later) and len(later) < _MAX_LATER:
-            later.append(failure.seen)
+            self.findings[requirement] = Violation.of(requirement, failure, rows)
+        self.findings[requirement] = self.findings[requirement].again(failure.seen)
 
     @contextlib.contextmanager
     def _guard(self) -> Iterator[None]:
@@ -133,7 +114,7 @@ class _Session:
     def part(self, name: str, *arguments: object) -> str:
         """Return the HTML of a macro of panels.html, which may ask the judges what they know."""
         with self._guard():
-            return vars(self._templates.get_template("panels.html").module)[name](self, *arguments)
+            return super().part(name, *arguments)
         return ""
 
     @property
@@ -143,17 +124,34 @@ class _Session:
     def buttons(self, lane: str) -> list[str]:
         return self.programs.buttons(lane) + self.subject.buttons(lane)
 
-    def html(self, is_live: bool) -> str:
-        """Return the page that follows the run, or else a file with the run so far."""
-        template = self._templates.get_template("live.html")
-        return words.plain(template.render(run=self, is_live=is_live, now=time.time()))
+    @property
+    def is_relayed(self) -> bool:
+        return self.programs.is_relayed
+
+    @property
+    def program_views(self) -> list[ProgramView]:
+        programs = self.programs
+        return [
+            ProgramView(
+                lane,
+                programs.name(lane),
+                programs.state(lane),
+                self.buttons(lane),
+                port,
+                programs.exception(lane),
+            )
+            for lane, port in programs.ports.items()
+        ]
+
+    @property
+    def fault_texts(self) -> list[str]:
+        return list(self.faults.active)
 
     # What the page asks for
 
     def view(self, request: dict[str, Any]) -> dict[str, Any]:
         """Return the page's parts; with a `version`, also the rows that have changed since then."""
-        parts = "heads", "findings", "verdict", "state", "programs", "ends", "faults", "targets"
-        view: dict[str, Any] = {"parts": {it: words.plain(self.part(it)) for it in parts}}
+        view: dict[str, Any] = {"parts": self.parts(PARTS)}
         view |= {"findings": len(self.findings), "run": os.getpid()}
         if isinstance(version := request.get("version"), int):
             oldest = self.timeline.first_on_page
@@ -172,9 +170,7 @@ class _Session:
 
     def disturb(self, kind: str, request: dict[str, Any]) -> dict[str, Any]:
         ends = [self._lane(lane) for lane in (request.get("one"), request.get("other")) if lane]
-        if len(set(ends)) < len(ends):
-            raise ValueError("a link needs two different programs")
-        self.faults.add(kind, set(ends), request.get("amount"))
+        self.faults.add(kind, ends, request.get("amount"))
         return {}
 
     def heal(self, request: dict[str, Any]) -> dict[str, Any]:
@@ -212,14 +208,12 @@ def serve(trial: Trial, start: Callable[[Trial], Subject], port: int) -> int:
         }
         in_turn = {name: functools.partial(_in_turn, worker, it) for name, it in actions.items()}
         # A request may wait for seconds, so it does not take the turn of the others.
-        with _server(port, run.html(is_live=True), {**in_turn, "send": run.send}) as server:
-            threading.Thread(target=server.serve_forever, args=[0.1], daemon=True).start()
+        with served(run, {**in_turn, "send": run.send}, port) as address:
             show("all", f"ports for your client: {_ports(run.subject.kind, trial)}")
-            print(f"Open http://{HOST}:{server.port}", flush=True)
+            print(f"Open {address}", flush=True)
             while not stops:
                 worker.submit(run.read).result()
                 time.sleep(_INTERVAL)
-            server.shutdown()
     return 0
 
 
@@ -257,16 +251,3 @@ def _in_turn(worker: ThreadPoolExecutor, action: web_server.Action, request: dic
     except RuntimeError:
         raise ValueError("the run has ended") from None
     return future.result()
-
-
-def _server(port: int, page: str, actions: dict[str, Any]) -> web_server.Server:
-    try:
-        server = web_server.Server(port, _FOLDER, web_server.Feed(keep=1), actions)
-    except OSError:
-        server = web_server.Server(0, _FOLDER, web_server.Feed(keep=1), actions)
-    server.files = {"/": (".html", page.encode()), "/live.js": server.files["/live.js"]}
-    # The diagrams place their rows with style attributes. Scripts still come from here alone.
-    policy = server.headers["Content-Security-Policy"]
-    policy = policy.replace("style-src 'self'", "style-src 'unsafe-inline'")
-    server.headers["Content-Security-Policy"] = policy
-    return server

@@ -177,16 +177,7 @@ class Timeline:
         return f"{method.name} {'' if is_request else 'reply '}{show(kind.FromString(data))}"
 
     def _fields(self, call: Call | None) -> str:
-        if not call:
-            return ""
-        lines = [f"{call.method.name}: {call.sender} calls {call.receiver}"]
-        for title, messages in (("request", call.requests[-8:]), ("reply", call.replies[-8:])):
-            lines += [title + _spelled(message) for message in messages]
-        if call.error:
-            lines.append(f"failed: {call.error} {call.details}")
-        if call.returned:
-            lines.append(f"took {(call.returned - call.began) * 1000:.1f} ms")
-        return self._public("\n".join(lines)[: 2 * _MAX_FIELDS])
+        return self._public(fields_of(call)) if call else ""
 
     def _fold(self, row: Row, call: Call | None) -> None:
         if not self._tally:
@@ -205,6 +196,18 @@ class Timeline:
         self.version += 1
         for item in self._items[place:]:
             item.version = self.version
+
+
+def fields_of(call: Call) -> str:
+    """Return what a click on a call shows."""
+    lines = [f"{call.method.name}: {call.sender} calls {call.receiver}"]
+    for title, messages in (("request", call.requests[-8:]), ("reply", call.replies[-8:])):
+        lines += [title + _spelled(message) for message in messages]
+    if call.error:
+        lines.append(f"failed: {call.error} {call.details}")
+    if call.returned:
+        lines.append(f"took {(call.returned - call.began) * 1000:.1f} ms")
+    return "\n".join(lines)[: 2 * _MAX_FIELDS]
 
 
 def _loss(call: Call | None) -> str:

@@ -10,7 +10,7 @@ from labtools.simulation.modules.overlays import changed
 from labtools.simulation.scheduler import running
 
 _EPOCH = 1_800_000_000.0  # time.time() at the start of each run
-_UPTIME = 10_000.0  # time.monotonic() then; programs count on it being far from 0
+UPTIME = 10_000.0  # time.monotonic() then; programs count on it being far from 0
 _TICK = 1e-6  # s between two readings at the same instant; programs count on a difference
 
 
@@ -18,7 +18,7 @@ def _clock(start: float) -> Callable[[], float]:
     def read() -> float:
         task = running()
         process = task.process
-        now = task.scheduler.now
+        now = task.scheduler.now + process.clock_lead
         if now <= process.last_reading:
             now = process.last_reading + _TICK
         if not task.printing:
@@ -29,7 +29,7 @@ def _clock(start: float) -> Callable[[], float]:
 
 
 _time = _clock(_EPOCH)
-_monotonic = _clock(_UPTIME)
+_monotonic = _clock(UPTIME)
 
 
 def _sleep(seconds: float) -> None:

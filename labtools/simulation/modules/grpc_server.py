@@ -4,6 +4,7 @@ import itertools
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
+from types import MethodType
 from typing import Any, NamedTuple, NoReturn
 
 import grpc
@@ -93,7 +94,7 @@ class Server(Identified):
         if grace is None or not self._calls:
             self.break_off()
         else:
-            self.process.around.scheduler.after(grace, self.break_off)
+            self.process.around.scheduler.after(grace, self.break_off, self.process)
         return self._stopped
 
     def wait_for_termination(self, timeout: float | None = None) -> bool:
@@ -130,6 +131,15 @@ class Server(Identified):
         context._call_back()
         if self._is_stopping and not self._calls:
             self.break_off()
+
+    def servicer_of(self, path: str) -> object:
+        """Return the object whose method handles an RPC, if there is one."""
+        details = _Details(path, ())
+        for generic in self._handlers:
+            if not self.process.defines(type(generic)) and (handler := generic.service(details)):
+                is_method = type(handler.unary_unary) is MethodType
+                return handler.unary_unary.__self__ if is_method else None
+        return None
 
     # In a thread of the pool
 

@@ -40,7 +40,7 @@ class Importer:
 
     def __init__(self, process: Process) -> None:
         self._process = process
-        self._program = process.around.program
+        self._program = process.program
         self._folder = process.around.folder
         own = {
             "__import__": self._import,

@@ -126,7 +126,7 @@ class Condition(Identified):
         return is_notified
 
     def wait_for(self, predicate: Callable[[], _Result], timeout: float | None = None) -> _Result:
-        clock = running().scheduler
+        clock = running().process
         deadline = None if timeout is None else clock.now + timeout
         while not (result := predicate()):
             if deadline is not None and clock.now >= deadline:

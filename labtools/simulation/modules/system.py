@@ -66,7 +66,7 @@ def os_module(process: Process) -> ModuleType:
 
 def _exit(status: int = 1) -> NoReturn:
     process = running().process
-    process.exit(process.around.program.stack(sys._getframe()))
+    process.exit(process.program.stack(sys._getframe()))
     raise Killed
 
 
@@ -79,7 +79,9 @@ def _open(*arguments: Any, **options: Any) -> int:
 def _fsync(file: Any) -> None:
     descriptor = file if isinstance(file, int) else file.fileno()
     task = running()
+    task.process.syncs += 1
     task.hold(_SYNC_TIME)
+    task.process.syncs -= 1
     if task.process.disk:
         task.process.disk.sync(descriptor)
 

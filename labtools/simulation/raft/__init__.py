@@ -16,5 +16,6 @@ traced.py    a run that notes each statement, for the screen
 screen.py    a finding in 40 rows
 runner.py    what a worker does
 search.py    many runs, and the shrinking of a finding
+stepping/    the page of --watch
 cli.py       the command
 """

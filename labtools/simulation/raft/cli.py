@@ -31,7 +31,10 @@ from labtools.simulation.raft.run import Plan
 from labtools.simulation.raft.runner import Result, Runner
 from labtools.simulation.raft.screen import WIDTH
 from labtools.simulation.raft.search import CannotSimulate, Search, Tally
-from labtools.simulation.workers import HANG, JobFailed, WorkerEnded, Workers
+from labtools.simulation.raft.stepping import session
+from labtools.simulation.raft.stepping.history import History
+from labtools.simulation.raft.stepping.stepper import Stepper
+from labtools.simulation.workers import JobFailed, WorkerEnded, Workers
 
 _NO_FAULTS = "none"
 _LONGEST_OPTIONS = 80  # characters, so that a command fits into a row
@@ -67,6 +70,11 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
         "--faults", type=_fault_names, help="with --seed: allow only these, as a finding lists them"
     )
     add("--verbose", "-v", action="store_true", help="list all calls and prints of the run")
+    add(
+        "--watch",
+        action="store_true",
+        help="step through a cluster in a browser; with --seed, through that run",
+    )
     add("others", nargs="*", help=argparse.SUPPRESS)  # as in `labs check 6 lab6`
     args = parser.parse_intermixed_args(argv)
     if args.others:
@@ -79,6 +87,8 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
         parser.error(f"--seconds: expected a number above 0, not {args.seconds:g}")
     if args.faults is not None and args.seed is None:
         parser.error("--faults needs the --seed of its run")
+    if args.watch and args.verbose:
+        parser.error("--watch shows all calls and prints, so leave --verbose out")
     return args
 
 
@@ -119,12 +129,28 @@ def _search(search: Search, lab: Lab, args: argparse.Namespace) -> int:
     return 1
 
 
-def _repeat(search: Search, args: argparse.Namespace) -> int:
+def _plan_to_repeat(search: Search, args: argparse.Namespace) -> Plan:
     plan = search.plan(args.seed, args.faults)
     # This run has no breakpoints, so it can be ended if it hangs.
     first = search.play(plan)
-    if first.rule and args.faults is None:
-        plan = search.shrink(first)
+    return search.shrink(first) if first.rule and args.faults is None else plan
+
+
+def _watch(workers: Workers, lab: Lab, args: argparse.Namespace, spare: Path) -> int:
+    search = Search(workers, lab.name)
+    if args.seed is None:
+        return session.serve(History(workers, search.calm_plan()), lab, spare)
+    plan = _plan_to_repeat(search, args)
+    result = search.play(plan)
+    if result.rule:
+        print(f"This run fails at {result.seconds:.3f} s: {result.rule}")
+    else:
+        print(f"This run shows nothing wrong in its {result.seconds:.1f} s of virtual time.")
+    return session.serve(History(workers, plan, result.seconds), lab, spare)
+
+
+def _repeat(search: Search, args: argparse.Namespace) -> int:
+    plan = _plan_to_repeat(search, args)
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # From now on, Ctrl-C is for the debugger.
     shown = search.show(plan, is_repeat=True, is_verbose=args.verbose)
     if shown.rule:
@@ -161,7 +187,7 @@ def _print_finding(result: Result, args: argparse.Namespace, after: str = "") ->
     if args.verbose:
         print()
     print(f"FAIL  {result.rule}{after}"[:WIDTH], "", *result.rows, "", sep="\n")
-    print("The same run again, also with a breakpoint(); --verbose shows all calls and prints:")
+    print("The same run again, also with a breakpoint(), --verbose, or --watch to step through it:")
     print(_command_for(result.plan, args), flush=True)
 
 
@@ -176,30 +202,19 @@ def _command_for(plan: Plan, args: argparse.Namespace) -> str:
     return _command(args, *options)
 
 
-def _why_ended(stack: str, lab: Lab) -> str:
-    """Return a line about a worker that has ended, from the stack trace that it has left."""
-    if not stack:
-        return "Python has crashed while it ran the program"
-    frames = re.findall(r'File "(.*)", line (\d+)', stack)
-    own = (
-        f"{Path(file).relative_to(lab.home).as_posix()}:{line}"
-        for file, line in frames
-        if file.startswith(f"{lab.home}{os.sep}")
-    )
-    return f"{next(own, lab.script)} has not returned for {HANG:g} s of real time"
-
-
 def _simulate(args: argparse.Namespace, spare: Path) -> int:
     lab = prepare(args.folder or plain_folder(6), spare)
     if args.folder and lab.home != args.folder.resolve():
         print(plain(f"Taken for this lab: {_path_of_script(lab, args.folder)}"), file=sys.stderr)
-    count = max(1, round(cores())) if args.seed is None else 1
-    with Workers(count, spare, partial(Runner, lab)) as workers:
+    count = max(1, round(cores())) if args.seed is None and not args.watch else 1
+    with Workers(count, spare, partial(Stepper if args.watch else Runner, lab)) as workers:
         try:
+            if args.watch:
+                return _watch(workers, lab, args, spare)
             search = Search(workers, lab.name)
             return _search(search, lab, args) if args.seed is None else _repeat(search, args)
         except WorkerEnded as ended:
-            raise CannotSimulate(_why_ended(str(ended), lab)) from None
+            raise CannotSimulate(lab.why_ended(str(ended))) from None
 
 
 def main(argv: list[str] | None = None) -> int:

@@ -44,7 +44,7 @@ class Cluster:
         for number, lane in enumerate(self.lanes):
             world.network.owners[FIRST_PORT + number] = lane
             delay = self._chance.between(0, _SPREAD, "start", lane)
-            world.scheduler.after(delay, partial(self._start, lane))
+            world.scheduler.after(delay, partial(self.start, lane))
 
     def port_of(self, lane: str) -> int:
         """Return the port on which a server has last listened, or else that in config.conf."""
@@ -62,8 +62,8 @@ class Cluster:
         losses = []
         for server in list(self.servers.values()) if hits_all else [self.servers[lane]]:
             if not server.is_dead:
-                losses += self._kill(server, loses_power)
-                self._world.scheduler.after(downtime, partial(self._start, server.name))
+                losses += self.kill(server, loses_power)
+                self._world.scheduler.after(downtime, partial(self.start, server.name))
         if hits_all:
             deed = "all servers lose their power" if loses_power else "all servers are killed"
             fault.text = f"{deed}, {lane} {where}"
@@ -73,11 +73,12 @@ class Cluster:
             fault.text += f"; unsynced changes to {', '.join(dict.fromkeys(losses))} are lost"
         fault.text += f"; restart after {downtime * 1000:.0f} ms"
 
-    def _kill(self, server: Process, loses_power: bool) -> list[str]:
+    def kill(self, server: Process, loses_power: bool = False) -> list[str]:
         """Return the files that lose something."""
-        assert server.disk
         server.kill()
         self._lives[server.name] += 1
+        if not server.disk:
+            return []
         with self._world.unguarded():
             self._remains[server.name] = self._data_of(server.name, "after")
             return server.disk.after_crash(self._remains[server.name], loses_power)
@@ -101,7 +102,10 @@ class Cluster:
             remains.rename(data)
         return data
 
-    def _start(self, lane: str) -> None:
+    def start(self, lane: str) -> None:
+        """Start a server, unless it runs."""
+        if lane in self.servers and not self.servers[lane].is_dead:
+            return
         arguments = self._form.format(id=self.lanes.index(lane)).split()
         data = self._prepare_data(lane) if self._has_disk else None
         if data:

@@ -21,6 +21,7 @@ _TITLES = {
     "R8 of lab 6": "Only a majority of its own term makes a leader",
     "R10 of lab 6": "A term has one leader",
     "R2 of lab 6b": "A write that has returned True is committed",
+    "R4 of lab 6b": "A leader counts copies only in its own term",
     "R5 of lab 6b": "Servers apply the committed entries",
     "R6 of lab 6b": "Reads return what was written",
     "R7 of lab 6b": "A follower checks the previous entry",

@@ -1,5 +1,7 @@
 """A student's lab, made ready to be simulated. Their own folder is only read."""
 
+import os
+import re
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -7,10 +9,12 @@ from labtools.author import sources
 from labtools.grading.checks.lab06.programs.habits import SERVER
 from labtools.grading.checks.lab06.programs.server import APPEND, VOTE, configure
 from labtools.grading.common.jobs import Findings
+from labtools.grading.harness.protos import Services
 from labtools.grading.runner import stray_imports
 from labtools.grading.runner.judge import compile_protos
 from labtools.launcher import lab_folder
-from labtools.rules.raft import task_of
+from labtools.rules.raft import Task, task_of
+from labtools.simulation.workers import HANG
 
 SIZES = 3, 5
 FIRST_PORT = 21600  # of server 0; no program is likely to have it built in
@@ -27,6 +31,22 @@ class Lab:
     protos: dict  # for `Services`
     rpcs: dict[str, str]  # the task's name for each RPC, by its full name
     forms: list[str]  # the arguments that the server may take, the task's first
+
+    def task(self, services: Services) -> Task:
+        named = [method for method in services.methods if method.full_name in self.rpcs]
+        return Task(self.name, {method: self.rpcs[method.full_name] for method in named})
+
+    def why_ended(self, stack: str) -> str:
+        """Return a line about a worker that has ended, from the stack trace that it has left."""
+        if not stack:
+            return "Python has crashed while it ran the program"
+        frames = re.findall(r'File "(.*)", line (\d+)', stack)
+        own = (
+            f"{Path(file).relative_to(self.home).as_posix()}:{line}"
+            for file, line in frames
+            if file.startswith(f"{self.home}{os.sep}")
+        )
+        return f"{next(own, self.script)} has not returned for {HANG:g} s of real time"
 
 
 @dataclass(frozen=True)

@@ -50,7 +50,7 @@ class Links:
         self._faults = faults
         self._mix = mix
         self._salt = zlib.crc32(faults.chance.digest("latency"))
-        self._cuts: list[Cut] = []
+        self.cuts: list[Cut] = []
         self._holds: dict[str, _Hold] = {}
         self._decided: set[str] = set()  # the keys of packets that are held, or never will be
         self._first_candidates: dict[int, str] = {}  # by term
@@ -59,16 +59,16 @@ class Links:
     def cut(self, fault: Fault, lanes: list[str], when: str = "") -> Cut:
         companions = "".join(f", together with {lane}" for lane in lanes[1:])
         fault.text = f"{lanes[0]} is cut off {when}".strip() + companions
-        self._cuts.append(Cut(lanes, fault))
-        return self._cuts[-1]
+        self.cuts.append(Cut(lanes, fault))
+        return self.cuts[-1]
 
     def heal(self, cut: Cut) -> None:
-        if cut in self._cuts:
-            self._cuts.remove(cut)
+        if cut in self.cuts:
+            self.cuts.remove(cut)
             cut.fault.text += f", until {self._world.scheduler.now:.3f} s"
 
     def heal_all(self) -> None:
-        for cut in list(self._cuts):
+        for cut in list(self.cuts):
             self.heal(cut)
 
     def carry(self, packet: Packet, call: Call) -> bool:
@@ -98,7 +98,7 @@ class Links:
 
     def _is_cut(self, call: Call) -> bool:
         return call.sender != CLIENT and any(
-            (call.sender in cut.lanes) != (call.receiver in cut.lanes) for cut in self._cuts
+            (call.sender in cut.lanes) != (call.receiver in cut.lanes) for cut in self.cuts
         )
 
     def _loses(self, call: Call, is_reply: bool, occasion: str) -> bool:

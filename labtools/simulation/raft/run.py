@@ -29,7 +29,7 @@ from labtools.simulation.world import World
 
 # What a handler raises if it comes before the variables that it needs.
 _NOT_READY = AttributeError, KeyError, NameError, TypeError
-_SLICE = 0.1  # s between two looks at the whole cluster
+SLICE = 0.1  # s between two looks at the whole cluster
 _MOST_STEPS = 2_000_000  # of the scheduler; a usual run takes a few thousand
 
 
@@ -70,7 +70,7 @@ class Run(Observer, Router):
             self.world, self.faults, plan.mix.size, plan.habits.form, has_disk, self._prepare
         )
         self._program = program
-        self._links = Links(self.world, self.faults, plan.mix)
+        self.links = Links(self.world, self.faults, plan.mix)
         self._clients = Clients(self.world, self.cluster, methods, has_disk, self._see_write)
         self._attacks = Attacks(
             self.scheduler,
@@ -79,7 +79,7 @@ class Run(Observer, Router):
             plan.mix,
             task.lab,
             self.cluster,
-            self._links,
+            self.links,
             self._clients,
         )
         self._recovery = Recovery(
@@ -88,7 +88,7 @@ class Run(Observer, Router):
         self._ready: set[Process] = set()  # that have answered a peer, or have led
         self._early_exceptions: dict[Process, Finding] = {}  # the first of each, before that
         self._unwritten: set[str] = set()  # RPCs
-        self._own_error: Exception | None = None
+        self.own_error: Exception | None = None
         self._has_begun = False
 
     def play(
@@ -98,11 +98,11 @@ class Run(Observer, Router):
         with self.world.entered():
             while not self.scheduler.is_stopped and self.scheduler.now < until:
                 on_slice()
-                self.scheduler.run(self.scheduler.now + _SLICE)
+                self.scheduler.run(self.scheduler.now + SLICE)
                 if not self.scheduler.is_stopped:
                     self._look()
-        if self._own_error:
-            raise self._own_error
+        if self.own_error:
+            raise self.own_error
 
     def remarks(self) -> list[str]:
         """Say what this run could not judge."""
@@ -125,20 +125,24 @@ class Run(Observer, Router):
 
     def _end_faults(self) -> None:
         self.faults.are_over = True
-        self._links.heal_all()
+        self.links.heal_all()
         self._recovery.begin()
 
     def _look(self) -> None:
-        for process, early in self._early_exceptions.items():
-            is_alive = not process.is_dead
-            if is_alive and process not in self._ready and self.scheduler.now > early.time + HANG:
-                self._find(early)
+        self._look_at_starts()
         if finding := self._recovery.look():
             self._find(finding)
         elif self._recovery.is_over:
             self.scheduler.stop()
         elif self.scheduler.steps > _MOST_STEPS:
             self._give_up()
+
+    def _look_at_starts(self) -> None:
+        """An exception in a server that is starting counts if the server never gets ready."""
+        for process, early in self._early_exceptions.items():
+            is_alive = not process.is_dead
+            if is_alive and process not in self._ready and self.scheduler.now > early.time + HANG:
+                self._find(early)
 
     def _give_up(self) -> None:
         tasks = [task for server in self.cluster.servers.values() for task in server.tasks]
@@ -168,19 +172,20 @@ class Run(Observer, Router):
             return
         if task.process.name not in self.cluster.lanes:
             raise RuntimeError("a simulated client has failed") from error
-        if gap := findings.gap_behind(error, self._program):
+        program = task.process.program
+        if gap := findings.gap_behind(error, program):
             self._refuse(gap)
         elif task.serves and isinstance(error, NotImplementedError):
             self._unwritten.add(task.serves.method)
-        elif not findings.is_harmless(task, error, is_fatal, self._program):
+        elif not findings.is_harmless(task, error, is_fatal, program):
             self._blame(task, error)
-        elif is_fatal and (trace := self._program.trace(error.__traceback__)):
+        elif is_fatal and (trace := program.trace(error.__traceback__)):
             self._recovery.endings.append((findings.name_of(error), trace[-1]))
 
     def _blame(self, task: Task, error: BaseException) -> None:
         rpcs = task.serves, task.last_call
         calls = [self.calls.of[rpc] for rpc in rpcs if rpc in self.calls.of]
-        finding = findings.of_exception(task, error, self._program, calls)
+        finding = findings.of_exception(task, error, task.process.program, calls)
         if task.serves and task.process not in self._ready and isinstance(error, _NOT_READY):
             # Some servers listen before they are ready, and until then their calls fail.
             self._early_exceptions.setdefault(task.process, finding)
@@ -188,18 +193,20 @@ class Run(Observer, Router):
             self._find(finding)
 
     def exited(self, process: Process, place: Place | None) -> None:
-        self._find(findings.of_exit(process.name, place, self._program))
+        self._find(findings.of_exit(process.name, place, process.program))
 
     # What the processes do
 
     def _prepare(self, process: Process, is_restart: bool) -> None:
-        for statement in self._attacks.deadly:
-            process.watch(statement)
+        if process.program is self._program:  # The faults name its statements, not an edit's.
+            for statement in self._attacks.deadly:
+                process.watch(statement)
         if is_restart:
             self.judge.restart(process.name, self.scheduler.now)
 
     def listens(self, process: Process) -> None:
-        self.pauses.begin(process)  # An earlier pause would only be a later start.
+        if process.program is self._program:
+            self.pauses.begin(process)  # An earlier pause would only be a later start.
 
     def statement(self, task: Task, statement: Statement) -> None:
         if pause := self.pauses.draw(task, statement):
@@ -212,7 +219,7 @@ class Run(Observer, Router):
         try:
             self._route(network, packet)
         except Exception as error:  # It is ours, so the program must not get it, or the blame.
-            self._own_error = error
+            self.own_error = error
             self.scheduler.stop()
 
     def _route(self, network: Network, packet: Packet) -> None:
@@ -222,7 +229,7 @@ class Run(Observer, Router):
             return
         if packet.outcome is None:
             self._see_request(call)
-        if not self._links.carry(packet, call):
+        if not self.links.carry(packet, call):
             self.lose(packet, call)
         if packet.outcome and call.answered:
             self._see_reply(call)

@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import TypeVar
 
 from labtools.grading.harness.protos import Services
-from labtools.rules.raft import Task
 from labtools.simulation import debugger
 from labtools.simulation.chance import Seed
 from labtools.simulation.disk import Descriptors
@@ -46,14 +45,13 @@ class Runner:
     def __init__(self, lab: Lab, folder: Path, watchdog: Watchdog) -> None:
         copy = lab.copies[SIZES[0]]
         services = Services(lab.protos)
-        named = [method for method in services.methods if method.full_name in lab.rpcs]
         self._lab = lab
         self._folder = folder.resolve()
         self._watchdog = watchdog
         self._descriptors = Descriptors()  # of the last run
         self._changed: set[Path] = set()  # copies that a run has written into
         self._program = Program(copy, sorted(copy.rglob("*.py")), lab.script, lab.home)
-        self._task = Task(lab.name, {method: lab.rpcs[method.full_name] for method in named})
+        self._task = lab.task(services)
         self._methods = methods_of(services.methods, self._task)
 
     def rehearse(self) -> Habits | str:
@@ -85,6 +83,13 @@ class Runner:
     def _played(
         self, kind: Callable[..., _Run], plan: Plan, until: float = float("inf")
     ) -> Iterator[_Run]:
+        with self._prepared(kind, plan) as run:
+            run.play(until, self._watchdog.feed)
+            yield run
+
+    @contextlib.contextmanager
+    def _prepared(self, kind: Callable[..., _Run], plan: Plan) -> Iterator[_Run]:
+        """A context with a run that has not begun, in a clean copy of the folder."""
         gc.collect()  # This closes the files of the last run.
         self._descriptors.close()
         folder = self._folder / f"servers-{plan.mix.size}"
@@ -95,10 +100,9 @@ class Runner:
         self._changed.discard(folder)
         run = kind(self._program, folder, self._task, self._methods, plan)
         self._descriptors = run.world.descriptors
-        run.play(until, self._watchdog.feed)
+        yield run
         if run.world.has_changed_folder:
             self._changed.add(folder)
-        yield run
 
 
 def _result_of(run: Run, plan: Plan) -> Result:

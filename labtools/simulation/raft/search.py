@@ -10,7 +10,7 @@ from operator import methodcaller
 from labtools.simulation import shrinking
 from labtools.simulation.chance import Seed
 from labtools.simulation.raft.lab import Habits
-from labtools.simulation.raft.mix import mix_of
+from labtools.simulation.raft.mix import Mix, mix_of
 from labtools.simulation.raft.run import Plan
 from labtools.simulation.raft.runner import Result, Runner
 from labtools.simulation.workers import Workers
@@ -49,6 +49,10 @@ class Search:
 
     def plan(self, seed: Seed, allowed: list[str] | None = None) -> Plan:
         return Plan(seed, mix_of(seed, self._lab, self._habits.sizes), self._habits, allowed)
+
+    def calm_plan(self) -> Plan:
+        """Return the plan of three servers without any fault."""
+        return Plan(Seed(0), Mix(), self._habits)
 
     def find(self, seconds: float, on_progress: Callable[[], None]) -> Result | None:
         """Play the seeds from 1 on, until one has a finding or the time is over."""

@@ -1,11 +1,14 @@
 // Follows the run, and sends what the buttons ask for. session.py draws everything; its templates
 // escape what the programs print and send. URLs are relative, for a tunnel with a path prefix.
 
+import { enableSteps, showPlace } from "./steps.js";
+
 const INTERVAL = 200; // ms between two requests for what has changed
 const ZOOM_STEP = 1.2;
 const $ = (id) => document.getElementById(id);
 const timeline = $("timeline");
 const rows = $("rows");
+const isStepped = Boolean($("steps")); // The cluster is simulated, and only the user moves its time.
 
 const shown = {}; // the HTML of each part
 const chosen = {}; // the value of each select that the user has changed
@@ -16,6 +19,7 @@ let isPaused = false;
 let run; // It changes when the command is started again.
 let lastTop = 0; // how far down the page has scrolled by itself
 let zoom = 1;
+let lastTurn = Promise.resolve();
 
 async function ask(action, request) {
   const response = await fetch(`do/${action}`, { method: "POST", body: JSON.stringify(request) });
@@ -24,7 +28,15 @@ async function ask(action, request) {
   return answer;
 }
 
+// Run the requests of a simulated cluster in their order, so that no older view replaces a newer one.
+function inTurn(work) {
+  const turn = lastTurn.then(work);
+  lastTurn = turn.catch(() => {});
+  return turn;
+}
+
 function setPaused(value) {
+  if (isStepped) return;
   isPaused = value;
   lastTop = 0;
   if (!value) $("stopped").hidden = true;
@@ -63,11 +75,21 @@ function drawRows(view) {
   lastTop = timeline.scrollTop;
 }
 
+function drawStep(view) {
+  version = view.version;
+  showPlace(view.index, view.count);
+  if ($("reply")) $("reply").textContent = view.reply;
+  if (shown.rows === view.rows) return;
+  rows.innerHTML = shown.rows = view.rows;
+  timeline.scrollTop = timeline.scrollHeight;
+}
+
 async function refresh() {
   const view = await ask("view", isPaused ? {} : { version });
   if ((run ??= view.run) !== view.run) return location.reload();
   drawParts(view.parts);
   if (isPaused || !("rows" in view)) return;
+  if (isStepped) return drawStep(view);
   drawRows(view);
   if (view.findings > findings) {
     setPaused(true);
@@ -78,25 +100,35 @@ async function refresh() {
 }
 
 async function follow() {
-  const isOver = await refresh().then(() => false, () => true);
+  const isOver = await inTurn(refresh).then(() => false, () => true);
   $("lost").hidden = !isOver;
   document.body.classList.toggle("is-over", isOver);
   setTimeout(follow, INTERVAL);
 }
 
+// Return the answer, or null after an error.
 async function act(action, request) {
   try {
     $("status").textContent = "";
-    await ask(action, request);
+    return await ask(action, request);
   } catch (error) {
     $("status").textContent = error.message;
+    return null;
   }
+}
+
+function actAndShow(action, request) {
+  return inTurn(async () => {
+    const answer = await act(action, request);
+    await refresh().catch(() => {}); // `follow` tells that the run has ended.
+    return answer;
+  });
 }
 
 // Return the page as a file, for a run that can no longer be asked for one.
 function copyOfPage() {
   const copy = document.documentElement.cloneNode(true);
-  const live = "script, button, #lost, #status, #stopped, #ends, #network, #request, #earlier";
+  const live = "script, button, #lost, #status, #stopped, #ends, #network, #request, #earlier, #speed, #slider";
   for (const element of copy.querySelectorAll(live)) element.remove();
   return `<!DOCTYPE html>\n${copy.outerHTML}`;
 }
@@ -121,6 +153,10 @@ async function send(event) {
   setPaused(false);
   const fields = Object.fromEntries(new FormData($("request")));
   const request = { lane: $("target").value, method: $("method").value, fields };
+  if (isStepped) {
+    document.activeElement.blur(); // The keys are for time again.
+    return actAndShow("send", request);
+  }
   // The next request removes this text, so a late reply cannot be taken for its own.
   const text = new Text("waiting…");
   $("reply").replaceChildren(text);
@@ -139,7 +175,7 @@ document.onclick = ({ target }) => {
   const { action, ...request } = target.dataset;
   if (!action) return;
   const link = { one: $("one")?.value, other: $("other")?.value, amount: $(action)?.valueAsNumber };
-  act(action, { ...link, ...request });
+  (isStepped ? actAndShow : act)(action, { ...link, ...request });
   setPaused(false);
 };
 $("save").onclick = async () => {
@@ -147,7 +183,13 @@ $("save").onclick = async () => {
   const href = URL.createObjectURL(new Blob([html], { type: "text/html" }));
   Object.assign(document.createElement("a"), { href, download: $("save").dataset.name }).click();
 };
-$("pause").onclick = () => setPaused(!isPaused);
+if (isStepped) {
+  const pause = enableSteps((move) => actAndShow("go", move).then((answer) => answer && !answer.stops));
+  // A message or a row that is being aimed at must not move away.
+  for (const part of [$("flights"), rows]) part.addEventListener("pointerdown", pause);
+} else {
+  $("pause").onclick = () => setPaused(!isPaused);
+}
 $("smaller").onclick = () => setZoom(1 / ZOOM_STEP);
 $("larger").onclick = () => setZoom(ZOOM_STEP);
 // A row that is being read must not move away.

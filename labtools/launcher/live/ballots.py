@@ -1,0 +1,63 @@
+"""Who has voted for whom, as far as the calls show, and whether that has split a vote."""
+
+from collections.abc import Collection
+
+from labtools.author import Call
+from labtools.grading.checks.lab06.programs.runs import Sent
+
+_TERMS = 10  # the latest, that are kept
+
+
+class Ballots:
+    def __init__(self, size: int) -> None:
+        self._size = size
+        self._votes: dict[int, dict[str, str]] = {}  # by term and voter: the candidate
+        self._grants: dict[int, list[Call]] = {}  # by term
+        self._led = 0  # the last term that has had a leader
+
+    def see_leader(self, term: int) -> None:
+        self._led = max(self._led, term)
+
+    def see_request(self, vote: Sent) -> None:
+        """Take a RequestVote that has begun or ended."""
+        call = vote.call
+        votes = self._votes.setdefault(vote.term, {})
+        grants = self._grants.setdefault(vote.term, [])
+        votes.setdefault(call.sender, call.sender)
+        if vote.result:
+            votes.setdefault(call.receiver, call.sender)
+            grants.append(call)
+        if len(self._votes) > _TERMS:
+            oldest = min(self._votes)
+            del self._votes[oldest]
+            del self._grants[oldest]
+
+    def vote_of(self, lane: str, term: int) -> str:
+        return self._votes.get(term, {}).get(lane, "")
+
+    def votes_for(self, candidate: str, term: int) -> tuple[str, ...]:
+        """Return the servers whose votes have reached a candidate, with its own."""
+        grants = (call for call in self._grants.get(term, ()) if call.sender == candidate)
+        return tuple(sorted({candidate, *(call.receiver for call in grants if call.returned)}))
+
+    def split(self, down: Collection[str]) -> str:
+        """Describe the last split vote since there was a leader, if there is one.
+
+        Args:
+            down: the servers that cannot vote.
+        """
+        terms = sorted(self._votes, reverse=True)
+        majority = self._size // 2 + 1
+        for term in (term for term in terms if term > self._led):
+            votes = self._votes[term]
+            chosen = list(votes.values())
+            counts = {candidate: chosen.count(candidate) for candidate in sorted(set(chosen))}
+            is_over = term < terms[0]
+            undecided = 0 if is_over else self._size - len({*votes, *down})
+            if len(counts) > 1 and max(counts.values()) + undecided < majority:
+                shares = ", ".join(f"{lane} has {count}" for lane, count in counts.items())
+                return (
+                    f"Split vote in term {term}: a leader needs {majority} of {self._size} votes,"
+                    f" but {shares}. Raft allows this: a timer runs out, and a new term begins."
+                )
+        return ""

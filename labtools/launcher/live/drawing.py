@@ -1,0 +1,75 @@
+"""Draw the page with the templates of the reports, and serve it."""
+
+import contextlib
+import functools
+import threading
+import time
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import Any
+
+import jinja2
+
+from labtools.author import HOST
+from labtools.grading.harness.pictures import as_json
+from labtools.grading.reports import pages, words
+from labtools.launcher.live import web_server
+
+PARTS = "heads", "findings", "verdict", "state", "programs", "ends", "faults", "targets"
+STEPPED_PARTS = "clock", "story", "count", "flights", "changes", "variables"
+_FOLDER = Path(__file__).with_name("page")
+
+
+@functools.cache
+def _templates() -> jinja2.Environment:
+    reports = pages.environment()
+    assert reports.loader
+    loader = jinja2.ChoiceLoader([jinja2.FileSystemLoader(_FOLDER), reports.loader])
+    templates = reports.overlay(loader=loader, auto_reload=False)
+    templates.globals["as_json"] = as_json
+    return templates
+
+
+class Page:
+    """A run as the templates in page/ see it. A subclass has what they ask of `run`."""
+
+    is_stepped = False  # The user moves its time.
+    is_live = True  # Its parts have buttons.
+
+    def __init__(self, title: str) -> None:
+        self.title = title
+        self.file_name = f"{title}-run.html"
+
+    def part(self, name: str, *arguments: object) -> str:
+        """Return the HTML of a macro of panels.html, or of steps.html."""
+        file = "steps.html" if name in STEPPED_PARTS else "panels.html"
+        return vars(_templates().get_template(file).module)[name](self, *arguments)
+
+    def parts(self, names: Iterable[str]) -> dict[str, str]:
+        return {name: words.plain(self.part(name)) for name in names}
+
+    def html(self, is_live: bool, **values: object) -> str:
+        """Return the page that follows the run, or else a file with the run so far."""
+        template = _templates().get_template("live.html")
+        return words.plain(template.render(values, run=self, is_live=is_live, now=time.time()))
+
+
+@contextlib.contextmanager
+def served(page: Page, actions: dict[str, Any], port: int) -> Iterator[str]:
+    """A context in which a page is served, on this port if it is free. It yields the address."""
+    try:
+        server = web_server.Server(port, _FOLDER, web_server.Feed(keep=1), actions)
+    except OSError:
+        server = web_server.Server(0, _FOLDER, web_server.Feed(keep=1), actions)
+    scripts = {path: server.files[path] for path in ("/live.js", "/steps.js")}
+    server.files = {"/": (".html", page.html(is_live=True).encode()), **scripts}
+    # The diagrams place their rows with style attributes. Scripts still come from here alone.
+    policy = server.headers["Content-Security-Policy"]
+    policy = policy.replace("style-src 'self'", "style-src 'unsafe-inline'")
+    server.headers["Content-Security-Policy"] = policy
+    with server:
+        threading.Thread(target=server.serve_forever, args=[0.1], daemon=True).start()
+        try:
+            yield f"http://{HOST}:{server.port}"
+        finally:
+            server.shutdown()

@@ -1,0 +1,46 @@
+// Steps through the saved file of a simulated cluster. It follows steps.js in the same script.
+
+const SHOWN_STEPS = 200; // whose rows are on the page
+const { texts, steps, shown: firstIndex } = JSON.parse(document.getElementById("record").textContent);
+let index = firstIndex;
+let time = steps[index].time;
+
+function show(newIndex) {
+  index = Math.min(Math.max(newIndex, 0), steps.length - 1);
+  const step = steps[index];
+  time = step.time;
+  for (const [id, text] of Object.entries(step.parts)) document.getElementById(id).innerHTML = texts[text];
+  const earlier = steps.slice(Math.max(index - SHOWN_STEPS, 0), index);
+  const past = earlier.map((each) => texts[each.skipped] + texts[each.rows]).join("") + texts[step.skipped];
+  document.getElementById("rows").innerHTML = `${past}<div class="latest">${texts[step.rows]}</div>`;
+  const timeline = document.getElementById("timeline");
+  timeline.scrollTop = timeline.scrollHeight;
+  showPlace(index, steps.length);
+}
+
+function stepBy(direction, skips) {
+  let next = index + direction;
+  while (skips && steps[next]?.isIdle) next += direction;
+  show(next);
+}
+
+// Return whether the run may play on.
+function playFor(seconds) {
+  const until = time + seconds;
+  const known = steps[index].findings;
+  let next = index;
+  while (steps[next + 1]?.time <= until && steps[next].findings === known) next++;
+  if (next > index) show(next);
+  if (steps[index].findings > known || index === steps.length - 1) return false;
+  time = until;
+  document.getElementById("clock").textContent = `${time.toFixed(3)} s`;
+  return true;
+}
+
+enableSteps(async (move) => {
+  if ("seconds" in move) return playFor(move.seconds);
+  if ("index" in move) show(move.index);
+  else if (move.to === "start") show(firstIndex);
+  else stepBy(move.to === "next" ? 1 : -1, move.skips);
+});
+show(index);

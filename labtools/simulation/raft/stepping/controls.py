@@ -1,0 +1,160 @@
+"""What the user can do to a run.
+
+An action takes no time. The server that it concerns runs alone, on its own clock, while all others
+stand still. So no other timer runs out, and no other message arrives.
+"""
+
+from functools import partial
+from pathlib import Path
+
+from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
+from labtools.grading.reports.words import counted
+from labtools.launcher.live.faults import Disturbance
+from labtools.launcher.live.request_form import TIMEOUT
+from labtools.rules.batch import CLIENT
+from labtools.simulation.network import Rpc
+from labtools.simulation.process import Process
+from labtools.simulation.raft.calls import brief
+from labtools.simulation.raft.stepping import story
+from labtools.simulation.raft.stepping.flights import Message
+from labtools.simulation.raft.stepping.frames import Action, Impossible
+from labtools.simulation.raft.stepping.run import SteppedRun
+
+_LONGEST_TIMER = 10.0  # s that "Time out" waits; some programs sleep for seconds at their start
+_MOST_AT_ONCE = 200  # messages that "Deliver all" delivers, as some servers never come to rest
+
+
+class Controls:
+    """An action raises Impossible before it has changed anything, or not at all."""
+
+    def __init__(self, run: SteppedRun) -> None:
+        self.reply = ""  # the last news of the user's requests
+        self._run = run
+        self._flights = run.flights
+        self._note = run.story.note
+
+    def do(self, action: Action) -> None:
+        """Run an action as a step."""
+        self._run.story.begin_step()
+        self._run.scheduler.tick()
+        getattr(self, action.name)(*action.arguments)
+        self._run.is_touched = True
+        self._run.catch_up()
+
+    def deliver(self, number: int) -> None:
+        message = self._flights.find(number)
+        self._flights.deliver(message)
+        is_awaited = not message.is_reply and message.call.name in (VOTE, APPEND)
+        self._run.let_react(message.receiver, message.call if is_awaited else None)
+
+    def deliver_all(self) -> None:
+        """Deliver the messages that the user does not hold, and all that these cause."""
+        count = 0
+        while count < _MOST_AT_ONCE and (message := self._flights.first_free()):
+            self.deliver(message.number)
+            count += 1
+        if not count:
+            raise Impossible("there is nothing to deliver")
+        self._run.story.summary = f"you deliver {counted(count, 'message')}"
+
+    def drop(self, number: int) -> None:
+        self._flights.drop(self._flights.find(number))
+
+    def hold(self, number: int) -> None:
+        message = self._flights.find(number)
+        self._flights.hold(message)
+        self._note("fault", "", f"you hold {_in_words(message)}")
+
+    def release(self, number: int) -> None:
+        message = self._flights.find(number)
+        self._flights.release(message)
+        self._note("fault", "", f"you release {_in_words(message)}")
+
+    def time_out(self, lane: str) -> None:
+        """Put a server's clock forward until it acts. So this works with any kind of timer."""
+        process = self._running(lane)
+        role = self._run.states.role_of(lane)
+        timer = "heartbeat timer" if self._run.states.view(lane).role == "leader" else "timer"
+        self._note("fault", "", f"you let the {timer} of {lane} run out")
+        began = process.now
+        seen = len(self._run.story.events)
+        has_acted = False
+        while not has_acted and self._run.hurry(process, began + _LONGEST_TIMER - process.now):
+            has_acted = any(map(_shows_a_timeout, self._run.story.events[seen:]))
+            has_acted |= self._run.states.role_of(lane) not in (role, "candidate")
+            seen = len(self._run.story.events)
+        if has_acted:
+            self._run.let_react(lane)
+        else:
+            self._note("fact", lane, "has no timer that makes it act")
+
+    def kill(self, lane: str) -> None:
+        process = self._running(lane)
+        self._note("fault", lane, "is killed")
+        self._run.cluster.kill(process)
+        self._run.let_react(lane)
+
+    def restart(self, lane: str, code: Path) -> None:
+        """Start a server again, with the Python files of this folder."""
+        if lane in self._run.cluster.servers and not self._run.cluster.servers[lane].is_dead:
+            raise Impossible(f"{lane} is running")
+        self._run.world.program = self._run.world.program.edited(code)
+        self._run.cluster.start(lane)
+        self._run.let_react(lane)
+
+    def disturb(self, disturbance: Disturbance) -> None:
+        self._flights.disturbances[disturbance.text] = disturbance
+        self._note("fault", "", disturbance.text)
+
+    def heal(self, text: str) -> None:
+        """End the fault with this description; without one, all."""
+        for healed in [fault for fault in self._run.fault_texts() if text in ("", fault)]:
+            self._flights.disturbances.pop(healed, None)
+            for cut in [cut for cut in self._run.links.cuts if cut.fault.text == healed]:
+                self._run.links.heal(cut)
+            self._note("fault", "", f"healed: {healed}")
+
+    def send(self, lane: str, path: str, data: bytes) -> None:
+        """Make a client's call, which meets no fault and takes no time on its way."""
+        self._running(lane)
+        rpc = Rpc(self._run.user, self._run.cluster.port_of(lane), path, data, TIMEOUT)
+        rpc.on_end.append(partial(self._see_outcome, rpc))
+        self._run.world.network.send(rpc)
+        if not rpc.outcome:
+            self.reply = f"{self._asked(rpc)}: waiting…"
+        self._run.let_react(lane)
+
+    def _see_outcome(self, rpc: Rpc) -> None:
+        assert rpc.outcome
+        call = self._run.calls.of[rpc]
+        if not call.done:
+            self._note("fact", CLIENT, f"gives up its {rpc.method} after {TIMEOUT:g} s")
+        answer = f"failed: {rpc.outcome.code.name} {rpc.outcome.details}"
+        if call.reply and call.returned:
+            answer = brief(call.reply) or "an empty reply"
+        self.reply = f"{self._asked(rpc)}: {answer}"
+
+    def _asked(self, rpc: Rpc) -> str:
+        """Name a request, since several may wait at once."""
+        call = self._run.calls.of[rpc]
+        values = (str(value) for _, value in call.requests[0].ListFields())
+        return f"{rpc.method}({', '.join(values)}) at {call.receiver}"
+
+    def _running(self, lane: str) -> Process:
+        process = self._run.cluster.servers.get(lane)
+        if not process or process.is_dead:
+            raise Impossible(f"{lane} is not running")
+        return process
+
+
+def _shows_a_timeout(event: story.Passage | story.Fact) -> bool:
+    """A new candidate has acted only when it asks for votes. One that gives up sends nothing."""
+    if isinstance(event, story.Passage):
+        return not event.is_reply and event.call.name in (VOTE, APPEND)
+    role = story.ROLE_LINE.search(event.text)
+    return event.kind == "exit" or bool(role and role[1].lower() != "candidate")
+
+
+def _in_words(message: Message) -> str:
+    what = f"{'the reply to ' if message.is_reply else ''}{message.call.method.name}"
+    return f"{what} from {message.sender} to {message.receiver}"

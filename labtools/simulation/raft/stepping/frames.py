@@ -1,0 +1,78 @@
+"""What passes between the worker and the page's server."""
+
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from labtools.grading.reports.diagram import Row
+from labtools.launcher.live.views import LogsView, ServerView, Violation
+
+
+class Impossible(ValueError):
+    """The user asks for what cannot be done now. The text is for the page."""
+
+
+class Position(NamedTuple):
+    """A moment of a run. Several actions of the scheduler may have the same time."""
+
+    time: float
+    steps: int
+
+
+class Action(NamedTuple):
+    """What the user does: a method of `Controls`, and its arguments."""
+
+    name: str
+    arguments: tuple = ()
+
+
+class Move(NamedTuple):
+    position: Position
+    action: Action
+
+
+class MessageView(NamedTuple):
+    """A request or a reply in flight."""
+
+    number: int
+    sender: str
+    receiver: str
+    text: str
+    due: float | None  # None while the user or the seed holds it
+    is_held: bool  # by the user
+    is_cut: bool  # Its link is cut now, so it would be lost.
+
+
+class ChangeView(NamedTuple):
+    lane: str
+    name: str
+    old: str
+    new: str
+    place: str  # as "server.py:12"; empty if it is not known
+    code: str
+
+
+@dataclass(frozen=True)
+class Frame:
+    """A step of a run, and the state after it. Frames share what has not changed."""
+
+    position: Position
+    move: Move | None  # that has caused it; otherwise time has passed
+    is_idle: bool  # It has only repeated a heartbeat.
+    story: list[str]
+    rows: list[Row]
+    changes: list[ChangeView]
+    down: list[str]  # the lanes of the servers that do not run
+    servers: dict[str, ServerView]
+    is_read: bool  # The state of the servers is from their variables.
+    logs: LogsView | None
+    variables: dict[str, dict[str, str]]  # by lane and name
+    messages: list[MessageView]
+    faults: list[str]
+    reply: str  # the last news of the user's requests
+    notes: list[str]
+    findings: dict[str, Violation]
+    end: str  # why the run cannot go on
+
+    @property
+    def time(self) -> float:
+        return self.position.time

@@ -1,0 +1,48 @@
+"""The findings of a run that goes on after them, each with the rows that show it."""
+
+import math
+from dataclasses import replace
+
+from labtools.author import Unsafe
+from labtools.launcher.live.views import Violation
+from labtools.simulation.chance import Faults
+from labtools.simulation.raft import findings
+from labtools.simulation.raft.calls import Call
+from labtools.simulation.raft.findings import Finding
+from labtools.simulation.raft.stepping.story import Story
+from labtools.simulation.scheduler import Scheduler
+
+
+class Verdicts:
+    def __init__(self, story: Story, faults: Faults, scheduler: Scheduler) -> None:
+        self.by_rule: dict[str, Violation] = {}  # It is replaced, never changed: frames share it.
+        self.first_cause = math.inf  # the time of the first event that the first finding needs
+        self._story = story
+        self._faults = faults
+        self._scheduler = scheduler
+        self._new: list[tuple[str, Violation, list[Call]]] = []
+
+    def add_violation(self, requirement: str, failure: Unsafe) -> None:
+        calls = findings.of_violation(requirement, failure).calls
+        self._new.append((requirement, Violation.of(requirement, failure, []), calls))
+
+    def add_finding(self, finding: Finding) -> None:
+        """Take an exception, an exit or a hang."""
+        title = finding.event[:1].upper() + finding.event[1:]
+        violation = Violation(title, finding.expected, finding.seen, [], details=finding.details)
+        self._new.append((finding.rule, violation, finding.calls))
+
+    def catch_up(self) -> None:
+        """Draw the new findings. The rules report one before its last message is in the story."""
+        for rule, violation, calls in self._new:
+            if not self.by_rule:
+                faults = [fault.time for fault in self._faults.happened if fault.text]
+                began = [call.began for call in calls]
+                self.first_cause = min([*faults, *began, self._scheduler.now])
+            if rule in self.by_rule:
+                drawn = self.by_rule[rule].again(violation.seen)
+            else:
+                drawn = replace(violation, rows=self._story.evidence(calls))
+                self._story.note("failure", "", violation.expected, violation.seen)
+            self.by_rule = {**self.by_rule, rule: drawn}
+        self._new.clear()

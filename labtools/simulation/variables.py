@@ -1,0 +1,191 @@
+"""The variables of a running process, by name, with the statement that has last changed each.
+
+They are the globals of its modules, and the attributes of its own objects that these or its gRPC
+servicers refer to. Reading them runs none of the program's code, so it cannot change a run.
+"""
+
+import dataclasses
+import datetime
+import enum
+from collections import deque
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from google.protobuf.message import Message
+
+from labtools.simulation.process import Process
+from labtools.simulation.statements import Statement
+
+_DEPTH = 3  # of objects within objects, and of containers within containers
+_PLAIN = {type(None), bool, int, str, bytes}
+_TIMES = {datetime.datetime, datetime.timedelta}
+_CONTAINERS = {list: "[%s]", deque: "[%s]", tuple: "(%s)", set: "{%s}", frozenset: "{%s}"}
+
+
+class Change(NamedTuple):
+    name: str
+    old: str  # empty for a new variable
+    new: str
+    statement: Statement | None  # if it is known
+
+
+class Variables:
+    """`texts` has each variable as of the last `update`."""
+
+    def __init__(self, process: Process) -> None:
+        self.texts: dict[str, str] = {}
+        self.servicers: list[object] = []
+        self._process = process
+        self._writers: dict[str, Statement] = {}  # since the last update, by what each writes
+        self._assigned: set[str] = set()  # by functions, so these are no constants
+        for statement in process.program.statements:
+            if statement.writes or statement.aliased_writes:
+                process.watch(statement)
+            if statement.function != "the module":
+                self._assigned |= statement.writes
+
+    def see(self, statement: Statement) -> None:
+        """Take a statement that the process is about to run."""
+        for name in statement.aliased_writes:
+            self._writers[f".{name}"] = statement
+        for name in statement.writes:
+            self._writers[name] = statement
+
+    def update(self) -> list[Change]:
+        """Read the variables anew, and return those that have changed."""
+        texts = {}
+        for name, value in self._all():
+            if text := self._describe(value, _DEPTH):
+                texts[name] = text
+        changes = [
+            Change(name, self.texts.get(name, ""), text, self._writer_of(name, text))
+            for name, text in texts.items()
+            if text != self.texts.get(name)
+        ]
+        if changes or len(texts) != len(self.texts):  # Otherwise its users can share the old one.
+            self.texts = texts
+        self._writers.clear()
+        return changes
+
+    def _writer_of(self, name: str, text: str) -> Statement | None:
+        last_name = name.rpartition(".")[2]
+        if writer := self._writers.get(last_name) or self._writers.get(f".{last_name}"):
+            return writer
+        for written, writer in self._writers.items():  # as `next_index` in a list of peers
+            field = written.removeprefix(".")
+            if f"{field}=" in text or f"{field!r}:" in text:
+                return writer
+        return None
+
+    # Names
+
+    def _all(self) -> Iterator[tuple[str, object]]:
+        seen: set[int] = set()
+        taken: set[str] = set()
+        roots = [(type(servicer).__name__, attributes_of(servicer)) for servicer in self.servicers]
+        seen.update(map(id, self.servicers))
+        for name, module in self._process.own_modules.items():
+            if "_pb2" not in name:
+                roots.append((name, vars(module)))
+        for root, members in roots:
+            for name, value in self._members("", members, seen, _DEPTH):
+                yield f"{root}.{name}" if name in taken else name, value
+                taken.add(name)
+
+    def _members(
+        self, prefix: str, members: dict[str, Any], seen: set[int], depth: int
+    ) -> Iterator[tuple[str, object]]:
+        for name, value in members.items():
+            is_constant = name.isupper() and name not in self._assigned
+            if name.startswith("__") or (is_constant and type(value) in (*_PLAIN, float, list)):
+                continue
+            inner = self._namespace(value) if depth else None
+            if inner is None:
+                yield prefix + name, value
+            elif id(value) not in seen:
+                seen.add(id(value))
+                yield from self._members(f"{prefix}{name}.", inner, seen, depth - 1)
+
+    def _namespace(self, value: Any) -> dict[str, Any] | None:
+        """Return the members of a value that only holds other variables."""
+        kind = type(value)
+        if kind in _PLAIN:
+            return None
+        if kind is dict:  # as with `state["term"] += 1`
+            if self._assigned.isdisjoint(key for key in value if type(key) is str):
+                return None
+            is_named = all(type(key) is str and key.isidentifier() for key in value)
+            return value if is_named else None
+        if issubclass(kind, type):
+            is_record = dataclasses.is_dataclass(value) or issubclass(value, enum.Enum | tuple)
+            if is_record or not self._process.defines(value):
+                return None
+            return {name: member for name, member in vars(value).items() if name in self._assigned}
+        is_value = issubclass(kind, (enum.Enum, Message, dict, *_CONTAINERS))
+        return attributes_of(value) if self._process.defines(kind) and not is_value else None
+
+    # Values
+
+    def _describe(self, value: Any, depth: int) -> str:
+        """Return a value as text; an empty one if it is no data, as a lock or a stub is not."""
+        kind = type(value)
+        if kind in _PLAIN or kind is float:
+            return repr(round(value, 4) if kind is float else value)
+        if kind in _TIMES:
+            return str(value)
+        if issubclass(kind, enum.Enum):
+            return str(value._name_)
+        if issubclass(kind, Message):
+            return self._record({field.name: part for field, part in value.ListFields()}, depth)
+        if issubclass(kind, dict):
+            return self._mapping(value, depth)
+        for container in _CONTAINERS:
+            if issubclass(kind, container):
+                return self._container(container, value, depth)
+        if self._process.defines(kind):
+            return self._record(attributes_of(value), depth)
+        if kind.__name__.startswith("Repeated"):  # Protobuf has no public class for such a field.
+            return self._container(list, list(value), depth)
+        return ""
+
+    def _record(self, fields: dict[str, Any], depth: int) -> str:
+        if not depth:
+            return "(...)"
+        texts = {name: self._describe(value, depth - 1) for name, value in fields.items()}
+        return f"({' '.join(f'{name}={text}' for name, text in texts.items() if text)})"
+
+    def _mapping(self, mapping: dict, depth: int) -> str:
+        if not depth:
+            return "{...}"
+        parts = []
+        for key, value in dict.items(mapping):
+            if not (text := self._describe(value, depth - 1)):
+                return ""
+            parts.append(f"{self._describe(key, depth - 1)}: {text}")
+        return f"{{{', '.join(parts)}}}"
+
+    def _container(self, container: Any, items: Any, depth: int) -> str:
+        form = _CONTAINERS[container]
+        if not depth:
+            return form % "..."
+        texts = [self._describe(item, depth - 1) for item in container.__iter__(items)]
+        if texts and not any(texts):
+            return ""
+        if container in (set, frozenset):
+            texts.sort()
+        return form % ", ".join(text or "..." for text in texts)
+
+
+def attributes_of(thing: object) -> dict[str, Any]:
+    """Return the attributes that an object has stored. No property or `__getattr__` is run."""
+    try:
+        return object.__getattribute__(thing, "__dict__")
+    except AttributeError:
+        pass
+    attributes = {}
+    for name in getattr(type(thing), "__slots__", ()):
+        try:
+            attributes[name] = object.__getattribute__(thing, name)
+        except AttributeError:  # The slot is not set yet.
+            continue
+    return attributes
