@@ -50,7 +50,7 @@ class SteppedRun(Run):
         super().__init__(program, folder, task, methods, plan)
         self.has_seed = bool(plan.mix.seconds)
         self.inferred = Servers(plan.mix.size, lambda: self.scheduler.now)
-        self.states = States(self.inferred)
+        self.states = States(self.cluster.lanes, self.inferred)
         self.story = story.Story(self.scheduler, [CLIENT, *self.cluster.lanes], task.lab != "6")
         self.flights = Flights(self.world.network, self, is_paced=not self.has_seed)
         self.verdicts = Verdicts(self.story, self.faults, self.scheduler)
@@ -194,7 +194,8 @@ class SteppedRun(Run):
 
     def exited(self, process: Process, place: Place | None) -> None:
         self.story.note("exit", process.name, "ends")
-        super().exited(process, place)
+        if not self.verdicts.has_news:  # Otherwise its exception tells why.
+            super().exited(process, place)
 
     # The seed's faults, and findings
 

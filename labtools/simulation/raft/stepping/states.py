@@ -21,9 +21,10 @@ _CAPTION = "Logs, by index. Solid: the server has committed the entry. Dashed: n
 
 
 class States:
-    def __init__(self, inferred: Servers) -> None:
+    def __init__(self, lanes: list[str], inferred: Servers) -> None:
         self.variables: dict[str, Variables] = {}  # of each lane's latest process
         self._processes: dict[str, Process] = {}
+        self._lanes = lanes
         self._inferred = inferred
 
     def add(self, process: Process) -> None:
@@ -81,11 +82,11 @@ class States:
         return monotonic - UPTIME - process.clock_lead
 
     def logs(self) -> LogsView | None:
-        logs = {}
-        for lane in sorted(self.variables):
-            if log := _log_in(self._starter_of(lane)):
-                logs[lane] = log
-        return side_by_side(logs, _SHOWN, _CAPTION, "") if logs else self._inferred.logs(_SHOWN)
+        logs = {lane: _log_in(self._starter_of(lane)) for lane in self._lanes}
+        if not any(logs.values()):
+            return self._inferred.logs(_SHOWN)
+        rows = {lane: log or LogView({}, 0) for lane, log in logs.items()}
+        return side_by_side(rows, _SHOWN, _CAPTION, blank="")
 
 
 def _log_in(own: dict[str, Any]) -> LogView | None:

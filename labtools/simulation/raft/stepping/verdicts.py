@@ -22,6 +22,10 @@ class Verdicts:
         self._scheduler = scheduler
         self._new: list[tuple[str, Violation, list[Call]]] = []
 
+    @property
+    def has_news(self) -> bool:
+        return bool(self._new)
+
     def add_violation(self, requirement: str, failure: Unsafe) -> None:
         calls = findings.of_violation(requirement, failure).calls
         self._new.append((requirement, Violation.of(requirement, failure, []), calls))
