@@ -20,6 +20,8 @@ from tests.grading.zoo.specimens import plant, read
 from tests.lab05.page import Page
 from tests.lab05.ring import Ring
 from tests.lab06.cluster import Cluster
+from tests.simulation.planted import CASES, planted
+from tests.simulation.stepped import FIGURE_8, stepping
 from tests.support.chromium import browsing, look
 from tests.tools.watched import VOTES_TWICE, plain, watching
 
@@ -97,6 +99,19 @@ def watched(spawn, folder: Path, browser) -> bytes:
         return clip(browser, "body")
 
 
+def stepped(spawn, folder: Path, browser) -> bytes:
+    """Return the page of `labs simulate --watch` as a write is lost by Figure 8."""
+    with stepping(spawn) as step:
+        run = step(planted(folder, CASES["l6b-figure-8"]).rename(folder / "lab6b"))
+        run.perform(FIGURE_8[:-1])
+        while not run.text("findings"):
+            run.do("deliver", message=run.messages()[0])
+        look(browser, 1366, 768)
+        browser.get(run.url)
+        wait_until(lambda: browser.find_elements("css selector", "#rows .failure"))
+        return clip(browser, "body")
+
+
 # --- Smaller files: a palette instead of 24 bits for each pixel ---
 
 
@@ -153,6 +168,7 @@ PICTURES: dict[str, Callable] = {
     "lab06_raft/watch.png": raft,
     "docs/cause.png": cause,
     "docs/watch.png": watched,
+    "docs/steps.png": stepped,
 }
 
 

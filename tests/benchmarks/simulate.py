@@ -1,11 +1,13 @@
 """`labs simulate` on the plain solutions, beside the same servers in real time.
 
 One worker plays the first seeds of a search, with all their faults and with the judges. The real
-servers have no fault, no client and no judge.
+servers have no fault, no client and no judge. The steps of `--watch` are timed as the page makes
+them: a request that moves, and one for the new view.
 """
 
 import contextlib
 import functools
+import statistics
 import time
 from collections.abc import Iterator
 
@@ -13,7 +15,7 @@ import psutil
 
 from labtools.catalog import plain_folder
 from labtools.common.ports import free_port
-from labtools.common.processes import running
+from labtools.common.processes import running, spawning
 from labtools.simulation.chance import Seed
 from labtools.simulation.raft.lab import prepare
 from labtools.simulation.raft.runner import Runner
@@ -21,11 +23,19 @@ from labtools.simulation.raft.search import Search
 from labtools.simulation.workers import Workers
 from tests.benchmarks.measure import Goal, Row, one_core
 from tests.benchmarks.processes import folder
+from tests.simulation.stepped import stepping
 from tests.support.plain import compiled
 
 GOALS = {"6": 50, "6b": 30, "6c": None}  # virtual seconds in a second
 SEEDS = 100
 REAL_TIME = 5  # s
+MINUTE = 60  # virtual s before the steps
+LONGEST_STEP = 200  # ms
+MOVES = {
+    "a step forward": {"to": "next"},
+    "a step back": {"to": "back"},
+    "a skip of idle heartbeats": {"to": "next", "skips": True},
+}
 
 
 def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
@@ -45,6 +55,44 @@ def rows(stack: contextlib.ExitStack) -> Iterator[Row]:
     }
     goals = [Goal(f"after {SEEDS} seeds", 1.05)]
     yield Row("simulate", "memory of a worker for lab 6c", "MB", "lower", contestants, goals, 1)
+    goal = f"goal of {LONGEST_STEP}"
+    for what, move in MOVES.items():
+        contestants = {
+            "labs simulate --watch": functools.partial(step_time, move),
+            goal: functools.partial(float, LONGEST_STEP),
+        }
+        title = f"{what} in lab 6b, after a minute"
+        yield Row("simulate", title, "ms", "lower", contestants, [Goal(goal, 1)])
+    contestants = {"labs simulate --watch": replay_time}
+    yield Row("simulate", "the replay for an action after a step back", "ms", "lower", contestants)
+
+
+@contextlib.contextmanager
+def after_a_minute() -> Iterator:
+    with spawning() as spawn, stepping(spawn) as step:
+        run = step(plain_folder("6b"))
+        for number in range(MINUTE):
+            run.do("go", seconds=1)
+            run.write(0, "key", f"value{number}")
+        yield run
+
+
+def milliseconds(run, action: str, **request) -> float:
+    began = time.perf_counter()
+    run.do(action, **request)
+    run.do("view")
+    return 1000 * (time.perf_counter() - began)
+
+
+def step_time(move: dict) -> float:
+    with after_a_minute() as run:
+        return statistics.median(milliseconds(run, "go", **move) for _ in range(20))
+
+
+def replay_time() -> float:
+    with after_a_minute() as run:
+        run.do("go", to="back")
+        return milliseconds(run, "press", button="time out", lane="server 1")
 
 
 @contextlib.contextmanager

@@ -1,4 +1,4 @@
-"""A fixture that simulates a few lines of Python."""
+"""Fixtures that simulate a few lines of Python, or step through a cluster."""
 
 import itertools
 import textwrap
@@ -6,6 +6,7 @@ import textwrap
 import pytest
 
 from tests.simulation.simulated import simulate
+from tests.simulation.stepped import stepping
 
 
 @pytest.fixture
@@ -26,3 +27,10 @@ def script(tmp_path):
 def output(script):
     """Return a function that returns the lines that some source prints."""
     return lambda source, **options: simulate(*script(source), **options)
+
+
+@pytest.fixture
+def step(spawn):
+    """Return a function that starts `labs simulate --watch` with these arguments."""
+    with stepping(spawn) as step:
+        yield step

@@ -332,6 +332,22 @@ def test_a_key_may_be_lost_in_a_crash_but_not_in_a_leave(watch, tmp_path, button
         assert not run.text("findings")
 
 
+def test_a_follower_shows_an_entry_that_it_knows_to_be_committed_as_solid(watch, tmp_path):
+    run = watch("cluster", plain(tmp_path, "lab6b"))
+    run.write("river", "Don")
+    solid = r'class="box solid"[^>]*>term \d+\nriver Don'
+    wait_until(lambda: len(re.findall(solid, run.do("view")["parts"]["state"])) == 3)
+
+
+def test_candidates_without_a_majority_are_called_a_split_vote(watch, tmp_path):
+    run = watch("cluster", plain(tmp_path, "lab6"))
+    run.leader()
+    run.do("cut")
+    run.shows("verdict", r"Split vote in term \d+: a leader needs 2 of 3 votes")
+    run.do("heal")
+    wait_until(lambda: "Split vote" not in run.text("verdict"))
+
+
 def test_a_vote_for_an_older_log_breaks_r10(watch, tmp_path):
     blind = "server.py", "(request.last_log_term, request.last_log_index) < own", "False"
     run = watch("cluster", plain(tmp_path, "lab6b", blind))
@@ -341,7 +357,7 @@ def test_a_vote_for_an_older_log_breaks_r10(watch, tmp_path):
     # Its term must be far ahead, or its peer has voted for itself when a late request arrives.
     run.shows("state", rf"{old} candidate term [2-9]\d")
     run.write("river", "Volga")
-    run.shows("state", rf"{old} (t\d+ (True |river Don )?)*\?")
+    run.shows("state", rf"{old} commit index \d+ (term \d+ (\(no write\) |river Don ))*\?")
     run.do("press", button="kill", lane=run.leader()[0])
     run.do("delay", amount=400)  # No election ends, so its log stays old.
     run.do("heal", fault=f"no calls to or from {old}")

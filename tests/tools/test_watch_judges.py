@@ -11,6 +11,7 @@ from labtools.catalog import plain_folder
 from labtools.grading.checks.lab05.steps import Ask, Key
 from labtools.grading.checks.lab06.programs.runs import sent
 from labtools.grading.harness.protos import Services
+from labtools.launcher.live.ballots import Ballots
 from labtools.launcher.live.chord_keys import Keys
 from labtools.rules.batch import Batch
 from labtools.rules.raft_entries import Entries, _term_in
@@ -88,6 +89,50 @@ def test_a_leader_without_a_committed_entry_breaks_r10(cluster):
     assert cluster.append(2, 1, 3, {"term": 3}) == [
         "R10: entry 1 of term 1 is committed, but server 2 leads with entry 1 of term 3"
     ]
+
+
+def test_the_loss_of_an_entry_that_was_committed_by_counting_breaks_r4(cluster):
+    old = {"term": 2, "key": "b", "value": "y"}
+    cluster.store.asked("SetVal", cluster.call("SetVal", {"key": "b", "value": "y"}))
+    assert not cluster.append(0, 1, 4, old, after=(1, 1), commit=1)
+    assert not cluster.append(0, 1, 4, after=(2, 2), commit=2)
+    assert cluster.append(2, 1, 5, {"term": 3}, after=(1, 1), commit=1) == [
+        "R4: server 0 has committed entry 2 of term 2 (b=y), which reached a majority only in"
+        " term 4; now server 2 replaces it with entry 2 of term 3"
+    ]
+
+
+def test_the_loss_of_an_old_entry_below_one_of_the_leader_s_term_breaks_r10(cluster):
+    assert not cluster.append(0, 1, 4, {"term": 2}, {"term": 4}, after=(1, 1), commit=1)
+    assert not cluster.append(0, 1, 4, after=(3, 4), commit=3)
+    [found] = cluster.append(2, 1, 5, {"term": 3}, after=(1, 1), commit=1)
+    assert found.startswith("R10: entry 2 of term 2 is committed, but server 2 leads with")
+
+
+def test_an_old_entry_on_a_majority_may_be_replaced_while_nobody_has_committed_it(cluster):
+    assert not cluster.append(0, 1, 4, {"term": 2}, after=(1, 1), commit=1)
+    assert not cluster.append(2, 1, 5, {"term": 3}, after=(1, 1), commit=1)
+
+
+@pytest.mark.parametrize(
+    ("requests", "down", "is_split"),
+    [
+        ([(0, 1, 1, False), (1, 2, 1, False), (2, 0, 1, False)], [], True),
+        ([(0, 1, 1, False), (1, 0, 1, False)], [], False),  # Server 2 can still decide it.
+        ([(0, 1, 1, False), (1, 0, 1, False)], ["server 2"], True),
+        ([(0, 1, 1, False), (1, 0, 1, False), (0, 1, 2, False)], [], True),  # The term is over.
+        ([(0, 2, 1, True), (1, 0, 1, False), (1, 0, 2, False)], [], False),
+        ([(0, 1, 1, False), (0, 1, 2, False)], ["server 1", "server 2"], False),  # It is alone.
+    ],
+)
+def test_a_vote_is_split_when_none_of_several_candidates_can_win(cluster, requests, down, is_split):
+    ballots = Ballots(3)
+    for candidate, voter, term, result in requests:
+        vote = cluster._sent("RequestVote", candidate, voter, {"term": term}, result=result)
+        ballots.see_request(vote)
+    assert ballots.split(down).startswith("Split vote in term 1") == is_split
+    ballots.see_leader(2)
+    assert not ballots.split(down)
 
 
 def test_true_from_a_follower_without_the_previous_entry_breaks_r7(cluster):

@@ -1,53 +1,14 @@
 """The page of `--watch` in a browser: each button, and the way to two bugs."""
 
-import re
-
 import pytest
 
 from labtools.common.waiting import pass_time, wait_until
 from tests.support import chromium
 from tests.support.live_page import HOSTILE
+from tests.support.watch_page import Page
 from tests.tools.watched import PASSES_THE_ID, VOTES_TWICE, plain
 
 pytestmark = [pytest.mark.slow, chromium.needs_browser()]
-
-
-class Page:
-    def __init__(self, browser, run):
-        self.browser, self.run = browser, run
-        browser.get(run.url)
-
-    def text(self, selector):
-        return " ".join(" ".join(chromium.texts(self.browser, selector)).split())
-
-    def shows(self, selector, pattern):
-        return wait_until(lambda: re.search(pattern, self.text(selector)), pattern)
-
-    def value(self, expression):
-        return self.browser.execute_script(f"return {expression}")
-
-    def click(self, label, row=""):
-        """Click the button with this label; of a program, the one in the row with its name."""
-        self._click(f"//tr[th='{row}']" * bool(row) + f"//button[.='{label}']")
-
-    def choose(self, **lanes):
-        for select, name in lanes.items():
-            self._click(f"//select[@id='{select}']/option[.='{name}']")
-
-    def _click(self, path):
-        from selenium.common import StaleElementReferenceException
-
-        def has_clicked():
-            try:
-                return [it.click() for it in self.browser.find_elements("xpath", path)[:1]]
-            except StaleElementReferenceException:  # The page has just drawn that part anew.
-                return False
-
-        wait_until(has_clicked, path)
-
-    def type(self, field, text):
-        self.browser.find_element("id", field).clear()
-        self.browser.find_element("id", field).send_keys(text)
 
 
 @pytest.fixture

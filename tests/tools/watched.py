@@ -1,7 +1,6 @@
 """A run of `labs ring --watch` or `labs cluster --watch`, as its page sees it."""
 
 import contextlib
-import html
 import re
 import shutil
 import sys
@@ -9,7 +8,7 @@ import sys
 from labtools.catalog import ROOT, plain_folder
 from labtools.common.ports import free_port
 from labtools.common.waiting import wait_until
-from tests.support.live_page import do
+from tests.support.watch_page import Served
 
 VOTES_TWICE = "server.py", "self.voted_for in (None, request.candidate_id)", "True"
 PASSES_THE_ID = (
@@ -29,25 +28,12 @@ def plain(folder, lab, *edits):
     return copy
 
 
-class Watched:
+class Watched(Served):
     def __init__(self, spawn, script, folder, port):
-        self._spawn, self.script, self.folder, self.port = spawn, script, folder, port
-        self.page = int(script.expect(r"Open http://127\.0\.0\.1:(\d+)", timeout=60)[1])
-        self.url = f"http://127.0.0.1:{self.page}/"
-
-    def do(self, action, **request):
-        status, answer = do(self.page, action, request)
-        assert status == 200, answer
-        return answer
-
-    def text(self, part):
-        """Return the text of a part of the page, or of its rows."""
-        view = self.do("view", version=0 if part == "rows" else None)
-        marked_up = view["rows"] if part == "rows" else view["parts"][part]
-        return " ".join(html.unescape(re.sub("<[^>]*>", " ", marked_up)).split())
-
-    def shows(self, part, pattern):
-        return wait_until(lambda: re.search(pattern, self.text(part)), f"{pattern} in {part}")
+        super().__init__(script)
+        self._spawn = spawn
+        self.folder = folder
+        self.port = port
 
     def leader(self, above=0):
         """Return lane and term of the latest leader that sends heartbeats, above this term."""

@@ -55,7 +55,8 @@ class ChangeView(NamedTuple):
 class Frame:
     """A step of a run, and the state after it. Frames share what has not changed."""
 
-    position: Position
+    began: float  # the time of its first event
+    position: Position  # at its end
     move: Move | None  # that has caused it; otherwise time has passed
     is_idle: bool  # It has only repeated a heartbeat.
     story: list[str]

@@ -6,7 +6,7 @@ from operator import methodcaller
 from typing import Any
 
 from labtools.simulation.raft.run import Plan
-from labtools.simulation.raft.stepping.frames import Action, Frame, Impossible
+from labtools.simulation.raft.stepping.frames import Action, Frame, Impossible, Position
 from labtools.simulation.workers import Workers
 
 LONGEST_RUN = 300.0  # s; its frames take memory, and its replay takes time
@@ -40,7 +40,13 @@ class History:
 
     def show(self, index: int) -> None:
         self.index = min(max(index, 0), len(self.frames) - 1)
-        self.time = self.frame.time
+        self.time = self._last_known_position().time
+
+    def _last_known_position(self) -> Position:
+        """Return where the user has acted after this frame, or else the frame's own end."""
+        following = self.frames[self.index + 1 : self.index + 2]
+        move = following[0].move if following else None
+        return move.position if move else self.frame.position
 
     def back(self, skips_idle: bool) -> None:
         earlier = range(self.index - 1, 0, -1)
@@ -55,40 +61,42 @@ class History:
             self.show(later[-1])
         known = len(self.frames)
         seconds = _LONGEST_SKIP if skips_idle else _PATIENCE
-        self._extend(self.time + seconds, stops_at_news=True, stops_at_idle=not skips_idle)
+        end = self._extend(self.time + seconds, stops_at_news=True, stops_at_idle=not skips_idle)
         if len(self.frames) == known:
-            self._add_idle_story(f"nothing happens for {seconds:g} s")
+            self._add_idle_story(f"nothing happens for {seconds:g} s", end)
         elif skips_idle and self.frame.is_idle:
-            self._add_idle_story(f"nothing but idle heartbeats for {seconds:g} s")
+            self._add_idle_story(f"nothing but idle heartbeats for {seconds:g} s", end)
 
     def _counts(self, index: int, skips_idle: bool) -> bool:
         return not (skips_idle and self.frames[index].is_idle)
 
-    def _add_idle_story(self, sentence: str) -> None:
-        position = self.frame.position._replace(time=self.time)
+    def _add_idle_story(self, sentence: str, end: Position) -> None:
         blank: dict[str, Any] = {"move": None, "is_idle": True, "rows": [], "changes": []}
-        self._add([replace(self.frame, position=position, story=[sentence], **blank)], self.time)
+        frame = replace(self.frame, began=end.time, position=end, story=[sentence], **blank)
+        self._add([frame], end.time)
 
     def play(self, seconds: float) -> bool:
         """Let time pass; return False if it has stopped at a new finding."""
         until = self.time + seconds
         known = len(self.frame.findings)
         while self.index + 1 < len(self.frames) and len(self.frame.findings) == known:
-            if self.frames[self.index + 1].time > until:
-                self.time = until
+            if self.frames[self.index + 1].began > until:
+                self.time = max(self.time, until)
                 return True
-            self.show(self.index + 1)
+            self.index += 1
+            self.time = self.frame.time
         if len(self.frame.findings) == known:
             self._extend(until)
         return len(self.frame.findings) == known
 
-    def _extend(self, until: float, **stops: bool) -> None:
+    def _extend(self, until: float, **stops: bool) -> Position:
         if self.time >= LONGEST_RUN:
             raise Impossible(f"a run ends after {LONGEST_RUN:g} s; you can still go back")
         if self._reached and self._reached[0] == self.index:  # This saves a replay.
             self.time = self._reached[1]
-        frames, time = self._do(methodcaller("advance", min(until, LONGEST_RUN), **stops))
-        self._add(frames, time)
+        frames, end = self._do(methodcaller("advance", min(until, LONGEST_RUN), **stops))
+        self._add(frames, end.time)
+        return end
 
     # Acting
 
@@ -117,7 +125,9 @@ class History:
     def _replay(self) -> None:
         self._reached = None
         moves = [frame.move for frame in self.frames[: self.index + 1] if frame.move]
-        position = self.frame.position
+        position = self._last_known_position()
+        if position.time > self.time:
+            position = self.frame.position
         if not self._workers.do(methodcaller("replay", self.plan, moves, position, self.time)):
             raise Impossible(
                 "the replay has gone another way, so the program uses something that is not"

@@ -29,7 +29,7 @@ _LONGEST_START = 10.0  # s until all servers listen
 
 class Progress(NamedTuple):
     frames: list[Frame]
-    time: float  # that the run has reached; nothing has happened since the last frame
+    position: Position  # that the run has reached; nothing has happened since the last frame
 
 
 class Stepper(Runner):
@@ -76,9 +76,9 @@ class Stepper(Runner):
             except Impossible:
                 return False
         has_arrived = self._run.go_to(position)
+        self._frame([])  # The next frame tells what has changed since this one.
         if time > position.time:
             self._run.advance(time)
-        self._frame([])  # The next frame tells what has changed since this one.
         return has_arrived
 
     def advance(
@@ -101,7 +101,7 @@ class Stepper(Runner):
             has_news = not frame.is_idle and stops_at_news
             if not run.story.events or has_news or stops_at_idle or len(frame.findings) > known:
                 break
-        return Progress(frames, run.scheduler.now)
+        return Progress(frames, run.position)
 
     def act(self, action: Action) -> Frame | Impossible:
         move = Move(self._run.position, action)
@@ -144,6 +144,7 @@ class Stepper(Runner):
         new_states = self._new_states(servers, down)
         is_same = self._last is not None and not new_states and logs == self._last.logs
         self._last = Frame(
+            began=run.story.events[0].time if run.story.events else run.scheduler.now,
             position=run.position,
             move=move,
             is_idle=run.story.is_idle and is_same and not move and not run.world.refusal,
@@ -154,7 +155,9 @@ class Stepper(Runner):
             servers=servers,
             is_read=run.states.is_read,
             logs=self._last.logs if self._last and is_same else logs,
-            variables={lane: own.texts for lane, own in sorted(run.states.variables.items())},
+            variables={
+                lane: {} if lane in down else run.states.variables[lane].texts for lane in lanes
+            },
             messages=[self._message_view(message) for message in run.flights.messages.values()],
             faults=run.fault_texts(),
             reply=self._controls.reply,

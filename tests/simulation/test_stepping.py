@@ -1,0 +1,316 @@
+"""`labs simulate --watch`: what each control does to the cluster, without a browser."""
+
+import random
+import re
+
+import pytest
+
+from labtools.catalog import plain_folder
+from labtools.grading.common.files import digest
+from tests.simulation.planted import CASES, UNTIL_FOUND, edited, options_in, planted, simulate
+from tests.simulation.stepped import FIGURE_8
+from tests.support.edits import change
+from tests.support.live_page import do
+
+slow = pytest.mark.slow
+RESTING = ["follower 0"] * 3
+POLLING = """        while True:
+            time.sleep(0.005)
+            with self.lock:
+"""
+OTHER_TIMERS = {
+    "it sleeps until its deadline": """        while True:
+            is_leader = self.state == "leader"
+            time.sleep(0.005 if is_leader else max(self.deadline - time.monotonic(), 0))
+            with self.lock:
+""",
+    "it spins": """        while True:
+            while self.state != "leader" and time.monotonic() < self.deadline:
+                pass
+            with self.lock:
+""",
+    "it waits for a condition": """        while True:
+            with self.lock:
+                threading.Condition(self.lock).wait_for(lambda: False, 0.02)
+""",
+}
+
+
+def renamed(folder):
+    """Give the starter's variables other names."""
+    for path in folder.glob("*.py"):
+        text = path.read_text().replace("current_term", "epoch").replace("self.log", "self.journal")
+        path.write_text(text)
+    return folder
+
+
+def test_a_vote_is_split_and_going_back_begins_a_future_with_a_leader(step):
+    run = step(plain_folder(6))
+    assert run.roles() == RESTING
+    began = run.text("clock")
+    run.time_out(1)
+    assert run.roles() == ["follower 0", "candidate 1", "follower 0"]
+    assert re.search(
+        r"server 1 current_term 0 → 1 server.py:\d+ self.current_term \+= 1", run.text("changes")
+    )
+    run.perform([("time out", 0), ("time out", 2), ("deliver all",)])
+    assert "Split vote in term 1" in run.text("verdict")
+    assert run.text("clock") == began
+    split = run.snapshot()
+
+    run.do("go", to="back")
+    run.do("go", to="back")
+    assert run.roles() == ["candidate 1", "candidate 1", "follower 0"]
+    assert "no longer in flight" in run.refuses("deliver", message=99)
+    run.do("go", to="next")
+    run.do("go", to="next")
+    assert run.snapshot() == split
+
+    run.do("go", to="back")
+    run.do("go", to="back")
+    run.deliver_all()
+    assert run.roles() == ["candidate 1", "leader 1", "follower 1"]
+    assert "Split vote" not in run.text("verdict")
+    run.script.interrupt()
+    assert run.script.wait() == 0
+
+
+@slow
+def test_a_message_is_held_until_its_release_and_a_dropped_one_never_arrives(step):
+    run = step(plain_folder(6))
+    run.time_out(0)
+    held, dropped = run.messages()
+    run.do("hold", message=held)
+    run.do("drop", message=dropped)
+    assert run.refuses("deliver_all") == "there is nothing to deliver"
+    run.do("go", seconds=0.1)
+    assert run.messages() == [held]
+    assert run.roles() == ["candidate 1", "follower 0", "follower 0"]
+    run.do("release", message=held)
+    run.do("go", seconds=0.02)
+    assert run.roles()[0] == "leader 1"
+    assert run.text("rows").count("RequestVote term=1 (lost)") == 1
+
+
+@slow
+def test_a_late_vote_counts_only_in_a_program_with_that_bug(step, tmp_path):
+    for folder in plain_folder(6), planted(tmp_path, CASES["l6-late-vote"]):
+        run = step(folder)
+        run.time_out(0)
+        run.do("deliver", message=run.messages()[0])
+        vote = run.messages()[-1]
+        run.time_out(0)
+        assert run.roles()[0] == "follower 1"
+        run.time_out(0)
+        run.do("deliver", message=vote)
+        assert run.roles()[0] == ("candidate 2" if folder == plain_folder(6) else "leader 2")
+    run.time_out(0)
+    run.deliver_all()
+    assert "R8 of lab 6 is broken: server 0 leads term 2 with 1 of 3" in run.text("findings")
+
+
+@slow
+@pytest.mark.parametrize("timer", OTHER_TIMERS)
+def test_time_out_works_with_any_timer_and_leaves_the_others_alone(step, tmp_path, timer):
+    run = step(edited(tmp_path, 6, ("server.py", POLLING, OTHER_TIMERS[timer])))
+    others = re.search(r"server 1 follower.*", run.text("state"))[0]
+    for expected in "candidate 1", "follower 1", "candidate 2", "follower 2", "candidate 3":
+        run.time_out(0)
+        assert run.roles()[0] == expected
+    assert others in run.text("state")
+
+
+@slow
+def test_next_shows_each_heartbeat_and_a_skip_only_what_is_new(step):
+    run = step(plain_folder(6))
+    run.elect(0)
+    run.do("go", seconds=0.5)
+    stories = []
+    for _ in range(5):
+        run.do("go", to="next")
+        stories.append(run.text("story"))
+    assert "Server 0 sends AppendEntries to server 1 and server 2." in stories
+    run.do("go", to="next", skips=True)
+    assert run.text("story") == "Nothing but idle heartbeats for 1 s."
+    assert re.search(r"idle heartbeats for 1\.[45]\d s", run.text("rows"))
+    run.isolate(0)
+    for _ in range(3):  # Each follower loses its first heartbeat.
+        run.do("go", to="next", skips=True)
+    assert re.search(r"Server [12] is now a candidate in term 2", run.text("story"))
+    for _ in range(3):
+        run.do("go", to="back", skips=True)
+    assert run.text("story") == "No calls to or from server 0."
+
+
+@slow
+@pytest.mark.parametrize("lab", ["6b", "6c"])
+def test_a_right_leader_keeps_the_write_of_figure_8(step, lab):
+    run = step(plain_folder(lab))
+    run.perform(FIGURE_8[:-2])
+    assert run.roles()[2] == "candidate 4"
+    run.do("go", seconds=1)
+    assert "value='1'" in run.call(2, "GetVal", key="x")
+    assert not run.text("findings")
+
+
+@slow
+def test_a_write_that_nobody_has_committed_may_be_lost(step, tmp_path):
+    no_empty_entry = "server.py", "        self.log.append(pb.Entry(term=self.current_term))\n", ""
+    run = step(edited(tmp_path, "6b", no_empty_entry))
+    run.perform(FIGURE_8)
+    assert run.text("state").count("commit index 0 term 2 x 2") == 3
+    run.do("go", seconds=1)
+    assert not run.text("findings")
+
+
+@slow
+@pytest.mark.ci
+def test_another_program_s_state_is_inferred_and_its_variables_are_listed(step, tmp_path):
+    run = step(renamed(planted(tmp_path, CASES["l6b-figure-8"])))
+    assert run.text("state").startswith("inferred from the calls")
+    run.time_out(0)
+    assert "server 0 candidate 1 server 0 server 0 asks for votes" in run.text("state")
+    assert re.search(r"server 0 epoch 0 → 1 election.py:\d+ self.epoch", run.text("changes"))
+    run.perform(FIGURE_8[1:])
+    assert "R4 of lab 6b is broken" in run.text("findings")
+    assert "journal [(), (term=2 key='x' value='2')]" in run.text("variables")
+
+
+@slow
+@pytest.mark.ci
+def test_a_restart_keeps_the_disk_and_runs_the_edit_also_in_a_replay(step, tmp_path):
+    folder = edited(tmp_path, "6c")
+    run = step(folder)
+    run.elect(0)
+    assert run.write(0, "river", "Don").endswith("waiting…")
+    run.elect(0)
+    assert run.do("view")["reply"] == "SetVal(river, Don) at server 0: success=True"
+    run.press("kill", 1)
+    assert run.refuses("send", lane="server 1", method="GetLeader", fields={}).endswith("running")
+    change(
+        folder / "server.py",
+        "        self.saved: object",
+        "        self.edit = 7\n        self.saved: object",
+    )
+    before = digest(folder)
+    run.press("restart", 1)
+    assert re.search(r"server 1 commit index 0 term 1 \(no write\) term 1 river", run.text("state"))
+    assert digest(folder) == before
+    run.elect(0)
+    after = run.snapshot()
+    change(folder / "server.py", "self.edit = 7", "self.edit = (")
+    run.do("go", to="back")
+    run.deliver_all()
+    assert run.snapshot() == after
+    assert "edit 7" in run.text("variables")
+    run.press("kill", 2)
+    run.press("restart", 2)
+    assert "Server 2 raises SyntaxError" in run.text("findings")
+
+
+@slow
+@pytest.mark.parametrize(
+    "name",
+    [pytest.param(name, marks=[pytest.mark.ci] * (name == "l6-no-lock")) for name in CASES],
+)
+def test_a_finding_opens_before_its_first_event_and_plays_to_the_same_end(step, tmp_path, name):
+    folder = planted(tmp_path, CASES[name])
+    screen = simulate(folder, *UNTIL_FOUND).stdout
+    seen = re.search(r"Seen: +(.{20})", screen)[1]
+    run = step(folder, *options_in(screen))
+    assert not run.text("findings")
+    assert "fault" not in re.findall(r'class="event (\w+)', run.do("view")["rows"])
+    fails = re.search(r"At ([\d.]+ s) this run fails", run.text("story"))[1]
+    assert f"This run fails at {fails}" in run.script.transcript()
+    while not run.do("go", seconds=1)["stops"]:
+        pass
+    assert seen in run.text("findings")
+    assert abs(float(run.text("clock")[:-2]) - float(fails[:-2])) < 0.003
+
+
+@slow
+@pytest.mark.parametrize("lab", ["6", "6b", "6c"])
+def test_no_action_makes_a_right_cluster_break_a_rule_and_each_replays_alike(step, lab):
+    run = step(plain_folder(lab))
+    chance = random.Random(lab)
+
+    def any_request(count):
+        lane = f"server {chance.randrange(3)}"
+        fate = chance.choice(["deliver", "deliver", "hold", "release", "drop"])
+        write = {"lane": lane, "method": "SetVal", "fields": {"key": "k", "value": f"v{count}"}}
+        return chance.choice(
+            [
+                *[("press", {"button": "time out", "lane": lane}), ("deliver_all", {})] * 3,
+                *[(fate, {"message": chance.choice(run.messages() or [0])})] * 3,
+                ("press", {"button": "kill", "lane": lane}),
+                *[("press", {"button": "restart", "lane": lane})] * 3,
+                ("send", write),
+                ("send", {"lane": lane, "method": "GetVal", "fields": {"key": "k"}}),
+                (chance.choice(["cut", "lose", "delay"]), {"one": lane, "amount": 50}),
+                ("heal", {}),
+                ("go", {"seconds": chance.random() / 5}),
+                ("go", {"to": "next"}),
+            ]
+        )
+
+    for count in range(200):
+        action, request = any_request(count)
+        before = run.do("view")["index"]
+        _, answer = do(run.page, action, request)
+        assert "replay" not in answer.get("error", "") and "ended" not in answer.get("error", "")
+        if count % 5 == 0 and run.do("view")["index"] > before and action != "go":
+            first = run.snapshot()
+            run.do("go", to="back")
+            run.do(action, **request)
+            assert run.snapshot() == first
+    assert not run.text("findings")
+
+
+@slow
+def test_an_action_in_the_past_comes_at_the_time_to_which_the_run_was_played(step):
+    run = step(plain_folder(6))
+    run.do("go", seconds=0.1)
+    paused = run.text("clock")
+    run.time_out(0)
+    first = run.snapshot()
+    run.do("go", seconds=1)
+    run.do("go", index=first[-1] - 2)
+    run.do("go", seconds=0.05)
+    assert run.text("clock") < paused
+    earlier = run.text("clock")
+    run.time_out(1)
+    assert (run.text("clock"), run.roles()[:2]) == (earlier, ["follower 0", "candidate 1"])
+
+
+@slow
+def test_a_program_that_hangs_ends_the_simulation_but_keeps_the_steps(step, tmp_path):
+    hangs = "server.py", 'print(f"Sleeping for {request.period} seconds")', "sum(range(10**15))"
+    run = step(edited(tmp_path, 6, hangs))
+    run.time_out(0)
+    error = run.refuses("send", lane="server 1", method="Suspend", fields={"period": "1"})
+    assert re.search(r"server.py:\d+ has not returned", error)
+    run.do("go", to="back")
+    assert run.roles() == RESTING
+    assert "RequestVote" in run.do("save")["html"]
+
+
+@slow
+@pytest.mark.parametrize(
+    ("action", "request_", "error"),
+    [
+        ("go", {"seconds": -1}, "a move needs"),
+        ("go", {"index": "last"}, "a move needs"),
+        ("press", {"button": "restart", "lane": "server 0"}, "has no button"),
+        ("press", {"button": "kill", "lane": "server 9"}, "there is no program"),
+        ("cut", {"one": "server 0", "other": "server 0"}, "two different programs"),
+        ("delay", {"amount": 0}, "from 1 to 10000 ms"),
+        ("send", {"lane": "server 0", "method": "Suspend", "fields": {"period": "x"}}, "not take"),
+    ],
+)
+def test_a_bad_request_is_refused_and_loses_no_step(step, action, request_, error):
+    run = step(plain_folder(6))
+    run.elect(0)
+    run.do("go", to="start")
+    assert error in run.refuses(action, **request_)
+    run.do("go", index=99)
+    assert run.roles()[0] == "leader 1"

@@ -1,0 +1,75 @@
+"""The page of `--watch`, as its script and as a browser see it."""
+
+import html
+import re
+
+from labtools.common.waiting import wait_until
+from tests.support import chromium
+from tests.support.live_page import do
+
+
+class Served:
+    """A command that serves the page."""
+
+    def __init__(self, script):
+        self.script = script
+        self.page = int(script.expect(r"Open http://127\.0\.0\.1:(\d+)", timeout=60)[1])
+        self.url = f"http://127.0.0.1:{self.page}/"
+
+    def do(self, action, **request):
+        status, answer = do(self.page, action, request)
+        assert status == 200, answer
+        return answer
+
+    def refuses(self, action, **request):
+        """Return the error of a request."""
+        status, answer = do(self.page, action, request)
+        assert status == 400, answer
+        return answer["error"]
+
+    def text(self, part):
+        """Return the text of a part of the page, or of its rows."""
+        view = self.do("view", version=0 if part == "rows" else None)
+        marked_up = view["rows"] if part == "rows" else view["parts"][part]
+        return " ".join(html.unescape(re.sub("<[^>]*>", " ", marked_up)).split())
+
+    def shows(self, part, pattern):
+        return wait_until(lambda: re.search(pattern, self.text(part)), f"{pattern} in {part}")
+
+
+class Page:
+    def __init__(self, browser, run):
+        self.browser, self.run = browser, run
+        browser.get(run.url)
+
+    def text(self, selector):
+        return " ".join(" ".join(chromium.texts(self.browser, selector)).split())
+
+    def shows(self, selector, pattern):
+        return wait_until(lambda: re.search(pattern, self.text(selector)), pattern)
+
+    def value(self, expression):
+        return self.browser.execute_script(f"return {expression}")
+
+    def click(self, label, row=""):
+        """Click the button with this label; of a program, the one in the row with its name."""
+        self._click(f"//tr[th='{row}']" * bool(row) + f"//button[.='{label}']")
+
+    def choose(self, **lanes):
+        for select, name in lanes.items():
+            self._click(f"//select[@id='{select}']/option[.='{name}']")
+
+    def _click(self, path):
+        from selenium.common import StaleElementReferenceException
+
+        def has_clicked():
+            try:
+                return [it.click() for it in self.browser.find_elements("xpath", path)[:1]]
+            except StaleElementReferenceException:  # The page has just drawn that part anew.
+                return False
+
+        wait_until(has_clicked, path)
+
+    def type(self, field, text):
+        self.browser.find_element("id", field).clear()
+        self.browser.find_element("id", field).send_keys(text)
