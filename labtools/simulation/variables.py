@@ -7,7 +7,7 @@ servicers refer to. Reading them runs none of the program's code, so it cannot c
 import dataclasses
 import datetime
 import enum
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
@@ -17,6 +17,7 @@ from labtools.simulation.process import Process
 from labtools.simulation.statements import Statement
 
 _DEPTH = 3  # of objects within objects, and of containers within containers
+_MOST_REWRITES = 3  # of a variable between two updates, that are told apart
 _PLAIN = {type(None), bool, int, str, bytes}
 _TIMES = {datetime.datetime, datetime.timedelta}
 _CONTAINERS = {list: "[%s]", deque: "[%s]", tuple: "(%s)", set: "{%s}", frozenset: "{%s}"}
@@ -36,7 +37,11 @@ class Variables:
         self.texts: dict[str, str] = {}
         self.servicers: list[object] = []
         self._process = process
-        self._writers: dict[str, Statement] = {}  # since the last update, by what each writes
+        # These four are about the time since the last update.
+        self._writers: dict[str, Statement] = {}  # by what each writes
+        self._rewrites: Counter[str] = Counter()
+        self._between: dict[str, str] = {}  # the latest values that were noted
+        self._changes: list[Change] = []
         self._assigned: set[str] = set()  # by functions, so these are no constants
         for statement in process.program.statements:
             if statement.writes or statement.aliased_writes:
@@ -49,21 +54,37 @@ class Variables:
         for name in statement.aliased_writes:
             self._writers[f".{name}"] = statement
         for name in statement.writes:
+            if name in self._writers and self._rewrites[name] < _MOST_REWRITES:
+                self._rewrites[name] += 1
+                self._note_value_of(name)
             self._writers[name] = statement
 
+    def _note_value_of(self, last_name: str) -> None:
+        """Note what an earlier statement has made of a variable that is about to change again."""
+        for name, value in self._all():
+            if name.rpartition(".")[2] == last_name and (text := self._describe(value, _DEPTH)):
+                self._note(name, text)
+
+    def _note(self, name: str, text: str) -> None:
+        old = self._between.get(name) or self.texts.get(name, "")
+        if text != old:
+            self._between[name] = text
+            self._changes.append(Change(name, old, text, self._writer_of(name, text)))
+
     def update(self) -> list[Change]:
-        """Read the variables anew, and return those that have changed."""
+        """Read the variables anew, and return their changes since the last time."""
         texts = {}
         for name, value in self._all():
             if text := self._describe(value, _DEPTH):
                 texts[name] = text
-        changes = [
-            Change(name, self.texts.get(name, ""), text, self._writer_of(name, text))
-            for name, text in texts.items()
-            if text != self.texts.get(name)
-        ]
-        if changes or len(texts) != len(self.texts):  # Otherwise its users can share the old one.
+                self._note(name, text)
+        if texts != self.texts:  # Otherwise its users can share the old one.
             self.texts = texts
+        order = {name: place for place, name in enumerate(texts)}
+        changes = sorted(self._changes, key=lambda change: order.get(change.name, 0))
+        self._changes.clear()
+        self._between.clear()
+        self._rewrites.clear()
         self._writers.clear()
         return changes
 
@@ -136,7 +157,7 @@ class Variables:
         if issubclass(kind, enum.Enum):
             return str(value._name_)
         if issubclass(kind, Message):
-            return self._record({field.name: part for field, part in value.ListFields()}, depth)
+            return self._record(_fields_of(value), depth)
         if issubclass(kind, dict):
             return self._mapping(value, depth)
         for container in _CONTAINERS:
@@ -172,8 +193,16 @@ class Variables:
         if texts and not any(texts):
             return ""
         if container in (set, frozenset):
+            if not texts:
+                return "set()"
             texts.sort()
         return form % ", ".join(text or "..." for text in texts)
+
+
+def _fields_of(message: Any) -> dict[str, Any]:
+    """Return the fields that are set. If none is, return the first, as in `term=0`."""
+    fields = [field for field, _ in message.ListFields()] or list(message.DESCRIPTOR.fields)[:1]
+    return {field.name: getattr(message, field.name) for field in fields}
 
 
 def attributes_of(thing: object) -> dict[str, Any]:

@@ -11,9 +11,10 @@ DELIVER_ALL = ("deliver all",)
 # The exercise of lab 6b. It ends with the heartbeats of server 2, if that has won term 4.
 FIGURE_8 = [
     *(("time out", 0), DELIVER_ALL, ("write", 0, "x", "1")),
-    *(("time out", 2), DELIVER_ALL, ("write", 2, "x", "2")),
-    *(("time out", 0), DELIVER_ALL, ("isolate", 2), ("time out", 0), DELIVER_ALL),
-    *(("heal",), ("time out", 2), DELIVER_ALL, ("time out", 2), DELIVER_ALL),
+    *(("time out", 2), DELIVER_ALL, ("write", 2, "x", "2"), ("isolate", 2)),
+    *(("time out", 0), DELIVER_ALL) * 2,
+    ("heal",),
+    *(("time out", 2), DELIVER_ALL) * 3,
 ]
 
 
@@ -70,7 +71,7 @@ def stepping(spawn):
     scripts = []
 
     def step(*arguments):
-        words = "-m", "labtools", "simulate", "--watch", *arguments
+        words = "-m", "labtools", "simulate", "--watch", "--port", 0, *arguments
         scripts.append(spawn(sys.executable, *words, interpreter=(), cwd=ROOT))
         return Stepped(scripts[-1])
 

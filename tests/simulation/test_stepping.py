@@ -173,7 +173,7 @@ def test_another_program_s_state_is_inferred_and_its_variables_are_listed(step, 
     assert re.search(r"server 0 epoch 0 → 1 election.py:\d+ self.epoch", run.text("changes"))
     run.perform(FIGURE_8[1:])
     assert "R4 of lab 6b is broken" in run.text("findings")
-    assert "journal [(), (term=2 key='x' value='2')]" in run.text("variables")
+    assert "journal [(term=0), (term=2 key='x' value='2')]" in run.text("variables")
 
 
 @slow
@@ -226,6 +226,12 @@ def test_a_finding_opens_before_its_first_event_and_plays_to_the_same_end(step, 
         pass
     assert seen in run.text("findings")
     assert abs(float(run.text("clock")[:-2]) - float(fails[:-2])) < 0.003
+    run.do("go", to="start")
+    opened = run.snapshot()
+    run.time_out(0)
+    assert "this run fails" not in run.text("story")
+    run.do("go", to="start")
+    assert run.snapshot() == opened
 
 
 @slow
@@ -280,6 +286,17 @@ def test_an_action_in_the_past_comes_at_the_time_to_which_the_run_was_played(ste
     earlier = run.text("clock")
     run.time_out(1)
     assert (run.text("clock"), run.roles()[:2]) == (earlier, ["follower 0", "candidate 1"])
+
+
+@slow
+def test_a_loop_that_keeps_the_lock_is_named_and_no_skip_passes_it(step, tmp_path):
+    loops = "server.py", 'print("Votes received")', "while self.id == 0: pass"
+    run = step(edited(tmp_path, 6, loops))
+    run.elect(0)
+    while "stuck" not in run.text("verdict"):
+        run.do("go", to="next", skips=True)
+        assert "idle" not in run.text("story")
+    assert re.search(r"Server 0 is stuck.*in lead: while self.id == 0", run.text("verdict"))
 
 
 @slow

@@ -86,7 +86,7 @@ def test_a_write_is_lost_by_figure_8_in_the_same_way_every_time(browser, step, t
     for _ in range(2):
         page = SteppedPage(browser, step(folder))
         page.perform(FIGURE_8[:11])
-        assert page.text("#reply") == "SetVal(x, 1) at server 0: success=True"
+        assert page.text("#reply").endswith("SetVal(x, 1) at server 0: success=True")
         assert page.text("#state .box") == "term 1 x 1 term 1 x 1 term 2 x 2"
         assert page.text("#state .box.solid") == "term 1 x 1"
         page.perform(FIGURE_8[11:])
@@ -173,5 +173,7 @@ def test_a_reader_steps_through_the_saved_file_and_a_program_s_text_stays_text(
         page.press(keys.LEFT)
     assert hostile in page.text("#rows") and hostile in page.text("#variables")
     assert not page.value("document.querySelector('img, link, [src], [data-action]')")
+    page.click("Start")
+    assert page.text("#clock") == "0.000 s"
     page.click("Play")
     wait_until(lambda: page.text(parts) == live[-1])

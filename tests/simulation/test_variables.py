@@ -94,7 +94,7 @@ def test_data_is_listed_without_constants_locks_or_a_call_of_the_program_s_code(
         ("node.log", "[{1, 2}]", ["node.log.append({2, 1})"]),
         ("node.log", "[3]", ["log = node.log", "log.append(3)"]),
         ("node.peers", "[(next_index=2)]", ["peer = node.peers[0]", "peer.next_index = 2"]),
-        ("state.term", "4", ["state['term'] = 3", "state['term'] = 4"]),
+        ("state.term", "4", ["state['term'] = 4"]),
         ("store", "{'x': '2'}", ["key = 'x'", "store[key] = '2'"]),
         ("slotted.term", "5", ["slotted.term = 5"]),
         ("queue", "[]", ["queue.popleft()"]),
@@ -103,6 +103,11 @@ def test_data_is_listed_without_constants_locks_or_a_call_of_the_program_s_code(
 def test_a_change_has_its_line(changes, name, new, lines):
     _, found = changes(*lines, "other = Peer()", "other.unrelated = 1")
     assert found == [(name, new, lines[-1])]
+
+
+def test_each_change_within_a_step_is_listed_but_no_write_that_changes_nothing(changes):
+    _, found = changes("TERM = None", "TERM = 2", "TERM = 1 + 1")
+    assert found == [("TERM", "None", "TERM = None"), ("TERM", "2", "TERM = 2")]
 
 
 def test_a_change_that_a_library_makes_has_no_line(changes):

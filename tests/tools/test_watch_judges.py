@@ -135,6 +135,16 @@ def test_a_vote_is_split_when_none_of_several_candidates_can_win(cluster, reques
     assert not ballots.split(down)
 
 
+def test_a_vote_is_not_split_while_a_request_that_can_decide_it_is_on_its_way(cluster):
+    ballots = Ballots(3)
+    late = cluster._sent("RequestVote", 0, 2, {"term": 1})
+    late.call.done = False
+    ballots.see_request(late)
+    for term in 1, 2:
+        ballots.see_request(cluster._sent("RequestVote", 1, 0, {"term": term}))
+    assert not ballots.split([])
+
+
 def test_true_from_a_follower_without_the_previous_entry_breaks_r7(cluster):
     assert cluster.append(0, 2, 1, after=(1, 1)) == [
         "R7: server 2 has returned True, though it never got entry 1 of term 1"

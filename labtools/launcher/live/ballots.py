@@ -12,7 +12,7 @@ class Ballots:
     def __init__(self, size: int) -> None:
         self._size = size
         self._votes: dict[int, dict[str, str]] = {}  # by term and voter: the candidate
-        self._grants: dict[int, list[Call]] = {}  # by term
+        self._requests: dict[int, dict[Call, bool | None]] = {}  # by term: granted or unanswered
         self._led = 0  # the last term that has had a leader
 
     def see_leader(self, term: int) -> None:
@@ -22,22 +22,26 @@ class Ballots:
         """Take a RequestVote that has begun or ended."""
         call = vote.call
         votes = self._votes.setdefault(vote.term, {})
-        grants = self._grants.setdefault(vote.term, [])
         votes.setdefault(call.sender, call.sender)
         if vote.result:
             votes.setdefault(call.receiver, call.sender)
-            grants.append(call)
+        requests = self._requests.setdefault(vote.term, {})
+        if vote.result or not call.done:
+            requests[call] = vote.result
+        else:
+            requests.pop(call, None)
         if len(self._votes) > _TERMS:
             oldest = min(self._votes)
             del self._votes[oldest]
-            del self._grants[oldest]
+            del self._requests[oldest]
 
     def vote_of(self, lane: str, term: int) -> str:
         return self._votes.get(term, {}).get(lane, "")
 
     def votes_for(self, candidate: str, term: int) -> tuple[str, ...]:
         """Return the servers whose votes have reached a candidate, with its own."""
-        grants = (call for call in self._grants.get(term, ()) if call.sender == candidate)
+        requests = self._requests.get(term, {}).items()
+        grants = (call for call, result in requests if result and call.sender == candidate)
         return tuple(sorted({candidate, *(call.receiver for call in grants if call.returned)}))
 
     def split(self, down: Collection[str]) -> str:
@@ -52,8 +56,9 @@ class Ballots:
             votes = self._votes[term]
             chosen = list(votes.values())
             counts = {candidate: chosen.count(candidate) for candidate in sorted(set(chosen))}
-            is_over = term < terms[0]
-            undecided = 0 if is_over else self._size - len({*votes, *down})
+            undecided = self._size - len({*votes, *down})
+            if term < terms[0]:  # A later term has begun, so only requests on their way can count.
+                undecided = len({call.receiver for call in self._requests[term]} - {*votes, *down})
             if len(counts) > 1 and max(counts.values()) + undecided < majority:
                 shares = ", ".join(f"{lane} has {count}" for lane, count in counts.items())
                 return (

@@ -157,7 +157,10 @@ def brief(message: Message, sender: str = "") -> str:
 
 def _value_in_words(value: object) -> str:
     if isinstance(value, Message):
-        return f"({', '.join(_value_in_words(inner) for _, inner in value.ListFields())})"
+        fields = value.ListFields()
+        if len(fields) == 1:  # A lone number, as in an empty entry, needs its name.
+            return f"({fields[0][0].name}={_value_in_words(fields[0][1])})"
+        return f"({', '.join(_value_in_words(inner) for _, inner in fields)})"
     if isinstance(value, Sequence) and not isinstance(value, str | bytes):
         more = f", and {len(value) - _LISTED} more" if len(value) > _LISTED else ""
         return f"[{', '.join(map(_value_in_words, value[:_LISTED]))}{more}]"

@@ -23,6 +23,7 @@ from labtools.common.arguments import Parser
 from labtools.grading.commands.cli import typed
 from labtools.grading.reports.words import counted, plain
 from labtools.grading.runner.budget import cores
+from labtools.launcher.cli import PAGES
 from labtools.launcher.lab_folder import NotRunnable
 from labtools.simulation.chance import NAME_LENGTH, Seed
 from labtools.simulation.debugger import QUIT
@@ -38,6 +39,7 @@ from labtools.simulation.workers import JobFailed, WorkerEnded, Workers
 
 _NO_FAULTS = "none"
 _LONGEST_OPTIONS = 80  # characters, so that a command fits into a row
+_LAST_PORT = 65535
 _INTERRUPTED = 130  # as a shell reports SIGINT
 _PIPE_CLOSED = 141  # and SIGPIPE
 
@@ -53,6 +55,12 @@ def _fault_names(text: str) -> list[str]:
     if not all(re.fullmatch(rf"[a-z2-7]{{{NAME_LENGTH}}}", name) for name in names):
         raise argparse.ArgumentTypeError(f"{text!r} is not a list that a finding has printed")
     return names
+
+
+def _port(text: str) -> int:
+    if not text.isdecimal() or int(text) > _LAST_PORT:
+        raise argparse.ArgumentTypeError(f"expected a port from 0 to {_LAST_PORT}, not {text!r}")
+    return int(text)
 
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
@@ -74,6 +82,12 @@ def parse_args(argv: list[str] | None) -> argparse.Namespace:
         "--watch",
         action="store_true",
         help="step through a cluster in a browser; with --seed, through that run",
+    )
+    add(
+        "--port",
+        type=_port,
+        default=PAGES + 1,
+        help="of that page, if it is free (default: %(default)s)",
     )
     add("others", nargs="*", help=argparse.SUPPRESS)  # as in `labs check 6 lab6`
     args = parser.parse_intermixed_args(argv)
@@ -139,14 +153,14 @@ def _plan_to_repeat(search: Search, args: argparse.Namespace) -> Plan:
 def _watch(workers: Workers, lab: Lab, args: argparse.Namespace, spare: Path) -> int:
     search = Search(workers, lab.name)
     if args.seed is None:
-        return session.serve(History(workers, search.calm_plan()), lab, spare)
+        return session.serve(History(workers, search.calm_plan()), lab, spare, args.port)
     plan = _plan_to_repeat(search, args)
     result = search.play(plan)
     if result.rule:
-        print(f"This run fails at {result.seconds:.3f} s: {result.rule}")
+        print(f"This run fails at {result.seconds:.3f} s. It breaks this rule: {result.rule}")
     else:
         print(f"This run shows nothing wrong in its {result.seconds:.1f} s of virtual time.")
-    return session.serve(History(workers, plan, result.seconds), lab, spare)
+    return session.serve(History(workers, plan, result.seconds), lab, spare, args.port)
 
 
 def _repeat(search: Search, args: argparse.Namespace) -> int:

@@ -99,7 +99,7 @@ def of_exception(task: Task, error: BaseException, program: Program, calls: list
         lane=lane,
         time=task.scheduler.now,
         event=f"{lane} raises {name_of(error)} in {title_of(task, task.serves)}",
-        details=["Stack trace, the innermost call last:", *_short_trace(trace, program)],
+        details=_short_trace(trace, program) if trace else [],
     )
 
 
@@ -107,7 +107,7 @@ def _short_trace(trace: list[Place], program: Program) -> list[str]:
     shown = list(dict.fromkeys(trace[::-1]))[::-1][-_FRAMES:]  # A recursion is shown once.
     left_out = len(trace) - len(shown)
     note = [f"  ({counted(left_out, 'more call')} left out)"] if left_out else []
-    return note + lines(shown, program)
+    return ["Stack trace, the innermost call last:", *note, *lines(shown, program)]
 
 
 def name_of(error: BaseException) -> str:

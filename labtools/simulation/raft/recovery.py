@@ -77,8 +77,8 @@ class Recovery:
         if now < self._end and now < HANG:
             return None
         program = self._world.program
-        tasks = [task for server in self._cluster.servers.values() for task in server.tasks]
-        is_suspect = bool(deadlocks.find(tasks, _SUSPECT, self._serves_a_peer))
+        tasks = self._tasks()
+        is_suspect = bool(self.suspects())
         if is_suspect and (chain := deadlocks.find(tasks, HANG, self._serves_a_peer)):
             return hangs.of_deadlock(chain, program)
         if now > self.calm + PATIENCE and self._end == math.inf:
@@ -89,6 +89,13 @@ class Recovery:
             return hangs.of_standstill(self._has_leader, calls, failed[-1:], PATIENCE, details)
         self.is_over = now >= self._end + (2 * HANG if is_suspect else 0)
         return None
+
+    def suspects(self) -> list[Task]:
+        """Return threads that have been stuck for a moment, as `deadlocks.find` does."""
+        return deadlocks.find(self._tasks(), _SUSPECT, self._serves_a_peer)
+
+    def _tasks(self) -> list[Task]:
+        return [task for server in self._cluster.servers.values() for task in server.tasks]
 
     def _serves_a_peer(self, task: Task) -> bool:
         call = self._calls.of.get(task.serves)

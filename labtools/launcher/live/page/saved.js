@@ -40,7 +40,7 @@ function playFor(seconds) {
 enableSteps(async (move) => {
   if ("seconds" in move) return playFor(move.seconds);
   if ("index" in move) show(move.index);
-  else if (move.to === "start") show(firstIndex);
+  else if (move.to === "start") show(0);
   else stepBy(move.to === "next" ? 1 : -1, move.skips);
 });
 show(index);

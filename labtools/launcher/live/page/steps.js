@@ -42,7 +42,8 @@ export function enableSteps(go) {
 
   function onKey(event) {
     const isTyping = event.target.matches("input:not([type=range]), select");
-    if (isTyping || event.ctrlKey || event.altKey || event.metaKey) return;
+    const isOver = document.body.classList.contains("is-over");
+    if (isOver || isTyping || event.ctrlKey || event.altKey || event.metaKey) return;
     const shift = event.shiftKey ? "Shift+" : "";
     const key = event.key.length === 1 ? event.key.toLowerCase() : shift + event.key;
     if (key === "s" || key === "f") return changeSpeed(key === "f" ? 1 : -1);

@@ -21,6 +21,7 @@ from labtools.simulation.raft.stepping.frames import Action, Impossible
 from labtools.simulation.raft.stepping.run import SteppedRun
 
 _LONGEST_TIMER = 10.0  # s that "Time out" waits; some programs sleep for seconds at their start
+_REPLIES = 3  # that are shown
 _MOST_AT_ONCE = 200  # messages that "Deliver all" delivers, as some servers never come to rest
 
 
@@ -28,10 +29,14 @@ class Controls:
     """An action raises Impossible before it has changed anything, or not at all."""
 
     def __init__(self, run: SteppedRun) -> None:
-        self.reply = ""  # the last news of the user's requests
+        self._replies: dict[Rpc, str] = {}  # to the user's requests, the latest news last
         self._run = run
         self._flights = run.flights
         self._note = run.story.note
+
+    @property
+    def reply(self) -> str:
+        return "\n".join(list(self._replies.values())[-_REPLIES:])
 
     def do(self, action: Action) -> None:
         """Run an action as a step."""
@@ -55,7 +60,10 @@ class Controls:
             count += 1
         if not count:
             raise Impossible("there is nothing to deliver")
-        self._run.story.summary = f"you deliver {counted(count, 'message')}"
+        lost = min(self._run.story.count(story.LOST), count)
+        parts = [f"you deliver {counted(count - lost, 'message')}"] if lost < count else []
+        parts += [f"the network loses {counted(lost, 'message')}"] if lost else []
+        self._run.story.summary = ", and ".join(parts)
 
     def drop(self, number: int) -> None:
         self._flights.drop(self._flights.find(number))
@@ -75,18 +83,21 @@ class Controls:
         process = self._running(lane)
         role = self._run.states.role_of(lane)
         timer = "heartbeat timer" if self._run.states.view(lane).role == "leader" else "timer"
-        self._note("fault", "", f"you let the {timer} of {lane} run out")
+        self._note("fault", "", "")  # This keeps its place, before what the server does.
+        events = self._run.story.events
         began = process.now
-        seen = len(self._run.story.events)
+        seen = len(events)
         has_acted = False
         while not has_acted and self._run.hurry(process, began + _LONGEST_TIMER - process.now):
-            has_acted = any(map(_shows_a_timeout, self._run.story.events[seen:]))
+            has_acted = any(map(_shows_a_timeout, events[seen:]))
             has_acted |= self._run.states.role_of(lane) not in (role, "candidate")
-            seen = len(self._run.story.events)
+            seen = len(events)
+        jump = f"{(process.now - began) * 1000:,.0f} ms"
+        text = f"you put the clock of {lane} forward by {jump}, but it does not act"
         if has_acted:
+            text = f"you let the {timer} of {lane} run out, {jump} early"
             self._run.let_react(lane)
-        else:
-            self._note("fact", lane, "has no timer that makes it act")
+        events[0] = story.Fact(events[0].time, "fault", "", text)
 
     def kill(self, lane: str) -> None:
         process = self._running(lane)
@@ -121,7 +132,7 @@ class Controls:
         rpc.on_end.append(partial(self._see_outcome, rpc))
         self._run.world.network.send(rpc)
         if not rpc.outcome:
-            self.reply = f"{self._asked(rpc)}: waiting…"
+            self._show_reply(rpc, "waiting…")
         self._run.let_react(lane)
 
     def _see_outcome(self, rpc: Rpc) -> None:
@@ -132,13 +143,13 @@ class Controls:
         answer = f"failed: {rpc.outcome.code.name} {rpc.outcome.details}"
         if call.reply and call.returned:
             answer = brief(call.reply) or "an empty reply"
-        self.reply = f"{self._asked(rpc)}: {answer}"
+        self._show_reply(rpc, answer)
 
-    def _asked(self, rpc: Rpc) -> str:
-        """Name a request, since several may wait at once."""
+    def _show_reply(self, rpc: Rpc, text: str) -> None:
         call = self._run.calls.of[rpc]
-        values = (str(value) for _, value in call.requests[0].ListFields())
-        return f"{rpc.method}({', '.join(values)}) at {call.receiver}"
+        values = ", ".join(str(value) for _, value in call.requests[0].ListFields())
+        self._replies.pop(rpc, None)
+        self._replies[rpc] = f"{rpc.method}({values}) at {call.receiver}: {text}"
 
     def _running(self, lane: str) -> Process:
         process = self._run.cluster.servers.get(lane)

@@ -69,7 +69,7 @@ class Frame:
     variables: dict[str, dict[str, str]]  # by lane and name
     messages: list[MessageView]
     faults: list[str]
-    reply: str  # the last news of the user's requests
+    reply: str  # a line for each of the user's last requests
     notes: list[str]
     findings: dict[str, Violation]
     end: str  # why the run cannot go on

@@ -28,7 +28,8 @@ class History:
         self.frames: list[Frame]
         self.frames, self.index = workers.do(methodcaller("begin", plan, until))
         self.time = self.frame.time
-        self.first_index = self.index  # at which the page has opened
+        self._first_index = self.index  # at which the page has opened
+        self._seed_frames = list(self.frames) if until else []
         # The frame that the worker's run has last passed, and the time that it has reached since.
         self._reached: tuple[int, float] | None = None
 
@@ -47,6 +48,13 @@ class History:
         following = self.frames[self.index + 1 : self.index + 2]
         move = following[0].move if following else None
         return move.position if move else self.frame.position
+
+    def start(self) -> None:
+        """Go to where the page has opened. That brings a seed's run back, after any action."""
+        if self._seed_frames and any(frame.move for frame in self.frames):
+            self.frames = list(self._seed_frames)
+            self._reached = None
+        self.show(self._first_index)
 
     def back(self, skips_idle: bool) -> None:
         earlier = range(self.index - 1, 0, -1)
@@ -110,7 +118,8 @@ class History:
     def _add(self, frames: list[Frame], time: float) -> None:
         self.frames[self.index + 1 :] = frames
         self.index = len(self.frames) - 1
-        self.first_index = min(self.first_index, self.index - len(frames))
+        if not self._seed_frames:
+            self._first_index = min(self._first_index, self.index - len(frames))
         self.time = time
         self._reached = self.index, time
 

@@ -1,6 +1,7 @@
 """Draw one frame of a run for the live page, or many for a file in which a reader can step."""
 
 import itertools
+import os
 from dataclasses import replace
 from typing import Any, NamedTuple
 
@@ -10,10 +11,11 @@ from labtools.launcher.live.drawing import STEPPED_PARTS, Page
 from labtools.launcher.live.request_form import RequestForm
 from labtools.launcher.live.views import LogsView, ProgramView, ServerView
 from labtools.rules.batch import CLIENT
-from labtools.simulation.raft.stepping.frames import Frame
+from labtools.simulation.raft.stepping.frames import ChangeView, Frame
 
 _PAGE_STEPS = 120  # of the latest steps that are not idle, the live page has the rows
 _UNFOLDED = 8  # rows of idle heartbeats that stay outside of a fold, and that it shows when opened
+_SHORT = 30  # characters of a value that is shown whole
 _SAVED_STEPS = 1000
 _SAVED_PARTS = *STEPPED_PARTS, "state", "verdict", "findings", "faults"
 
@@ -72,6 +74,10 @@ class FramePage(Page):
         return [self.frame.end] * bool(self.frame.end) + self.frame.notes
 
     @property
+    def changes(self) -> list[ChangeView]:
+        return [_from_the_difference(change) for change in self.frame.changes]
+
+    @property
     def variable_names(self) -> list[str]:
         return list(dict.fromkeys(itertools.chain(*self.frame.variables.values())))
 
@@ -93,6 +99,17 @@ class FramePage(Page):
 
     def drawn(self, rows: list[Row]) -> str:
         return words.plain(self.part("rows", rows))
+
+
+def _from_the_difference(change: ChangeView) -> ChangeView:
+    """Leave out the items with which both values of a long container begin."""
+    if max(len(change.old), len(change.new)) <= _SHORT:
+        return change
+    common = os.path.commonprefix([f"{text[:-1]}, " for text in (change.old, change.new)])
+    if (cut := common.rfind(", ")) < 0:
+        return change
+    opening = f"{change.new[0]}…"
+    return change._replace(old=opening + change.old[cut:], new=opening + change.new[cut:])
 
 
 def _with_marks(logs: LogsView | None, before: LogsView | None) -> LogsView | None:

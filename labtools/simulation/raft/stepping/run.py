@@ -14,6 +14,7 @@ from labtools.rules.raft_entries import Append
 from labtools.simulation.network import Network, Packet
 from labtools.simulation.process import Process
 from labtools.simulation.program import Place, Program
+from labtools.simulation.raft import hangs
 from labtools.simulation.raft.calls import Call, Method
 from labtools.simulation.raft.clients import REQUEST
 from labtools.simulation.raft.findings import Finding
@@ -123,6 +124,14 @@ class SteppedRun(Run):
     def fault_texts(self) -> list[str]:
         return [*self.flights.disturbances, *(cut.fault.text for cut in self.links.cuts)]
 
+    def stuck(self) -> str:
+        """Say where threads are stuck. Unlike a finding, that may yet end."""
+        if not (chain := self._recovery.suspects()):
+            return ""
+        process = chain[0].process
+        details = (line.strip() for line in hangs.of_deadlock(chain, process.program).details)
+        return "\n".join([f"{process.name.capitalize()} is stuck for now.", *details])
+
     # Messages
 
     def _route(self, network: Network, packet: Packet) -> None:
@@ -155,6 +164,7 @@ class SteppedRun(Run):
 
     def lose(self, packet: Packet, call: Call) -> None:
         super().lose(packet, call)
+        self._infer_from(call)
         self.flights.forget(packet)
         self.story.passes(packet, call, story.LOST)
 
@@ -184,9 +194,15 @@ class SteppedRun(Run):
                     servicers.append(servicer)
 
     def statement(self, task: Task, statement: Statement) -> None:
+        lane = task.process.name
+        began = self.scheduler.now
         super().statement(task, statement)
-        if not task.process.is_dead:
-            self.states.variables[task.process.name].see(statement)
+        if task.process.is_dead:
+            return
+        if self.scheduler.now > began:
+            place = f"{statement.file}:{statement.line}"
+            self.story.note("fact", lane, f"goes on with its paused thread, at {place}")
+        self.states.variables[lane].see(statement)
 
     def printed(self, process: Process, line: str, is_error: bool) -> None:
         if not process.is_dead:

@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import Any
 
 from labtools.grading.harness.protos import Services, path_of
-from labtools.launcher.cli import PAGES
 from labtools.launcher.live import web_server
 from labtools.launcher.live.drawing import PARTS, STEPPED_PARTS, served
 from labtools.launcher.live.edits import Edits
@@ -97,7 +96,7 @@ class Session:
             case {"to": "back"}:
                 history.back(skips_idle=bool(request.get("skips")))
             case {"to": "start"}:
-                history.show(history.first_index)
+                history.start()
             case {"index": int(index)}:
                 history.show(index)
             case {"seconds": int(seconds) | float(seconds)} if seconds >= 0:
@@ -161,10 +160,10 @@ class Session:
         return str(lane)
 
 
-def serve(history: History, lab: Lab, spare: Path) -> int:
+def serve(history: History, lab: Lab, spare: Path, port: int) -> int:
     """Serve the page until a stop signal, which raises KeyboardInterrupt."""
     session = Session(history, lab, spare)
-    with served(session.page, session.actions(), PAGES + 1) as address:
+    with served(session.page, session.actions(), port) as address:
         try:
             print(f"Open {address}", flush=True)
             while True:

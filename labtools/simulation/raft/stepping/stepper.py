@@ -40,6 +40,7 @@ class Stepper(Runner):
         super().__init__(lab, folder, watchdog)
         self._open_run = contextlib.ExitStack()
         self._last: Frame | None = None
+        self._is_stuck = False  # in that frame
 
     # Jobs
 
@@ -142,13 +143,19 @@ class Stepper(Runner):
         servers = {lane: run.states.view(lane) for lane in lanes}
         logs = run.states.logs()
         new_states = self._new_states(servers, down)
+        stuck = run.stuck()
+        is_newly_stuck = bool(stuck) and not self._is_stuck
+        self._is_stuck = bool(stuck)
         is_same = self._last is not None and not new_states and logs == self._last.logs
+        has_news = not run.story.is_idle or not is_same or is_newly_stuck
+        notes = [*run.inferred.notes(down), *run.judge.notes(run.scheduler.now), *run.remarks()]
+        story = story + self._timeouts(servers, move) + run.story.sentences() + new_states
         self._last = Frame(
             began=run.story.events[0].time if run.story.events else run.scheduler.now,
             position=run.position,
             move=move,
-            is_idle=run.story.is_idle and is_same and not move and not run.world.refusal,
-            story=story + run.story.sentences() + new_states,
+            is_idle=not (has_news or move or run.world.refusal),
+            story=story or [f"{lane} prints" for lane in run.story.printers()],
             rows=run.story.rows(),
             changes=changes,
             down=down,
@@ -161,7 +168,7 @@ class Stepper(Runner):
             messages=[self._message_view(message) for message in run.flights.messages.values()],
             faults=run.fault_texts(),
             reply=self._controls.reply,
-            notes=[*run.inferred.notes(down), *run.judge.notes(run.scheduler.now), *run.remarks()],
+            notes=[stuck, *notes] if stuck else notes,
             findings=run.verdicts.by_rule,
             end=run.world.refusal and f"The simulation cannot go on: {run.world.refusal}.",
         )
@@ -174,8 +181,19 @@ class Stepper(Runner):
             is_new = (server.role, server.term) != (before.role, before.term)
             if is_new and server.role and lane not in down:
                 article = "the" if server.role == "leader" else "a"
-                sentences.append(f"{lane} is now {article} {server.role} in term {server.term}")
+                verb = "is now" if self._run.states.is_read else "now acts as"
+                sentences.append(f"{lane} {verb} {article} {server.role} in term {server.term}")
         return sentences
+
+    def _timeouts(self, servers: dict[str, ServerView], move: Move | None) -> list[str]:
+        """Name the timers that have run out by themselves, which no event of a step shows."""
+        if not self._last or move:
+            return []
+        return [
+            f"the timer of {lane} runs out"
+            for lane, before in self._last.servers.items()
+            if _has_timed_out(before, servers[lane], self._run.scheduler.now)
+        ]
 
     def _changes(self) -> list[ChangeView]:
         views = []
@@ -201,3 +219,11 @@ class Stepper(Runner):
             is_held=message.is_held,
             is_cut=self._run.flights.is_cut(message),
         )
+
+
+def _has_timed_out(before: ServerView, after: ServerView, now: float) -> bool:
+    if before.times_out is None or before.times_out > now:
+        return False
+    if after.term > before.term:
+        return after.role == "candidate"
+    return (before.role, after.role) == ("candidate", "follower")

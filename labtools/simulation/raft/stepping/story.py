@@ -48,7 +48,6 @@ class Fact(NamedTuple):
     kind: str
     lane: str  # empty for the whole cluster
     text: str
-    more: str = ""  # of a failure: what was seen
 
 
 class Story:
@@ -119,8 +118,13 @@ class Story:
         self._has_new_line |= shape not in self._printed
         self._printed.add(shape)
 
-    def note(self, kind: str, lane: str, text: str, more: str = "") -> None:
-        self.events.append(Fact(self._scheduler.now, kind, lane, text, more))
+    def count(self, fate: str) -> int:
+        """Return how many messages between servers have had this fate in the step."""
+        passages = (event for event in self.events if isinstance(event, Passage))
+        return sum(passage.fate == fate and passage.call.sender != CLIENT for passage in passages)
+
+    def note(self, kind: str, lane: str, text: str) -> None:
+        self.events.append(Fact(self._scheduler.now, kind, lane, text))
         self._has_new_fact = True
 
     # Rows
@@ -141,10 +145,10 @@ class Story:
         return rows
 
     def _box(self, fact: Fact) -> Row:
-        if fact.kind == "failure":
-            return Row(fact.kind, fact.time, fact.text, -1, -1, more=fact.more)
         start = self._lanes.index(fact.lane) if fact.lane else 0
         end = start if fact.lane else len(self._lanes) - 1
+        if fact.kind == "failure":  # The panel of the findings has the rest.
+            return Row("fact", fact.time, fact.text, start, end, blamed=True)
         return Row(fact.kind, fact.time, fact.text, start, end)
 
     def evidence(self, calls: Iterable[Call]) -> list[Row]:
@@ -173,14 +177,15 @@ class Story:
                 sentences.append(f"{subject} to {_listed(sorted(receivers))}")
             else:
                 sentences += map(_sentence_of, events)
-        if sentences:
-            return sentences
-        lanes = dict.fromkeys(event.lane for event in self.events if isinstance(event, Fact))
-        return [f"{lane} prints" for lane in lanes if lane]
+        return sentences
+
+    def printers(self) -> list[str]:
+        facts = (event for event in self.events if isinstance(event, Fact))
+        return list(dict.fromkeys(fact.lane for fact in facts if fact.kind == "printed"))
 
     def _is_told(self, event: Passage | Fact) -> bool:
         if isinstance(event, Fact):
-            return event.kind not in ("printed", "failure")
+            return event.kind != "printed"
         return not self.summary or (event.call.sender == CLIENT and event.fate != SENT)
 
 
@@ -217,7 +222,7 @@ def _sentence_of(event: Passage | Fact) -> str:
             return f"{receiver} learns that its {name} to {sender} has failed"
     result = stated_result(call.reply) if event.is_reply else None
     if event.fate == SENT:
-        return f"{sender} answers" if result is None else f"{sender} answers {result}"
+        return f"{sender} answers {receiver}" + ("" if result is None else f" with {result}")
     message = name
     if event.is_reply:
         message = f"the reply to {name}" if result is None else f"the reply {result} to {name}"

@@ -47,6 +47,6 @@ class Verdicts:
                 drawn = self.by_rule[rule].again(violation.seen)
             else:
                 drawn = replace(violation, rows=self._story.evidence(calls))
-                self._story.note("failure", "", violation.expected, violation.seen)
+                self._story.note("failure", "", violation.title)
             self.by_rule = {**self.by_rule, rule: drawn}
         self._new.clear()
