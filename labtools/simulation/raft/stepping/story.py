@@ -177,7 +177,7 @@ class Story:
                 sentences.append(f"{subject} to {_listed(sorted(receivers))}")
             else:
                 sentences += map(_sentence_of, events)
-        return sentences
+        return list(dict.fromkeys(sentences))
 
     def printers(self) -> list[str]:
         facts = (event for event in self.events if isinstance(event, Fact))
