@@ -17,9 +17,11 @@ from labtools.simulation.process import Process
 from labtools.simulation.statements import Statement
 
 _DEPTH = 3  # of objects within objects, and of containers within containers
-_MOST_REWRITES = 3  # of a variable between two updates, that are told apart
+_MOST_WRITES = 12  # to a name between two updates, that are told apart; later ones get no line
+_LONGEST_INT = 10_000  # bits; Python refuses to print one that is much longer
+_OF_A_THREAD = "_Thread__", "_target", "_args", "_kwargs"  # the attributes of our own class
 _PLAIN = {type(None), bool, int, str, bytes}
-_TIMES = {datetime.datetime, datetime.timedelta}
+_MEASURES = {float, datetime.datetime, datetime.timedelta}
 _CONTAINERS = {list: "[%s]", deque: "[%s]", tuple: "(%s)", set: "{%s}", frozenset: "{%s}"}
 
 
@@ -39,7 +41,7 @@ class Variables:
         self._process = process
         # These four are about the time since the last update.
         self._writers: dict[str, Statement] = {}  # by what each writes
-        self._rewrites: Counter[str] = Counter()
+        self._writes: Counter[str] = Counter()
         self._between: dict[str, str] = {}  # the latest values that were noted
         self._changes: list[Change] = []
         self._assigned: set[str] = set()  # by functions, so these are no constants
@@ -51,18 +53,18 @@ class Variables:
 
     def see(self, statement: Statement) -> None:
         """Take a statement that the process is about to run."""
-        for name in statement.aliased_writes:
-            self._writers[f".{name}"] = statement
-        for name in statement.writes:
-            if name in self._writers and self._rewrites[name] < _MOST_REWRITES:
-                self._rewrites[name] += 1
-                self._note_value_of(name)
-            self._writers[name] = statement
+        for name in statement.writes | statement.aliased_writes:
+            self._writes[name] += 1
+            if self._writes[name] <= _MOST_WRITES:
+                self._note_values_of(name)
+                self._writers[name] = statement
+            else:
+                self._writers.pop(name, None)
 
-    def _note_value_of(self, last_name: str) -> None:
-        """Note what an earlier statement has made of a variable that is about to change again."""
+    def _note_values_of(self, last_name: str) -> None:
+        """Note what has become of the variables with this name, before one changes again."""
         for name, value in self._all():
-            if name.rpartition(".")[2] == last_name and (text := self._describe(value, _DEPTH)):
+            if _last_part(name) == last_name and (text := self._describe(value, _DEPTH)):
                 self._note(name, text)
 
     def _note(self, name: str, text: str) -> None:
@@ -84,17 +86,16 @@ class Variables:
         changes = sorted(self._changes, key=lambda change: order.get(change.name, 0))
         self._changes.clear()
         self._between.clear()
-        self._rewrites.clear()
+        self._writes.clear()
         self._writers.clear()
         return changes
 
     def _writer_of(self, name: str, text: str) -> Statement | None:
-        last_name = name.rpartition(".")[2]
-        if writer := self._writers.get(last_name) or self._writers.get(f".{last_name}"):
-            return writer
-        for written, writer in self._writers.items():  # as `next_index` in a list of peers
-            field = written.removeprefix(".")
-            if f"{field}=" in text or f"{field!r}:" in text:
+        if _last_part(name) in self._writes:
+            return self._writers.get(_last_part(name))
+        listed = set(map(_last_part, self.texts))
+        for field, writer in self._writers.items():  # as `next_index` in a list of peers
+            if field not in listed and (f"{field}=" in text or f"{field!r}:" in text):
                 return writer
         return None
 
@@ -118,7 +119,9 @@ class Variables:
     ) -> Iterator[tuple[str, object]]:
         for name, value in members.items():
             is_constant = name.isupper() and name not in self._assigned
-            if name.startswith("__") or (is_constant and type(value) in (*_PLAIN, float, list)):
+            if name.startswith(("__", *_OF_A_THREAD)) or (
+                is_constant and type(value) in (*_PLAIN, float, list)
+            ):
                 continue
             inner = self._namespace(value) if depth else None
             if inner is None:
@@ -150,10 +153,8 @@ class Variables:
     def _describe(self, value: Any, depth: int) -> str:
         """Return a value as text; an empty one if it is no data, as a lock or a stub is not."""
         kind = type(value)
-        if kind in _PLAIN or kind is float:
-            return repr(round(value, 4) if kind is float else value)
-        if kind in _TIMES:
-            return str(value)
+        if kind in _PLAIN or kind in _MEASURES:
+            return _simple(value)
         if issubclass(kind, enum.Enum):
             return str(value._name_)
         if issubclass(kind, Message):
@@ -178,25 +179,35 @@ class Variables:
     def _mapping(self, mapping: dict, depth: int) -> str:
         if not depth:
             return "{...}"
-        parts = []
-        for key, value in dict.items(mapping):
-            if not (text := self._describe(value, depth - 1)):
-                return ""
-            parts.append(f"{self._describe(key, depth - 1)}: {text}")
+        pairs = dict.items(mapping)
+        parts = (f"{self._item(key, depth)}: {self._item(value, depth)}" for key, value in pairs)
         return f"{{{', '.join(parts)}}}"
+
+    def _item(self, value: object, depth: int) -> str:
+        return self._describe(value, depth - 1) or f"<{type(value).__name__}>"
 
     def _container(self, container: Any, items: Any, depth: int) -> str:
         form = _CONTAINERS[container]
         if not depth:
             return form % "..."
-        texts = [self._describe(item, depth - 1) for item in container.__iter__(items)]
-        if texts and not any(texts):
-            return ""
+        texts = [self._item(item, depth) for item in container.__iter__(items)]
         if container in (set, frozenset):
             if not texts:
                 return "set()"
             texts.sort()
-        return form % ", ".join(text or "..." for text in texts)
+        return form % ", ".join(texts)
+
+
+def _last_part(name: str) -> str:
+    return name.rpartition(".")[2]
+
+
+def _simple(value: object) -> str:
+    if isinstance(value, int) and value.bit_length() > _LONGEST_INT:
+        return f"<int of {value.bit_length()} bits>"
+    if isinstance(value, float):
+        return repr(round(value, 4))
+    return repr(value) if type(value) in _PLAIN else str(value)
 
 
 def _fields_of(message: Any) -> dict[str, Any]:

@@ -293,10 +293,35 @@ def test_a_loop_that_keeps_the_lock_is_named_and_no_skip_passes_it(step, tmp_pat
     loops = "server.py", 'print("Votes received")', "while self.id == 0: pass"
     run = step(edited(tmp_path, 6, loops))
     run.elect(0)
-    while "stuck" not in run.text("verdict"):
+    while "blocked" not in run.text("verdict"):
         run.do("go", to="next", skips=True)
         assert "idle" not in run.text("story")
-    assert re.search(r"Server 0 is stuck.*in lead: while self.id == 0", run.text("verdict"))
+    assert re.search(r"Server 0 is blocked.*in lead: while self.id == 0", run.text("verdict"))
+
+
+@slow
+def test_a_server_whose_calls_wait_during_its_suspension_is_not_called_blocked(step, tmp_path):
+    suspends = "self.suspended_until = time.monotonic() + request.period"
+    run = step(edited(tmp_path, 6, ("server.py", suspends, "time.sleep(request.period)")))
+    run.elect(0)
+    run.call(1, "Suspend", period="3")
+    run.do("go", seconds=1)
+    assert "Nothing found" in run.text("verdict")
+
+
+@slow
+def test_a_split_vote_is_named_until_a_winner_and_also_when_the_terms_have_begun_again(step):
+    run = step(plain_folder(6))
+    split = [("time out", 0), ("time out", 1), ("time out", 2), ("deliver all",)]
+    run.perform([*split, ("time out", 0), ("elect", 0)])
+    assert run.roles()[0] == "leader 2"
+    assert "Split vote" not in run.text("verdict")
+    run.elect(0)
+    run.perform(
+        [("press", button, number) for button in ("kill", "restart") for number in range(3)]
+    )
+    run.perform(split)
+    assert "Split vote in term 1" in run.text("verdict")
 
 
 @slow

@@ -97,6 +97,8 @@ def test_data_is_listed_without_constants_locks_or_a_call_of_the_program_s_code(
         ("state.term", "4", ["state['term'] = 4"]),
         ("store", "{'x': '2'}", ["key = 'x'", "store[key] = '2'"]),
         ("slotted.term", "5", ["slotted.term = 5"]),
+        ("store", "{'x': '1', 2: <Event>}", ["store[2] = threading.Event()"]),
+        ("TERM", "<int of 16610 bits>", ["TERM = 10**5000"]),
         ("queue", "[]", ["queue.popleft()"]),
     ],
 )
@@ -111,5 +113,19 @@ def test_each_change_within_a_step_is_listed_but_no_write_that_changes_nothing(c
 
 
 def test_a_change_that_a_library_makes_has_no_line(changes):
-    _, found = changes("import heapq", "heapq.heappush(node.log, 1)")
-    assert found == [("node.log", "[1]", None)]
+    _, found = changes("import heapq", "heapq.heappush(node.log, {'term': 1})", "slotted.term = 0")
+    assert found == [("node.log", "[{'term': 1}]", None)]
+
+
+def test_variables_with_the_same_last_name_have_their_own_lines(changes):
+    _, found = changes("state['term'] = 1", "other = slotted", "other.term = 2")
+    assert found == [
+        ("state.term", "1", "state['term'] = 1"),
+        ("slotted.term", "2", "other.term = 2"),
+    ]
+
+
+def test_the_last_of_very_many_changes_are_put_together_without_a_line(changes):
+    _, found = changes("for _ in range(99): TERM += 1", "TERM = max(TERM, 0)")
+    assert found[0] == ("TERM", "1", "for _ in range(99): TERM += 1")
+    assert found[-1] == ("TERM", "99", None)

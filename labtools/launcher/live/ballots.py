@@ -56,6 +56,8 @@ class Ballots:
             votes = self._votes[term]
             chosen = list(votes.values())
             counts = {candidate: chosen.count(candidate) for candidate in sorted(set(chosen))}
+            if max(counts.values()) >= majority:  # Its winner is about to lead.
+                break
             undecided = self._size - len({*votes, *down})
             if term < terms[0]:  # A later term has begun, so only requests on their way can count.
                 undecided = len({call.receiver for call in self._requests[term]} - {*votes, *down})

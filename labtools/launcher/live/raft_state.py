@@ -57,6 +57,7 @@ class Servers:
 
     def restart(self, lane: str) -> None:
         self.by_lane[lane] = Server(time=self._clock())
+        self.ballots = Ballots(self._size)  # Without a disk, its terms and votes begin again.
 
     def read(self, name: str, it: Sent) -> None:
         """Take a RequestVote or AppendEntries that has begun or ended."""

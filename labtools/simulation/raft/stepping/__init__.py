@@ -12,7 +12,8 @@ In the worker:
     verdicts.py the findings, with the rows that show them
     run.py      a run that goes step by step
     controls.py what the user can do to it
-    stepper.py  the worker's jobs; it makes the frames
+    framing.py  describes a step as a frame
+    stepper.py  the worker's jobs
 
 Between the two:
 

@@ -19,6 +19,7 @@ from labtools.simulation.raft.stepping import story
 from labtools.simulation.raft.stepping.flights import Message
 from labtools.simulation.raft.stepping.frames import Action, Impossible
 from labtools.simulation.raft.stepping.run import SteppedRun
+from labtools.simulation.raft.stepping.states import SUSPENDED
 
 _LONGEST_TIMER = 10.0  # s that "Time out" waits; some programs sleep for seconds at their start
 _REPLIES = 3  # that are shown
@@ -61,8 +62,11 @@ class Controls:
         if not count:
             raise Impossible("there is nothing to deliver")
         lost = min(self._run.story.count(story.LOST), count)
-        parts = [f"you deliver {counted(count - lost, 'message')}"] if lost < count else []
-        parts += [f"the network loses {counted(lost, 'message')}"] if lost else []
+        parts = []
+        if lost < count:
+            parts.append(f"you deliver {counted(count - lost, 'message')}")
+        if lost:
+            parts.append(f"the network loses {counted(lost, 'message')}")
         self._run.story.summary = ", and ".join(parts)
 
     def drop(self, number: int) -> None:
@@ -82,22 +86,26 @@ class Controls:
         """Put a server's clock forward until it acts. So this works with any kind of timer."""
         process = self._running(lane)
         role = self._run.states.role_of(lane)
-        timer = "heartbeat timer" if self._run.states.view(lane).role == "leader" else "timer"
-        self._note("fault", "", "")  # This keeps its place, before what the server does.
+        before = self._run.states.view(lane)
         events = self._run.story.events
         began = process.now
-        seen = len(events)
+        seen = 0
         has_acted = False
         while not has_acted and self._run.hurry(process, began + _LONGEST_TIMER - process.now):
             has_acted = any(map(_shows_a_timeout, events[seen:]))
             has_acted |= self._run.states.role_of(lane) not in (role, "candidate")
             seen = len(events)
         jump = f"{(process.now - began) * 1000:,.0f} ms"
-        text = f"you put the clock of {lane} forward by {jump}, but it does not act"
-        if has_acted:
-            text = f"you let the {timer} of {lane} run out, {jump} early"
-            self._run.let_react(lane)
-        events[0] = story.Fact(events[0].time, "fault", "", text)
+        if not has_acted:
+            self._run.story.open_with(
+                f"you put the clock of {lane} forward by {jump}, to no effect"
+            )
+            return
+        timer = "heartbeat timer" if before.role == "leader" else "timer"
+        if before.why == SUSPENDED:
+            timer = f"suspension and the {timer}"
+        self._run.story.open_with(f"you let the {timer} of {lane} run out, {jump} early")
+        self._run.let_react(lane)
 
     def kill(self, lane: str) -> None:
         process = self._running(lane)

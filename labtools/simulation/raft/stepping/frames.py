@@ -62,7 +62,7 @@ class Frame:
     story: list[str]
     rows: list[Row]
     changes: list[ChangeView]
-    down: list[str]  # the lanes of the servers that do not run
+    states: dict[str, str]  # by lane: "not started", "runs" or "ended"
     servers: dict[str, ServerView]
     is_read: bool  # The state of the servers is from their variables.
     logs: LogsView | None

@@ -7,9 +7,10 @@ from typing import Any
 
 from labtools.simulation.raft.run import Plan
 from labtools.simulation.raft.stepping.frames import Action, Frame, Impossible, Position
+from labtools.simulation.raft.stepping.stepper import Stop
 from labtools.simulation.workers import Workers
 
-LONGEST_RUN = 300.0  # s; its frames take memory, and its replay takes time
+_LONGEST_RUN = 300.0  # s; its frames take memory, and its replay takes time
 _PATIENCE = 5.0  # s that a step waits for any event
 _LONGEST_SKIP = 1.0  # s of idle heartbeats; that is several election timeouts
 
@@ -68,8 +69,10 @@ class History:
         if later:
             self.show(later[-1])
         known = len(self.frames)
-        seconds = _LONGEST_SKIP if skips_idle else _PATIENCE
-        end = self._extend(self.time + seconds, stops_at_news=True, stops_at_idle=not skips_idle)
+        began = self.frame.time
+        longest = _LONGEST_SKIP if skips_idle else _PATIENCE
+        end = self._extend(longest, "news" if skips_idle else "step")
+        seconds = round(end.time - began, 1)
         if len(self.frames) == known:
             self._add_idle_story(f"nothing happens for {seconds:g} s", end)
         elif skips_idle and self.frame.is_idle:
@@ -94,15 +97,16 @@ class History:
             self.index += 1
             self.time = self.frame.time
         if len(self.frame.findings) == known:
-            self._extend(until)
+            self._extend(max(until - self.time, 0), "finding")
         return len(self.frame.findings) == known
 
-    def _extend(self, until: float, **stops: bool) -> Position:
-        if self.time >= LONGEST_RUN:
-            raise Impossible(f"a run ends after {LONGEST_RUN:g} s; you can still go back")
+    def _extend(self, seconds: float, stop: Stop) -> Position:
+        if self.time >= _LONGEST_RUN:
+            raise Impossible(f"a run ends after {_LONGEST_RUN:g} s; you can still go back")
         if self._reached and self._reached[0] == self.index:  # This saves a replay.
             self.time = self._reached[1]
-        frames, end = self._do(methodcaller("advance", min(until, LONGEST_RUN), **stops))
+        until = min(self.time + seconds, _LONGEST_RUN)
+        frames, end = self._do(methodcaller("advance", until, stop))
         self._add(frames, end.time)
         return end
 

@@ -13,6 +13,7 @@ from labtools.launcher.live.views import LogsView, ProgramView, ServerView
 from labtools.rules.batch import CLIENT
 from labtools.simulation.raft.stepping.frames import ChangeView, Frame
 
+_BUTTONS = {"not started": [], "runs": ["time out", "kill"], "ended": ["restart"]}
 _PAGE_STEPS = 120  # of the latest steps that are not idle, the live page has the rows
 _UNFOLDED = 8  # rows of idle heartbeats that stay outside of a fold, and that it shows when opened
 _SHORT = 30  # characters of a value that is shown whole
@@ -63,12 +64,16 @@ class FramePage(Page):
 
     @property
     def program_views(self) -> list[ProgramView]:
-        return [
-            ProgramView(lane, lane, "ended", ["restart"])
-            if lane in self.frame.down
-            else ProgramView(lane, lane, "runs", ["time out", "kill"])
-            for lane in self.frame.servers
-        ]
+        states = self.frame.states.items()
+        return [ProgramView(lane, lane, state, _BUTTONS[state]) for lane, state in states]
+
+    @property
+    def is_at_rest(self) -> bool:
+        """Whether all servers run, and none has done anything yet."""
+        frame = self.frame
+        all_run = set(frame.states.values()) == {"runs"}
+        is_first_term = all(server.term < 1 for server in frame.servers.values())
+        return all_run and is_first_term and not (frame.move or frame.findings or frame.is_idle)
 
     def notes(self) -> list[str]:
         return [self.frame.end] * bool(self.frame.end) + self.frame.notes

@@ -124,13 +124,15 @@ class SteppedRun(Run):
     def fault_texts(self) -> list[str]:
         return [*self.flights.disturbances, *(cut.fault.text for cut in self.links.cuts)]
 
-    def stuck(self) -> str:
-        """Say where threads are stuck. Unlike a finding, that may yet end."""
-        if not (chain := self._recovery.suspects()):
+    def blocked(self) -> str:
+        """Say where threads are blocked. Unlike a finding, that may yet end."""
+        chain = self._recovery.suspects()
+        served = [self.calls.of[task.serves] for task in chain if task.serves in self.calls.of]
+        if not chain or any(call.name == "Suspend" for call in served):  # R12 lets calls wait.
             return ""
         process = chain[0].process
         details = (line.strip() for line in hangs.of_deadlock(chain, process.program).details)
-        return "\n".join([f"{process.name.capitalize()} is stuck for now.", *details])
+        return "\n".join([f"{process.name.capitalize()} is blocked for now.", *details])
 
     # Messages
 

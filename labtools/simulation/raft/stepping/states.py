@@ -14,6 +14,7 @@ from labtools.simulation.modules.clocks import UPTIME
 from labtools.simulation.process import Process
 from labtools.simulation.variables import Variables, attributes_of
 
+SUSPENDED = "suspended"
 _ROLES = "follower", "candidate", "leader"
 _SHOWN = 8  # the last entries of a log
 _LONGEST_TIMER = 1000.0  # s; a deadline that is further away is not of `time.monotonic`
@@ -65,7 +66,7 @@ class States:
             term,
             vote=f"server {own['voted_for']}" if has_voted else "",
             votes=self._votes_of(lane, term, own.get("votes")) if role == "candidate" else (),
-            why="suspended" if is_suspended else "",
+            why=SUSPENDED if is_suspended else "",
             times_out=self._time_of(lane, own.get("deadline")) if has_timer else None,
         )
 

@@ -111,6 +111,8 @@ class Story:
 
     def printed(self, lane: str, line: str) -> None:
         self._lines += 1
+        if self._lines == _MOST_LINES + 1:
+            self.events.append(Fact(self._scheduler.now, "printed", lane, "(and more lines)"))
         if self._lines > _MOST_LINES or not line.strip():
             return
         self.events.append(Fact(self._scheduler.now, "printed", lane, line[:_WIDTH]))
@@ -126,6 +128,11 @@ class Story:
     def note(self, kind: str, lane: str, text: str) -> None:
         self.events.append(Fact(self._scheduler.now, kind, lane, text))
         self._has_new_fact = True
+
+    def open_with(self, text: str) -> None:
+        """Put what the user has done before the events that it has caused."""
+        time = self.events[0].time if self.events else self._scheduler.now
+        self.events.insert(0, Fact(time, "fault", "", text))
 
     # Rows
 
