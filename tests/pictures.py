@@ -104,11 +104,9 @@ def stepped(spawn, folder: Path, browser) -> bytes:
     with stepping(spawn) as step:
         run = step(planted(folder, CASES["l6b-figure-8"]).rename(folder / "lab6b"))
         run.perform(FIGURE_8[:-1])
-        while not run.text("findings"):
-            run.do("deliver", message=run.messages()[0])
         look(browser, 1366, 768)
         browser.get(run.url)
-        wait_until(lambda: browser.find_elements("css selector", "#rows .failure"))
+        wait_until(lambda: browser.find_elements("css selector", "#rows .blamed"))
         return clip(browser, "body")
 
 

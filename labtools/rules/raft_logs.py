@@ -199,7 +199,7 @@ def _figure_8(lost: Entry, copied: Append, commit: Call, rival: Entry, append: A
         "a leader counts copies only for an entry of its own term, since a later leader can still"
         " replace an older one (Figure 8 of the paper)",
         f"{copied.call.sender} has committed {_named(lost)}{write}, which reached a majority only"
-        f" in term {copied.term}; now {append.call.sender} replaces it with {_named(rival)}",
+        f" in term {copied.term}; now {append.call.sender} leads with {_named(rival)} instead",
         evidence=[copied.call, commit, append.call],
     )
 

@@ -39,6 +39,7 @@ class Variables:
         self.texts: dict[str, str] = {}
         self.servicers: list[object] = []
         self._process = process
+        self._messages: dict[tuple[type, bytes, int], str] = {}  # the text of each
         # These four are about the time since the last update.
         self._writers: dict[str, Statement] = {}  # by what each writes
         self._writes: Counter[str] = Counter()
@@ -56,7 +57,8 @@ class Variables:
         for name in statement.writes | statement.aliased_writes:
             self._writes[name] += 1
             if self._writes[name] <= _MOST_WRITES:
-                self._note_values_of(name)
+                if name in self._writers:
+                    self._note_values_of(name)
                 self._writers[name] = statement
             else:
                 self._writers.pop(name, None)
@@ -158,7 +160,7 @@ class Variables:
         if issubclass(kind, enum.Enum):
             return str(value._name_)
         if issubclass(kind, Message):
-            return self._record(_fields_of(value), depth)
+            return self._message(value, depth)
         if issubclass(kind, dict):
             return self._mapping(value, depth)
         for container in _CONTAINERS:
@@ -169,6 +171,13 @@ class Variables:
         if kind.__name__.startswith("Repeated"):  # Protobuf has no public class for such a field.
             return self._container(list, list(value), depth)
         return ""
+
+    def _message(self, message: Any, depth: int) -> str:
+        """A log has many messages that never change, and to serialize one is faster."""
+        key = type(message), message.SerializePartialToString(), depth
+        if key not in self._messages:
+            self._messages[key] = self._record(_fields_of(message), depth)
+        return self._messages[key]
 
     def _record(self, fields: dict[str, Any], depth: int) -> str:
         if not depth:

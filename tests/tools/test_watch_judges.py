@@ -98,7 +98,7 @@ def test_the_loss_of_an_entry_that_was_committed_by_counting_breaks_r4(cluster):
     assert not cluster.append(0, 1, 4, after=(2, 2), commit=2)
     assert cluster.append(2, 1, 5, {"term": 3}, after=(1, 1), commit=1) == [
         "R4: server 0 has committed entry 2 of term 2 (b=y), which reached a majority only in"
-        " term 4; now server 2 replaces it with entry 2 of term 3"
+        " term 4; now server 2 leads with entry 2 of term 3 instead"
     ]
 
 

@@ -178,7 +178,8 @@ class Story:
 
     def sentences(self) -> list[str]:
         sentences = [self.summary] if self.summary else []
-        for subject, events in itertools.groupby(filter(self._is_told, self.events), _subject_of):
+        told = sorted(filter(self._is_told, self.events), key=_is_failure)  # A verdict comes last.
+        for subject, events in itertools.groupby(told, _subject_of):
             if subject:
                 receivers = [event.ends[1] for event in events if isinstance(event, Passage)]
                 sentences.append(f"{subject} to {_listed(sorted(receivers))}")
@@ -207,6 +208,10 @@ def message_text(call: Call, is_reply: bool) -> str:
 def _listed(lanes: Iterable[str]) -> str:
     *others, last = dict.fromkeys(lanes)
     return f"{', '.join(others)} and {last}" if others else last
+
+
+def _is_failure(event: Passage | Fact) -> bool:
+    return isinstance(event, Fact) and event.kind == "failure"
 
 
 def _subject_of(event: Passage | Fact) -> str:
