@@ -228,7 +228,7 @@ def test_a_finding_opens_before_its_first_event_and_plays_to_the_same_end(step, 
     assert abs(float(run.text("clock")[:-2]) - float(fails[:-2])) < 0.003
     run.do("go", to="start")
     opened = run.snapshot()
-    run.time_out(0)
+    run.isolate(0)  # This works even if the finding begins before that server has started.
     assert "this run fails" not in run.text("story")
     run.do("go", to="start")
     assert run.snapshot() == opened
