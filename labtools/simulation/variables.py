@@ -7,6 +7,7 @@ servicers refer to. Reading them runs none of the program's code, so it cannot c
 import dataclasses
 import datetime
 import enum
+import re
 from collections import Counter, deque
 from collections.abc import Iterator
 from typing import Any, NamedTuple
@@ -19,7 +20,7 @@ from labtools.simulation.statements import Statement
 _DEPTH = 3  # of objects within objects, and of containers within containers
 _MOST_WRITES = 12  # to a name between two updates, that are told apart; later ones get no line
 _LONGEST_INT = 10_000  # bits; Python refuses to print one that is much longer
-_OF_A_THREAD = "_Thread__", "_target", "_args", "_kwargs"  # the attributes of our own class
+_INTERNAL = re.compile(r"__.*|_Thread__.*|_target|_args|_kwargs")  # Python's, and our Thread's
 _PLAIN = {type(None), bool, int, str, bytes}
 _MEASURES = {float, datetime.datetime, datetime.timedelta}
 _CONTAINERS = {list: "[%s]", deque: "[%s]", tuple: "(%s)", set: "{%s}", frozenset: "{%s}"}
@@ -120,10 +121,9 @@ class Variables:
         self, prefix: str, members: dict[str, Any], seen: set[int], depth: int
     ) -> Iterator[tuple[str, object]]:
         for name, value in members.items():
-            is_constant = name.isupper() and name not in self._assigned
-            if name.startswith(("__", *_OF_A_THREAD)) or (
-                is_constant and type(value) in (*_PLAIN, float, list)
-            ):
+            is_unassigned = name.isupper() and name not in self._assigned
+            is_constant = is_unassigned and type(value) in (*_PLAIN, float, list)
+            if is_constant or _INTERNAL.fullmatch(name):
                 continue
             inner = self._namespace(value) if depth else None
             if inner is None:

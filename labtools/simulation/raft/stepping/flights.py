@@ -67,12 +67,11 @@ class Flights:
         self._waiting: dict[tuple[Rpc, bool], Message] = {}  # for `carry`
         self._chance = Chance("loss")
 
-    def add(self, packet: Packet, call: Call) -> Message:
+    def add(self, packet: Packet, call: Call) -> None:
         """Take a packet that sets out. The seed's faults may still hold or lose it."""
         message = Message(next(self._numbers), packet, call)
         self.messages[message.number] = message
         self._waiting[_key_of(packet)] = message
-        return message
 
     def forget(self, packet: Packet) -> None:
         """Take a packet that is lost. One that the seed still holds stays known until `carry`."""
