@@ -132,14 +132,7 @@ class _Session(Page):
     def program_views(self) -> list[ProgramView]:
         programs = self.programs
         return [
-            ProgramView(
-                lane,
-                programs.name(lane),
-                programs.state(lane),
-                self.buttons(lane),
-                port,
-                programs.exception(lane),
-            )
+            ProgramView(lane, programs.name(lane), programs.state(lane), self.buttons(lane), port)
             for lane, port in programs.ports.items()
         ]
 

@@ -16,7 +16,6 @@ class ProgramView(NamedTuple):
     state: str  # "runs", "paused" or "ended"
     buttons: list[str]
     port: int | None = None  # that a client can connect to
-    exception: tuple[str, str, str] | None = None  # its last one, with the place and the line
 
 
 class ServerView(NamedTuple):

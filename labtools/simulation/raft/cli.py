@@ -32,7 +32,6 @@ from labtools.simulation.raft.run import Plan
 from labtools.simulation.raft.runner import Result, Runner
 from labtools.simulation.raft.screen import WIDTH
 from labtools.simulation.raft.search import CannotSimulate, Search, Tally
-from labtools.simulation.raft.stepping import session
 from labtools.simulation.raft.stepping.history import History
 from labtools.simulation.raft.stepping.stepper import Stepper
 from labtools.simulation.workers import JobFailed, WorkerEnded, Workers
@@ -151,6 +150,8 @@ def _plan_to_repeat(search: Search, args: argparse.Namespace) -> Plan:
 
 
 def _watch(workers: Workers, lab: Lab, args: argparse.Namespace, spare: Path) -> int:
+    from labtools.simulation.raft.stepping import session  # here, since a search needs no page
+
     search = Search(workers, lab.name)
     if args.seed is None:
         return session.serve(History(workers, search.calm_plan()), lab, spare, args.port)
