@@ -92,6 +92,13 @@ class Faults:
         self._scheduler = scheduler
         self._allowed = None if allowed is None else frozenset(allowed)
         self._counts: dict[str, int] = {}
+        self._taken = 0
+
+    def take_new(self) -> list[Fault]:
+        """Return those that have happened since the last call."""
+        new = self.happened[self._taken :]
+        self._taken = len(self.happened)
+        return new
 
     def occasion(self, what: str) -> tuple[str, int]:
         """Return a key for this time that something happens, and how often it lately has."""

@@ -27,6 +27,10 @@ class Call(author.Call):
     name: str = ""  # of its RPC in the task
     term: int = 0  # of a RequestVote or an AppendEntries
 
+    def ends(self, is_reply: bool) -> tuple[str, str]:
+        """Return the sender and the receiver of its request, or of its reply."""
+        return (self.receiver, self.sender) if is_reply else (self.sender, self.receiver)
+
 
 class Method(NamedTuple):
     """An RPC of the program's .proto."""

@@ -6,7 +6,7 @@ from collections import Counter
 from typing import NamedTuple
 
 from labtools.grading.checks.lab06.programs.messages import agrees
-from labtools.grading.reports.words import counted, plain
+from labtools.grading.reports.words import counted, listed, plain
 from labtools.rules.batch import CLIENT
 from labtools.simulation import races
 from labtools.simulation.pauses import PAUSE
@@ -157,8 +157,7 @@ def _needs(run: TracedRun, finding: Finding) -> str:
     servers = f"With {len(run.cluster.lanes)} servers, this"
     if not parts:
         return f"{servers} happens without any fault."
-    listed = " and ".join(filter(None, [", ".join(parts[:-1]), parts[-1]]))
-    needs = f"{servers} takes {listed}."
+    needs = f"{servers} takes {listed(parts)}."
     if counts[CRASH] and "lab 6c" not in finding.rule:
         needs += " What a server has sent must outlast a crash (R2 to R5 of lab 6c)."
     return needs

@@ -28,7 +28,6 @@ class TracedRun(Run):
         super().__init__(*arguments)
         self.steps: list[Step] = []
         self._is_verbose = is_verbose
-        self._told = 0  # faults
 
     def _prepare(self, process: Process, is_restart: bool) -> None:
         super()._prepare(process, is_restart)
@@ -63,7 +62,7 @@ class TracedRun(Run):
         super().arrives(packet)
         call = self.calls.of.get(packet.rpc)
         if call and self.scheduler.now - (call.answered or call.began) > _LATE and not call.error:
-            ends = (call.receiver, call.sender) if packet.outcome else (call.sender, call.receiver)
+            ends = call.ends(is_reply=packet.outcome is not None)
             what = f"{'reply to ' if packet.outcome else ''}{call.method.name}"
             sent = call.answered or call.began
             self._tell(f"{who(ends[1])} gets the {what} that {who(ends[0])} sent at {sent:.3f} s")
@@ -73,9 +72,7 @@ class TracedRun(Run):
             self._print(text)
 
     def _tell_faults(self) -> None:
-        faults = self.faults.happened[self._told :]
-        self._told += len(faults)
-        for fault in faults if self._is_verbose else ():
+        for fault in self.faults.take_new() if self._is_verbose else ():
             if fault.text and fault.kind != REQUEST:
                 self._write(fault.time, f"fault: {fault.text}")
 

@@ -34,11 +34,11 @@ class Message:
 
     @property
     def sender(self) -> str:
-        return self.call.receiver if self.is_reply else self.call.sender
+        return self.call.ends(self.is_reply)[0]
 
     @property
     def receiver(self) -> str:
-        return self.call.sender if self.is_reply else self.call.receiver
+        return self.call.ends(self.is_reply)[1]
 
 
 class _Listener(Protocol):
@@ -101,8 +101,8 @@ class Flights:
                 delay = taken + _GAP
         return delay
 
-    def find(self, number: object) -> Message:
-        if not isinstance(number, int) or number not in self.messages:
+    def find(self, number: int) -> Message:
+        if number not in self.messages:
             raise Impossible("that message is no longer in flight")
         return self.messages[number]
 

@@ -26,13 +26,11 @@ class Setting(NamedTuple):
 
     title: str
     judged: list[str]
-    has_log: bool
     form: RequestForm
 
 
 class _Subject(NamedTuple):
     judged: list[str]
-    has_log: bool
     servers: dict[str, ServerView]
     logs: LogsView | None
     kind: str = "raft"
@@ -58,7 +56,7 @@ class FramePage(Page):
         self.fault_texts = self.frame.faults
         self.lanes = [CLIENT, *self.frame.servers]
         logs = _with_marks(self.frame.logs, self.before.logs)
-        self.subject = _Subject(setting.judged, setting.has_log, self.frame.servers, logs)
+        self.subject = _Subject(setting.judged, self.frame.servers, logs)
         self._frames = frames
         self._index = index
 

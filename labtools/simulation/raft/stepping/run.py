@@ -59,7 +59,6 @@ class SteppedRun(Run):
         self.is_touched = False  # The user has acted.
         self._methods = methods
         self._keep_alive = keep_alive
-        self._told = 0  # of the seed's faults
         if self.has_seed:
             self.scheduler.after(SLICE, self._look)
 
@@ -223,10 +222,9 @@ class SteppedRun(Run):
 
     def catch_up(self) -> None:
         """Add the latest faults and findings to the story, now that they are complete."""
-        for fault in self.faults.happened[self._told :]:
+        for fault in self.faults.take_new():
             if fault.text and fault.kind != REQUEST:
                 self.story.note("fault", "", fault.text)
-        self._told = len(self.faults.happened)
         self.verdicts.catch_up()
 
     def _look(self) -> None:

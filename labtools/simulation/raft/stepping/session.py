@@ -31,7 +31,7 @@ class Session:
     def __init__(self, history: History, lab: Lab, spare: Path) -> None:
         services = Services(lab.protos)
         form = RequestForm(requests_of(lab.task(services), services))
-        self._setting = pages.Setting(lab.home.name, judged_in(lab.name), lab.name != "6", form)
+        self._setting = pages.Setting(lab.home.name, judged_in(lab.name), form)
         self._history = history
         self._lab = lab
         self._spare = spare

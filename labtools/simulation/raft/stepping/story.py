@@ -10,6 +10,7 @@ from labtools.grading.checks.lab06.programs.messages import numbers, stated_resu
 from labtools.grading.checks.lab06.programs.server import APPEND
 from labtools.grading.checks.lab06b.driver.wire import items
 from labtools.grading.reports.diagram import Row
+from labtools.grading.reports.words import listed
 from labtools.launcher.live.timeline import fields_of
 from labtools.rules.batch import CLIENT
 from labtools.simulation.network import Packet
@@ -37,8 +38,7 @@ class Passage(NamedTuple):
     @property
     def ends(self) -> tuple[str, str]:
         """Its sender and its receiver."""
-        call = self.call
-        return (call.receiver, call.sender) if self.is_reply else (call.sender, call.receiver)
+        return self.call.ends(self.is_reply)
 
 
 class Fact(NamedTuple):
@@ -59,10 +59,8 @@ class Story:
         self._scheduler = scheduler
         self._lanes = lanes
         self._numbers = 5 if has_log else 2  # of an AppendEntries, that the task has
-        self._has_new_message = False
-        self._has_new_fact = False
+        self._has_news = False
         self._has_new_line = False
-        self._has_message = False
         self._lines = 0
         self._last: dict[tuple, object] = {}  # by link and fate: the gist of the last heartbeat
         self._gists: dict[bytes, object] = {}  # by request
@@ -72,16 +70,14 @@ class Story:
     @property
     def is_idle(self) -> bool:
         # What a program prints along with a heartbeat is part of that heartbeat.
-        has_new_line = self._has_new_line and not self._has_message
-        return not (self._has_new_message or self._has_new_fact or has_new_line)
+        has_message = any(isinstance(event, Passage) for event in self.events)
+        return not (self._has_news or (self._has_new_line and not has_message))
 
     def begin_step(self) -> None:
         self.events = []
         self.summary = ""
-        self._has_new_message = False
-        self._has_new_fact = False
+        self._has_news = False
         self._has_new_line = False
-        self._has_message = False
         self._lines = 0
 
     # What happens
@@ -90,15 +86,14 @@ class Story:
         passage = Passage(self._scheduler.now, fate, call, packet.outcome is not None)
         self.events.append(passage)
         self._passages[call, passage.is_reply] = passage
-        self._has_message = True
         if call.name != APPEND:
-            self._has_new_message = True
+            self._has_news = True
             return
         gist = self._gist_of(packet.rpc.data, call)
         if passage.is_reply:
             gist = gist, stated_term(call.reply), stated_result(call.reply)
         link = passage.ends, passage.is_reply, fate == SENT
-        self._has_new_message |= self._last.get(link) != (gist, fate)
+        self._has_news |= self._last.get(link) != (gist, fate)
         self._last[link] = gist, fate
 
     def _gist_of(self, data: bytes, call: Call) -> object:
@@ -127,7 +122,7 @@ class Story:
 
     def note(self, kind: str, lane: str, text: str) -> None:
         self.events.append(Fact(self._scheduler.now, kind, lane, text))
-        self._has_new_fact = True
+        self._has_news = True
 
     def open_with(self, text: str) -> None:
         """Put what the user has done before the events that it has caused."""
@@ -181,8 +176,8 @@ class Story:
         told = sorted(filter(self._is_told, self.events), key=_is_failure)  # A verdict comes last.
         for subject, events in itertools.groupby(told, _subject_of):
             if subject:
-                receivers = [event.ends[1] for event in events if isinstance(event, Passage)]
-                sentences.append(f"{subject} to {_listed(sorted(receivers))}")
+                receivers = {event.ends[1] for event in events if isinstance(event, Passage)}
+                sentences.append(f"{subject} to {listed(sorted(receivers))}")
             else:
                 sentences += map(_sentence_of, events)
         return list(dict.fromkeys(sentences))
@@ -203,11 +198,6 @@ def message_text(call: Call, is_reply: bool) -> str:
         copy = " (duplicate)" if call.is_copy else ""
         return f"{name} {brief(call.requests[0], call.sender)}{copy}"
     return f"{name} reply {brief(call.reply)}" if call.reply else f"{name} failed: {call.error}"
-
-
-def _listed(lanes: Iterable[str]) -> str:
-    *others, last = dict.fromkeys(lanes)
-    return f"{', '.join(others)} and {last}" if others else last
 
 
 def _is_failure(event: Passage | Fact) -> bool:
