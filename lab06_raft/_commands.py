@@ -49,6 +49,7 @@ class SwapEntry(NamedTuple):
 VERSIONS: dict[Any, int] = {Entry: 0, SwapEntry: 1}
 _FIELDS = {kind: set(kind._fields) for kind in VERSIONS}
 AnyEntry: TypeAlias = Any  # of one of these kinds
+OWN_VERSION = max(VERSIONS.values())
 
 
 class UnknownCommand(Exception):

@@ -7,7 +7,6 @@ such a call is under way.
 
 from dataclasses import dataclass
 
-import _versions
 from _commands import AnyEntry, Entry, in_term
 from protocol import (
     AppendEntriesReply,
@@ -32,6 +31,11 @@ class Follower:
     under_way: Call | None = None  # the call with entries or a piece
     outgoing: Outgoing | None = None  # the snapshot that it is being sent
     is_away: bool = False  # a call had no reply: until it answers again, it gets only heartbeats
+
+    @property
+    def is_answering(self) -> bool:
+        """Tell whether it has answered in this term, and no call to it has been lost since."""
+        return self.answered_round > 0 and not self.is_away
 
 
 class Leadership:
@@ -126,7 +130,7 @@ class Leadership:
         if first <= self.log.snapshot_index:
             return ()
         batch = self.log.batch(first, self.released_index, limits.batch_entries, limits.batch_size)
-        return _versions.sendable(self.replica, peer, first, batch)
+        return self.replica.applicable_at(peer, first, batch)
 
     def _send_entries(self, peer: int, entries: tuple[Entry, ...]) -> Call:
         prev = max(self.followers[peer].next_index - 1, self.log.snapshot_index)
@@ -239,4 +243,5 @@ class Leadership:
 
     def older_peers(self) -> frozenset[int]:
         """Not used here: programs written against 1.6.0 ask which followers have version 0."""
-        return frozenset(n for n, it in _versions.answering(self).items() if not it)
+        answering = [peer for peer, follower in self.followers.items() if follower.is_answering]
+        return frozenset(answering).difference(self.replica.peer_versions)

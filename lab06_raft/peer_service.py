@@ -4,6 +4,7 @@ from collections.abc import Callable
 from typing import Any, TypeAlias
 
 from _commands import UnknownCommand
+from _version_words import as_text, upgraded_words
 from google.protobuf.message import DecodeError
 from node import Node
 from parts import Assembly
@@ -56,7 +57,7 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
         terms = [request.prev_log_term, *(entry.term for entry in request.entries)]
         await self._check_peer(context, request.leader_id, request.term, terms)
         if request.term >= self.raft.current_term:
-            self.node.versions.hear_request(request)
+            self.node.note_releases(request.leader_id, request.upgraded, request.older)
         return await self._answer(context, self.raft.append_entries, request)
 
     async def InstallSnapshot(self, request: Message, context: Context) -> Message:
@@ -98,7 +99,8 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
         reply.directories = self.node.directories()
         if not isinstance(reply, messages.RequestVoteReply):
             reply.delay = self.node.loop.time() - arrived
-            self.node.versions.sign_reply(reply)
+            reply.upgraded = True
+            reply.others_upgraded = as_text(upgraded_words(self.node.versions.known()))
         if isinstance(reply, messages.AppendEntriesReply):
             reply.slack = self.node.slack
         return reply

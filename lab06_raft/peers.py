@@ -11,6 +11,7 @@ import proto_stubs
 import protocol
 import rpc
 from _encoding import decode, encode
+from _version_words import as_text
 from parts import APPEND_TIMEOUT, SLOWEST_LINK, Pace
 from raft import ELECTION_TIMEOUT_RANGE
 from rpc import grpc  # not `import grpc`: rpc first silences its log
@@ -54,7 +55,7 @@ class Peer:
         large = grpc.aio.insecure_channel(rpc.target(address), options=LARGE_OPTIONS)
         self.is_muted = False  # while this server is suspended, no further part goes out
         self.slowdown = 1.0  # of this server: it stretches the calls' timeouts, see node.py
-        # _versions.py sets the first two, which go with each AppendEntries, and reads the next two.
+        # node.py sets the first two, which go with each AppendEntries, and reads the next two.
         self.all_upgraded = self.all_older = frozenset()
         self.is_upgraded, self.its_upgraded, self.its_directories = False, "", ""  # as it replies
         self._pace = Pace()
@@ -179,7 +180,9 @@ def from_message(message):
 @functools.lru_cache(maxsize=1)  # Followers that keep up get the same request, one after the other.
 def _append_message(request: tuple, versions: tuple, directories: str, digest: str) -> Any:
     message = to_message(request)
-    message.upgraded, message.older = (" ".join(map(str, words)) for words in versions)
+    upgraded, older = versions
+    message.upgraded = as_text(upgraded)
+    message.older = as_text(older)
     message.directories, message.digest = directories, digest
     return message
 

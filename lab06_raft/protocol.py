@@ -159,7 +159,7 @@ class Saved:
     voted_for: int | None = None
     snapshot: Snapshot = field(default_factory=Snapshot)
     log: list[Entry] = field(default_factory=list)  # from snapshot.index + 1 on
-    upgraded: frozenset[int | str] = frozenset()  # the peers' versions, see _versions.py
+    upgraded: frozenset[int | str] = frozenset()  # the peers' versions, see _version_words.py
     record: Record = field(default_factory=lambda: Record({}))
 
 

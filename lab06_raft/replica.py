@@ -15,9 +15,11 @@ state machine instead. So a compaction need not write the whole state. It writes
 entries that leave the log have changed.
 """
 
+from collections.abc import Mapping
 from typing import NamedTuple
 
-from _commands import CommandFailed
+from _commands import OWN_VERSION, CommandFailed, version_of
+from _version_words import Word, as_text, read_upgraded, upgraded_words
 from log import Log
 from protocol import Entry, Place, Saved, Snapshot, UnsavedUpgrade
 from state_machine import MAX_SESSIONS, StateMachine
@@ -46,7 +48,9 @@ class Replica:
         self.log = Log(snapshot.index, snapshot.term, saved.log)
         self.commit_index = snapshot.index
         self.machine = StateMachine(snapshot.values, snapshot.sessions, snapshot.results)
-        self.upgraded = self._taken = saved.upgraded  # the peers' versions, see _versions.py
+        # _versions.py replaces this mapping, and never changes it. A peer of version 0 is left out.
+        self.peer_versions: Mapping[int, int] = read_upgraded(as_text(saved.upgraded))
+        self._taken_versions = self.peer_versions  # by the last `take_unsaved`
         self._installed: Snapshot | None = None
         self._compacted: Snapshot | None = None
         self._shrunk_at = 0  # the index at which the state last became much smaller
@@ -118,6 +122,21 @@ class Replica:
         """Return the place of the last committed entry."""
         return Place(self.commit_index, self.log.term(self.commit_index))
 
+    def applicable_at(self, peer: int, first: int, entries: tuple[Entry, ...]) -> tuple[Entry, ...]:
+        """Return the entries, which begin at the index `first`, as far as a peer can apply them."""
+        version = self.peer_versions.get(peer, 0)
+        if first == 1:
+            # An older server may have replaced the peer since its last reply. From 1.7.0 on, it
+            # refuses a command that it does not know. An earlier one would apply it wrongly, but it
+            # starts with an empty log, and so accepts only entries that begin at index 1.
+            version = 0
+        if version >= OWN_VERSION:
+            return entries
+        for count, entry in enumerate(entries):
+            if version_of(entry) > version:
+                return entries[:count]
+        return entries
+
     # Snapshots
 
     def snapshot(self) -> Snapshot:
@@ -177,15 +196,27 @@ class Replica:
     # The disk
 
     @property
+    def upgraded(self) -> frozenset[Word]:
+        """`peer_versions` in the form that the disk has."""
+        return upgraded_words(self.peer_versions)
+
+    @upgraded.setter
+    def upgraded(self, words: frozenset[Word]) -> None:
+        """Not used here: programs written against 1.5.0 to 1.7.0 assign to it."""
+        self.peer_versions = read_upgraded(as_text(words))
+
+    @property
     def is_unsaved(self) -> bool:
         """Tell whether there are changes that no save has taken yet."""
         has_snapshot = bool(self._installed or self._compacted)
-        return has_snapshot or self.log.is_unsaved or self.upgraded != self._taken
+        return has_snapshot or self.log.is_unsaved or self.peer_versions != self._taken_versions
 
     def take_unsaved(self) -> tuple:
         """Return the fields of `Unsaved` from `installed` on."""
         changes = (self._installed, *self.log.take_unsaved(), self._compacted)
-        self._installed, self._compacted, self._taken = None, None, self.upgraded
+        self._installed = None
+        self._compacted = None
+        self._taken_versions = self.peer_versions
         return changes
 
     def unsaved_with(self, current_term: int, voted_for: int | None) -> UnsavedUpgrade:

@@ -138,7 +138,7 @@ class Waiting:
     def _settle_facts(self) -> None:
         """Check the facts after a change that can make one true; there may be thousands of them."""
         raft, log = self.raft, self.raft.log
-        versions = raft.replica.upgraded
+        versions = raft.replica.peer_versions
         view = raft.current_term, raft.leader_id, log.last_index, log.last_term, versions
         if view != self._view:
             self._view = view

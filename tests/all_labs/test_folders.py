@@ -1,6 +1,7 @@
 """The folders of the labs: each runs alone, cores import no I/O, and copied files are identical."""
 
 import ast
+import graphlib
 import shutil
 import subprocess
 import sys
@@ -29,6 +30,7 @@ CORES = [
     "lab05_chord/sync.py",
     "lab05_chord/transfer.py",
     "lab06_raft/_contract.py",
+    "lab06_raft/_version_words.py",
     "lab06_raft/_versions.py",
     "lab06_raft/_commands.py",
     "lab06_raft/guard.py",
@@ -68,6 +70,12 @@ def test_no_script_imports_from_outside_its_folder(lab):
         own |= {it.parent.name for it in folder.glob("*/__init__.py")}
         own |= {it.stem + end for it in folder.glob("*.proto") for end in ("_pb2", "_pb2_grpc")}
         assert imports(path) - set(sys.stdlib_module_names) <= allowed | own, path
+
+
+@pytest.mark.parametrize("lab", LABS)
+def test_no_modules_of_a_lab_import_each_other(lab):
+    imported = {path.stem: imports(path) for path in (ROOT / lab).glob("*.py")}
+    graphlib.TopologicalSorter(imported).prepare()  # raises CycleError
 
 
 def imports(path):

@@ -26,7 +26,7 @@ from labtools.grading.harness.steps import Steps
 from tests.lab06.core import protocol
 from tests.support.harness import load
 
-UNEDITED = "protocol", "_commands", "ordered", "_contract", "_versions"
+UNEDITED = "protocol", "_commands", "ordered", "_contract", "_version_words"
 CALL = 0.0005  # s that a call takes
 
 
