@@ -11,7 +11,7 @@ server exits: it cannot skip a committed entry without the risk that its values 
 of the others. So answer False where a command does not fit the value.
 """
 
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple, TypeAlias, get_args
 
 
 class Entry(NamedTuple):
@@ -44,12 +44,17 @@ class SwapEntry(NamedTuple):
         return is_found, None if self.deletes else self.value
 
 
-# The version that each kind needs on every server; a new kind takes the next number. A server
-# announces the highest one (_versions.py). All kinds but Entry tell the client their result.
-VERSIONS: dict[Any, int] = {Entry: 0, SwapEntry: 1}
-_FIELDS = {kind: set(kind._fields) for kind in VERSIONS}
-AnyEntry: TypeAlias = Any  # of one of these kinds
+# All kinds, from the oldest to the newest. Add a new one at the end.
+AnyEntry: TypeAlias = Entry | SwapEntry
+
+# A kind's position there is the version that it needs on every server. A server announces the
+# highest one (_versions.py). All kinds but Entry tell the client their result.
+VERSIONS: dict[type[AnyEntry], int] = {
+    kind: version for version, kind in enumerate(get_args(AnyEntry))
+}
 OWN_VERSION = max(VERSIONS.values())
+_FIELDS = {kind: set(kind._fields) for kind in VERSIONS}
+_COMMON_FIELDS = len(Entry._fields)  # with which every kind begins
 
 
 class UnknownCommand(Exception):
@@ -72,9 +77,17 @@ def entry_of(common: tuple, more: dict[str, Any]) -> AnyEntry:
 
 def in_term(command: AnyEntry, term: int) -> AnyEntry:
     """Return a command as an entry of a term."""
-    if type(command) not in VERSIONS:  # A protocol.Command or Swap has no field for the term.
-        return (SwapEntry if command[4:] else Entry)(term, *command)
-    return command._make((term, *command[1:]))
+    kind = type(command)
+    if kind not in VERSIONS:
+        return _from_old_command(command, term)
+    return kind(term, *command[1:])
+
+
+def _from_old_command(command: tuple, term: int) -> AnyEntry:
+    """Return the entry for a protocol.Command or Swap, which has no field for the term."""
+    if len(command) < _COMMON_FIELDS:
+        return Entry(term, *command)
+    return SwapEntry(term, *command)
 
 
 def version_of(entry: AnyEntry) -> int:
@@ -84,8 +97,11 @@ def version_of(entry: AnyEntry) -> int:
 
 def sizes_of(entry: AnyEntry) -> list[int]:
     """Return the bytes in each text of an entry: its key, its value, and any others."""
-    more = [len(it.encode()) for it in entry[5:] if isinstance(it, str)] if entry[5:] else ()
-    return [len(entry.key.encode()), len(entry.value.encode()), *more]
+    sizes = [len(entry.key.encode()), len(entry.value.encode())]
+    for field in entry[_COMMON_FIELDS:]:
+        if isinstance(field, str):
+            sizes.append(len(field.encode()))
+    return sizes
 
 
 def name_of(entry: AnyEntry) -> str:

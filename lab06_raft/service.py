@@ -3,7 +3,7 @@
 import asyncio
 import logging
 import secrets
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterator, Sequence
 
 import protocol
 from _commands import AnyEntry, Entry, SwapEntry, UnknownCommand, name_of, sizes_of, version_of
@@ -110,7 +110,9 @@ class RaftServicer(PeerServicer):
         await self._check(context)
         return reply
 
-    async def _write_all(self, request: Message, entries: list, context: Context) -> Message:
+    async def _write_all(
+        self, request: Message, entries: Sequence[AnyEntry], context: Context
+    ) -> Message:
         """Answer a request with several commands, which only the leader takes."""
         await self._check_sizes(entries, context)
         if not (entries and request.client_id and 0 < request.sequence <= MAX_INDEX):
@@ -135,14 +137,14 @@ class RaftServicer(PeerServicer):
             success=True, asked_as_leader=True, swapped=results, commit_index=self.raft.commit_index
         )
 
-    async def _check_sizes(self, entries: list[AnyEntry], context: Context) -> None:
+    async def _check_sizes(self, entries: Sequence[AnyEntry], context: Context) -> None:
         await self._check(context)
         for key, *values in map(sizes_of, entries):
             if not key or key + max(values) > MAX_COMMAND:
                 reason = f"a key and its value together have 1 to {MAX_COMMAND} bytes"
                 await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
 
-    async def _commit(self, entries: list[AnyEntry], timeout: float) -> protocol.Place | None:
+    async def _commit(self, entries: Sequence[AnyEntry], timeout: float) -> protocol.Place | None:
         """Commit a client's commands as the leader, except those that are done already.
 
         No other step comes between their entries. So the last is in no log without the others.
@@ -166,7 +168,7 @@ class RaftServicer(PeerServicer):
             return messages.SetValReply(success=bool(place), **fields)
         return messages.CompareAndSetReply(success=result is not None, swapped=result, **fields)
 
-    def _log(self, entries: list[AnyEntry], success: bool, context: Context) -> None:
+    def _log(self, entries: Sequence[AnyEntry], success: bool, context: Context) -> None:
         if logger.isEnabledFor(logging.INFO):  # context.peer() calls into gRPC
             for entry in entries:
                 logger.info("%s: %s %s: %s", context.peer(), name_of(entry), entry.key, success)

@@ -55,8 +55,8 @@ def lab(tmp_path):
     lab = shutil.copytree(ROOT / "lab06_raft", tmp_path / "counting")
     for file, old, new in [
         ("raft.proto", "bool deletes = 8;", "bool deletes = 8; bool counts = 9;"),
-        ("_commands.py", "\n# The version", f"{COUNTER}# The version"),
-        ("_commands.py", "SwapEntry: 1}", "SwapEntry: 1, CountEntry: 2}"),
+        ("_commands.py", "\n# All kinds", f"{COUNTER}# All kinds"),
+        ("_commands.py", "= Entry | SwapEntry", "= Entry | SwapEntry | CountEntry"),
         ("raft_client/_cluster.py", '""), deletes=True', '""), counts=True'),  # in `delete`
     ]:
         change(lab / file, old, new)
