@@ -11,7 +11,12 @@ with proto_stubs.up_to_date("raft.proto"):
     from raft_pb2 import Entry as Message
 
 _COMMON = attrgetter(*Entry._fields)
-_MORE = {f.name: f.has_presence for f in Message.DESCRIPTOR.fields if f.name not in Entry._fields}
+# The further fields of the message, and for each whether it is `optional`.
+_MORE = {
+    field.name: field.has_presence
+    for field in Message.DESCRIPTOR.fields
+    if field.name not in Entry._fields
+}
 
 
 def encode(entry: AnyEntry) -> dict[str, object]:
@@ -25,6 +30,8 @@ def decode(message: Any) -> AnyEntry:
         raise UnknownCommand
     more = {}
     for name, is_optional in _MORE.items():
-        if message.HasField(name) if is_optional else getattr(message, name):
+        is_given = message.HasField(name) if is_optional else getattr(message, name)
+        if is_given:
             more[name] = getattr(message, name)
-    return entry_of(_COMMON(message), more) if more else Entry(*_COMMON(message))
+    common = _COMMON(message)
+    return entry_of(common, more) if more else Entry(*common)

@@ -33,7 +33,8 @@ def find(directory: Path, owner: Owner) -> tuple[Path, str | None]:
         StorageError: the directory is another server's, or one of two files cannot be read.
     """
     node_id = owner[0]
-    numbered, unnumbered = directory / f"raft-{node_id}.sqlite3", directory / UNNUMBERED
+    numbered = directory / f"raft-{node_id}.sqlite3"
+    unnumbered = directory / UNNUMBERED
     if numbered.exists():
         _set_aside_foreign_log(numbered)
         if unnumbered.exists() and _owner_of(unnumbered)[0] == node_id:
@@ -109,10 +110,13 @@ def _is_whole(path: Path, option: str, formats: list[int]) -> bool:
     uri = f"{path.resolve().as_uri()}?{option}"
     try:
         with in_words(path), contextlib.closing(sqlite3.connect(uri, timeout=0.5, uri=True)) as db:
-            if (version := format_of(db)) not in formats:
+            version = format_of(db)
+            if version not in formats:
                 return False
-            check = data_format.read_format_1 if version == 1 else data_format.check_pages
-            check(db)
+            if version == 1:
+                data_format.read_format_1(db)
+            else:
+                data_format.check_pages(db)
             return True
     except StorageError as error:
         if not str(error).startswith("it is damaged"):
@@ -144,12 +148,14 @@ def _choose(*paths: Path) -> tuple[Path, str | None]:
     """
     contents = {path: _content(path) for path in paths}
     if not all(content.has_values for content in contents.values()):
-        return max(paths, key=lambda path: (contents[path].has_values, contents[path].term)), None
+        used = max(paths, key=lambda path: (contents[path].has_values, contents[path].term))
+        return used, None
     unused, used = sorted(paths, key=lambda path: contents[path].version)
-    return used, (
+    warning = (
         f"both {used.name} and {unused.name} have data; using {used.name}"
         " (all servers must make the same choice: see docs/upgrading.md)"
     )
+    return used, warning
 
 
 def _content(path: Path) -> Content:
@@ -160,11 +166,23 @@ def _content(path: Path) -> Content:
             check_saves(path, 0)
             return Content(False, version, 0)
         if version > 1:
-            check_saves(path, db.execute("SELECT saves FROM state").fetchone()[0])
+            (saves,) = db.execute("SELECT saves FROM state").fetchone()
+            check_saves(path, saves)
         ((term,),) = db.execute("SELECT current_term FROM state")
-        traces = ["log WHERE key != ''"] if version < 6 else []
-        if version > 1:
-            traces += ["snapshot", "session"]  # A session remains when all keys are deleted.
-        has_values = any(db.execute(f"SELECT 1 FROM {rows} LIMIT 1").fetchall() for rows in traces)
-        log = data_format.read_log(db).values() if version >= 6 else ()
-        return Content(has_values or any(entry.key for entry in log), version, term)
+        return Content(_has_values(db, version), version, term)
+
+
+def _has_values(db: sqlite3.Connection, version: int) -> bool:
+    """Tell whether a file of this format holds anything that a client has written."""
+    if version >= 6:
+        has_writes = any(entry.key for entry in data_format.read_log(db).values())
+    else:
+        has_writes = _has_rows(db, "log WHERE key != ''")
+    if version == 1:  # It has no snapshot.
+        return has_writes
+    # A session remains when all keys are deleted.
+    return has_writes or _has_rows(db, "snapshot") or _has_rows(db, "session")
+
+
+def _has_rows(db: sqlite3.Connection, source: str) -> bool:
+    return bool(db.execute(f"SELECT 1 FROM {source} LIMIT 1").fetchall())

@@ -75,8 +75,18 @@ _FORMAT_6 = (
     "INSERT INTO versions SELECT * FROM upgraded",
     "DROP TABLE upgraded",
 )
-_STATE = ["node_id", "members", "current_term", "voted_for", "snapshot_index", "snapshot_term"]
-_STATE += ["last_index", "snapshot_sum", "saves", "directories", "is_recovering", "committed"]
+_STATE = [  # the columns of format 3
+    "node_id",
+    "members",
+    "current_term",
+    "voted_for",
+    "snapshot_index",
+    "snapshot_term",
+    "last_index",
+    "snapshot_sum",
+    "saves",
+]
+_RECORD = ["directories", "is_recovering", "committed"]  # those that format 5 adds
 
 Owner = tuple[int, str]  # a server's id, and all ids of its cluster, such as "0 1 2"
 
@@ -104,7 +114,7 @@ def in_words(path: Path) -> Iterator[None]:
         text = str(error)
         if "locked" in text:
             raise StorageError("another process is using it") from None
-        if not all(os.access(it, os.W_OK) for it in (path.parent, path) if it.exists()):
+        if not all(os.access(place, os.W_OK) for place in (path.parent, path) if place.exists()):
             raise StorageError("it is read-only: use a writable copy of it") from None
         if not ("decode" in text or "no such" in text):  # such as a full disk
             raise StorageError(text) from None
@@ -139,23 +149,29 @@ def indexed(key: str) -> str | bytes:
 
 
 def read_state(db: sqlite3.Connection) -> tuple:
-    if len(rows := read_rows(db, ", ".join(_STATE[:9]), "state", *_STATE[9:])) != 1:
+    rows = read_rows(db, ", ".join(_STATE), "state", *_RECORD)
+    if len(rows) != 1:
         raise StorageError("it is damaged: term and vote are missing")
     return rows[0]
 
 
 def write_state(db: sqlite3.Connection, state: tuple) -> None:
     """Replace the row of `state`. It may end before the columns of format 5."""
-    names, marks = ", ".join(_STATE[: len(state)]), "?, " * len(state)
+    names = ", ".join((_STATE + _RECORD)[: len(state)])
+    marks = "?, " * len(state)
     db.execute(f"REPLACE INTO state (one, {names}, checksum) VALUES (1, {marks}?)", checked(state))
 
 
 def read_rows(db: sqlite3.Connection, columns: str, table: str, *added: str) -> list[tuple]:
     """Return checked rows. A row ends before the `added` columns if these are all NULL."""
-    rows = db.execute(f"SELECT {', '.join((columns, *added))}, checksum FROM {table}").fetchall()
+    names = ", ".join((columns, *added))
+    rows = db.execute(f"SELECT {names}, checksum FROM {table}").fetchall()
     if added:
-        start, unused = -1 - len(added), (None,) * len(added)
-        rows = [(*row[:start], row[-1]) if row[start:-1] == unused else row for row in rows]
+        start = -1 - len(added)
+        unused = (None,) * len(added)
+        for number, row in enumerate(rows):
+            if row[start:-1] == unused:
+                rows[number] = (*row[:start], row[-1])
     if any(checksum(row[:-1]) != row[-1] for row in rows):
         raise StorageError(f"it is damaged: a row of the {table.split()[0]} has changed")
     return [row[:-1] for row in rows]
@@ -173,33 +189,41 @@ def read_log(db: sqlite3.Connection, where: str = "") -> dict[int, AnyEntry]:
 
 def write_log(db: sqlite3.Connection, entries: Iterable[tuple[int, AnyEntry]]) -> None:
     """Add entries to the log, each with its index."""
-    encoded = ((index, Message(**encode(it)).SerializeToString()) for index, it in entries)
-    rows = ((index, entry, zlib.crc32(entry, index)) for index, entry in encoded)
-    db.executemany("INSERT INTO log VALUES (?, ?, ?)", rows)
+    db.executemany("INSERT INTO log VALUES (?, ?, ?)", _log_rows(entries))
+
+
+def _log_rows(entries: Iterable[tuple[int, AnyEntry]]) -> Iterator[tuple[int, bytes, int]]:
+    for index, entry in entries:
+        data = Message(**encode(entry)).SerializeToString()
+        yield index, data, zlib.crc32(data, index)
 
 
 def write_entries(db: sqlite3.Connection, rows: Iterable[tuple]) -> None:
     """Add rows of an earlier format to the log: a position, and the fields of an entry."""
-    write_log(db, ((at, (SwapEntry if it[5:] else Entry)(*it)) for at, *it in rows))
+    entries = []
+    for position, *fields in rows:
+        kind = SwapEntry if len(fields) > len(Entry._fields) else Entry
+        entries.append((position, kind(*fields)))
+    write_log(db, entries)
 
 
 def write_sessions(db: sqlite3.Connection, rows: Iterable[tuple]) -> None:
     """Put rows of (client_id, sequence, position), and results if any, into the snapshot."""
-    db.executemany(
-        "REPLACE INTO session VALUES (?, ?, ?, ?, ?)",
-        ((*row[:3], checksum(row), row[3] if row[3:] else None) for row in rows),
-    )
+    stored = []
+    for row in rows:
+        client_id, sequence, position, *added = row
+        results = added[0] if added else None
+        stored.append((client_id, sequence, position, checksum(row), results))
+    db.executemany("REPLACE INTO session VALUES (?, ?, ?, ?, ?)", stored)
 
 
 def write_values(db: sqlite3.Connection, rows: Iterable[tuple]) -> None:
     """Put rows of (key, value, checksum) into the snapshot."""
-    db.executemany(
-        "INSERT OR REPLACE INTO snapshot VALUES (?, ?, ?, ?)",
-        (
-            (indexed(key), crc, key if len(key) > LONGEST_INDEXED_KEY else None, value)
-            for key, value, crc in rows
-        ),
-    )
+    stored = []
+    for key, value, crc in rows:
+        long_key = key if len(key) > LONGEST_INDEXED_KEY else None
+        stored.append((indexed(key), crc, long_key, value))
+    db.executemany("INSERT OR REPLACE INTO snapshot VALUES (?, ?, ?, ?)", stored)
 
 
 # Formats

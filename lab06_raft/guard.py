@@ -65,7 +65,8 @@ class Guard:
     """
 
     def __init__(self, raft: Raft, record: Record, new_id: int):
-        self._raft, self._log = raft, raft.log
+        self._raft = raft
+        self._log = raft.log
         self._taken = record  # by the last save
         self._ids = {raft.node_id: new_id} | dict(record.directories)
         self._committed = record.committed
@@ -75,7 +76,7 @@ class Guard:
             # An earlier format has neither ids nor a commit index. Assume that all peers have had
             # data, and that the cluster's very first write is committed.
             self._ids |= dict.fromkeys(raft.peers, _UNKNOWN)
-            writes = (index for index, it in enumerate(self._log.entries, 1) if it.key)
+            writes = (index for index, entry in enumerate(self._log.entries, 1) if entry.key)
             self._committed = self._log.snapshot_index or next(writes, 0)
         self._text = ids_to_text(self._ids)
 
@@ -89,7 +90,9 @@ class Guard:
         """Return the ids that go with a message."""
         if self._log.last_index or self.is_recovering:
             return self._text
-        return ids_to_text({n: it for n, it in self._ids.items() if n != self._raft.node_id})
+        of_peers = dict(self._ids)
+        del of_peers[self._raft.node_id]
+        return ids_to_text(of_peers)
 
     def digest(self, request: _Request) -> str:
         """Return a checksum of the entry that a request continues; "" if the log lacks that.
@@ -98,7 +101,8 @@ class Guard:
         """
         if not isinstance(request, AppendEntriesRequest):
             return ""
-        log, index = self._log, request.prev_log_index
+        log = self._log
+        index = request.prev_log_index
         if index <= log.snapshot_index or not log.holds(index, request.prev_log_term):
             return ""
         entry = log[index]  # Only its beginning is read, since each heartbeat needs this.
@@ -117,9 +121,13 @@ class Guard:
             raise OtherCluster
         if isinstance(request, RequestVoteRequest):
             return not self.is_recovering
-        if self._contradicts(request) or (digest and self.digest(request) not in ("", digest)):
+        if self._contradicts(request):
             raise OtherHistory
-        return not (self._is_behind_snapshot(request) or (self.is_recovering and self.questions()))
+        if digest and self.digest(request) not in ("", digest):
+            raise OtherHistory
+        if self.is_recovering and self.questions():
+            return False
+        return not self._is_behind_snapshot(request)
 
     def admits_reply(self, call: Call, ids: str) -> bool:
         """Tell whether the core may take a reply that came with these ids."""
@@ -142,9 +150,11 @@ class Guard:
         """Return the calls that ask for the terms which a recovering server still has to hear."""
         raft = self._raft
         silent = [peer for peer in raft.peers if peer not in self._answered]
+        if len(silent) + 1 < raft.quorum:  # These and this server were no majority.
+            return []
         # Nobody is elected in term 0, and servers of every release reply with their own term.
         question = RequestVoteRequest(0, raft.node_id, 0, 0)
-        return [Call(peer, question) for peer in silent] if len(silent) + 1 >= raft.quorum else []
+        return [Call(peer, question) for peer in silent]
 
     def note_copied(self, request: _Request) -> None:
         """End the recovery if the log has caught up, now that the core has taken this request."""
@@ -177,13 +187,18 @@ class Guard:
         if isinstance(request, InstallSnapshotRequest):
             place = request.last_included_index, request.last_included_term
             return excludes(*place) or self._lacks_commands(request)
-        log, prev = self._log, request.prev_log_index
+        log = self._log
+        prev = request.prev_log_index
+        if excludes(prev, request.prev_log_term):
+            return True
         overlap = zip(range(prev + 1, log.last_index + 1), request.entries, strict=False)
-        return excludes(prev, request.prev_log_term) or any(
-            excludes(index, entry.term)
-            or (index > log.snapshot_index and log.holds(index, entry.term) and log[index] != entry)
-            for index, entry in overlap
-        )
+        for index, entry in overlap:
+            if excludes(index, entry.term):
+                return True
+            has_same_term = index > log.snapshot_index and log.holds(index, entry.term)
+            if has_same_term and log[index] != entry:
+                return True
+        return False
 
     def _is_behind_snapshot(self, request: _Request) -> bool:
         """Tell whether a leader has committed less than the snapshot has of its own term.
@@ -203,7 +218,7 @@ class Guard:
             return False
         theirs = {session[0]: session[1] for session in piece.sessions}
         entries = self._log.entries[: self._commit_index - self._log.snapshot_index]
-        logged = ((it.client_id, it.sequence) for it in entries if it.client_id)
+        logged = ((entry.client_id, entry.sequence) for entry in entries if entry.client_id)
         own = chain(self._raft.replica.machine.sessions.items(), logged)
         return any(theirs.get(client_id, 0) < sequence for client_id, sequence in own)
 
@@ -224,7 +239,8 @@ class Guard:
         """Return the core's change together with the present record."""
         whole = UnsavedRecord(*unsaved)
         whole.upgraded = self._raft.replica.upgraded
-        whole.record = self._taken = Record(dict(self._ids), self.is_recovering, self._commit_index)
+        whole.record = Record(dict(self._ids), self.is_recovering, self._commit_index)
+        self._taken = whole.record
         return whole
 
 

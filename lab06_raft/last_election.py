@@ -30,9 +30,11 @@ class LastElection:
         self._events.append(event)
         while self._events[0]["now"] < now - BEFORE - AFTER:
             self._events.popleft()
-        won, picture = self._won, self._picture
+        won = self._won
+        picture = self._picture
         if won is not None and now >= won + AFTER:
-            self._picture, self._won = self._cut(won), None
+            self._picture = self._cut(won)
+            self._won = None
         elif won is not None and (not picture or picture["won"] != won):
             self._picture = self._cut(won)
         elif now < self._told + REPEAT_INTERVAL:
@@ -42,16 +44,19 @@ class LastElection:
 
     def _cut(self, won: float) -> dict:
         first, *others = self._events
-        states = [{**each, "server": each["id"], "time": first["now"]} for each in first["servers"]]
+        oldest = first["now"]
+        states = [{**state, "server": state["id"], "time": oldest} for state in first["servers"]]
         marks = [mark for event in others for mark in event["marks"]]
         stood = [mark["time"] for mark in marks if mark["role"] == "candidate"]
         # Earlier candidates belong to an earlier election.
         led = [mark["time"] for mark in marks if mark["role"] == "leader" and mark["time"] < won]
-        began = min([won, *(time for time in stood if time > max(led, default=0.0))])
+        previous_victory = max(led, default=0.0)
+        candidacies = [time for time in stood if time > previous_victory]
+        began = min([won, *candidacies])
         return {
             "began": began - SILENCE,
             "won": won,
-            "oldest": first["now"],
+            "oldest": oldest,
             "latest": self._events[-1]["now"],
             "marks": states + marks,
             "messages": [message for event in self._events for message in event["messages"]],

@@ -46,7 +46,8 @@ class Printer:
     def announce(self, before: Announced, after: Announced) -> None:
         self.print(*announcements(before, after))
         role, term, voted_for = after
-        logger.info("%s, term %d, voted for %s", role and role.value, term, voted_for)
+        name = role.value if role else None
+        logger.info("%s, term %d, voted for %s", name, term, voted_for)
 
     def close(self) -> None:
         self._lines.put(None)

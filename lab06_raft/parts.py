@@ -45,7 +45,8 @@ class Pace:
         allowed = max(HEARTBEAT_INTERVAL + self.slack / 2, round_trip)
         taken = duration - round_trip
         fitting = int(size * allowed / max(taken, allowed / 2))  # at most twice as much
-        self.part_size = max(fitting, SMALLEST_PART if taken > allowed else self.part_size)
+        least = SMALLEST_PART if taken > allowed else self.part_size  # Only a slow call shrinks it.
+        self.part_size = max(fitting, least)
 
     def failed(self) -> None:
         """Begin small again after a call without a reply: the link may have changed."""
@@ -62,13 +63,16 @@ class Assembly:
     def add(self, source: tuple[int, ...], offset: int, data: bytes) -> bool:
         """Add a part of the request that `source` names; return False if it is not the next one."""
         if offset == 0:
-            self._source, self._data = source, bytearray()
-        if (source, offset) != (self._source, len(self._data)) or offset + len(data) > MAX_REQUEST:
+            self._source = source
+            self._data = bytearray()
+        is_next = source == self._source and offset == len(self._data)
+        if not is_next or offset + len(data) > MAX_REQUEST:
             return False
         self._data += data
         return True
 
     def take(self) -> bytes:
         """Return the whole request, and forget it."""
-        data, self._data = self._data, bytearray()
-        return bytes(data)
+        data = bytes(self._data)
+        self._data = bytearray()
+        return data

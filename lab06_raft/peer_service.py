@@ -61,7 +61,8 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
         return await self._answer(context, self.raft.append_entries, request)
 
     async def InstallSnapshot(self, request: Message, context: Context) -> Message:
-        index, terms = request.last_included_index, [request.last_included_term]
+        index = request.last_included_index
+        terms = [request.last_included_term]
         await self._check_peer(context, request.leader_id, request.term, terms, index)
         return await self._answer(context, self.raft.install_snapshot, request)
 
@@ -88,11 +89,13 @@ class PeerServicer(services.RaftServicer):  # type: ignore[name-defined]
         return messages.PartReply(entries=reply, delay=reply.delay)
 
     async def _answer(self, context: Context, receive: Callable, message: Message) -> Message:
+        arrived = self.node.loop.time()
         try:
-            arrived, request = self.node.loop.time(), from_message(message)
+            request = from_message(message)
         except UnknownCommand:  # The leader learns this server's version with its next heartbeat.
             await context.abort(grpc.StatusCode.FAILED_PRECONDITION, "an unknown command")
-        if not self.node.admits(request, message.directories, getattr(message, "digest", "")):
+        digest = getattr(message, "digest", "")  # Only an AppendEntries has one.
+        if not self.node.admits(request, message.directories, digest):
             await context.abort(grpc.StatusCode.UNAVAILABLE, "one of us has lost its data")
         reply = to_message(await self.node.answer(receive, request))
         await self._check(context)

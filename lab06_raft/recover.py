@@ -15,6 +15,7 @@ from pathlib import Path
 
 import cli
 import data_dir
+from _version_words import upgraded_words
 from config import add_config, members_of, parse_id
 from protocol import Record, Saved, UnsavedRecord
 from storage import Disk, StorageError
@@ -42,7 +43,8 @@ def _write(saved: Saved, directory: Path, members: list[int]) -> None:
     with tempfile.TemporaryDirectory(dir=directory.parent) as temporary:
         unfinished = Path(temporary, "unfinished")
         for member in members:
-            copy.upgraded = frozenset(members) - {member}
+            # Every server that can open these files has version 1 at least.
+            copy.upgraded = upgraded_words({peer: 1 for peer in members if peer != member})
             with closing(Disk(unfinished, member, members)) as disk:
                 disk.save(copy)
         unfinished.rename(directory)

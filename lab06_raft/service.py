@@ -64,7 +64,8 @@ class RaftServicer(PeerServicer):
 
     async def CompareAndSet(self, request: Message, context: Context) -> Message:
         expected = request.expected if request.HasField("expected") else None
-        value, deletes = request.value, not request.HasField("value")
+        value = request.value
+        deletes = not request.HasField("value")
         entry = SwapEntry(0, request.key, value, compares=True, expected=expected, deletes=deletes)
         return await self._write_one(request, entry, context)
 
@@ -72,8 +73,10 @@ class RaftServicer(PeerServicer):
         return await self._write_one(request, SwapEntry(0, request.key, deletes=True), context)
 
     async def SetVals(self, request: Message, context: Context) -> Message:
-        numbered = enumerate(request.values, request.sequence)
-        entries = [Entry(0, it.key, it.value, request.client_id, n) for n, it in numbered]
+        entries = [
+            Entry(0, write.key, write.value, request.client_id, sequence)
+            for sequence, write in enumerate(request.values, request.sequence)
+        ]
         return await self._write_all(request, entries, context)
 
     async def Execute(self, request: Message, context: Context) -> Message:
@@ -81,10 +84,13 @@ class RaftServicer(PeerServicer):
             reason = f"a request has at most {MAX_RESULTS} commands"
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
         try:
-            numbered = list(enumerate(map(decode, request.values), request.sequence))
+            commands = [decode(message) for message in request.values]
         except UnknownCommand:
             await context.abort(grpc.StatusCode.FAILED_PRECONDITION, NEEDS_LATER + THIS_ONE)
-        entries = [it._replace(client_id=request.client_id, sequence=n) for n, it in numbered]
+        entries = [
+            command._replace(client_id=request.client_id, sequence=sequence)
+            for sequence, command in enumerate(commands, request.sequence)
+        ]
         return await self._write_all(request, entries, context)
 
     ExecuteChecked = Execute
@@ -92,7 +98,8 @@ class RaftServicer(PeerServicer):
     async def _write_one(self, request: Message, entry: AnyEntry, context: Context) -> Message:
         """Answer a request with one command, which a follower passes on to the leader."""
         if version_of(entry) and not request.client_id:  # Only a session keeps a result.
-            request.client_id, request.sequence = secrets.randbits(62) + 1, 1
+            request.client_id = secrets.randbits(62) + 1
+            request.sequence = 1
         entry = entry._replace(client_id=request.client_id, sequence=request.sequence)
         await self._check_sizes([entry], context)
         if entry.client_id and entry.sequence < 1:
@@ -103,8 +110,10 @@ class RaftServicer(PeerServicer):
             await self.node.waiting.until(lambda: not refusal([entry]), _UPGRADE_TIMEOUT)
             if reason := refusal([entry]):
                 await context.abort(grpc.StatusCode.FAILED_PRECONDITION, reason)
-            reply = await self._commit_or_forward(request, entry) or self._reply(entry, None)
-        else:
+            reply = await self._commit_or_forward(request, entry)
+            if reply is None:
+                reply = self._reply(entry, None)
+        else:  # a retry of a command whose result the session has kept
             reply = self._reply(entry, self.raft.replica.last_place())
         self._log([entry], reply.success, context)
         await self._check(context)
@@ -121,16 +130,17 @@ class RaftServicer(PeerServicer):
         if not self.raft.leadership:
             self._log(entries, False, context)
             return messages.SetValsReply()
-        with_result = list(filter(version_of, entries))
-        is_new = any(self._result(it) is None for it in with_result)
-        if is_new and (reason := self.node.versions.refusal(with_result)):
+        with_result = [entry for entry in entries if version_of(entry)]
+        is_new = any(self._result(entry) is None for entry in with_result)
+        reason = self.node.versions.refusal(with_result) if is_new else ""
+        if reason:
             await context.abort(grpc.StatusCode.FAILED_PRECONDITION, reason)
         if request.retry and self.raft.replica.may_apply_twice(request.client_id, request.since):
             return messages.SetValsReply(forgotten=True)
         success = bool(await self._commit(entries, COMMIT_TIMEOUT))
         self._log(entries, success, context)
         await self._check(context)
-        results = list(map(self._result, with_result))
+        results = [self._result(entry) for entry in with_result]
         if not success or None in results:  # A snapshot from an older leader has no results.
             return messages.SetValsReply(asked_as_leader=True, forgotten=success)
         return messages.SetValsReply(
@@ -139,8 +149,8 @@ class RaftServicer(PeerServicer):
 
     async def _check_sizes(self, entries: Sequence[AnyEntry], context: Context) -> None:
         await self._check(context)
-        for key, *values in map(sizes_of, entries):
-            if not key or key + max(values) > MAX_COMMAND:
+        for key_size, *value_sizes in map(sizes_of, entries):
+            if not key_size or key_size + max(value_sizes) > MAX_COMMAND:
                 reason = f"a key and its value together have 1 to {MAX_COMMAND} bytes"
                 await context.abort(grpc.StatusCode.INVALID_ARGUMENT, reason)
 
@@ -149,12 +159,15 @@ class RaftServicer(PeerServicer):
 
         No other step comes between their entries. So the last is in no log without the others.
         """
-        leadership, last = self.raft.leadership, entries[-1]
+        leadership = self.raft.leadership
+        last = entries[-1]
         done = self.raft.replica.machine.sessions.get(last.client_id, 0)
         if last.client_id and done >= last.sequence:
             return self.raft.replica.last_place() if done == last.sequence else None
-        new = [it for it in entries[:-1] if it.sequence > done]
-        if not leadership or (new and not leadership.propose(*new)):
+        if not leadership:
+            return None
+        new = [entry for entry in entries[:-1] if entry.sequence > done]
+        if new and not leadership.propose(*new):
             return None
         return await self.node.waiting.commit(last, timeout)
 
@@ -163,9 +176,10 @@ class RaftServicer(PeerServicer):
 
     def _reply(self, entry: AnyEntry, place: protocol.Place | None) -> Message:
         """Return the reply to a single command, which is done if it has a place."""
-        fields, result = (place._asdict(), self._result(entry)) if place else ({}, None)
+        fields = place._asdict() if place else {}
         if not version_of(entry):
             return messages.SetValReply(success=bool(place), **fields)
+        result = self._result(entry) if place else None
         return messages.CompareAndSetReply(success=result is not None, swapped=result, **fields)
 
     def _log(self, entries: Sequence[AnyEntry], success: bool, context: Context) -> None:
@@ -180,9 +194,13 @@ class RaftServicer(PeerServicer):
         next leader. One without a session is not: it might be applied twice.
         """
         deadline = self.node.loop.time() + COMMIT_TIMEOUT
-        while not self.node.suspended and (left := deadline - self.node.loop.time()) > 0:
+        while not self.node.suspended:
+            left = deadline - self.node.loop.time()
+            if left <= 0:
+                break
             if self.raft.leadership:
-                return self._reply(entry, await self._commit([entry], left))
+                place = await self._commit([entry], left)
+                return self._reply(entry, place)
             if request.forwarded or self.raft.leader_id is None:
                 break
             if reply := await self._ask_leader(request, left):
@@ -274,13 +292,15 @@ class RaftServicer(PeerServicer):
     def _pages(self, prefix: str) -> Iterator[Message]:
         """Yield the values with a prefix, from a copy: commands are applied between the pages."""
         keys, values = self.raft.replica.machine.ordered.copy(prefix)
-        page, size = messages.ListPage(), 0
+        page = messages.ListPage()
+        size = 0
         for count, (key, value) in enumerate(zip(keys, values, strict=True), 1):
             page.values.add(key=key, value=value)
             size += protocol.text_size(key, value)
             if size >= PAGE_SIZE or count % _PAGE_KEYS == 0:
                 yield page
-                page, size = messages.ListPage(), 0
+                page = messages.ListPage()
+                size = 0
         yield page
 
     async def Status(self, request: Message, context: Context) -> Message:

@@ -25,7 +25,8 @@ UPGRADE_TIMEOUT = 2.0  # s for which a refusal is retried: a server may just be 
 
 def _size(key: str, value: str) -> int:
     """Return the bytes of a key and its value; raise TypeError or ValueError for invalid ones."""
-    if (size := check_texts(key, value)) > MAX_COMMAND:
+    size = check_texts(key, value)
+    if size > MAX_COMMAND:
         raise ValueError(f"a key and its value together have at most {MAX_COMMAND} bytes")
     return size
 
@@ -43,7 +44,9 @@ class AsyncClient:
             raise ValueError("expected the address of at least one server")
         self._connections = Connections("raft.proto", timeout, RETRY_TIMEOUT)
         self._messages = self._connections.messages
-        self._leader = Leader([*dict.fromkeys(map(check_address, addresses))], self._connections)
+        checked = [check_address(address) for address in addresses]
+        distinct = list(dict.fromkeys(checked))
+        self._leader = Leader(distinct, self._connections)
         # Plain writes that are queued behind a refused one must have time left.
         self._upgrade_timeout = min(UPGRADE_TIMEOUT, timeout / 2)
         self._session = Session(self._leader, self._connections, self._upgrade_timeout)
@@ -63,7 +66,8 @@ class AsyncClient:
 
         None means absent: as `expected` it asks for a free key, and as `value` it deletes the key.
         """
-        size = sum(_size(key, "" if text is None else text) for text in (expected, value))
+        size = _size(key, "" if expected is None else expected)
+        size += _size(key, "" if value is None else value)
         return await self._session.write(
             key, value or "", size, compares=True, expected=expected, deletes=value is None
         )
@@ -80,7 +84,8 @@ class AsyncClient:
         """
         if check_texts(key) > MAX_COMMAND:
             return None
-        reply = await self._connections.retry(partial(self._read, partial(self._get, key)))
+        ask = partial(self._get, key)
+        reply = await self._connections.retry(partial(self._read, ask))
         return reply.value if reply.success else None
 
     async def status(self) -> list[ServerStatus]:
@@ -102,7 +107,8 @@ class AsyncClient:
         """
         if prefix != "" and check_texts(prefix) > MAX_COMMAND:
             return {}
-        values = await self._connections.retry(partial(self._read, partial(self._list, prefix)))
+        ask = partial(self._list, prefix)
+        values = await self._connections.retry(partial(self._read, ask))
         return {key: values[key] for key in sorted(values)}
 
     async def _read(
@@ -134,14 +140,16 @@ class AsyncClient:
     async def _list(
         self, prefix: str, server: Connection, attempts: Attempts
     ) -> dict[str, str] | None:
-        request, page = self._messages.ListRequest, self._messages.ListPage
+        request = self._messages.ListRequest
+        page = self._messages.ListPage
         async with self._connections.limit("listings", MAX_LISTINGS):
             if server.is_closed:
                 return None
             begin: Any = server.channel.unary_stream(
                 "/raft.Raft/List", request.SerializeToString, page.FromString
             )
-            pages, since = begin(request(prefix=prefix)), attempts.since
+            pages = begin(request(prefix=prefix))
+            since = attempts.since
             try:
                 with refusals():
                     is_confirmed = await within(attempts.countdown(), pages.read())
@@ -154,7 +162,7 @@ class AsyncClient:
         """Read a listing to its end. Each page restarts the timeout, as there may be any number."""
         values: dict[str, str] = {}
         while page := await within(attempts.countdown(PAGE_SIZE), pages.read()):
-            values.update((it.key, it.value) for it in page.values)
+            values.update((pair.key, pair.value) for pair in page.values)
             self._connections.note_progress(attempts)
         return values
 

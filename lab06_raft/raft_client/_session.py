@@ -30,7 +30,18 @@ SINCE_INTERVAL = 1.0  # s without a commit after which a session asks for the co
 # A request goes by the oldest of these RPCs that carries all its writes. An older server lacks the
 # RPC, whereas it would ignore a field that it does not know, and make a plain write.
 _METHODS = "SetVals", "Execute", "ExecuteChecked"
+_PLAIN = 0
+_SWAPS = 1
 _CHECKED = 2
+
+
+def _method_for(more: dict[str, object]) -> int:
+    """Return the first of _METHODS that carries a write with these further fields."""
+    if not more:
+        return _PLAIN
+    if more.keys() <= {"compares", "expected", "deletes"}:
+        return _SWAPS
+    return _CHECKED
 
 
 class Refused(Exception):
@@ -85,7 +96,8 @@ class Leader:
         request = self._connections.messages.GetLeaderRequest()
         with contextlib.suppress(grpc.aio.AioRpcError, ValueError):  # ValueError: it names none
             async with self._connections.to(address, attempts) as server:
-                return check_address((await server.call("GetLeader", request, attempts)).address)
+                reply = await server.call("GetLeader", request, attempts)
+                return check_address(reply.address)
         return ""
 
 
@@ -108,7 +120,9 @@ class _Write:
         if self.more.get("compares"):
             value = None if self.more["deletes"] else self.value
             return "CompareAndSet", {"expected": self.more["expected"], "value": value}
-        return ("Delete", {}) if self.more else ("SetVal", {"value": self.value})
+        if self.more:
+            return "Delete", {}
+        return "SetVal", {"value": self.value}
 
     def fail(self, problem: str) -> None:
         if not self.done.done():
@@ -120,7 +134,8 @@ class Session:
 
     def __init__(self, leader: Leader, connections: Connections, upgrade_timeout: float) -> None:
         self._upgrade_timeout = upgrade_timeout
-        self._leader, self._connections = leader, connections
+        self._leader = leader
+        self._connections = connections
         self._messages = connections.messages
         self._id = 0  # The first write draws it, so that forks of an unused client differ.
         self._sent: deque[_Write] = deque()  # a leader may have appended them
@@ -128,7 +143,7 @@ class Session:
         self._since = 0  # an index that was committed before they were sent
         self._since_told = -math.inf  # when a server has told it
         self._refused_from = math.inf  # when the refusals began
-        self._method = 0  # of the latest request
+        self._method = _PLAIN  # of the latest request
         self._unsent: deque[_Write] = deque()
         self._attempts = Attempts()  # each write has its own deadline
         self._task: asyncio.Task[None] | None = None
@@ -138,9 +153,10 @@ class Session:
         if self._connections.is_closed:
             raise ConnectionError(CLOSED)
         self._connections.ownership.claim()
-        self._id = self._id or secrets.randbits(62) + 1
-        method = _CHECKED if more.keys() - {"compares", "expected", "deletes"} else int(bool(more))
-        write = _Write(key, value, size, more, method, asyncio.get_running_loop().create_future())
+        if not self._id:
+            self._id = secrets.randbits(62) + 1
+        done = asyncio.get_running_loop().create_future()
+        write = _Write(key, value, size, more, _method_for(more), done)
         self._unsent.append(write)
         self._watch(write)
         if not self._task or self._task.done():
@@ -161,14 +177,16 @@ class Session:
 
     def _watch(self, write: _Write) -> None:
         """Give a write up at its deadline, which moves while earlier writes are committed."""
-        if (left := self._connections.deadline(write.called) - now()) > 0:
+        left = self._connections.deadline(write.called) - now()
+        if left > 0:
             write.timer = write.done.get_loop().call_later(left, self._watch, write)
         else:
             write.fail(self._attempts.problem)
 
     async def _run(self) -> None:
         while self._drop_finished():
-            address, reply = self._leader.address, None
+            address = self._leader.address
+            reply = None
             try:
                 async with self._connections.to(address, self._attempts) as server:
                     await self._renew_since(server)
@@ -191,7 +209,8 @@ class Session:
         if is_needed and now() - self._since_told > SINCE_INTERVAL:
             request = self._messages.StatusRequest(at_once=True)
             reply = await ask_status(server, request, self._attempts)
-            self._since, self._since_told = reply.state.commit_index if reply else 0, now()
+            self._since = reply.state.commit_index if reply else 0
+            self._since_told = now()
 
     async def _on_refusal(self, problem: str) -> None:
         """Pause before a retry, or give up the refused writes.
@@ -207,7 +226,8 @@ class Session:
         began = [write.called for write in refused]
         if any(write.method < self._method for write in self._unsent):
             began.append(self._refused_from)
-        if NOT_ANSWERED in problem and all(now() - it < self._upgrade_timeout for it in began):
+        has_time = all(now() - time < self._upgrade_timeout for time in began)
+        if NOT_ANSWERED in problem and has_time:
             await self._attempts.pause()
         else:
             for write in refused:
@@ -224,20 +244,23 @@ class Session:
 
     def _take(self, count: int) -> int:
         """Add unsent writes to the request until it has `count`; return how many it had before."""
-        before, size = len(self._sent), sum(write.size for write in self._sent)
+        before = len(self._sent)
+        size = sum(write.size for write in self._sent)
         while self._unsent and len(self._sent) < count and size < REQUEST_SIZE:
-            if not (write := self._unsent.popleft()).done.done():
+            write = self._unsent.popleft()
+            if not write.done.done():
                 write.may_be_done = True
                 self._sent.append(write)
                 size += write.size
-        self._method = max((write.method for write in self._sent), default=0)
+        self._method = max((write.method for write in self._sent), default=_PLAIN)
         return before
 
     def _put_back(self, before: int) -> None:
         """Undo `_take`, because the server has appended nothing."""
         while len(self._sent) > before:
-            self._unsent.appendleft(self._sent.pop())
-            self._unsent[0].may_be_done = False
+            write = self._sent.pop()
+            write.may_be_done = False
+            self._unsent.appendleft(write)
 
     async def _send_all(self, server: Connection) -> Message:
         before = self._take(MAX_RESULTS)
@@ -249,7 +272,8 @@ class Session:
             request.values.add(key=write.key, value=write.value, **write.more)
         reply = await self._call(server, _METHODS[self._method], request, before)
         if reply.success:
-            self._since, self._since_told = reply.commit_index, now()
+            self._since = reply.commit_index
+            self._since_told = now()
         if not reply.asked_as_leader:
             self._put_back(before)
         if reply.forgotten:
@@ -280,9 +304,11 @@ class Session:
 
     async def _call(self, server: Connection, method: str, request: Message, old: int) -> Message:
         """Send a request; if it is refused, put back all but the `old` writes of earlier ones."""
+        if self._method == _PLAIN:  # No server is too old for it.
+            return await server.call(method, request, self._attempts)
         need = NEEDS_LATER if self._method == _CHECKED else NEEDS_UPGRADE
         try:
-            with refusals(need) if self._method else contextlib.nullcontext():
+            with refusals(need):
                 return await server.call(method, request, self._attempts)
         except Refused:
             self._put_back(old)
@@ -294,6 +320,7 @@ class Session:
         for write in self._sent:
             result = True
             if write.more:
-                result, self._refused_from = reply.swapped.pop(0), math.inf
+                result = reply.swapped.pop(0)
+                self._refused_from = math.inf
             if not write.done.done():
                 write.done.set_result(result)

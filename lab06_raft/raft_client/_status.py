@@ -35,38 +35,50 @@ class ServerStatus(NamedTuple):
 
 async def survey(connections: Connections, given: Iterable[str]) -> list[ServerStatus]:
     """Return the state of all servers that these know; raise ConnectionError if none answers."""
-    attempts, given = Attempts(), list(given)
-
-    async def ask(addresses: Iterable[str]) -> dict[str, Message]:
-        addresses = list(addresses)
-        replies = await asyncio.gather(*(_ask(connections, it, attempts) for it in addresses))
-        return {it: reply for it, reply in zip(addresses, replies, strict=True) if reply}
-
-    if not (replies := await ask(given)):
-        raise ConnectionError(attempts.problem)
-    members = _members(replies) or [ServerStatus(None, it) for it in given]
-    replies |= await ask(it.address for it in members if it.address not in given)
-    asked = {*given, *(it.address for it in members)}
-    replies |= await ask({it for reply in replies.values() for _, it in _peers(reply)} - asked)
-    members = _mark_foreign(members, replies)
-    own = {it.address for it in members if it.role != "foreign"}
-    replies = {address: reply for address, reply in replies.items() if address in own}
+    attempts = Attempts()
+    members, replies = await _discover(connections, list(given), attempts)
     leaders = [reply.state for reply in replies.values() if reply.state.role == "leader"]
     leader = max(leaders, key=lambda state: state.term, default=None)
     for _ in range(_ROUNDS if leader else 1):
         await asyncio.sleep(_INTERVAL)
-        replies = await ask(replies)
-        found = [_judge(it, replies.get(it.address), leader) for it in members]
-        if all(it.is_level for it in found if it.answers):
+        replies = await _ask_all(connections, replies, attempts)
+        statuses = [_judge(member, replies.get(member.address), leader) for member in members]
+        if all(status.is_level for status in statuses if status.answers):
             break
-    return found
+    return statuses
+
+
+async def _discover(
+    connections: Connections, given: list[str], attempts: Attempts
+) -> tuple[list[ServerStatus], dict[str, Message]]:
+    """Return the members of the cluster, and by address the replies of all but foreign ones."""
+    replies = await _ask_all(connections, given, attempts)
+    if not replies:
+        raise ConnectionError(attempts.problem)
+    members = _members(replies)
+    if not members:
+        members = [ServerStatus(None, address) for address in given]
+    others = [member.address for member in members if member.address not in given]
+    replies |= await _ask_all(connections, others, attempts)
+
+    # The members may know each other under further addresses.
+    named = {address for reply in replies.values() for _, address in _peers(reply)}
+    replies |= await _ask_all(connections, named - {*given, *others}, attempts)
+
+    members = _mark_foreign(members, replies)
+    own = {member.address for member in members if member.role != "foreign"}
+    return members, {address: reply for address, reply in replies.items() if address in own}
 
 
 def _members(replies: dict[str, Message]) -> list[ServerStatus]:
     """Return the servers that the replies name; prefer an address at which one has answered."""
-    addresses = {id: it for reply in replies.values() for id, it in reply.addresses.items()}
-    addresses |= {reply.id: it for it, reply in replies.items() if reply.addresses}
-    return [ServerStatus(*member) for member in sorted(addresses.items())]
+    addresses: dict[int, str] = {}
+    for reply in replies.values():
+        addresses.update(reply.addresses)
+    for address, reply in replies.items():
+        if reply.addresses:
+            addresses[reply.id] = address
+    return [ServerStatus(id, address) for id, address in sorted(addresses.items())]
 
 
 def _peers(reply: Message) -> list[tuple[int, str]]:
@@ -79,28 +91,49 @@ def _mark_foreign(members: list[ServerStatus], replies: dict[str, Message]) -> l
     A peer may have two addresses, as behind NAT. So it is recognised by its own config.conf.
     """
     replies = {address: reply for address, reply in replies.items() if reply.addresses}
-    found = {it.id: replies[it.address] for it in members if it.address in replies}
+    by_id = {member.id: replies[member.address] for member in members if member.address in replies}
     first: Message = next(iter(replies.values()), None)  # from a server that the user has named
 
     def is_foreign(member: ServerStatus) -> bool:
-        if not (reply := found.get(member.id)):
+        reply = by_id.get(member.id)
+        if not reply:
             return False
         if reply.id != member.id or set(reply.addresses) != set(first.addresses):
             return True
-        peers = [(id, replies[it]) for id, it in _peers(reply) if it in replies and id in found]
-        return any(peer.addresses != found[id].addresses for id, peer in peers)
+        for id, address in _peers(reply):
+            have_both_answered = address in replies and id in by_id
+            if have_both_answered and replies[address].addresses != by_id[id].addresses:
+                return True
+        return False
 
-    return [it._replace(role="foreign") if is_foreign(it) else it for it in members]
+    return [member._replace(role="foreign") if is_foreign(member) else member for member in members]
 
 
 def _judge(member: ServerStatus, reply: Message, leader: Message) -> ServerStatus:
+    """Return a member with the state that it has replied, compared with the leader's state."""
     if not reply:
         return member
-    state, role = reply.state, "recovering" if reply.recovering else reply.state.role
-    follows = leader and state.term == leader.term and state.HasField("leader_id")
-    follows = follows and state.leader_id == leader.leader_id  # Two clusters may have one term.
-    behind = max(0, leader.last_index - state.commit_index) if follows else None
+    state = reply.state
+    role = "recovering" if reply.recovering else state.role
+    behind = None
+    if leader and _follows(state, leader):
+        behind = max(0, leader.last_index - state.commit_index)
     return member._replace(answers=True, role=role, term=state.term, behind=behind)
+
+
+def _follows(state: Message, leader: Message) -> bool:
+    if state.term != leader.term or not state.HasField("leader_id"):
+        return False
+    return state.leader_id == leader.leader_id  # Two clusters may have one term.
+
+
+async def _ask_all(
+    connections: Connections, addresses: Iterable[str], attempts: Attempts
+) -> dict[str, Message]:
+    """Ask the servers at once; return the replies of those that answer, by address."""
+    asked = list(addresses)
+    replies = await asyncio.gather(*(_ask(connections, address, attempts) for address in asked))
+    return {address: reply for address, reply in zip(asked, replies, strict=True) if reply}
 
 
 async def _ask(connections: Connections, address: str, attempts: Attempts) -> Message:
@@ -116,9 +149,10 @@ async def _ask(connections: Connections, address: str, attempts: Attempts) -> Me
             )
             reports = watch(b"")
             try:
-                state = (await within(attempts.countdown(), reports.read())).states[-1]
+                report = await within(attempts.countdown(), reports.read())
             finally:
                 reports.cancel()
+            state = report.states[-1]
             return None if state.suspended else messages.StatusReply(state=state)
     except grpc.aio.AioRpcError:
         return None
