@@ -183,7 +183,7 @@ class Client(pipeline.Shell):
         except (ConnectionError, ValueError):
             return self.fail(f"The server {self.target} is unavailable")
         for server in servers:
-            (self.show if server.is_level else self.fail)(cli.printable(_describe(server)))
+            (self.show if server.is_caught_up else self.fail)(cli.printable(_describe(server)))
         if servers[0].id is None:
             self.fail("This server is too old to name the others: use its address in ./config.conf")
 

@@ -20,7 +20,7 @@ from waiting import COMMIT_TIMEOUT, READ_TIMEOUT
 logger = logging.getLogger(__name__)
 
 RETRY_INTERVAL = 0.05  # s until a command is passed on again
-_UPGRADE_TIMEOUT = 1.0  # s that a command waits for word from a server that may just be starting
+_UPGRADE_TIMEOUT = 1.0  # s that a command waits for a server that may just be starting
 _PAGE_KEYS = 1000  # in a page of a listing; then other work gets its turn
 
 

@@ -14,7 +14,7 @@ from ._batches import Message
 from ._calls import Attempts, Connection, Connections, within
 
 _INTERVAL = 0.1  # s between two rounds of questions
-_ROUNDS = 10  # in which a server may reach the mark
+_ROUNDS = 10  # in which a server may catch up
 
 
 class ServerStatus(NamedTuple):
@@ -28,9 +28,14 @@ class ServerStatus(NamedTuple):
     behind: int | None = None  # entries of the leader's log that it has not applied
 
     @property
-    def is_level(self) -> bool:
+    def is_caught_up(self) -> bool:
         """Whether it has all of the leader's entries, and votes."""
         return self.behind == 0 and self.role != "recovering"
+
+    @property
+    def is_level(self) -> bool:
+        """Not used here: the name of `is_caught_up` in 1.6.0 and 1.7.0."""
+        return self.is_caught_up
 
 
 async def survey(connections: Connections, given: Iterable[str]) -> list[ServerStatus]:
@@ -43,7 +48,7 @@ async def survey(connections: Connections, given: Iterable[str]) -> list[ServerS
         await asyncio.sleep(_INTERVAL)
         replies = await _ask_all(connections, replies, attempts)
         statuses = [_judge(member, replies.get(member.address), leader) for member in members]
-        if all(status.is_level for status in statuses if status.answers):
+        if all(status.is_caught_up for status in statuses if status.answers):
             break
     return statuses
 
