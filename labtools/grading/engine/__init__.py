@@ -1,7 +1,9 @@
 """From a submission to its points. It starts no process, and knows no lab by its number.
 
-grade       runs a lab's build, its gate and the tries of its checks
-tries       tells when a check is tried again, and joins its tries
+grade       runs a lab's build, its gate and its checks
+options     says how to grade; a listener follows the grading
+tries       has the rules: when a check is tried again, and what its tries add up to
+retries     runs a job as often as those rules ask
 load        tells whether a busy machine can be the cause of a failure
 scenarios   joins the outcomes of a check's scenarios
 second_run  traces a failed scenario, for the student's own lines

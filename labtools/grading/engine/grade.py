@@ -5,18 +5,15 @@ import functools
 import platform
 import tempfile
 import threading
-import time
 import zlib
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from copy import deepcopy
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import TypeVar
 
 from labtools.catalog import HAS_SOLUTIONS, LabId, label, parse_lab
 from labtools.grading import submissions
-from labtools.grading.common.editions import Task
 from labtools.grading.common.jobs import BUILD, GATE, WALK, Job, Outcome
 from labtools.grading.common.results import (
     BUSY,
@@ -29,60 +26,22 @@ from labtools.grading.common.results import (
     Test,
 )
 from labtools.grading.engine import second_run
+from labtools.grading.engine.listener import Listener
+from labtools.grading.engine.options import GATE_TITLE, Options, gate_of
 from labtools.grading.engine.order import simplest_first
+from labtools.grading.engine.retries import Retries
 from labtools.grading.engine.scenarios import Scenarios
 from labtools.grading.engine.scoring import Tally, scored, without_unsafe_parts
-from labtools.grading.engine.tries import TRIES, DeadEnds, Tries, concluded
+from labtools.grading.engine.tries import Tries
 from labtools.grading.engine.walk_scoring import WalkTally
 from labtools.grading.loader import known
 from labtools.grading.runner.machine import Machine
 from labtools.grading.submissions import Found, Unusable, own_modules, tasks
 
 _WALK_SEED = 0  # The same work gets the same report, unless its author hunts with --repeat.
-_GATE_TITLE = "The programs start and answer"
 T = TypeVar("T")
 R = TypeVar("R")
 _Conclude = Callable[[Test, Job, Outcome], None]  # takes the job that has decided the check
-
-
-@dataclass
-class Options:
-    """How to grade one submission."""
-
-    labs: list[LabId]
-    rubric: list[Test]
-    mapped: dict[LabId, str] = field(default_factory=dict)  # folders that the teacher has named
-    commands: dict[LabId, dict[str, list[str]]] = field(default_factory=dict)  # by lab and role
-    hidden: list[str] = field(default_factory=list)  # paths that its programs do not see
-    site: str = ""  # a folder with more packages
-    seed: int | None = None  # default: a hash of the lab's programs
-    hurried: bool = False  # a deadline is near: try every check once before any is repeated
-    first: list[str] = field(default_factory=list)  # checks that have failed in the run before
-    milestone: int = 0  # the last that the submission is to have built; 0 for all
-    tasks: dict[LabId, Task] = field(default_factory=dict)  # that the class had
-    hunts: bool = False  # a lab's walk takes its steps from the seed
-
-    def tests(self, lab: LabId) -> list[Test]:
-        return [test for test in self.rubric if test.lab == lab]
-
-    def task(self, lab: LabId) -> Task:
-        return self.tasks.get(lab, Task())
-
-
-class Listener:
-    """Hears of results as they come, from several threads."""
-
-    def repeating(self, name: str, failure: Outcome) -> None:
-        """A check, or the gate, has failed for the first time."""
-
-    def tried(self, result: Result, scenario: int) -> None:
-        """One try of a scenario has this result. A later try or another check may overrule it."""
-
-    def judged(self, result: Result) -> None:
-        """A check has its result. If that is a pass, a teacher's walk may yet replace it."""
-
-    def changed(self, lab: LabResult) -> None:
-        """A lab has a new result; its checks that have not ended are unjudged."""
 
 
 class Grader:
@@ -91,11 +50,11 @@ class Grader:
     def __init__(self, machine: Machine, options: Options, listener: Listener | None = None):
         self.machine, self.options = machine, options
         self.listener = listener or Listener()
-        self._begun = time.monotonic()
         # By lab and check: the job of the scenario that has decided it, and the outcome.
         self.decided: dict[tuple[LabId, str], tuple[Job, Outcome]] = {}
-        self._dead_ends = DeadEnds()
-        self._second_runs = second_run.SecondRuns(machine, str(id(self)))
+        owner = str(id(self))
+        self._second_runs = second_run.SecondRuns(machine, owner)
+        self._retries = Retries(machine, owner, options, self._second_runs, self.listener)
 
     def grade(self, path: Path, is_only_one: bool = False) -> list[LabResult]:
         """Return a result for each lab; a submission that cannot be read is unjudged.
@@ -195,7 +154,7 @@ class Grader:
             if built.status not in PASSED:
                 return built, f"{NO_BUILD} {recipe.build}\n{built.seen}"
             job, remarks = replace(job, findings=built.findings), built.remarks
-        gate = self.attempt(job, _GATE_TITLE, -1)
+        gate = self.attempt(job, GATE_TITLE, -1)
         gate.remarks = list(dict.fromkeys([*remarks, *gate.remarks]))
         return gate, "" if gate.status in PASSED else reason(gate)
 
@@ -208,7 +167,7 @@ class Grader:
         if gate.status not in PASSED:
             lab.trace = gate.trace
             if gate.status in LOST and not lab.fault.startswith(NO_BUILD):
-                lab.gate = scored(_gate_of(job), replace(gate, tried=[], trace=[]))
+                lab.gate = scored(gate_of(job.lab), replace(gate, tried=[], trace=[]))
             status, why = ("unjudged", gate.seen) if gate.status == "unjudged" else ("blocked", "")
             lab.results = [Result(test, 0, status, seen=why, tried=gate.tried) for test in tests]
             return
@@ -259,7 +218,7 @@ class Grader:
             return None
         job = replace(job, test=WALK, seed=job.seed if self.options.hunts else _WALK_SEED)
         tries = Tries("The random test", 0, lambda failure: bool(tally.failures), ended.append)
-        self._try(job, {WALK: tries}, len(tests) // 2, tally.needs_a_walk)
+        self._retries.run(job, {WALK: tries}, len(tests) // 2, tally.needs_a_walk)
         return replace(ended[0], witness=f"{WALK} {job.seed}")
 
     def _run_batch(
@@ -271,12 +230,12 @@ class Grader:
             test.test: Tries(
                 test.name,
                 test.milestone,
-                functools.partial(self._is_moot, tally, test),
+                functools.partial(self._is_retry_pointless, tally, test),
                 functools.partial(conclude, test, replace(job, batch=[test.test])),
             )
             for test in batch
         }
-        self._try(replace(job, batch=[*tries]), tries, place)
+        self._retries.run(replace(job, batch=[*tries]), tries, place)
 
     def _run_scenarios(
         self, job: Job, batch: list[Test], place: int, tally: Tally, conclude: _Conclude
@@ -289,21 +248,23 @@ class Grader:
         check = known.get(test.lab).checks.get(test.test)
         scenarios = Scenarios(check, job.milestone)
 
-        def is_moot(failure: Outcome) -> bool:
-            return scenarios.has_failed or self._is_moot(tally, test, failure)
+        def is_retry_pointless(failure: Outcome) -> bool:
+            return scenarios.has_failed or self._is_retry_pointless(tally, test, failure)
 
         def run(number: int) -> None:
             add = functools.partial(scenarios.add, number)
-            tries = {test.test: Tries(test.name, test.milestone, is_moot, add)}
-            self._try(replace(job, scenario=number), tries, place)
+            tries = {test.test: Tries(test.name, test.milestone, is_retry_pointless, add)}
+            self._retries.run(replace(job, scenario=number), tries, place)
 
         self._each(run, scenarios.numbers)
         conclude(test, replace(job, scenario=scenarios.deciding()), scenarios.joined())
 
-    def _is_moot(self, tally: Tally, test: Test, failure: Outcome) -> bool:
-        """Tell whether another try would tell nothing new."""
-        is_still_there = test.test in self.options.first and failure.status == "failed"
-        return (is_still_there and not failure.delayed) or tally.is_excused(test, failure)
+    def _is_retry_pointless(self, tally: Tally, test: Test, failure: Outcome) -> bool:
+        """Tell whether another try would tell nothing new, or change no mark."""
+        has_failed_last_time = test.test in self.options.first
+        if has_failed_last_time and failure.status == "failed" and not failure.delayed:
+            return True
+        return tally.is_excused(test, failure)
 
     def attempt(
         self,
@@ -313,75 +274,14 @@ class Grader:
         milestone: int = 0,
         is_moot: Callable[[Outcome], bool] = lambda failure: False,
     ) -> Outcome:
-        """Run a check until its tries decide it; return the last outcome."""
-        ended: list[Outcome] = []
-        self._try(job, {job.test: Tries(name, milestone, is_moot, ended.append)}, place)
-        return ended[0]
+        """Run a check until its tries decide it; return what they add up to.
 
-    def _try(
-        self,
-        job: Job,
-        tests: dict[str, Tries],
-        place: int,
-        is_needed: Callable[[], bool] = lambda: True,
-    ) -> None:
-        """Run a job again for those of its checks that have failed, until each is concluded.
-
-        If a busy machine may have caused all failures of one so far, the last try runs alone.
+        Args:
+            is_moot: as `Tries.is_retry_pointless`. Programs written against 1.2.0 use this name.
         """
-        # The later labs have the longest checks, which should not be the last to start.
-        later = self.options.labs.index(job.lab) if job.lab in self.options.labs else 0
-
-        def is_due() -> bool:
-            """Decide at the job's turn, since a last try may wait long for an empty machine."""
-            for name, tries in list(tests.items()):
-                if tries.earlier and self._dead_ends.has(job, tries.earlier[-1]):
-                    tests.pop(name).conclude(concluded(tries.earlier.pop(), tries.earlier))
-            job.batch[:] = [name for name in job.batch if name in tests]
-            return bool(tests) and is_needed()
-
-        for done in range(TRIES + 1):
-            alone = done >= TRIES - 1 and any(each.is_in_doubt() for each in tests.values())
-            postponed = done if self.options.hurried else 0
-            rank = self._begun, job.test not in (BUILD, GATE), postponed, -later, place
-            job = replace(job, batch=[name for name in job.batch if name in tests])
-            job.expects_failure = not done and tests.keys() <= set(self.options.first)
-            tell = functools.partial(self._note_try, job, tests, done)
-            whole = self.machine.run(
-                job, (*rank, job.scenario), alone, str(id(self)), is_needed=is_due, tell=tell
-            )
-            tell(replace(whole, batch={it: whole.batch.get(it) or deepcopy(whole) for it in tests}))
-            if not tests:
-                return
-
-    def _note_try(self, job: Job, tests: dict[str, Tries], done: int, some: Outcome) -> None:
-        """Take new outcomes of the try after `done` others; remove the checks that they decide."""
-        if tests and not some.batch:
-            # A row has failed, in the first check that has not ended this try.
-            running = next(name for name in tests if len(tests[name].earlier) <= done)
-            self._tell_try(job, running, some)
-        for name, outcome in some.batch.items():
-            if len((tries := tests[name]).earlier) > done:  # The batch has told of it already.
-                continue
-            self._tell_try(job, name, outcome)
-            has_passed = outcome.status == "passed" and not outcome.delayed
-            is_decided = has_passed or name in outcome.violations
-            self._dead_ends.note(job, [*tries.earlier, outcome])
-            is_last = done == TRIES or (done == TRIES - 1 and not tries.is_first_failure(outcome))
-            if is_decided or is_last or tries.is_pointless_after(outcome):
-                tests.pop(name).conclude(concluded(outcome, tries.earlier))
-                continue
-            if not done and outcome.status == "failed":
-                self.listener.repeating(tries.title, outcome)
-            tries.earlier.append(outcome)
-
-    def _tell_try(self, job: Job, name: str, outcome: Outcome) -> None:
-        """Pass on a try of the check with this name, and the violations that it has seen."""
-        found, alone = {name: outcome} | outcome.violations, job.batch and [name]
-        for test in _gate_of(job), *self.options.tests(job.lab):
-            if own := found.get(test.test):
-                self._second_runs.note(test, replace(job, batch=alone), own)
-                self.listener.tried(scored(test, own), job.scenario)
+        ended: list[Outcome] = []
+        self._retries.run(job, {job.test: Tries(name, milestone, is_moot, ended.append)}, place)
+        return ended[0]
 
     def _each(self, function: Callable[[T], R], items: list[T]) -> list[R]:
         """Call a function for all items at once; the machine's budget makes them take turns."""
@@ -391,10 +291,6 @@ class Grader:
             except KeyboardInterrupt:
                 self.machine.stop("the run was interrupted")
                 raise
-
-
-def _gate_of(job: Job) -> Test:
-    return Test(job.lab, GATE, 1, _GATE_TITLE, "")
 
 
 def _is_the_teachers(test: Test) -> bool:

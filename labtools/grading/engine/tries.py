@@ -1,4 +1,18 @@
-"""When a check is tried again, and what its tries add up to."""
+"""When a test case is tried again, and what its tries add up to.
+
+These are the rules of "A failed test case is run again" in docs/grading.md:
+
+  1. A failure is retried, up to TRIES tries in all, unless another try would tell nothing new.
+  2. Normally one pass is enough.
+  3. A pass after a failure that no delay explains is flaky, and is listed for the teacher.
+  4. A pass that a busy machine may have caused is repeated, and two failures overrule it.
+  5. Where a busy machine may have decided the earlier tries, the last one runs alone.
+  6. The report says so if a busy machine can have caused a failure.
+  7. A safety violation counts, even if the test case passes later.
+
+`Outcome.delayed` says that the programs had to wait for a processor in a try, and so that a busy
+machine may have caused its result. retries.py runs the tries.
+"""
 
 import sys
 from collections.abc import Callable
@@ -9,86 +23,155 @@ from labtools.grading.common.jobs import Job, Outcome, outline
 from labtools.grading.common.results import LOST
 from labtools.grading.engine.load import a_delay_explains
 
-TRIES = 3  # a check fails only if it fails each time
+TRIES = 3  # Rule 4 may add one.
+
+
+# Whether to try again
 
 
 @dataclass
 class Tries:
-    """The tries of a check that has no outcome yet."""
+    """The tries of a check, or of one of its scenarios, that has no outcome yet."""
 
     title: str
     milestone: int
-    is_moot: Callable[[Outcome], bool]
-    conclude: Callable[[Outcome], object]  # takes the outcome
+    is_retry_pointless: Callable[[Outcome], bool]  # a further reason not to retry after a try
+    on_concluded: Callable[[Outcome], object]  # gets what the tries add up to
     earlier: list[Outcome] = field(default_factory=list)
 
-    def is_in_doubt(self) -> bool:
-        doubts = [each.delayed or each.status == "unjudged" for each in self.earlier]
-        return bool(doubts) and (all(doubts) or any(it.status == "passed" for it in self.earlier))
+    def needs_retry(self, name: str, outcome: Outcome) -> bool:
+        """Tell whether the check with this name gets another try after this outcome."""
+        if outcome.status == "passed" and not outcome.delayed:
+            return False  # rule 2; a delayed pass is repeated by rule 4
+        if name in outcome.violations:
+            return False  # rule 7
+        if not self._has_tries_left(outcome):
+            return False  # rule 1
+        return not (is_final(outcome, self.milestone) or self.is_retry_pointless(outcome))
 
-    def is_first_failure(self, outcome: Outcome) -> bool:
-        """Tell whether it follows only passes in doubt. It takes a second one to overrule them."""
-        return outcome.status == "failed" and {it.status for it in self.earlier} == {"passed"}
+    def _has_tries_left(self, outcome: Outcome) -> bool:
+        count = len(self.earlier) + 1
+        if count == TRIES and outcome.status == "failed":
+            # Rule 4: after passes alone, one more try must tell whether there is a second failure.
+            return {earlier.status for earlier in self.earlier} == {"passed"}
+        return count < TRIES
 
-    def is_pointless_after(self, outcome: Outcome) -> bool:
-        return is_final(outcome, self.milestone) or self.is_moot(outcome)
-
-
-class DeadEnds:
-    """The ways in which a check has failed all its tries. No other check repeats such a failure."""
-
-    def __init__(self) -> None:
-        self._ways: set[tuple[object, ...]] = set()
-
-    def note(self, job: Job, tries: list[Outcome]) -> None:
-        ways = [_way(job, it) for it in tries if it.status == "failed"]
-        if len(ways) == TRIES and len(set(ways)) == 1 and not tries[-1].delayed:
-            self._ways.add(ways[0])
-
-    def has(self, job: Job, outcome: Outcome) -> bool:
-        return _way(job, outcome) in self._ways
-
-
-def _way(job: Job, outcome: Outcome) -> tuple[object, ...]:
-    """Return what two tries share if one RPC hangs in both, or if they fail by the same steps."""
-    steps = outcome.tried or outcome.failure.steps
-    texts = outcome.expected, outcome.seen.partition("\n")[0], *steps
-    return job.lab, job.seed, outcome.status, outcome.failure.hung or tuple(map(outline, texts))
+    def next_runs_alone(self) -> bool:
+        """Tell whether the next try has to wait until no other check runs (rule 5)."""
+        if not self.earlier or len(self.earlier) < TRIES - 1:
+            return False
+        if _with_status("passed", self.earlier):  # Only a delayed pass is repeated.
+            return True
+        return all(outcome.delayed or outcome.status == "unjudged" for outcome in self.earlier)
 
 
 def is_final(outcome: Outcome, milestone: int) -> bool:
-    """Tell whether another try of a check of this milestone would end the same way."""
+    """Tell whether another try of a check of this milestone would end the same way (rule 1)."""
     if outcome.status == "failed" and outcome.failure.kind == Kind.GAP:
         # Chance can lead into the gap of a later milestone, as when Raft elects a new leader.
-        return not 0 < milestone < outcome.failure.gap
+        is_later_gap = 0 < milestone < outcome.failure.gap
+        return not is_later_gap
     return outcome.certain
+
+
+class PersistentFailures:
+    """The ways in which a check has failed all its tries.
+
+    Another check that fails in such a way is not retried (rule 1).
+    """
+
+    def __init__(self) -> None:
+        self._signatures: set[tuple[object, ...]] = set()
+
+    def note(self, job: Job, tries: list[Outcome]) -> None:
+        """Take all tries that a check has had so far."""
+        failures = _with_status("failed", tries)
+        if len(failures) != TRIES or tries[-1].delayed:
+            return
+        signatures = {_signature(job, failure) for failure in failures}
+        if len(signatures) == 1:
+            self._signatures |= signatures
+
+    def has(self, job: Job, outcome: Outcome) -> bool:
+        return _signature(job, outcome) in self._signatures
+
+
+def _signature(job: Job, outcome: Outcome) -> tuple[object, ...]:
+    """Return what two tries share if one RPC hangs in both, or if they fail by the same steps."""
+    common = job.lab, job.seed, outcome.status
+    if outcome.failure.hung:
+        return *common, outcome.failure.hung
+    first_line = outcome.seen.partition("\n")[0]
+    steps = outcome.tried or outcome.failure.steps
+    texts = outcome.expected, first_line, *steps
+    return *common, tuple(outline(text) for text in texts)
+
+
+# What the tries add up to
 
 
 def concluded(last: Outcome, earlier: list[Outcome]) -> Outcome:
     """Return the outcome of a check from that of each try."""
-    failures = [outcome for outcome in earlier if outcome.status == "failed"]
-    passed = [outcome for outcome in earlier if outcome.status == "passed"]
-    lost = [*failures, last] if last.status == "failed" else failures
-    is_calm = any(not (each.delayed or each.under_load) for each in lost)
-    is_disproved = last.status in LOST and last.certain
-    if passed and last.status != "passed" and not is_disproved:
-        last = replace(passed[0], violations=last.violations)
-    if last.status == "passed" and last.delayed and len(lost) > 1 and is_calm:
-        # Load may have caused this pass, and it does not explain both failures.
-        last = replace(lost[-1], violations=last.violations)
-    last.tries = len(earlier) + 1
-    for outcome in reversed(earlier):  # a violation is proof, whatever a later try shows
-        last.violations = last.violations | outcome.violations
-    if last.status == "passed" and not all(failure.delayed for failure in failures):
-        last.status, last.expected = "unsteady", failures[0].expected
-    # The other checks cause delays too, but not in a last try, which runs alone.
-    was_busy = last.under_load or len(lost) == TRIES
-    if last.status == "failed" and was_busy and a_delay_explains(lost):
-        last.failure.was_busy = True
-        for other_row in last.others:
-            other_row.failure.was_busy = other_row.failure.kind == Kind.TIMEOUT
-    if last.status == "unjudged" and failures:
-        last.seen += f"\nA try had failed. Expected: {failures[0].expected}\n{failures[0].seen}"
-    if last.error:
-        print(last.error, file=sys.stderr)  # for the teacher, not for the student
-    return last
+    tries = [*earlier, last]
+    deciding = _deciding_try(last, earlier)
+    outcome = replace(deciding, tries=len(tries), violations=_all_violations(tries))
+    earlier_failures = _with_status("failed", earlier)
+    if outcome.status == "passed":
+        _mark_if_flaky(outcome, earlier_failures)
+    elif outcome.status == "failed":
+        _mark_if_machine_was_busy(outcome, _with_status("failed", tries))
+    elif outcome.status == "unjudged" and earlier_failures:
+        first = earlier_failures[0]
+        outcome.seen += f"\nA try had failed. Expected: {first.expected}\n{first.seen}"
+    if outcome.error:
+        print(outcome.error, file=sys.stderr)  # for the teacher, not for the student
+    return outcome
+
+
+def _deciding_try(last: Outcome, earlier: list[Outcome]) -> Outcome:
+    """Return the try whose result counts."""
+    if last.status in LOST and last.certain:
+        return last  # Neither chance nor a delay explains it, so no pass outweighs it.
+    passes = [last] if last.status == "passed" else _with_status("passed", earlier)
+    if not passes:
+        return last
+    failures = _with_status("failed", [*earlier, last])
+    if passes[0].delayed and _overrule_a_pass(failures):
+        return failures[-1]  # rule 4
+    return passes[0]  # rule 2
+
+
+def _overrule_a_pass(failures: list[Outcome]) -> bool:
+    """Tell whether there are two failures, and a busy machine cannot have caused them all."""
+    may_all_be_load = all(failure.delayed or failure.under_load for failure in failures)
+    return len(failures) >= 2 and not may_all_be_load
+
+
+def _all_violations(tries: list[Outcome]) -> dict[str, Outcome]:
+    """Return the violations of all tries (rule 7); of each invariant, the first one."""
+    violations: dict[str, Outcome] = {}
+    for outcome in reversed(tries):
+        violations.update(outcome.violations)
+    return violations
+
+
+def _mark_if_flaky(passed: Outcome, earlier_failures: list[Outcome]) -> None:
+    """Rule 3: the program may have a rare bug. The pass keeps its points."""
+    if any(not failure.delayed for failure in earlier_failures):
+        passed.status = "unsteady"  # as results.json calls a flaky pass
+        passed.expected = earlier_failures[0].expected
+
+
+def _mark_if_machine_was_busy(failed: Outcome, failures: list[Outcome]) -> None:
+    """Rule 6. It changes no points."""
+    # The grader's own checks delay each other too, and that is no busy machine. So either other
+    # processes were measured, or the failures include the last try, which then ran alone (rule 5).
+    was_busy = failed.under_load or len(failures) == TRIES
+    if was_busy and a_delay_explains(failures):
+        failed.failure.was_busy = True
+        for other in failed.others:
+            other.failure.was_busy = other.failure.kind == Kind.TIMEOUT
+
+
+def _with_status(status: str, tries: list[Outcome]) -> list[Outcome]:
+    return [outcome for outcome in tries if outcome.status == status]

@@ -1,0 +1,20 @@
+"""How a command follows the grading while it goes on, for example to show its progress."""
+
+from labtools.grading.common.jobs import Outcome
+from labtools.grading.common.results import LabResult, Result
+
+
+class Listener:
+    """Hears of results as they come, from several threads."""
+
+    def repeating(self, name: str, failure: Outcome) -> None:
+        """A check, or the gate, has failed for the first time."""
+
+    def tried(self, result: Result, scenario: int) -> None:
+        """One try of a scenario has this result. A later try or another check may overrule it."""
+
+    def judged(self, result: Result) -> None:
+        """A check has its result. If that is a pass, a teacher's walk may yet replace it."""
+
+    def changed(self, lab: LabResult) -> None:
+        """A lab has a new result; its checks that have not ended are unjudged."""

@@ -1,0 +1,39 @@
+"""How to grade one submission: its labs, the rubric, and the teacher's choices."""
+
+from dataclasses import dataclass, field
+
+from labtools.catalog import LabId
+from labtools.grading.common.editions import Task
+from labtools.grading.common.jobs import GATE
+from labtools.grading.common.results import Test
+
+GATE_TITLE = "The programs start and answer"
+
+
+@dataclass
+class Options:
+    """How to grade one submission."""
+
+    labs: list[LabId]
+    rubric: list[Test]
+    mapped: dict[LabId, str] = field(default_factory=dict)  # folders that the teacher has named
+    commands: dict[LabId, dict[str, list[str]]] = field(default_factory=dict)  # by lab and role
+    hidden: list[str] = field(default_factory=list)  # paths that its programs do not see
+    site: str = ""  # a folder with more packages
+    seed: int | None = None  # default: a hash of the lab's programs
+    hurried: bool = False  # a deadline is near: try every check once before any is repeated
+    first: list[str] = field(default_factory=list)  # checks that have failed in the run before
+    milestone: int = 0  # the last that the submission is to have built; 0 for all
+    tasks: dict[LabId, Task] = field(default_factory=dict)  # that the class had
+    hunts: bool = False  # a lab's walk takes its steps from the seed
+
+    def tests(self, lab: LabId) -> list[Test]:
+        return [test for test in self.rubric if test.lab == lab]
+
+    def task(self, lab: LabId) -> Task:
+        return self.tasks.get(lab, Task())
+
+
+def gate_of(lab: LabId) -> Test:
+    """Return a row for a lab's gate, which no rubric has."""
+    return Test(lab, GATE, 1, GATE_TITLE, "")
