@@ -19,7 +19,8 @@ from tests.support.harness import load
 from tests.support.marks import seeds
 from tests.support.releases import unpacked
 
-commands, peers = load(ROOT / "lab06_raft/_commands.py"), load(ROOT / "lab06_raft/peers.py")
+commands = load(ROOT / "lab06_raft/_commands.py")
+peers = load(ROOT / "lab06_raft/peers.py")
 replica = load(ROOT / "lab06_raft/replica.py")
 TEXTS = ["", "0", "k", "\0'\"", "я\U0001fae8", "x" * 70_000]
 SAMPLES = {int: [0, 1, 2**63 - 1], bool: [False, True], str: TEXTS, str | None: [None, *TEXTS]}
@@ -32,10 +33,12 @@ class CountEntry(NamedTuple("Fields", [*Entry.__annotations__.items(), ("counts"
 
 @pytest.mark.parametrize("seed", seeds(4))
 def test_every_entry_comes_back_from_the_network_and_from_the_disk(seed, tmp_path):
-    pick, entries = random.Random(seed).choice, []
+    pick = random.Random(seed).choice
+    entries = []
     for kind in [*commands.VERSIONS] * 200:
-        entry = kind(*(pick(SAMPLES[it]) for it in kind.__annotations__.values()))
-        if kind is commands.Entry or any(it is True for it in entry):  # A flag shows the kind.
+        entry = kind(*(pick(SAMPLES[field_type]) for field_type in kind.__annotations__.values()))
+        has_flag = any(field is True for field in entry)  # A flag shows the kind.
+        if kind is commands.Entry or has_flag:
             entries.append(entry)
     data = peers.to_message(append(1, entries=entries)).SerializeToString()
     received = peers.from_message(messages.AppendEntriesRequest.FromString(data)).entries
@@ -45,8 +48,9 @@ def test_every_entry_comes_back_from_the_network_and_from_the_disk(seed, tmp_pat
 
 
 def test_a_leader_appends_as_many_commands_of_a_request_as_may_wait():
-    it, _ = leader(waiting_entries=4)
-    assert not it.leadership.propose(*[commands.Entry(key="k")] * 9) and it.log.last_index == 4
+    server, _ = leader(waiting_entries=4)
+    assert not server.leadership.propose(*[commands.Entry(key="k")] * 9)
+    assert server.log.last_index == 4
 
 
 @pytest.fixture
@@ -84,7 +88,8 @@ def test_a_new_command_waits_for_all_servers_and_survives_restarts(start, lab, m
         cluster.start(0)  # It gets a snapshot.
         await_catch_up(cluster)
         stop(cluster, 0, 1, 2)
-        cluster.start(0), cluster.start(1)  # They know the version of server 2 from their disks.
+        cluster.start(0)
+        cluster.start(1)  # Both know the version of server 2 from their disks.
         assert count("n") and store.get("n") == "3"
     stop(cluster, 0)
     cluster.script = SERVER
