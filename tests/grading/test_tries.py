@@ -140,7 +140,8 @@ def test_what_the_teacher_names_has_to_be_there(choice, complaint):
 
 
 def test_a_long_trace_keeps_its_start_and_its_end():
-    recorded, count = trace.Trace(), trace.FIRST + trace.LAST + 7
+    recorded = trace.Trace()
+    count = trace.FIRST + trace.LAST + 7
     for k in range(count):
         recorded.message("a", "b", str(k))
     texts = [event.text for event in recorded.events()]
@@ -163,7 +164,8 @@ def turns(monkeypatch):
     monkeypatch.setattr(budget, "cores", lambda: 1)
 
     def wait(**fields):
-        turn, done = Turn(**fields), threading.Event()
+        turn = Turn(**fields)
+        done = threading.Event()
 
         def run():
             with shared.turn(turn):
@@ -207,7 +209,8 @@ def test_more_tests_start_only_while_a_processor_is_idle_and_the_lowest_rank_fir
     ],
 )
 def test_tests_that_could_disturb_each_other_take_turns(turns, first, second):
-    running, waiting = turns(**first), turns(**second)
+    running = turns(**first)
+    waiting = turns(**second)
     assert started(running, waiting) == [True, False]
     running.end()
     assert started(waiting) == [True]
@@ -221,7 +224,7 @@ def test_a_batch_runs_once_and_again_only_for_its_checks_that_may_yet_pass(monke
     )
     machine = ScriptedMachine(server=[first])
     lab = graded(machine, *map(row, names))
-    assert [(it.status, it.tries) for it in lab.results] == [
+    assert [(result.status, result.tries) for result in lab.results] == [
         ("passed", 1),
         ("failed", 1),
         ("unsteady", 2),

@@ -48,7 +48,8 @@ class Grader:
     """Grades one submission on a machine. Submissions that began earlier have their turn first."""
 
     def __init__(self, machine: Machine, options: Options, listener: Listener | None = None):
-        self.machine, self.options = machine, options
+        self.machine = machine
+        self.options = options
         self.listener = listener or Listener()
         # By lab and check: the job of the scenario that has decided it, and the outcome.
         self.decided: dict[tuple[LabId, str], tuple[Job, Outcome]] = {}
@@ -71,24 +72,32 @@ class Grader:
                 found = self._find(top)
             except (Unusable, OSError) as error:
                 return unjudged(self.options, f"the submission cannot be read: {error}")
-            labs = self._each(lambda n: self.grade_lab(n, found.get(n), top), self.options.labs)
-            for lab in labs if is_only_one or not self.options.hurried else ():
-                shown = [result for result in lab.results if result.test.visibility == "visible"]
-                seconds = second_run.LONG_TIME if is_only_one else second_run.TIME
-                self.add_lines(simplest_first(shown), seconds)
+            labs = self._each(
+                lambda lab: self.grade_lab(lab, found.get(lab), top), self.options.labs
+            )
+            if is_only_one:
+                self._add_lines_to_visible(labs, second_run.LONG_TIME)
+            elif not self.options.hurried:
+                self._add_lines_to_visible(labs, second_run.TIME)
         for lab in labs:
             lab.notes += unpacked.notes
         return labs
 
+    def _add_lines_to_visible(self, labs: list[LabResult], seconds: float) -> None:
+        for lab in labs:
+            shown = [result for result in lab.results if result.test.visibility == "visible"]
+            self.add_lines(simplest_first(shown), seconds)
+
     def add_lines(self, results: list[Result], seconds: float) -> None:
         """Trace the first few of these results that lack the student's own lines."""
-        due = [it for it in results if it.status in LOST and it.failure.untraced]
-        self._each(lambda it: self._second_runs.trace(it, seconds), due[: second_run.MOST])
+        due = [result for result in results if result.status in LOST and result.failure.untraced]
+        self._each(lambda result: self._second_runs.trace(result, seconds), due[: second_run.MOST])
 
     def _find(self, top: Path) -> dict[LabId, Found]:
         mapped = self.options.mapped
         wanted = [where for lab, where in mapped.items() if lab in self.options.labs]
-        if absent := [where for where in wanted if not (top / where).is_dir()]:
+        absent = [where for where in wanted if not (top / where).is_dir()]
+        if absent:
             raise Unusable(f"it has no folder {', '.join(absent)}, which --map names")
         found = submissions.find(top, mapped)
         for lab in self.options.labs:
@@ -114,34 +123,41 @@ class Grader:
         else:
             signs = "neither a folder with its name and programs nor a source file that mentions it"
             fault = f"Lab {label(lab)} was not found in the submission."
-            if (own := known.get(lab)).folder:  # Few other names are guessed for a teacher's lab.
-                names = sorted(set(own.scripts.values()) - own.given.keys())
+            loaded = known.get(lab)
+            if loaded.folder:  # Few other names are guessed for a teacher's lab.
+                names = sorted(set(loaded.scripts.values()) - loaded.given.keys())
                 fault += f" Its files must keep their names: {', '.join(names)}."
-            missing = [Result(t, 0, "missing", t.sentence, "the lab was not found") for t in tests]
+            seen = "the lab was not found"
+            missing = [Result(test, 0, "missing", test.sentence, seen) for test in tests]
             result = LabResult(lab, f"{NOT_FOUND}: {signs}", fault, missing)
         self.listener.changed(result)
         return result
 
     def _job(self, found: Found) -> Job:
         """Return the job of a lab's gate."""
-        options, own = self.options, known.get(found.lab)
+        options = self.options
+        loaded = known.get(found.lab)
+        tests = options.tests(found.lab)
         lines = options.commands.get(found.lab, {})
-        arguments = lines if own.recipe else {role: line[1:] for role, line in lines.items()}
+        arguments = lines
+        if not loaded.recipe:  # The first word of each line is the script.
+            arguments = {role: line[1:] for role, line in lines.items()}
         seed = seed_of(found) if options.seed is None else options.seed
-        folder, scripts = str(found.folder.resolve()), found.scripts
-        rubric = [test.test for test in options.tests(found.lab)]
-        job = Job(
-            found.lab, GATE, folder, scripts, arguments, seed, site=options.site, rubric=rubric
-        )
+        job = Job(found.lab, GATE, str(found.folder.resolve()), found.scripts, arguments, seed)
+        job.site = options.site
+        job.rubric = [test.test for test in tests]
         job.milestone = options.milestone
-        whole = known.get(parse_lab(own.lab.varies.lab)) if own.lab.varies else own
-        paid = {test.test for test in options.tests(found.lab) if test.points}
-        job.dropped = [name for name in whole.checks | own.checks if name not in paid]
+        varies = loaded.lab.varies
+        original = known.get(parse_lab(varies.lab)) if varies else loaded
+        paid = {test.test for test in tests if test.points}
+        job.dropped = [name for name in original.checks | loaded.checks if name not in paid]
         job.task = tasks.of_student(options.task(found.lab), found.folder)
         # Programs see no teacher's lab, since each has a solution.
-        job.hidden = [*options.hidden, *(str(lab.folder) for lab in known.every() if lab.folder)]
-        job.source, job.ports = str(own.folder or ""), list(own.lab.ports)
-        job.tools = own.recipe.tools(lines.values()) if own.recipe else []
+        teachers_labs = [str(lab.folder) for lab in known.every() if lab.folder]
+        job.hidden = [*options.hidden, *teachers_labs]
+        job.source = str(loaded.folder or "")
+        job.ports = list(loaded.lab.ports)
+        job.tools = loaded.recipe.tools(lines.values()) if loaded.recipe else []
         return job
 
     def _open(self, job: Job) -> tuple[Outcome, str]:
@@ -153,70 +169,73 @@ class Grader:
                 return built, built.seen
             if built.status not in PASSED:
                 return built, f"{NO_BUILD} {recipe.build}\n{built.seen}"
-            job, remarks = replace(job, findings=built.findings), built.remarks
+            job = replace(job, findings=built.findings)
+            remarks = built.remarks
         gate = self.attempt(job, GATE_TITLE, -1)
         gate.remarks = list(dict.fromkeys([*remarks, *gate.remarks]))
-        return gate, "" if gate.status in PASSED else reason(gate)
+        if gate.status in PASSED:
+            return gate, ""
+        return gate, reason(gate)
 
     def _run_tests(self, lab: LabResult, job: Job, tests: list[Test]) -> None:
         gate, lab.fault = self._open(job)
-        lab.seed, lab.remarks = job.seed, gate.remarks
+        lab.seed = job.seed
+        lab.remarks = gate.remarks
         if ".py" in known.get(lab.lab).suffixes:
             lab.python = platform.python_version()
         lab.notes += gate.notes
-        if gate.status not in PASSED:
-            lab.trace = gate.trace
-            if gate.status in LOST and not lab.fault.startswith(NO_BUILD):
-                lab.gate = scored(gate_of(job.lab), replace(gate, tried=[], trace=[]))
-            status, why = ("unjudged", gate.seen) if gate.status == "unjudged" else ("blocked", "")
-            lab.results = [Result(test, 0, status, seen=why, tried=gate.tried) for test in tests]
-            return
-        lab.results = [Result(test, 0, "unjudged", seen="it has not ended") for test in tests]
+        if gate.status in PASSED:
+            self._run_checks(lab, replace(job, findings=gate.findings), tests)
+        else:
+            _block(lab, gate, tests)
 
+    def _run_checks(self, lab: LabResult, job: Job, tests: list[Test]) -> None:
+        """Run the checks of a lab whose gate has passed, and keep `lab` up to date meanwhile."""
+        unfinished = [Result(test, 0, "unjudged", seen="it has not ended") for test in tests]
         kind = WalkTally if job.source else Tally
-        tally, lock = kind(known.get(lab.lab).checks, tests), threading.Lock()
-        waiting = list(lab.results)
-        job = replace(job, findings=gate.findings)
+        tally = kind(known.get(lab.lab).checks, tests)
+        lock = threading.Lock()
 
         def publish(final: list[Result]) -> None:
             for result in final:
                 self.listener.judged(result)
-            results = [tally.results.get(each.test.test, each) for each in waiting]
+            results = [tally.results.get(result.test.test, result) for result in unfinished]
             lab.results = without_unsafe_parts(results)
             self.listener.changed(replace(lab))
 
-        def conclude(test: Test, own: Job, outcome: Outcome) -> None:
+        def conclude(test: Test, deciding_job: Job, outcome: Outcome) -> None:
             with lock:
-                self.decided[test.lab, test.test] = own, outcome
+                self.decided[test.lab, test.test] = deciding_job, outcome
                 lab.notes += [note for note in outcome.notes if note not in lab.notes]
                 publish(tally.add(test, outcome))
 
-        def place(batch: list[Test]) -> int:
-            return tests.index(batch[0]) - (len(tests) if any(map(_starts_early, batch)) else 0)
-
         def judge(batch: list[Test]) -> None:
             run = self._run_batch if _batch_of(batch[0]) else self._run_scenarios
-            run(job, batch, place(batch), tally, conclude)
+            run(job, batch, _place(batch, tests), tally, conclude)
 
         publish([])
         # What has failed before runs by itself, so that nothing else takes its processor.
-        self._each(judge, _batches([test for test in tests if test.test in self.options.first]))
-        others = _batches([test for test in tests if test.test not in self.options.first])
-        others.sort(key=place)  # The first few start at once, whatever their rank.
-        tasks: list[Callable[[], Outcome | None]] = [functools.partial(judge, it) for it in others]
-        *_, walked = self._each(
-            lambda task: task(), [*tasks, lambda: self._walk(job, tests, tally)]
-        )
+        failed_before = [test for test in tests if test.test in self.options.first]
+        self._each(judge, _batches(failed_before))
+        batches = _batches([test for test in tests if test.test not in self.options.first])
+        # The first few start at once, whatever their rank.
+        batches.sort(key=lambda batch: _place(batch, tests))
+        runs: list[Callable[[], Outcome | None]]
+        runs = [functools.partial(judge, batch) for batch in batches]
+        runs.append(functools.partial(self._walk, job, tests, tally))
+        walked = self._each(lambda run: run(), runs)[-1]
         if walked:
             publish(tally.add_walk(walked))
             lab.finding = tally.finding
 
     def _walk(self, job: Job, tests: list[Test], tally: Tally) -> Outcome | None:
         """Run a lab's walk. It may try any rule, so it runs only beside all the lab's checks."""
-        own, ended = known.get(job.lab), list[Outcome]()
-        if not own.lab.walk or len(tests) < len(own.checks):
+        loaded = known.get(job.lab)
+        if not loaded.lab.walk or len(tests) < len(loaded.checks):
             return None
         job = replace(job, test=WALK, seed=job.seed if self.options.hunts else _WALK_SEED)
+        ended: list[Outcome] = []
+        # Once a check has failed, the walk has probably met the same bug, and is not retried.
         tries = Tries("The random test", 0, lambda failure: bool(tally.failures), ended.append)
         self._retries.run(job, {WALK: tries}, len(tests) // 2, tally.needs_a_walk)
         return replace(ended[0], witness=f"{WALK} {job.seed}")
@@ -293,6 +312,25 @@ class Grader:
                 raise
 
 
+def _block(lab: LabResult, gate: Outcome, tests: list[Test]) -> None:
+    """Give a lab the results that follow from a build or gate that has not passed."""
+    lab.trace = gate.trace
+    if gate.status in LOST and not lab.fault.startswith(NO_BUILD):
+        lab.gate = scored(gate_of(lab.lab), replace(gate, tried=[], trace=[]))
+    is_unjudged = gate.status == "unjudged"
+    status = "unjudged" if is_unjudged else "blocked"
+    seen = gate.seen if is_unjudged else ""
+    lab.results = [Result(test, 0, status, seen=seen, tried=gate.tried) for test in tests]
+
+
+def _place(batch: list[Test], tests: list[Test]) -> int:
+    """Return a batch's place in the queue: the rubric's order, but the early starters first."""
+    place = tests.index(batch[0])
+    if any(_starts_early(test) for test in batch):
+        place -= len(tests)
+    return place
+
+
 def _is_the_teachers(test: Test) -> bool:
     """Tell whether a check needs solutions that this copy of the grader lacks."""
     return test.reference and not HAS_SOLUTIONS
@@ -312,11 +350,13 @@ def _batches(tests: list[Test]) -> list[list[Test]]:
     """Return the checks that share a scene together, in their lab's order, and the others alone."""
     found: dict[tuple[str, str], list[Test]] = {}
     for test in tests:
-        word = _batch_of(test)
-        found.setdefault((word, "" if word else test.test), []).append(test)
-    for batch in (batch for batch in found.values() if len(batch) > 1):
-        order = list(known.get(batch[0].lab).checks)
-        batch.sort(key=lambda test: order.index(test.test))
+        name = _batch_of(test)
+        key = ("batch", name) if name else ("check", test.test)
+        found.setdefault(key, []).append(test)
+    for batch in found.values():
+        if len(batch) > 1:
+            order = list(known.get(batch[0].lab).checks)
+            batch.sort(key=lambda test: order.index(test.test))
     return list(found.values())
 
 
@@ -325,29 +365,28 @@ def seed_of(found: Found) -> int:
     seed = 0
     for _, script in sorted(found.scripts.items()):
         with contextlib.suppress(OSError):  # the gate reports it
-            seed = zlib.crc32((found.folder / script).read_bytes().replace(b"\r", b""), seed)
+            source = (found.folder / script).read_bytes()
+            seed = zlib.crc32(source.replace(b"\r", b""), seed)
     return seed % 1_000_000
 
 
 def unjudged(options: Options, why: str) -> list[LabResult]:
     """Return results for a submission that could not be graded."""
-    return [
-        LabResult(lab, why, why, [Result(t, 0, "unjudged", seen=why) for t in options.tests(lab)])
-        for lab in options.labs
-    ]
+    labs = []
+    for lab in options.labs:
+        results = [Result(test, 0, "unjudged", seen=why) for test in options.tests(lab)]
+        labs.append(LabResult(lab, why, why, results))
+    return labs
 
 
 def reason(gate: Outcome) -> str:
     """Return why the gate did not pass."""
     if gate.status == "unjudged":
         return gate.seen
-    steps = (f"  {i}. {step}" for i, step in enumerate(gate.tried, 1))
-    return "\n".join(
-        [
-            "The programs do not start, or do not answer. Tried:",
-            *steps,
-            f"Expected: {gate.expected}",
-            f"Seen: {gate.seen}",
-            *([BUSY] if gate.failure.was_busy else []),
-        ]
-    )
+    lines = ["The programs do not start, or do not answer. Tried:"]
+    lines += [f"  {number}. {step}" for number, step in enumerate(gate.tried, 1)]
+    lines.append(f"Expected: {gate.expected}")
+    lines.append(f"Seen: {gate.seen}")
+    if gate.failure.was_busy:
+        lines.append(BUSY)
+    return "\n".join(lines)

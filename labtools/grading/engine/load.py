@@ -7,15 +7,15 @@ from labtools.grading.harness.tracebacks import OF_LOAD
 
 def a_delay_explains(tries: list[Outcome]) -> bool:
     """Tell whether a delay can be the cause of these failed tries of one test case."""
-    if not all(each.delayed for each in tries):
+    if not all(outcome.delayed for outcome in tries):
         return False  # It has also failed without a delay, or by an answer that was plainly wrong.
-    if any(_is_a_bug_on_any_machine(each.failure) for each in tries):
+    if any(_is_a_bug_on_any_machine(outcome.failure) for outcome in tries):
         return False
     last = tries[-1]
     if last.starved and last.failure.kind in (Kind.TIMEOUT, Kind.CRASH):
         return True
     # All tries have the same input. So a wrong answer comes again, whereas delays vary.
-    earlier = [_finding(each) for each in tries[:-1]]
+    earlier = [_finding(outcome) for outcome in tries[:-1]]
     return bool(earlier) and _finding(last) not in earlier
 
 

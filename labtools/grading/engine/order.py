@@ -43,9 +43,15 @@ def _rank(result: Result) -> tuple[float, ...]:
 
     A timeout may come any number of steps after its cause, so timeouts go by the task's order.
     """
-    test, failure = result.test, result.failure
-    place = not failure.kind, test.milestone or math.inf, failure.set_up_by is not None
-    rule = int(re.sub(r"\D", "", test.requirement) or 0)
+    test = result.test
+    failure = result.failure
+    requirement = int(re.sub(r"\D", "", test.requirement) or 0)
     steps = len(failure.steps)
-    order = (rule, steps) if failure.kind == Kind.TIMEOUT else (steps, rule)
-    return *place, [*Kind, ""].index(failure.kind), *order
+    within_kind = (requirement, steps) if failure.kind == Kind.TIMEOUT else (steps, requirement)
+    return (
+        not failure.kind,  # It has not failed.
+        test.milestone or math.inf,
+        failure.set_up_by is not None,
+        [*Kind, ""].index(failure.kind),
+        *within_kind,
+    )

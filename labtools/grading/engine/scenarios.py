@@ -21,9 +21,13 @@ class Scenarios:
     """
 
     def __init__(self, check: Check | None, milestone: int) -> None:
-        further = enumerate(check.scenarios if check else [], 1)
-        self.numbers = [0, *(n for n, it in further if not 0 < milestone < it.milestone)]
-        self.has_failed, self._check = False, check
+        self.numbers = [0]  # the check's own function
+        for number, scenario in enumerate(check.scenarios if check else [], 1):
+            is_for_later = 0 < milestone < scenario.milestone
+            if not is_for_later:
+                self.numbers.append(number)
+        self.has_failed = False
+        self._check = check
         self._outcomes: dict[int, Outcome] = {}
 
     def add(self, number: int, outcome: Outcome) -> None:
@@ -44,21 +48,31 @@ class Scenarios:
         outcomes = [self._outcomes[number] for number in self.numbers]
         counts: dict[str, Counter[str]] = defaultdict(Counter)
         scenarios: Counter[str] = Counter()
+        failures: list[Outcome] = []
+        remarks: list[str] = []
+        notes: list[str] = []
+        decided: list[str] = []
         for outcome in outcomes:
             if not outcome.left_out_for:
                 scenarios.update(outcome.scenarios or {"all": 1})
             for owner, tried in outcome.counts.items():
                 counts[owner].update(tried)
-        own = self._outcomes[self.deciding()]
-        every = (each for it in outcomes for each in (it, *it.others))
+            failures += [row for row in (outcome, *outcome.others) if row.status in LOST]
+            remarks += outcome.remarks
+            notes += outcome.notes
+            decided += outcome.decided
+        violations: dict[str, Outcome] = {}
+        for outcome in reversed(outcomes):  # Of each invariant, the first violation stays.
+            violations.update(outcome.violations)
+        deciding = self._outcomes[self.deciding()]
         return replace(
-            own,
-            others=[it for it in every if it.status in LOST and it is not own],
-            remarks=list(dict.fromkeys(text for it in outcomes for text in it.remarks)),
-            notes=list(dict.fromkeys(text for it in outcomes for text in it.notes)),
-            decided=[rule for it in outcomes for rule in it.decided],
-            violations=dict(pair for it in reversed(outcomes) for pair in it.violations.items()),
+            deciding,
+            others=[failure for failure in failures if failure is not deciding],
+            remarks=list(dict.fromkeys(remarks)),
+            notes=list(dict.fromkeys(notes)),
+            decided=decided,
+            violations=violations,
             counts={owner: dict(tried) for owner, tried in counts.items()},
             scenarios=dict(scenarios),
-            left_out_for=[] if scenarios else own.left_out_for,
+            left_out_for=[] if scenarios else deciding.left_out_for,
         )

@@ -1,6 +1,5 @@
 """From the outcomes of a lab's checks to their results. Only here is a failure ever excused."""
 
-import math
 from collections import Counter, defaultdict
 from collections.abc import Mapping
 from dataclasses import replace
@@ -36,7 +35,9 @@ class Tally:
     def add(self, test: Test, outcome: Outcome) -> list[Result]:
         """Take the outcome of a check; return the results that have become final."""
         self._outcomes[test.test] = outcome
-        self.failures += [it for it in (outcome, *outcome.violations.values()) if it.status in LOST]
+        for finding in outcome, *outcome.violations.values():
+            if finding.status in LOST:
+                self.failures.append(finding)
         self._decided.update(outcome.decided)
         for owner, counts in outcome.counts.items():
             self._counts[owner].update(counts)
@@ -56,14 +57,15 @@ class Tally:
 
     def needs_a_walk(self) -> bool:
         """Tell whether it is worth hunting for a further bug: not in unsafe or unfinished work."""
-        return not any(it.status == "unsafe" or _is_gap(it) for it in self.failures)
+        return not any(failure.status == "unsafe" or _is_gap(failure) for failure in self.failures)
 
     def add_walk(self, outcome: Outcome) -> list[Result]:
         """Take the walk's outcome, after all others; return the results that it changes."""
         # Beside failed checks, a walk is tried only once, and mostly meets one of their bugs.
-        own, *others = (outline(it.expected) for it in (outcome, *self.failures))
-        is_new = outcome.certain and outcome.failure.set_up_by is None and own not in others
-        if outcome.status in LOST and self.needs_a_walk() and (is_new or not others):
+        known_failures = [outline(failure.expected) for failure in self.failures]
+        is_own_fault = outcome.certain and outcome.failure.set_up_by is None
+        is_new = is_own_fault and outline(outcome.expected) not in known_failures
+        if outcome.status in LOST and self.needs_a_walk() and (is_new or not known_failures):
             lab = next(iter(self._tests.values())).lab
             test = Test(lab, WALK, 0, _FINDING, "The task's rules hold in any order of steps.")
             self.finding = _result(test, outcome)
@@ -71,56 +73,87 @@ class Tally:
 
     def is_excused(self, test: Test, outcome: Outcome) -> bool:
         """Tell whether a failure is excused already, so that another try would change no mark."""
-        causes = filter(None, map(self.results.get, self._causes(test, outcome)))
-        others = (self.is_excused(test, it) for it in outcome.others)
-        return any(self._excuses(cause, test, outcome) for cause in causes) and all(others)
+        names = self._causes(test, outcome)
+        causes = [self.results[name] for name in names if name in self.results]
+        if not any(self._excuses(cause, test, outcome) for cause in causes):
+            return False
+        return all(self.is_excused(test, other) for other in outcome.others)
 
     def _excuses(self, cause: Result, test: Test, outcome: Outcome) -> bool:
         """Tell whether a fault has been paid for: by this check, or by the one that excuses it."""
         root = self.results[cause.excused_by] if cause.excused_by else cause
         has_paid = root.status in LOST and root.test.points > 0 and not _is_gap(root)
+        if not (has_paid and cause.test.points > 0):
+            return False
+        if outcome.status != "unsafe":
+            return True
         # Only what has capped the lab as low can excuse a violation, so that the cap stays.
-        own, its = (math.inf if it.cap is None else it.cap for it in (test, root.test))
-        has_capped = root.status == "unsafe" and its <= own and its < math.inf
-        return has_paid and cause.test.points > 0 and (has_capped or outcome.status != "unsafe")
+        if root.status != "unsafe" or root.test.cap is None:
+            return False
+        return test.cap is None or root.test.cap <= test.cap
 
     def _causes(self, test: Test, outcome: Outcome) -> list[str]:
         """Return the chosen checks that could excuse this outcome."""
-        return [it for it in excuses(self._checks.get(test.test), outcome) if it in self._tests]
+        names = excuses(self._checks.get(test.test), outcome)
+        return [name for name in names if name in self._tests]
 
     def _payers(self, test: Test, outcome: Outcome) -> list[str] | None:
         """Return the checks that may pay for an outcome; None while that is not known."""
         return self._causes(test, outcome)
 
     def _settle(self, name: str, *waiting: str) -> Result | None:
-        if name not in self.results and (result := self._final(self._tests[name], name, *waiting)):
-            self.results[name] = replace(result, counts=dict(self._counts[name]))
+        """Return a check's result if it is final. The checks in `waiting` wait for this one."""
+        if name not in self.results:
+            result = self._final(self._tests[name], name, *waiting)
+            if result:
+                self.results[name] = replace(result, counts=dict(self._counts[name]))
         return self.results.get(name)
 
     def _charged(self, test: Test, outcome: Outcome, *waiting: str) -> Result | None:
         """Return the result of one outcome; None while a check may yet excuse it."""
-        if (payers := self._payers(test, outcome)) is None:
+        payers = self._payers(test, outcome)
+        if payers is None:
             return None
         result = scored(test, outcome)
         # Of checks whose set-ups name each other, one has to pay.
         causes = [self._settle(name, *waiting) for name in payers if name not in waiting]
-        if cause := next((it for it in causes if it and self._excuses(it, test, outcome)), None):
-            root = cause.excused_by or cause.test.test
-            return replace(result, status="excused", score=test.points, excused_by=root, trace=[])
+        for cause in causes:
+            if cause and self._excuses(cause, test, outcome):
+                root = cause.excused_by or cause.test.test
+                return replace(
+                    result, status="excused", score=test.points, excused_by=root, trace=[]
+                )
         return result if all(causes) else None
 
+    def _charged_for_all(self, test: Test, outcome: Outcome, *waiting: str) -> Result | None:
+        """Do as `_charged`, for an outcome and the failures of its other rows and scenarios.
+
+        A check is excused only if all its failures are; otherwise it shows one that is not.
+        """
+        rows = [outcome, *outcome.others]
+        rows.sort(key=lambda row: row.status != "unsafe")  # violations first
+        results = []
+        for row in rows:
+            whole = replace(
+                row, remarks=outcome.remarks, scenarios=outcome.scenarios, tries=outcome.tries
+            )
+            results.append(self._charged(test, whole, *waiting))
+        for result in results:
+            if result is None or not result.excused_by:
+                return result
+        return results[0]
+
     def _final(self, test: Test, *waiting: str) -> Result | None:
+        """Return a check's result; None while another check may change it."""
         if violation := self._violations.get(test.test):
             return scored(test, violation)
-        outcome, check = self._outcomes.get(test.test), self._checks.get(test.test)
+        outcome = self._outcomes.get(test.test)
         if not outcome:
             return None
-        # A check is excused only if all its failures are; otherwise it shows one that is not.
-        common = {name: getattr(outcome, name) for name in ("remarks", "scenarios", "tries")}
-        every = sorted([outcome, *outcome.others], key=lambda it: it.status != "unsafe")
-        results = (self._charged(test, replace(it, **common), *waiting) for it in every)
-        if not (result := min(results, key=lambda it: bool(it and it.excused_by))):
+        result = self._charged_for_all(test, outcome, *waiting)
+        if not result:
             return None
+        check = self._checks.get(test.test)
         is_open = check and check.invariants and len(self._outcomes) < len(self._tests)
         if is_open and result.status != "unsafe":
             return None
@@ -151,9 +184,9 @@ def excuses(check: Check | None, outcome: Outcome) -> list[str]:
         return []
     if outcome.failure.set_up_by is not None:
         return [name for name in outcome.failure.set_up_by if name != check.test]
-    return [
-        name for name in check.excused_by if name in (outcome.failure.causes or check.excused_by)
-    ]
+    if outcome.failure.causes:
+        return [name for name in check.excused_by if name in outcome.failure.causes]
+    return list(check.excused_by)
 
 
 def _is_gap(run: Outcome | Result) -> bool:
@@ -169,8 +202,10 @@ def scored(test: Test, outcome: Outcome) -> Result:
     """Return the result of a check by itself; one without points and cap only makes a remark."""
     is_free = outcome.status == "failed" or (outcome.status == "unsafe" and test.cap is None)
     if not test.points and is_free:
-        later = f'"{test.name}" can be tried when the gaps are filled.'
-        remark = later if _is_gap(outcome) else f'Not met: "{test.name}". {_in_words(outcome)}'
+        if _is_gap(outcome):
+            remark = f'"{test.name}" can be tried when the gaps are filled.'
+        else:
+            remark = f'Not met: "{test.name}". {_in_words(outcome)}'
         outcome = Outcome("remarked", tried=outcome.tried, remarks=[*outcome.remarks, remark])
     return _result(test, outcome)
 
@@ -182,7 +217,8 @@ def _result(test: Test, outcome: Outcome) -> Result:
 
 def without_unsafe_parts(results: list[Result]) -> list[Result]:
     """Take all points from each `part` of a rubric in which a check saw safety violated."""
-    unsafe = {r.test.part: r for r in results if r.status == "unsafe" and r.test.part}
+    violations = [result for result in results if result.status == "unsafe"]
+    unsafe = {result.test.part: result for result in violations if result.test.part}
 
     def charged(result: Result) -> Result:
         cause = unsafe.get(result.test.part)
@@ -191,4 +227,4 @@ def without_unsafe_parts(results: list[Result]) -> list[Result]:
         seen = cause.seen + IN_CHECK.format(cause.test.name)
         return replace(result, score=0, status="unsafe", expected=cause.expected, seen=seen)
 
-    return list(map(charged, results))
+    return [charged(result) for result in results]

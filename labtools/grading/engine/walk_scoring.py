@@ -10,19 +10,24 @@ class WalkTally(Tally):
     """Charges a crash in a `Walk` only once, and lets `Lab.walk` fail the check that it names."""
 
     def add_walk(self, outcome: Outcome) -> list[Result]:
-        test = next(filter(None, map(self._tests.get, outcome.failure.causes)), None)
-        if not test or outcome.status not in LOST or self.failures:
+        named = [self._tests[name] for name in outcome.failure.causes if name in self._tests]
+        if not named or outcome.status not in LOST or self.failures:
             return super().add_walk(outcome)
-        self.results[test.test] = scored(test, outcome)
-        return [self.results[test.test]]
+        result = scored(named[0], outcome)
+        self.results[result.test.test] = result
+        return [result]
 
     def _payers(self, test: Test, outcome: Outcome) -> list[str] | None:
-        own = outcome.failure
-        faults = [own.fault, *own.faults] if own.fault and own.has_held else []
-        if faults and len(self._outcomes) < len(self._tests):
+        failure = outcome.failure
+        causes = self._causes(test, outcome)
+        if not (failure.fault and failure.has_held):
+            return causes
+        if len(self._outcomes) < len(self._tests):
             return None
-        payers = [self._payer(fault) or test.test for fault in faults]
-        return [*self._causes(test, outcome), *([] if test.test in payers else payers[:1])]
+        payers = [self._payer(fault) or test.test for fault in (failure.fault, *failure.faults)]
+        if test.test in payers:
+            return causes
+        return [*causes, payers[0]]
 
     def _payer(self, fault: str) -> str | None:
         """Return the one check that pays for a fault, of those that have met it.
@@ -33,15 +38,19 @@ class WalkTally(Tally):
         """
 
         def rank(name: str) -> tuple[bool, bool, int, float]:
-            own, test = self._outcomes[name], self._tests[name]
-            is_main = own.failure.fault == fault
-            is_unsafe = is_main and own.status == "unsafe"
-            return is_main and not own.failure.has_held, is_unsafe, -test.milestone, test.points
+            outcome = self._outcomes[name]
+            test = self._tests[name]
+            is_main = outcome.failure.fault == fault
+            is_unsafe = is_main and outcome.status == "unsafe"
+            has_never_held = is_main and not outcome.failure.has_held
+            return has_never_held, is_unsafe, -test.milestone, test.points
 
         def can_pay(name: str) -> bool:
-            own, test = self._outcomes[name], self._tests[name]
-            is_excused = any(self._outcomes[it].status in LOST for it in self._causes(test, own))
-            is_free = is_excused or not test.points or own.failure.kind == Kind.GAP
-            return fault in (own.failure.fault, *own.failure.faults) and not is_free
+            outcome = self._outcomes[name]
+            test = self._tests[name]
+            causes = self._causes(test, outcome)
+            is_excused = any(self._outcomes[cause].status in LOST for cause in causes)
+            is_free = is_excused or not test.points or outcome.failure.kind == Kind.GAP
+            return fault in (outcome.failure.fault, *outcome.failure.faults) and not is_free
 
         return max(filter(can_pay, self._tests), key=rank, default=None)
