@@ -16,11 +16,11 @@ from labtools.grading.runner import budget
 from labtools.grading.runner.budget import Budget, Turn
 from tests.grading.scripted import ScriptedMachine, lab1
 
-CALM = Outcome("failed", "an ack", "none")
+UNDELAYED = Outcome("failed", "an ack", "none")
 DELAYED = Outcome("failed", "an ack", "none", delayed=True)
 CERTAIN = Outcome("failed", "an ack", "none", delayed=True, certain=True)
 IN_A_GAP = Outcome("failed", "an ack", "NotImplementedError: milestone 1")
-IN_DOUBT = Outcome("passed", delayed=True)
+DELAYED_PASS = Outcome("passed", delayed=True)
 CUT_OFF = Outcome("unjudged", seen="too late", certain=True)
 
 
@@ -37,19 +37,29 @@ def graded(machine, *rows, folder=None, **options):
     "outcomes, status, score, alone",
     [
         ([], "passed", 5, [False]),
-        ([CALM], "unsteady", 5, [False, False]),
+        ([UNDELAYED], "unsteady", 5, [False, False]),
         ([CERTAIN], "failed", 0, [False]),
         ([IN_A_GAP], "failed", 0, [False]),
         ([DELAYED, DELAYED], "passed", 5, [False, False, True]),
         ([DELAYED, DELAYED, DELAYED], "failed", 0, [False, False, True]),
-        ([DELAYED, CALM, DELAYED], "failed", 0, [False, False, False]),
-        ([IN_DOUBT, CERTAIN], "failed", 0, [False, False]),
-        ([IN_DOUBT, DELAYED, DELAYED], "passed", 5, [False, False, True]),
-        ([IN_DOUBT, IN_DOUBT, CALM, IN_DOUBT], "unsteady", 5, [False, False, True, True]),
-        ([IN_DOUBT, IN_DOUBT, CALM, CALM], "failed", 0, [False, False, True, True]),
-        ([IN_DOUBT, DELAYED, CALM], "failed", 0, [False, False, True]),
-        ([CALM, IN_DOUBT], "unsteady", 5, [False, False, True]),
-        ([CALM, DELAYED, IN_DOUBT], "failed", 0, [False, False, False]),
+        ([DELAYED, UNDELAYED, DELAYED], "failed", 0, [False, False, False]),
+        ([DELAYED_PASS, CERTAIN], "failed", 0, [False, False]),
+        ([DELAYED_PASS, DELAYED, DELAYED], "passed", 5, [False, False, True]),
+        (
+            [DELAYED_PASS, DELAYED_PASS, UNDELAYED, DELAYED_PASS],
+            "unsteady",
+            5,
+            [False, False, True, True],
+        ),
+        (
+            [DELAYED_PASS, DELAYED_PASS, UNDELAYED, UNDELAYED],
+            "failed",
+            0,
+            [False, False, True, True],
+        ),
+        ([DELAYED_PASS, DELAYED, UNDELAYED], "failed", 0, [False, False, True]),
+        ([UNDELAYED, DELAYED_PASS], "unsteady", 5, [False, False, True]),
+        ([UNDELAYED, DELAYED, DELAYED_PASS], "failed", 0, [False, False, False]),
         ([DELAYED, CUT_OFF], "unjudged", 0, [False, False]),
     ],
 )
@@ -105,7 +115,7 @@ def test_a_violation_of_safety_costs_its_part_and_no_more():
 @pytest.mark.parametrize(
     "failure, remark",
     [
-        (CALM, 'Not met: "a". Expected: an ack. Seen: none'),
+        (UNDELAYED, 'Not met: "a". Expected: an ack. Seen: none'),
         (IN_A_GAP, '"a" can be tried when the gaps are filled.'),
     ],
 )
@@ -220,7 +230,7 @@ def test_a_batch_runs_once_and_again_only_for_its_checks_that_may_yet_pass(monke
     names = ["start_is_acked", "data_is_acked", "file_is_saved"]
     monkeypatch.setattr(grade, "_batch_of", lambda test: "server")
     first = Outcome(
-        "passed", batch=dict(zip(names, [Outcome("passed"), CERTAIN, CALM], strict=True))
+        "passed", batch=dict(zip(names, [Outcome("passed"), CERTAIN, UNDELAYED], strict=True))
     )
     machine = ScriptedMachine(server=[first])
     lab = graded(machine, *map(row, names))

@@ -8,11 +8,11 @@ from labtools.grading.common.results import LOST
 from labtools.grading.engine.scoring import excuses
 from labtools.grading.harness.lab import Check
 
-_GRAVITY = "passed", "unsteady", "unjudged", "excusable", "failed", "unsafe"
+_SEVERITY = "passed", "unsteady", "unjudged", "excusable", "failed", "unsafe"
 
 
 class Scenarios:
-    """Takes the outcomes as they come, from several threads. The first of the gravest counts.
+    """Takes the outcomes as they come, from several threads. The first of the worst counts.
 
     So a bug that ends one scenario early does not hide the harm that another scenario shows.
 
@@ -35,13 +35,13 @@ class Scenarios:
         if outcome.status in LOST and not excuses(self._check, outcome):
             self.has_failed = True
 
-    def _gravity(self, outcome: Outcome) -> int:
+    def _severity(self, outcome: Outcome) -> int:
         is_excusable = outcome.status == "failed" and excuses(self._check, outcome)
-        return _GRAVITY.index("excusable" if is_excusable else outcome.status)
+        return _SEVERITY.index("excusable" if is_excusable else outcome.status)
 
     def deciding(self) -> int:
         """Return the number of the scenario that counts, once all have ended."""
-        return max(self.numbers, key=lambda number: self._gravity(self._outcomes[number]))
+        return max(self.numbers, key=lambda number: self._severity(self._outcomes[number]))
 
     def joined(self) -> Outcome:
         """Return the outcome of the check, once all have ended."""

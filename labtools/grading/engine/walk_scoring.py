@@ -32,9 +32,9 @@ class WalkTally(Tally):
     def _payer(self, fault: str) -> str | None:
         """Return the one check that pays for a fault, of those that have met it.
 
-        That is a check whose rule has never held, or else the dearest of the earliest milestone.
-        Other bugs must not change who pays, so it may be one that has also failed for another
-        reason. One with an excuse, an open gap or no points does not pay.
+        That is a check whose rule has never held, or else the one with the most points in the
+        earliest milestone. Other bugs must not change who pays, so it may be one that has also
+        failed for another reason. One with an excuse, an open gap or no points does not pay.
         """
 
         def rank(name: str) -> tuple[bool, bool, int, float]:
