@@ -33,8 +33,9 @@ class SelectableQueue(Queue):
             self._arrival.notify()
 
     def get(self, block: bool = True, timeout: float | None = None) -> Any:
+        longest_wait = timeout if block else 0
         with self._arrival:
-            if not self._arrival.wait_for(lambda: self._unclaimed, timeout if block else 0):
+            if not self._arrival.wait_for(lambda: self._unclaimed, longest_wait):
                 raise Empty
             self._unclaimed -= 1
             if not self._unclaimed:

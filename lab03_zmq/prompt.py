@@ -10,7 +10,10 @@ import shell
 from editing import is_editing
 
 # ANSI escape sequences
-CLEAR_ROW, SAVE_CURSOR, RESTORE_CURSOR, DOWN = "\r\x1b[K", "\x1b7", "\x1b8", "\x1b[{}B"
+CLEAR_ROW = "\r\x1b[K"
+SAVE_CURSOR = "\x1b7"
+RESTORE_CURSOR = "\x1b8"
+DOWN = "\x1b[{}B"
 
 
 class Prompt(shell.Shell):
@@ -39,5 +42,9 @@ def above(text: str, line: str) -> str:
 
 def width(text: str) -> int:
     """Return how many columns of a terminal a text takes."""
-    spacing = (c for c in text.expandtabs() if not unicodedata.combining(c))
-    return sum(2 if unicodedata.east_asian_width(c) in "WF" else 1 for c in spacing)
+    columns = 0
+    for character in text.expandtabs():
+        if not unicodedata.combining(character):
+            is_wide = unicodedata.east_asian_width(character) in "WF"
+            columns += 2 if is_wide else 1
+    return columns

@@ -14,7 +14,8 @@ from typing import BinaryIO
 
 DONT_WAIT = socket.MSG_DONTWAIT
 HAS_PKTINFO = True  # see endpoint.py
-IPV6_RECVPKTINFO, IPV6_PKTINFO = socket.IPV6_RECVPKTINFO, socket.IPV6_PKTINFO
+IPV6_RECVPKTINFO = socket.IPV6_RECVPKTINFO
+IPV6_PKTINFO = socket.IPV6_PKTINFO
 receive_from = socket.socket.recvfrom
 
 
@@ -40,7 +41,8 @@ def open_folder(path: str) -> FolderHandle:
     return folder
 
 
-duplicate_folder, close_folder = os.dup, os.close
+duplicate_folder = os.dup
+close_folder = os.close
 
 
 def check_name(folder: FolderHandle, name: str) -> None:

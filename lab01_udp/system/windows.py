@@ -10,7 +10,8 @@ from typing import BinaryIO
 
 DONT_WAIT = 0  # there is no such flag; the socket's timeout limits the wait
 HAS_PKTINFO = False  # Python has no recvmsg() here
-IPV6_RECVPKTINFO = IPV6_PKTINFO = 0
+IPV6_RECVPKTINFO = 0
+IPV6_PKTINFO = 0
 ANY_DATAGRAM = 1 << 16  # bytes
 # A receive reports the ICMP error that an earlier send has caused, perhaps to another peer.
 ICMP_ERRORS = errno.ECONNRESET, errno.ENETRESET
@@ -49,7 +50,8 @@ NO_FILE_NAME = re.compile(
 
 
 def open_folder(path: str) -> FolderHandle:
-    folder, probe = os.path.abspath(path), f".probe-{os.urandom(8).hex()}"
+    folder = os.path.abspath(path)
+    probe = f".probe-{os.urandom(8).hex()}"
     os.close(create_locked(folder, probe))  # os.access() ignores the permissions of a folder
     remove(folder, probe)
     return folder
