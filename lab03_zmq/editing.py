@@ -35,7 +35,8 @@ def set_up(
     def suspend(number: int, frame: object) -> None:
         if is_libedit() and is_at_prompt():
             _take_over_from_libedit()
-        restore_mode, was_editing = save_mode(), is_editing()
+        restore_mode = save_mode()
+        was_editing = is_editing()
         signal.signal(signal.SIGTSTP, signal.SIG_DFL)
         signal.raise_signal(signal.SIGTSTP)  # returns when the process is continued
         signal.signal(signal.SIGTSTP, suspend)
@@ -122,7 +123,8 @@ def open_history() -> str | None:
     try:
         base = os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state"
         folder = Path(base) / "distributed-systems-labs"
-        file = folder / f"{Path(sys.argv[0]).resolve().parent.name}.history"
+        lab = Path(sys.argv[0]).resolve().parent.name
+        file = folder / f"{lab}.history"
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         file.touch(mode=0o600)
         if file.stat().st_size:  # libedit cannot read an empty file

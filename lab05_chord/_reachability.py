@@ -37,7 +37,8 @@ class Reachability:
                 name = f"node {member.id} at {member.address}"
                 reasons[newcomer, member] = f"this node cannot reach {name}"
                 reasons[member, newcomer] = f"{name} cannot reach this node at {newcomer.address}"
-        are_cut = await self._host.gather(*(_is_cut(self._host, ring, *link) for link in reasons))
+        tests = [_is_cut(self._host, ring, caller, target) for caller, target in reasons]
+        are_cut = await self._host.gather(*tests)
         for reason, is_cut in zip(reasons.values(), are_cut, strict=True):
             if is_cut:
                 return f"{reason}: {_ADVICE}"

@@ -30,7 +30,8 @@ from runtime import AsyncioHost
 from transfer import slow_link_time
 from wire import is_one_large_value
 
-_FIRST_SIZE, _SMALLEST_SIZE = 16, 4  # operations in flight in one window
+_FIRST_SIZE = 16  # operations in flight in a new window
+_SMALLEST_SIZE = 4  # operations in flight that a window always allows
 _PROBE_INTERVAL = 1.0  # s after a probe until the next, and until that one is overdue
 _PROBE_TIMEOUT = 10.0  # s
 
@@ -49,7 +50,8 @@ class _Backlog:
     """The calls that gRPC has not accepted yet; see rule 4."""
 
     def __init__(self, host: AsyncioHost, address: str) -> None:
-        self._host, self._address = host, address
+        self._host = host
+        self._address = address
         self._channel: Any = None
         self._probe: asyncio.Task[None] | None = None
         self._since = -math.inf  # when the last probe began, or else ended
@@ -57,7 +59,8 @@ class _Backlog:
     def check(self, method: str) -> None:
         """Send a probe, if one is due. Each method may have a backlog of its own."""
         if self._address and not self._probe and self._is_due():
-            self._since, self._probe = self._host.now(), asyncio.create_task(self._call(method))
+            self._since = self._host.now()
+            self._probe = asyncio.create_task(self._call(method))
             self._host.spawn(self._probe)
 
     async def clears_by(self, deadline: float) -> bool:
@@ -78,14 +81,16 @@ class _Backlog:
             with contextlib.suppress(grpc.RpcError):
                 await self._channel.unary_unary(method)(b"", timeout=_PROBE_TIMEOUT)
         finally:
-            self._since, self._probe = self._host.now(), None
+            self._since = self._host.now()
+            self._probe = None
 
 
 class Admission:
     """The windows of one node. It reaches its own server at `address`, if that is given."""
 
     def __init__(self, host: AsyncioHost, member: Member, address: str = "") -> None:
-        self._host, self._member = host, member
+        self._host = host
+        self._member = member
         self._backlog = _Backlog(host, address)
         self._windows: dict[object, Window] = defaultdict(
             lambda: Window(_FIRST_SIZE, _SMALLEST_SIZE)
@@ -99,7 +104,8 @@ class Admission:
 
         `method` is the path of the RPC that has brought it.
         """
-        place, view = self._member.place, self._member.place.view
+        place = self._member.place
+        view = place.view
         owner = view.successor(key_id(operation.key, view.m)).id if view.members else place.id
         is_large = is_one_large_value(operation)
         if is_large:  # Its caller waits longer, and a retry would send the value again.
@@ -113,7 +119,9 @@ class Admission:
             return Outcome(Status.RETRY, untouched=True, busy=isinstance(refusal, _Busy))
         timeout = CALL_TIMEOUT if owner == place.id else HOP_TIMEOUT
         work = self._measure(rule, window, timeout / 2)
-        return await (self._host.finish(work) if operation.kind in WRITES else work)
+        if operation.kind in WRITES:
+            return await self._host.finish(work)
+        return await work
 
     async def _enter(self, window: Window, wait: float) -> None:
         arrived = self._host.now()
@@ -137,7 +145,8 @@ class Admission:
             raise
 
     async def _measure(self, rule: _Rule, window: Window, target_time: float) -> Outcome | None:
-        began, has_failed = self._host.now(), True
+        began = self._host.now()
+        has_failed = True
         try:
             outcome = await rule()
             has_failed = not outcome or (outcome.status == Status.RETRY and not outcome.untouched)

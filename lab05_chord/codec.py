@@ -28,8 +28,8 @@ layouts: dict[str, "Layout"] = {}
 
 def to_message(value: object) -> Any:
     """Return the protobuf message for a value."""
-    its = layouts[type(value).__name__]
-    return its.message(**its.to_dict(value))
+    layout = layouts[type(value).__name__]
+    return layout.message(**layout.to_dict(value))
 
 
 def from_message(message: object) -> Any:
@@ -47,7 +47,8 @@ class Layout:
         value: Callable | None,
         fields_of: Callable[[Any], Iterable] | None,
     ) -> None:
-        self.message, self.is_valid = getattr(protobuf, name), is_valid
+        self.message = getattr(protobuf, name)
+        self.is_valid = is_valid
         fields = self.message.DESCRIPTOR.fields
         self.names = [field.name for field in fields]
         self.read = operator.attrgetter(*self.names)
@@ -71,19 +72,21 @@ class Layout:
     def to_dict(self, value: object) -> dict[str, Any]:
         """Return the fields of a value as the message's class takes them: so are those within."""
         fields = list(self.fields_of(value))
-        for i, its in self.nested.items():
+        for i, layout in self.nested.items():
             if i in self.lists:
-                fields[i] = list(map(its.to_dict, fields[i]))
+                fields[i] = list(map(layout.to_dict, fields[i]))
             elif fields[i] is not None:
-                fields[i] = its.to_dict(fields[i])
+                fields[i] = layout.to_dict(fields[i])
         return dict(zip(self.names, fields, strict=True))
 
     def to_value(self, message: Any) -> Any:
         """Return the value for a message; raise ValueError if it cannot be one."""
         fields = list(self.read(message))
         for i in self.lists:
-            nested = self.nested.get(i)
-            fields[i] = tuple(map(nested.to_value, fields[i]) if nested else fields[i])
+            if layout := self.nested.get(i):
+                fields[i] = tuple(map(layout.to_value, fields[i]))
+            else:
+                fields[i] = tuple(fields[i])
         for i in self.optional:
             if not message.HasField(self.names[i]):
                 fields[i] = None
@@ -97,7 +100,7 @@ class Layout:
 
 def value_of(
     name: str,
-    is_valid: Callable[[Any], object] = lambda it: True,
+    is_valid: Callable[[Any], object] = lambda _: True,
     value: Callable | None = None,
     fields_of: Callable[[Any], Iterable] | None = None,
 ) -> Callable:
@@ -114,11 +117,13 @@ def value_of(
 
 def to_columns(records: Sequence[Record]) -> tuple[Sequence, ...]:
     """Return the fields of the message Records, which is far cheaper than a message for each."""
-    keys, versions, texts, request_ids = zip(*records, strict=True) if records else [()] * 4
+    columns = zip(*records, strict=True) if records else [()] * 4
+    keys, versions, texts, request_ids = columns
+    strings = [text or "" for text in texts]
     tombstones = [text is None for text in texts]
     requests = [len(ids) for ids in request_ids]
     numbers = [number for ids in request_ids for id in ids for number in id]
-    return keys, versions, [text or "" for text in texts], tombstones, requests, numbers
+    return keys, versions, strings, tombstones, requests, numbers
 
 
 def to_records(
@@ -133,32 +138,36 @@ def to_records(
     if 3 * sum(requests) != len(request_ids) or max(versions, default=0) > LARGEST_VERSION:
         raise ValueError("no correct peer sends such records")
     numbers = iter(request_ids)
-    ids = map(RequestId, numbers, numbers, numbers)
+    ids = map(RequestId, numbers, numbers, numbers)  # Each takes the next three numbers.
+    rows = zip(keys, versions, texts, tombstones, requests, strict=True)
     return tuple(
         Record(key, version, None if is_removed else text, tuple(itertools.islice(ids, count)))
-        for key, version, text, is_removed, count in zip(
-            keys, versions, texts, tombstones, requests, strict=True
-        )
+        for key, version, text, is_removed, count in rows
     )
+
+
+def _has_valid_address(registration: messages.Registration) -> bool:
+    ipaddr = registration.ipaddr
+    return bool(ipaddr) and ipaddr.isprintable() and 0 < registration.port < 2**16
 
 
 # Each message stands after those that it contains.
 value_of("Node", value=Node)
 value_of("View", value=View)  # which checks itself
-value_of("Registration", lambda it: it.ipaddr and it.ipaddr.isprintable() and 0 < it.port < 2**16)
-value_of("Registered", lambda it: it.id < 0 or it.view)
+value_of("Registration", _has_valid_address)
+value_of("Registered", lambda reply: reply.id < 0 or reply.view)
 value_of("Departure")
 value_of("Departed")
 value_of("Heartbeat")
 value_of("HeartbeatReply")
 value_of("Probe", lambda probe: probe.address and probe.address.isprintable())
 value_of("RequestId")
-value_of("Operation", lambda it: Kind(it.kind) < Kind.SAVE or it.request_id)
-value_of("Outcome", lambda it: Status(it.status) is Status.RETRY or it.node)
-value_of("DigestRequest", lambda it: it.view)
-value_of("Digest", lambda it: len(it.keys) == len(it.versions))
+value_of("Operation", lambda operation: Kind(operation.kind) < Kind.SAVE or operation.request_id)
+value_of("Outcome", lambda outcome: Status(outcome.status) is Status.RETRY or outcome.node)
+value_of("DigestRequest", lambda request: request.view)
+value_of("Digest", lambda digest: len(digest.keys) == len(digest.versions))
 value_of("FetchRequest")
 value_of("Records", value=to_records, fields_of=to_columns)
-value_of("Copies", lambda it: it.records is not None)
+value_of("Copies", lambda copies: copies.records is not None)
 value_of("Ack")
 value_of("LeaseRequest")

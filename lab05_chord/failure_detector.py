@@ -40,7 +40,8 @@ class FailureDetector:
     """Follows the members of a ring, and those that were dropped, through the states above."""
 
     def __init__(self, host: Host, view: View) -> None:
-        self.host, self.view = host, view
+        self.host = host
+        self.view = view
         self.views = [view]  # those that a node may still be in
         self.time = 0.0  # s that the registry was awake
         self.ticked = host.now()
@@ -60,13 +61,15 @@ class FailureDetector:
         self.time += min(now - self.ticked, LONGEST_TICK)
         self.ticked = now
         self.late = self._unheard_for(LATE_TIMEOUT)
-        self._forget_before(min((in_sync.get(id, 0) for id in self.view.ids), default=0))
+        confirmed = min((in_sync.get(id, 0) for id in self.view.ids), default=0)
+        self._forget_before(confirmed)
         self.unheard = self.dropped.union(self.late)
         self.dead = {node: end for node, end in self.dead.items() if node in self.unheard}
         ended = {node for node, end in self.dead.items() if end < self.time}
         self.dropped -= ended
         self.unheard -= ended
-        self.needed = self._find_needed({*self.view.members, *self.unheard} - ended, in_sync)
+        alive = {*self.view.members, *self.unheard} - ended
+        self.needed = self._find_needed(alive, in_sync)
 
     def silent(self) -> list[Node]:
         """Return the members whose lease from the registry has run out for certain."""
@@ -84,8 +87,10 @@ class FailureDetector:
 
     def _find_needed(self, alive: set[Node], in_sync: Mapping[int, int]) -> set[Node]:
         """Return the unheard nodes that may give each other leases, by any view still in use."""
+        if not self.unheard:
+            return set()
         needed: set[Node] = set()
-        for view in self.views if self.unheard else ():
+        for view in self.views:
             rest = replace(view, members=tuple(node for node in view.members if node in alive))
             for node in rest.members:
                 replica_set = rest.replica_set(node.id)
@@ -113,8 +118,9 @@ class FailureDetector:
 
     def follow(self, view: View) -> None:
         """Watch the members of the next view; a new one counts as just heard."""
-        old, self.view = self.view, view
-        self.views.append(self.view)
+        old = self.view
+        self.view = view
+        self.views.append(view)
         self.heard = {
             node.id: self.heard[node.id] if old.by_id.get(node.id) == node else self.time
             for node in view.members

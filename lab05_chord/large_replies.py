@@ -23,7 +23,8 @@ def call_while_answering(method: Any, request: Any, timeout: float, probe: grpc.
     """
     node = services.NodeServiceStub(probe)
     call = method.future(request, timeout=LARGE_REPLY_TIMEOUT)
-    deadline, pause = time.monotonic() + timeout, _PROBE_INTERVAL / 2
+    deadline = time.monotonic() + timeout
+    pause = _PROBE_INTERVAL / 2
     try:
         while True:
             try:

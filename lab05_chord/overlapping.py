@@ -56,12 +56,14 @@ class Overlapping:
     async def _call(
         self, method: str, request: Message, timeout: float, alone: Callable[[], Message]
     ) -> Message:
-        before, this = self._last.get(request.key), asyncio.current_task()
-        self._last[request.key] = this
+        previous = self._last.get(request.key)
+        task = asyncio.current_task()
+        self._last[request.key] = task
         try:
-            if before:
-                await asyncio.wait([before])
-            began, pauses = time.monotonic(), back_off()
+            if previous:
+                await asyncio.wait([previous])
+            began = time.monotonic()
+            pauses = back_off()
             while True:
                 await self._window.enter(began)
                 sent = time.monotonic()
@@ -78,7 +80,7 @@ class Overlapping:
                 finally:
                     self._window.leave((time.monotonic() - sent) / _TARGET)
         finally:
-            if self._last[request.key] is this:
+            if self._last[request.key] is task:
                 del self._last[request.key]
 
     def _on_failure(self, error: grpc.RpcError) -> None:

@@ -47,7 +47,8 @@ class Shell(shell.Shell):
             unprinted.popleft().result()
 
     def run(self, lines: list[str] | None = None) -> int:
-        self.pipeline &= bool(lines) or not self.terminal  # a prompt must follow the answer
+        if self.terminal and not lines:
+            self.pipeline = False  # A prompt must follow the answer.
         super().run(lines)
         self.drain()
         return 1 if lines and self.failed else 0

@@ -44,7 +44,8 @@ def up_to_date(filename: str) -> Iterator[None]:
     """
     with _LOCK, contextlib.ExitStack() as cleanup:
         try:
-            sys.path.insert(0, folder := str(_folder_with_stubs(filename, cleanup)))
+            folder = str(_folder_with_stubs(filename, cleanup))
+            sys.path.insert(0, folder)
             cleanup.callback(sys.path.remove, folder)
         except (OSError, ValueError) as error:
             raise ImportError(f"cannot compile {filename}: {error}", path=filename) from None
@@ -58,7 +59,8 @@ def up_to_date(filename: str) -> Iterator[None]:
 
 
 def _folder_with_stubs(filename: str, cleanup: contextlib.ExitStack) -> Path:
-    sources, version = _sources(filename), _compiler_version()
+    sources = _sources(filename)
+    version = _compiler_version()
     if [int(number) for number in version.split(".")[:2]] < _FIRST_WITH_PYI:
         raise ValueError(f"needs grpcio-tools 1.66 or later, not {version}; {_UPGRADE}")
     source = b"".join(sources.values())
@@ -78,7 +80,8 @@ def _folder_with_stubs(filename: str, cleanup: contextlib.ExitStack) -> Path:
 
 def _sources(filename: str) -> dict[str, bytes]:
     """Return the text of a .proto, and of those in this folder that it imports, by name."""
-    sources, waiting = {}, [filename]
+    sources = {}
+    waiting = [filename]
     for name in waiting:
         sources[name] = (_FOLDER / name).read_bytes()
         without_comments = _STRING_OR_COMMENT.sub(rb"\1 ", sources[name])
@@ -136,7 +139,8 @@ def _compile(names: list[str], target: Path) -> None:
     # relative paths, and a ":" before the target ends the list of options, which is empty.
     with working_directory(_FOLDER):
         includes = [f"-I{folder}" for folder in (".", *well_known_protos())]
-        if protoc.main(["protoc", *includes, *(f"{out}=:{target}" for out in _OUTPUTS), *names]):
+        outputs = [f"{option}=:{target}" for option in _OUTPUTS]
+        if protoc.main(["protoc", *includes, *outputs, *names]):
             raise ValueError("see the compiler's message above")
 
 

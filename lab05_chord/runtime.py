@@ -65,8 +65,12 @@ class AsyncioHost:
     async def gather(self, *awaitables: Awaitable[T]) -> list[T]:
         # It waits for all, so that an unreachable peer cannot hide a programming error.
         results = await asyncio.gather(*awaitables, return_exceptions=True)
-        if errors := [result for result in results if isinstance(result, BaseException)]:
-            raise next((error for error in errors if not isinstance(error, Unreachable)), errors[0])
+        errors = [result for result in results if isinstance(result, BaseException)]
+        for error in errors:
+            if not isinstance(error, Unreachable):
+                raise error
+        if errors:
+            raise errors[0]
         return cast("list[T]", results)
 
     def spawn(self, awaitable: Awaitable[object]) -> None:
@@ -99,7 +103,8 @@ class AsyncioHost:
         stub = channel.node if hasattr(channel.node, method) else channel.registry
         channel.calls += 1
         try:
-            send, message = getattr(stub, method), to_message(request)
+            send = getattr(stub, method)
+            message = to_message(request)
             if extra := _extra_time(request, message, timeout):
                 call = send(message, timeout=timeout + extra)
                 reply = await self._while_peer_answers(call, channel, request.ring, timeout)
@@ -127,7 +132,8 @@ class AsyncioHost:
         self, call: Awaitable[T], channel: Channel, ring: int, interval: float
     ) -> T:
         """Await a large call, and tell a slow link from a peer that hangs by small ones."""
-        reply, (address, _) = asyncio.ensure_future(call), channel.key
+        address, _ = channel.key
+        reply = asyncio.ensure_future(call)
         silence = asyncio.ensure_future(self._until_silent(address, ring, interval))
         try:
             was_member = self._is_member(address)
@@ -154,12 +160,14 @@ class AsyncioHost:
         One failure says little: the large call fills the link's queue, which delays and drops the
         packets of the probe, and may even cost it its connection.
         """
-        pause, deadline = interval, self.now() + interval + PROBE_TIMEOUT
+        pause = interval
+        deadline = self.now() + interval + PROBE_TIMEOUT
         while self.now() + pause < deadline:
             await asyncio.sleep(pause)
             try:  # This call changes nothing.
                 await self.call(address, "install", View(ring=ring), deadline - self.now())
-                pause, deadline = interval, self.now() + interval + PROBE_TIMEOUT
+                pause = interval
+                deadline = self.now() + interval + PROBE_TIMEOUT
             except Unreachable:
                 pause = RETRY_INTERVAL
 
@@ -212,16 +220,17 @@ async def _is_vacant(address: str, timeout: float) -> bool:
     A refused connection does not prove that: a firewall refuses in the name of a living process.
     """
 
-    def bind_it() -> None:
+    def try_to_bind() -> None:
         host, port = cli.parse_address(address)
         for ip, _, *ipv6_fields in own_addresses(host):
-            with socket.socket(socket.AF_INET6 if ipv6_fields else socket.AF_INET) as probe:
+            family = socket.AF_INET6 if ipv6_fields else socket.AF_INET
+            with socket.socket(family) as probe:
                 # Only on Linux does this option let a node that starts now bind the port too.
                 probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                 probe.bind((ip, port if sys.platform == "linux" else 0, *ipv6_fields))
 
     try:  # in a thread, since a name may take long to resolve
-        await asyncio.wait_for(asyncio.to_thread(bind_it), timeout)
+        await asyncio.wait_for(asyncio.to_thread(try_to_bind), timeout)
     except (OSError, UnicodeError, argparse.ArgumentTypeError, asyncio.TimeoutError):
         return False
     return True
@@ -271,7 +280,9 @@ def handler(rule: Callable[[Any, Any], object]) -> Callable:
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, str(error))
         try:
             reply: Any = rule(servicer, value)
-            return to_message(await reply if is_async else reply)
+            if is_async:
+                reply = await reply
+            return to_message(reply)
         except WrongRing as error:
             await context.abort(grpc.StatusCode.FAILED_PRECONDITION, str(error))
 

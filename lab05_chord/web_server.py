@@ -77,13 +77,17 @@ class Feed:
         with self._changed:
             self._changed.wait_for(lambda: self._count > seen, timeout)
             missed = min(self._count - seen, len(self._events))
-            return self._count, b"".join(list(self._events)[len(self._events) - missed :])
+            first = len(self._events) - missed
+            return self._count, b"".join(list(self._events)[first:])
 
 
 def own_hosts(port: int) -> list[str]:
     """Return what a request without a tunnel has as its Host; browsers leave port 80 out."""
     names = [HOST, "localhost"]
-    return [f"{name}:{port}" for name in names] + (names if port == 80 else [])
+    hosts = [f"{name}:{port}" for name in names]
+    if port == 80:
+        hosts += names
+    return hosts
 
 
 class Server(socketserver.ThreadingTCPServer):
@@ -107,11 +111,11 @@ class Server(socketserver.ThreadingTCPServer):
         super().__init__((HOST, port), Handler)
         self.port = self.server_address[1]
         # All are read now, so no path in a request can reach another file.
-        self.files = {
-            "/" if file.name == "watch.html" else f"/{file.name}": (file.suffix, file.read_bytes())
-            for file in page.iterdir()
-            if file.suffix in TYPES and file.is_file()
-        }
+        self.files: dict[str, tuple[str, bytes]] = {}
+        for file in page.iterdir():
+            if file.suffix in TYPES and file.is_file():
+                path = "/" if file.name == "watch.html" else f"/{file.name}"
+                self.files[path] = file.suffix, file.read_bytes()
         self.feed = feed
         self.headers = dict(HEADERS)  # of every answer
         self.actions = {f"/do/{name}": action for name, action in actions.items()}
@@ -141,7 +145,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     server: Server
     timeout = IO_TIMEOUT
-    server_version, sys_version = "watch", ""
+    server_version = "watch"
+    sys_version = ""
 
     def do_GET(self) -> None:
         if reason := self._why_foreign():
@@ -166,12 +171,14 @@ class Handler(http.server.BaseHTTPRequestHandler):
         elif len(length) > len(str(MAX_BODY)) or int(length) > MAX_BODY:
             self._refuse_body(413)
         else:
-            status, answer = self._act(action, self.rfile.read(int(length)))
+            body = self.rfile.read(int(length))
+            status, answer = self._act(action, body)
             self._answer(status, "application/json", json.dumps(answer).encode())
 
     def _why_foreign(self) -> str:
         """Return why the request may come from another site, or "" if it cannot."""
-        host, origin = (", ".join(self.headers.get_all(name, [])) for name in ("Host", "Origin"))
+        host = ", ".join(self.headers.get_all("Host", []))
+        origin = ", ".join(self.headers.get_all("Origin", []))
         if not LOOPBACK.fullmatch(host):
             return (
                 f"Refused: the Host {host!r} is not a loopback name. Open "

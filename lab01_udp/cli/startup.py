@@ -26,7 +26,8 @@ _usual_excepthook = sys.excepthook
 def check_requirements() -> None:
     """End with one line if Python is too old, and later if the import of a package fails."""
     if sys.version_info < OLDEST_PYTHON:
-        oldest, found = (".".join(map(str, v[:2])) for v in (OLDEST_PYTHON, sys.version_info))
+        oldest = ".".join(map(str, OLDEST_PYTHON))
+        found = ".".join(map(str, sys.version_info[:2]))
         sys.exit(f"{script()}: needs Python {oldest} or later, not {found} ({sys.executable})")
     sys.excepthook = explain
 

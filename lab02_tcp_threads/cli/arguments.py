@@ -28,7 +28,8 @@ class Parser(argparse.ArgumentParser):
 
 def parser(description: str, example: str) -> argparse.ArgumentParser:
     """Return an ArgumentParser with one-line errors; `example` is an example of the arguments."""
-    return Parser(description=description, epilog=f"example: python3 {script()} {example}".rstrip())
+    epilog = f"example: python3 {script()} {example}".rstrip()
+    return Parser(description=description, epilog=epilog)
 
 
 def wrong_argument(expected: str, text: str) -> argparse.ArgumentTypeError:
@@ -62,7 +63,8 @@ def parse_host(text: str) -> str:
 def parse_address(text: str) -> tuple[str, int]:
     """Split "host:port" ("[::1]:port" for IPv6); raise ArgumentTypeError if it is not that."""
     host, _, port = text.rpartition(":")
-    if not host or (":" in host and not (host.startswith("[") and host.endswith("]"))):
+    has_brackets = host.startswith("[") and host.endswith("]")
+    if not host or (":" in host and not has_brackets):
         raise wrong_argument("host:port, such as 127.0.0.1:5000 or [::1]:5000", text)
     return parse_host(host), parse_port(port)
 

@@ -55,7 +55,8 @@ class Signals:
             if sys.platform != "win32" and number == signal.SIGTSTP:
                 threading.Thread(target=self._wake_main_thread, daemon=True).start()
         with self.lock:
-            act, self.act, self.latest = self.act, None, number
+            act, self.act = self.act, None
+            self.latest = number
         assert act is not None
         act()
 
@@ -88,10 +89,16 @@ def catch_signals() -> Signals:
         for number in STOP_SIGNALS:
             signal.signal(number, lambda number, frame: None)
         if sys.platform != "win32":
-            signal.signal(signal.SIGURG, lambda *_: setattr(_signals, "_is_awake", True))
+            signal.signal(signal.SIGURG, _note_awake)
             # The caller or the parent process may have blocked them.
             signal.pthread_sigmask(signal.SIG_UNBLOCK, {*STOP_SIGNALS, signal.SIGURG})
     return _signals
+
+
+def _note_awake(number: int, frame: object) -> None:
+    """Tell Signals._wake_main_thread() that the main thread runs its handlers again."""
+    assert _signals is not None
+    _signals._is_awake = True
 
 
 def ignore_signals() -> None:

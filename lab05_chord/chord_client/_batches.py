@@ -85,11 +85,13 @@ class _Queue:
         while not self._items:
             self._filled.clear()
             await self._filled.wait()
-        batch, room = self._batch(), BATCH_SIZE
+        batch = self._batch()
+        room = BATCH_SIZE
         for id in list(self._items):
             fields, size = self._items.pop(id)
             batch.items.add(**fields)
-            if (room := room - size) <= 0:
+            room -= size
+            if room <= 0:
                 break
         return batch
 
@@ -98,7 +100,8 @@ class _Timer:
     """Fails a call when its timeout is over."""
 
     def __init__(self, reply: asyncio.Future[Message], timeout: Timeout) -> None:
-        self._reply, self._timeout = reply, timeout
+        self._reply = reply
+        self._timeout = timeout
         self._start(timeout() if callable(timeout) else timeout)
 
     def cancel(self) -> None:
@@ -108,7 +111,8 @@ class _Timer:
         self._handle = self._reply.get_loop().call_later(seconds, self._expire)
 
     def _expire(self) -> None:
-        if callable(self._timeout) and (left := self._timeout()) > 0:
+        left = self._timeout() if callable(self._timeout) else 0
+        if left > 0:
             self._start(left)
         elif not self._reply.done():
             error = failure(grpc.StatusCode.DEADLINE_EXCEEDED, "no answer in time")
@@ -123,7 +127,8 @@ class Stream:
     """
 
     def __init__(self, channel: grpc.aio.Channel, proto: FileDescriptor) -> None:
-        self._channel, self._method = channel, _batch_method(proto)
+        self._channel = channel
+        self._method = _batch_method(proto)
         self._carried = set(proto.message_types_by_name["Call"].fields_by_name)
         self._queue = _Queue(message_factory.GetMessageClass(self._method.input_type))
         self._waiting: dict[int, asyncio.Future[Message]] = {}
@@ -131,7 +136,8 @@ class Stream:
         self._task: asyncio.Task[None] | None = None
         self._greeted = asyncio.Event()  # It is also set when the task ends, with `_error`.
         self._error = failure(grpc.StatusCode.UNAVAILABLE, "the stream has ended")
-        self._is_open = self._is_used = False
+        self._is_open = False
+        self._is_used = False
         self._alone = 0  # small calls in flight that found no open stream
         self._opening = 0  # callers that wait in open()
         self._missing_until = 0.0
@@ -199,8 +205,9 @@ class Stream:
             self._alone -= 1
 
     async def _send(self, method: str, request: Message, size: int, timeout: Timeout) -> Message:
-        loop, id = asyncio.get_running_loop(), next(self._ids)
-        reply = self._waiting[id] = loop.create_future()
+        id = next(self._ids)
+        reply = asyncio.get_running_loop().create_future()
+        self._waiting[id] = reply
         self._queue.put(id, size, {"id": id, method: request})
         timer = _Timer(reply, timeout)
         try:
@@ -217,11 +224,12 @@ class Stream:
             self._task.add_done_callback(self._end)
 
     async def _run(self) -> None:
-        stream: Any = self._channel.stream_stream(
+        open_stream = self._channel.stream_stream(
             path_of(self._method),
             message_factory.GetMessageClass(self._method.input_type).SerializeToString,
             message_factory.GetMessageClass(self._method.output_type).FromString,
-        )()
+        )
+        stream: Any = open_stream()
         helpers = [asyncio.create_task(self._close_when_idle())]
         try:
             # Nothing is written before the greeting. A write to a stream that the server lacks
@@ -230,9 +238,13 @@ class Stream:
                 self._is_open = True
                 self._greeted.set()
                 helpers.append(asyncio.create_task(self._write(stream)))
-            while self._is_open and (replies := await stream.read()):
+            while self._is_open:
+                replies = await stream.read()
+                if not replies:
+                    break
                 for reply in replies.items:
-                    if (waiting := self._waiting.get(reply.id)) and not waiting.done():
+                    waiting = self._waiting.get(reply.id)
+                    if waiting and not waiting.done():
                         waiting.set_result(reply)
         finally:
             self._is_open = False
@@ -247,7 +259,8 @@ class Stream:
             error = failure(grpc.StatusCode.UNAVAILABLE, str(error or "the stream has ended"))
         if error.code() is grpc.StatusCode.UNIMPLEMENTED:
             self._missing_until = time.monotonic() + UPGRADE_INTERVAL
-        self._task, self._error = None, _copy(error)
+        self._task = None
+        self._error = _copy(error)
         self._greeted.set()
         for waiting in self._waiting.values():
             if not waiting.done():
@@ -257,7 +270,8 @@ class Stream:
         # If a write fails, the stream has ended, and the next read says why.
         with contextlib.suppress(grpc.aio.AioRpcError, asyncio.InvalidStateError):
             while True:
-                await stream.write(await self._queue.take())
+                batch = await self._queue.take()
+                await stream.write(batch)
 
     async def _close_when_idle(self) -> None:
         while self._is_used or self._waiting or self._opening:
@@ -284,7 +298,8 @@ def serve_batches(
     The streams take turns with calls of the `paced` methods. Otherwise a burst from many callers
     would hold up the event loop, and with it the server's heartbeats.
     """
-    method, turn = _batch_method(proto), asyncio.Lock()
+    method = _batch_method(proto)
+    turn = asyncio.Lock()
     replies = message_factory.GetMessageClass(method.output_type)
 
     async def answer(batches: AsyncIterator[Message], context: grpc.aio.ServicerContext) -> None:
@@ -316,7 +331,9 @@ class _Answering:
     def __init__(
         self, servicer: object, context: grpc.aio.ServicerContext, replies: Callable[[], Message]
     ) -> None:
-        self._servicer, self._context, self._replies = servicer, context, replies
+        self._servicer = servicer
+        self._context = context
+        self._replies = replies
         self._queue = _Queue(replies)
         self._tasks: set[asyncio.Task[None]] = set()
         self._numbers = itertools.count()  # the caller's ids may repeat
@@ -370,15 +387,24 @@ class _Answering:
     async def _answer(self, call: Message) -> None:
         fields: dict[str, object]
         try:
-            if not (method := call.WhichOneof("request")):  # one of a later release
+            method = call.WhichOneof("request")
+            if not method:  # one of a later release
                 await self.abort(grpc.StatusCode.UNIMPLEMENTED, "no such method on the stream")
-            reply = await getattr(self._servicer, method)(getattr(call, method), self)
+            handler = getattr(self._servicer, method)
+            request = getattr(call, method)
+            reply = await handler(request, self)
             size = reply.ByteSize()
-            size, fields = (0, {"large": size}) if size > LARGE_REPLY else (size, {method: reply})
+            if size > LARGE_REPLY:  # Only its size is sent, and the caller asks again.
+                fields = {"large": size}
+                size = 0
+            else:
+                fields = {method: reply}
         except _Aborted as error:
             code, details = error.args
-            size, fields = len(details), {"code": code.value[0], "details": details}
+            size = len(details)
+            fields = {"code": code.value[0], "details": details}
         except Exception as error:
             _log.exception("a call on a stream has failed")
-            size, fields = 0, {"code": grpc.StatusCode.UNKNOWN.value[0], "details": repr(error)}
+            size = 0
+            fields = {"code": grpc.StatusCode.UNKNOWN.value[0], "details": repr(error)}
         self._queue.put(next(self._numbers), size, {"id": call.id, **fields})

@@ -128,15 +128,23 @@ class Attempts:
 
     def countdown(self, size: int = 0) -> Callable[[], float]:
         """Return a function that tells the seconds left for a call of `size` bytes, sent now."""
-        sent, allowed = now(), self.allowed + size / SLOW_RATE
-        return lambda: min(max(sent, self.since) + allowed - now(), self.left)
+        sent = now()
+        allowed = self.allowed + size / SLOW_RATE
+
+        def left() -> float:
+            deadline = max(sent, self.since) + allowed
+            return min(deadline - now(), self.left)
+
+        return left
 
     def note(self, address: str, error: grpc.aio.AioRpcError) -> None:
         """Keep the reason why an attempt has failed."""
         if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
             self.timed_out.add(address)
         if self.left > 0 or self.problem == _SILENCE:  # else the deadline has cut it short
-            self.problem = f"{address}: {' '.join((error.details() or error.code().name).split())}"
+            reason = error.details() or error.code().name
+            one_line = " ".join(reason.split())
+            self.problem = f"{address}: {one_line}"
 
     async def pause(self) -> None:
         await asyncio.sleep(min(self._pause, self.left))
@@ -165,9 +173,11 @@ class Connection:
     def __init__(self, address: str, proto: FileDescriptor) -> None:
         self._channels = open_channel(address), open_channel(address)
         self.channel = self._channels[1]  # for the calls that are not on the stream
-        self._methods = {m.name: m for it in proto.services_by_name.values() for m in it.methods}
+        services = proto.services_by_name.values()
+        self._methods = {method.name: method for service in services for method in service.methods}
         self.stream = Stream(self._channels[0], proto)
-        self._bulk, self._large = asyncio.Semaphore(1), asyncio.Semaphore(MAX_LARGE)
+        self._bulk = asyncio.Semaphore(1)
+        self._large = asyncio.Semaphore(MAX_LARGE)
         self.users = 0
         self.heard = 0.0  # when the last reply came
         self.silent_since = math.inf  # when the first attempt after that began, if it was cancelled
@@ -182,12 +192,19 @@ class Connection:
             return await within(attempts.countdown(size), self._call_alone(name, request, size))
 
         reply = await self.stream.call(name, request, attempts.countdown(), alone)
-        self.heard, self.silent_since = now(), math.inf
+        self.heard = now()
+        self.silent_since = math.inf
         return reply
 
     async def _call_alone(self, name: str, request: Message, size: int) -> Message:
-        turn = self._bulk if size > BULK_SIZE else self._large
-        async with turn if size > LARGE_REQUEST else contextlib.nullcontext():
+        turn: contextlib.AbstractAsyncContextManager[None]
+        if size > BULK_SIZE:
+            turn = self._bulk
+        elif size > LARGE_REQUEST:
+            turn = self._large
+        else:
+            turn = contextlib.nullcontext()
+        async with turn:
             if self.is_closed:
                 return None
             method = self._methods[name]
@@ -218,7 +235,8 @@ class Connections:
     ) -> None:
         if not timeout > 0:
             raise ValueError(f"expected a timeout of more than 0 s, not {timeout!r}")
-        self.messages, self._timeout = compiled(filename), timeout
+        self.messages = compiled(filename)
+        self._timeout = timeout
         self._retry_timeout = retry_timeout
         self.ownership = Ownership()
         self._current: dict[str, Connection] = {}
@@ -240,9 +258,13 @@ class Connections:
 
     def _follow_loop(self) -> None:
         """Begin anew in another event loop, since channels and semaphores work in only one."""
-        if self._loop is not (loop := asyncio.get_running_loop()):
-            self._loop, self._loop_end = loop, None
-            self._current, self._open, self._limits = {}, set(), {}
+        loop = asyncio.get_running_loop()
+        if loop is not self._loop:
+            self._loop = loop
+            self._loop_end = None
+            self._current = {}
+            self._open = set()
+            self._limits = {}
 
     async def _close_with_loop(self) -> None:
         """Have the connections closed at the end of asyncio.run(), if the program does not."""
@@ -264,7 +286,8 @@ class Connections:
 
         Those ahead of it get no more time: in a busy client they would never give up.
         """
-        self._progress = done.since = now()
+        self._progress = now()
+        done.since = self._progress
         when, behind = self._restarted
         if self._progress - when < _SAME_MOMENT and done.queued >= behind:
             return  # An earlier reply of the same message has restarted them all.
@@ -284,12 +307,14 @@ class Connections:
             self._in_flight.add(attempts)
             try:
                 while attempts.left > 0 and not self.is_closed:
-                    if (result := await attempt(attempts)) is not None:
+                    result = await attempt(attempts)
+                    if result is not None:
                         self.note_progress(attempts)
                         return result
             finally:
                 self._in_flight.remove(attempts)
-        raise give_up(CLOSED if self.is_closed else attempts.problem, attempts.may_be_done)
+        problem = CLOSED if self.is_closed else attempts.problem
+        raise give_up(problem, attempts.may_be_done)
 
     @contextlib.asynccontextmanager
     async def to(self, address: str, attempts: Attempts) -> AsyncIterator[Connection]:
@@ -302,8 +327,10 @@ class Connections:
         if self.is_closed:
             raise failure(grpc.StatusCode.UNAVAILABLE, CLOSED)
         await self._close_with_loop()
-        if not (connection := self._current.get(address)):
-            connection = self._current[address] = Connection(address, self.messages.DESCRIPTOR)
+        connection = self._current.get(address)
+        if not connection:
+            connection = Connection(address, self.messages.DESCRIPTOR)
+            self._current[address] = connection
             self._open.add(connection)
         connection.users += 1
         began = now()

@@ -70,7 +70,8 @@ class _Clock(threading.local):
     def now(self) -> float:
         """Return the time in seconds."""
         self._ticks_left = _IDLE_TICKS
-        if self._loop is not (loop := asyncio.get_running_loop()):
+        loop = asyncio.get_running_loop()
+        if loop is not self._loop:
             self._loop = loop
             self._tick(loop)
         return min(time.monotonic(), self._stops) - self._lost
@@ -84,7 +85,8 @@ class _Clock(threading.local):
             self._stops = time.monotonic() + 2 * _TICK
             loop.call_later(_TICK, self._tick, loop)
         else:
-            self._loop, self._stops = None, math.inf
+            self._loop = None
+            self._stops = math.inf
 
 
 now = _Clock().now
@@ -102,7 +104,8 @@ class Ownership:
 
     def claim(self) -> None:
         """Raise RuntimeError if the object or gRPC belongs to a parent of this process."""
-        if self._pid != (pid := os.getpid()):
+        pid = os.getpid()
+        if pid != self._pid:
             if self.is_inherited or _grpc_pid not in (None, pid):
                 raise RuntimeError(_FORKED)
             self._pid = pid
@@ -153,7 +156,8 @@ class Background:
 
     def close_with(self, client: object, last: Closer) -> None:
         """Close when a client is garbage. That may be found in any thread, so it does not wait."""
-        weakref.finalize(client, self.close, last, wait=False).atexit = False
+        finalizer = weakref.finalize(client, self.close, last, wait=False)
+        finalizer.atexit = False
 
     def _start(self) -> None:
         self._loop = asyncio.new_event_loop()

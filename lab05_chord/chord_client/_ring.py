@@ -40,15 +40,23 @@ FIRST_WRITES = 4  # in flight to a node whose speed is not known yet
 FEWEST_GETS = 16  # that may be in flight to a node: large replies must not hold up small ones
 WATCH_INTERVAL = 0.25  # s between two checks that a node with a large save is still in the ring
 FORGOTTEN = "the ring can no longer recognise a retry"
-GET, SAVE, REMOVE = 1, 2, 3  # Operation.kind
-DONE, NEXT = 0, 1  # Outcome.status
+
+# Values of Operation.kind
+GET = 1
+SAVE = 2
+REMOVE = 3
+
+# Values of Outcome.status
+DONE = 0
+NEXT = 1
 
 
 class _Ring:
     """The last view that the registry has given, and how much each node can take."""
 
     def __init__(self, registry: str, messages: SimpleNamespace) -> None:
-        self._registry, self._messages = registry, messages
+        self._registry = registry
+        self._messages = messages
         self.view = self._messages.View()
         self.problem = ""  # with the last question to the registry
         self._windows: dict[tuple[str, int, bool], Window] = {}
@@ -60,14 +68,19 @@ class _Ring:
         return self.successor(zlib.adler32(key.encode()) % 2**self.view.m)
 
     def successor(self, id: int) -> tuple[int, str] | None:
-        nodes = self._nodes
-        return nodes[bisect_left(nodes, (id,)) % len(nodes)] if nodes else None
+        if not self._nodes:
+            return None
+        index = bisect_left(self._nodes, (id,))
+        return self._nodes[index % len(self._nodes)]
 
     def window(self, address: str, kind: int, is_large: bool) -> Window:
         """Return a node's window. No get waits behind a write, which may wait for a replica."""
-        if (key := (address, kind, is_large)) not in self._windows:
-            sizes = (FEWEST_GETS, FEWEST_GETS) if kind == GET else (FIRST_WRITES, 1)
-            self._windows[key] = Window(*sizes)
+        key = address, kind, is_large
+        if key not in self._windows:
+            if kind == GET:
+                self._windows[key] = Window(FEWEST_GETS, smallest=FEWEST_GETS)
+            else:
+                self._windows[key] = Window(FIRST_WRITES, smallest=1)
         return self._windows[key]
 
     def has(self, address: str) -> bool:
@@ -100,14 +113,16 @@ class _Ring:
             else:
                 self._adopt(reply or self._messages.HeartbeatReply())
         # A registry that is slow to answer needs its time for the heartbeats of the nodes.
-        await asyncio.sleep(max(REFRESH_INTERVAL, min(now() - began, ATTEMPT_TIMEOUT / 2)))
+        pause = min(now() - began, ATTEMPT_TIMEOUT / 2)
+        await asyncio.sleep(max(REFRESH_INTERVAL, pause))
 
     def _adopt(self, reply: Message) -> None:
         """Take the view of a reply, unless a restarted registry has not heard of its ring yet."""
         view = reply.view
         if view.members and (view.ring != self.view.ring or view.epoch > self.view.epoch):
-            self.view, self._nodes = view, sorted((it.id, it.address) for it in view.members)
-        is_empty = reply.HasField("view") and not view.members or not self._nodes
+            self.view = view
+            self._nodes = sorted((node.id, node.address) for node in view.members)
+        is_empty = (reply.HasField("view") and not view.members) or not self._nodes
         self.problem = f"the registry at {self._registry} knows no node" if is_empty else ""
 
 
@@ -115,7 +130,9 @@ class _Operation:
     """The attempts at one operation."""
 
     def __init__(self, request: Message, ring: _Ring, connections: Connections) -> None:
-        self._request, self._ring, self._connections = request, ring, connections
+        self._request = request
+        self._ring = ring
+        self._connections = connections
         self._view: Message = None  # in which the node was chosen
         self._node: tuple[int, str] | None = None
         self._sent = 0.0  # when the first attempt that may have taken effect began
@@ -125,9 +142,11 @@ class _Operation:
         """Ask one node; return its outcome, or None if the operation is not done."""
         ring = self._ring
         if not self._node or self._view is not ring.view or not ring.problem:
-            self._view, self._node = ring.view, ring.owner(self._request.key)
+            self._view = ring.view
+            self._node = ring.owner(self._request.key)
         if self._node:
-            outcome = await self._ask(self._node[1], attempts)
+            node_id, address = self._node
+            outcome = await self._ask(address, attempts)
             if outcome and outcome.status == DONE:
                 return outcome
             if outcome and outcome.busy:
@@ -141,7 +160,7 @@ class _Operation:
             if outcome and outcome.status == NEXT:
                 self._node = outcome.node.id, outcome.node.address
             else:
-                self._node = ring.successor(self._node[0] + 1)
+                self._node = ring.successor(node_id + 1)
         if not self._connections.is_closed:
             ring.refresh()
         await attempts.pause()
@@ -158,23 +177,28 @@ class _Operation:
                 if attempts.left <= 0 or not self._connections.is_current(address, node):
                     window.leave()
                     return None
-                began, least = now(), 1.0  # Only an operation that is done widens the window.
+                began = now()
+                least_load = 1.0  # Only an operation that is done widens the window.
                 try:
                     call = self._call(address, node, attempts)
-                    outcome = await (self._while_in_ring(address, call) if is_large else call)
+                    if is_large:
+                        call = self._while_in_ring(address, call)
+                    outcome = await call
                     if outcome.busy:
-                        least = math.inf
+                        least_load = math.inf
                         await self._back_off(attempts)
                     elif outcome.status == DONE:
-                        least = 0.0
+                        least_load = 0.0
                     return outcome
                 finally:
-                    window.leave(max((now() - began) / (ATTEMPT_TIMEOUT / 2), least))
+                    load = (now() - began) / (ATTEMPT_TIMEOUT / 2)
+                    window.leave(max(load, least_load))
         return None
 
     async def _call(self, address: str, node: Connection, attempts: Attempts) -> Message:
         request = self._request
-        request.ring, request.fresh = self._view.ring, not attempts.may_be_done
+        request.ring = self._view.ring
+        request.fresh = not attempts.may_be_done
         if request.fresh:
             self._sent = time.monotonic()
         elif time.monotonic() - self._sent > TOMBSTONE_TIMEOUT:
@@ -193,7 +217,9 @@ class _Operation:
 
     async def _while_in_ring(self, address: str, call: Awaitable[Message]) -> Message:
         """Await a call that has a long timeout, unless the registry drops its node."""
-        ring, began, was_in_ring = self._ring, now(), self._ring.has(address)
+        ring = self._ring
+        began = now()
+        was_in_ring = ring.has(address)
 
         def left() -> float:
             if now() - began > ATTEMPT_TIMEOUT and not self._connections.is_closed:
@@ -238,15 +264,21 @@ class AsyncClient:
         return await self._write(self._messages.Operation(kind=REMOVE, key=key))
 
     async def _write(self, request: Message) -> bool:
-        self._process = self._process or secrets.randbits(62) + 1
-        id, in_flight = request.request_id, self._in_flight.setdefault(request.key, {})
-        id.process, id.counter = self._process, next(self._counters)
-        in_flight[id.counter] = None
-        id.oldest, request.ticket = next(iter(in_flight)), 0
+        if not self._process:
+            self._process = secrets.randbits(62) + 1
+        counter = next(self._counters)
+        in_flight = self._in_flight.setdefault(request.key, {})
+        in_flight[counter] = None
+        request_id = request.request_id
+        request_id.process = self._process
+        request_id.counter = counter
+        request_id.oldest = next(iter(in_flight))
+        request.ticket = 0
         try:
-            return bool((await self._operate(request)).success)
+            outcome = await self._operate(request)
+            return bool(outcome.success)
         finally:
-            del in_flight[id.counter]
+            del in_flight[counter]
             if not in_flight:
                 del self._in_flight[request.key]
 

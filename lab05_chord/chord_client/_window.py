@@ -12,7 +12,8 @@ import itertools
 import random
 from collections.abc import Callable, Iterator
 
-_BUSY_INTERVALS = (0.1, 20.0)  # s after a first refusal; then doubled, up to the other value
+_FIRST_PAUSE = 0.1  # s after a first refusal; each further one doubles it
+_LONGEST_PAUSE = 20.0  # s
 
 
 class Window:
@@ -23,7 +24,8 @@ class Window:
     """
 
     def __init__(self, size: float, smallest: int = 1) -> None:
-        self.size, self._smallest = size, smallest
+        self.size = size
+        self._smallest = smallest
         self.in_flight = 0
         self._waiting: list[tuple[float, int, asyncio.Future[None]]] = []  # a heap
         self._arrivals = itertools.count()
@@ -50,23 +52,26 @@ class Window:
         A whole window of operations at most doubles the size, or halves it.
         """
         if load > 1 or self._waiting:  # A window that is not full proves nothing of a larger one.
-            self.size = max(self.size + max(1 - load, -0.5), self._smallest)
+            change = max(1 - load, -0.5)
+            self.size = max(self.size + change, self._smallest)
         self.in_flight -= 1
         while self._waiting and self.in_flight < self.size:
-            if not (turn := heapq.heappop(self._waiting)[2]).done():
+            _, _, turn = heapq.heappop(self._waiting)
+            if not turn.done():
                 self.in_flight += 1
                 turn.set_result(None)
 
     def refuse(self, before: float, error: Callable[[], Exception]) -> None:
         """Raise an error in the waiting operations whose rank is lower than `before`."""
         while self._waiting and self._waiting[0][0] < before:
-            if not (turn := heapq.heappop(self._waiting)[2]).done():
+            _, _, turn = heapq.heappop(self._waiting)
+            if not turn.done():
                 turn.set_exception(error())
 
 
 def back_off(first: float = 0.0) -> Iterator[float]:
     """Yield the seconds to pause after each refusal; chance keeps the callers apart."""
-    pause, longest = max(first, _BUSY_INTERVALS[0]), _BUSY_INTERVALS[1]
+    pause = max(first, _FIRST_PAUSE)
     while True:
         yield random.SystemRandom().uniform(pause / 2, pause)  # The program's seed is left alone.
-        pause = min(2 * pause, longest)
+        pause = min(2 * pause, _LONGEST_PAUSE)

@@ -84,7 +84,9 @@ def is_redirected(file: TextIO) -> bool:
 
 def flush() -> None:
     """Give the lines in the queues a last chance."""
-    futures.wait([each.late for each in list(_writers.values()) if each.late], LAST_PATIENCE)
+    writers = list(_writers.values())  # a copy, since another thread may add one
+    unwritten = [writer.late for writer in writers if writer.late]
+    futures.wait(unwritten, LAST_PATIENCE)
 
 
 def say(line: str, stream: str = "stdout") -> None:

@@ -61,7 +61,8 @@ def printable(text: str) -> str:
     if text.isprintable():
         return text
     controls = filter(is_control, set(text))
-    return text.translate({ord(c): c.encode("unicode_escape").decode() for c in controls})
+    escapes = {ord(control): control.encode("unicode_escape").decode() for control in controls}
+    return text.translate(escapes)
 
 
 def is_control(character: str) -> bool:
