@@ -40,14 +40,19 @@ class _Stage(NamedTuple):
     checked: int
 
 
-_WHOLE, _STARTER = _Stage(_SOLVED, 0), _Stage(0, 0)
+_WHOLE = _Stage(_SOLVED, 0)
+_STARTER = _Stage(0, 0)
 
 
 def _new(folder: Path, example: Path) -> int:
     if folder.exists() and (folder.is_file() or any(folder.iterdir())):
         raise Unusable(f"{folder} is already there: remove it, or choose another name")
-    files = {p.relative_to(example).as_posix(): p.read_text("utf-8") for p in work_files(example)}
-    if LAB_NAME.fullmatch(name := folder.resolve().name.lower()):
+    files = {
+        path.relative_to(example).as_posix(): path.read_text("utf-8")
+        for path in work_files(example)
+    }
+    name = folder.resolve().name.lower()
+    if LAB_NAME.fullmatch(name):
         files["checks.py"] = re.sub(r'(?<=Lab\()\s*"\w+"', f'"{name}"', files["checks.py"])
     for written in write_missing(files, folder):
         print(f"wrote {folder / written}")
@@ -64,23 +69,26 @@ def _check(args: argparse.Namespace) -> int:
     options = cli.read_options(args, [lab.id])
     tests = options.tests(lab.id)
     milestones = sorted({test.milestone for test in tests} - {0})
-    gaps = set(map(int, re.findall(r"TODO milestone (\d)", "".join(files.values()))))
-    if unchecked := gaps - set(milestones) if milestones else None:
+    text = "".join(files.values())
+    gaps = {int(number) for number in re.findall(r"TODO milestone (\d)", text)}
+    unchecked = gaps - set(milestones)
+    if milestones and unchecked:
         raise Unusable(f"milestone {min(unchecked)} has a gap but no check: is a @check missing?")
-    with cli.installed(args.packages) as options.site, cli.this_machine(args) as machine:
+    with cli.installed(args.packages) as site, cli.this_machine(args) as machine:
+        options.site = site
         results = _stages(machine, options, lab, milestones)
-    if lab.recipe and (whole := results[_WHOLE]).fault and not whole.judged:
+    whole = results[_WHOLE]
+    if lab.recipe and whole.fault and not whole.judged:
         raise Unusable(whole.fault)  # A tool is missing, so nothing can be shown.
     is_sound = True
     for claim, holds, shown in _claims(results, milestones, bool(lab.lab.build)):
-        print(f"{'ok' if holds else 'FAIL':5}{'' if holds else 'not shown that '}{claim}")
-        if not holds and is_sound:  # the others often have the same cause
-            print(indent(reports.terminal(shown), "     "), end="\n\n")
-            if shown.fault.startswith(NO_BUILD) and shown is not results[_WHOLE]:
-                print("     End that gap with code that compiles: `// End. Starter: int n = 0;`.\n")
-            elif any(r.failure.gap > r.test.milestone > 0 for r in shown.results):
-                print("     A later gap is in the way: end it with `# End. Starter: pass`.\n")
-        is_sound = is_sound and holds
+        if holds:
+            print(f"ok   {claim}")
+            continue
+        print(f"FAIL not shown that {claim}")
+        if is_sound:  # Only the first failure is explained: the others often have the same cause.
+            _explain(shown, is_solution=shown is whole)
+        is_sound = False
     for cause, points in _excusable(lab).items():
         print(f"note if {cause} fails, it can excuse {reports.number(points)} points.", end=" ")
         print("Grade a program with only empty replies, to see that it gets none of them.")
@@ -91,11 +99,23 @@ def _check(args: argparse.Namespace) -> int:
     return 0 if is_sound else 1
 
 
+def _explain(shown: LabResult, is_solution: bool) -> None:
+    """Print the results that refute a claim, with advice if a gap is the likely cause."""
+    print(indent(reports.terminal(shown), "     "), end="\n\n")
+    if shown.fault.startswith(NO_BUILD) and not is_solution:
+        print("     End that gap with code that compiles: `// End. Starter: int n = 0;`.\n")
+    elif any(result.failure.gap > result.test.milestone > 0 for result in shown.results):
+        print("     A later gap is in the way: end it with `# End. Starter: pass`.\n")
+
+
 def _excusable(lab: known.KnownLab) -> dict[str, float]:
     """Return the points that a failure of each first cause can excuse, directly or not."""
 
     def causes(name: str) -> set[str]:
-        return {root for by in lab.checks[name].excused_by for root in causes(by) or {by}}
+        roots = set()
+        for excuse in lab.checks[name].excused_by:
+            roots.update(causes(excuse) or {excuse})
+        return roots
 
     found: dict[str, float] = {}
     for name, check in lab.checks.items():
@@ -149,25 +169,31 @@ def _claims(
     def is_green(lab: LabResult) -> bool:
         return all(result.status in ("passed", "unsteady") for result in lab.results)
 
-    whole, start = results[_WHOLE], results[_STARTER]
+    def is_red(lab: LabResult) -> bool:
+        failing = (*LOST, "blocked", "remarked", "unjudged")
+        return any(result.status in failing for result in lab.results)
+
+    whole = results[_WHOLE]
+    start = results[_STARTER]
     yield f"the solution passes every check: {points(whole)}", is_green(whole), whole
     easy = [result.test.test for result in start.results if result.status == "passed"]
-    earned = points(start) + (f", and it passes {', '.join(easy)}" if easy else "")
+    earned = points(start)
+    if easy:
+        earned += f", and it passes {', '.join(easy)}"
     yield f"the starter does not: {earned}", start.score < start.most, start
     if has_build:
         broken = [lab for lab in results.values() if lab.fault.startswith(NO_BUILD)]
-        yield "the starter builds, and so does each milestone", not broken, [*broken, whole][0]
+        shown = broken[0] if broken else whole
+        yield "the starter builds, and so does each milestone", not broken, shown
     for before, milestone in itertools.pairwise([0, *milestones]):
         earlier = results[_Stage(before, milestone)]
-        is_red = any(
-            r.status in (*LOST, "blocked", "remarked", "unjudged") for r in earlier.results
-        )
-        yield f"milestone {milestone} fails before its gaps are filled", is_red, earlier
+        yield f"milestone {milestone} fails before its gaps are filled", is_red(earlier), earlier
         filled = results[_Stage(milestone, milestone)]
         yield f"milestone {milestone} passes after that", is_green(filled), filled
     # Before its gaps are filled, a check may well see nothing of its subject.
     erring = [lab for lab in results.values() if any(map(_has_erred, lab.results))]
-    yield "no check ends in an error of its own", not erring, [*erring, whole][0]
+    shown = erring[0] if erring else whole
+    yield "no check ends in an error of its own", not erring, shown
 
 
 def _has_erred(result: Result) -> bool:

@@ -28,7 +28,11 @@ def write_missing(files: Files, folder: Path) -> list[str]:
 
 def abridged(names: Iterable[str]) -> list[str]:
     """Return names of files to show, with one name for all that is in a folder of packages."""
-    return list(dict.fromkeys("".join(name.partition(f"{LIBRARIES}/")[:2]) for name in names))
+    shortened = []
+    for name in names:
+        before, libraries, _ = name.partition(f"{LIBRARIES}/")
+        shortened.append(before + libraries)
+    return list(dict.fromkeys(shortened))
 
 
 def write_zip(files: Files, path: Path) -> None:
@@ -38,5 +42,6 @@ def write_zip(files: Files, path: Path) -> None:
         for name, text in files.items():
             entry = zipfile.ZipInfo(name)
             entry.create_system = 3  # Unix, also when written on Windows: else the mode is ignored
-            entry.external_attr = (0o100755 if text.startswith("#!") else 0o100644) << 16
+            mode = 0o100755 if text.startswith("#!") else 0o100644
+            entry.external_attr = mode << 16
             archive.writestr(entry, text.encode("utf-8", "surrogateescape"), zipfile.ZIP_DEFLATED)

@@ -30,10 +30,11 @@ def solved(source: str, upto: float = float("inf"), name: str = "") -> str:
     Args:
         name: of its file, which tells the language (default: Python, or a .proto).
     """
-    suffix, every = Path(name).suffix, source.splitlines()
+    suffix = Path(name).suffix
+    source_lines = source.splitlines()
     lines: list[str] = []
     open_gaps: list[tuple[re.Match[str], int]] = []
-    for number, line in enumerate(every, 1):
+    for number, line in enumerate(source_lines, 1):
         if begin := BEGIN.fullmatch(line.rstrip()):
             open_gaps.append((begin, len(lines)))
         elif end := END.fullmatch(line.rstrip()):
@@ -41,15 +42,19 @@ def solved(source: str, upto: float = float("inf"), name: str = "") -> str:
                 raise ValueError(f"line {number}: `# End.` has no `# Milestone K: ...` before it")
             begin, first = open_gaps.pop()
             if int(begin["milestone"]) > upto:
-                usual = _statement(suffix, begin, lines[first:], every[number:]) if name else None
+                after = source_lines[number:]
+                usual = _statement(suffix, begin, lines[first:], after) if name else None
                 lines[first:] = gap(begin, end["stand_in"] or usual)
         elif _MISSPELLED.search(line):  # to pass it on would give the solution away
             raise ValueError(f"line {number}: expected `# Milestone K: text` or `# End.` alone")
         else:
             lines.append(line)
     if open_gaps:
-        raise ValueError(f"no `# End.` after: {open_gaps[-1][0][0].strip()}")
-    return "".join(f"{line}\n" for line in (_with_headers(lines) if suffix in C_FAMILY else lines))
+        unclosed, _ = open_gaps[-1]
+        raise ValueError(f"no `# End.` after: {unclosed.group().strip()}")
+    if suffix in C_FAMILY:
+        lines = _with_headers(lines)
+    return "".join(f"{line}\n" for line in lines)
 
 
 def gap(begin: re.Match[str], stand_in: str | None) -> list[str]:
@@ -65,10 +70,12 @@ def _statement(suffix: str, begin: re.Match[str], inside: list[str], after: list
     statement = OPEN_GAP.get(suffix, "").format(begin["milestone"])
     if suffix in (*C_FAMILY, ".go", ".java", ".rs") and not begin["indent"]:
         return ""  # These languages have no statement outside of a function.
-    code = (text for line in after if (text := line.strip()) and not text.startswith("/"))
+    code = (line for line in map(str.strip, after) if line and not line.startswith("/"))
     ends_method = next(code, "").startswith("}") and re.search(r"\breturn\b", "\n".join(inside))
     # Java refuses code after a plain `throw`, and also a method that could end without a value.
-    return f"if (true) {statement}" if suffix == ".java" and not ends_method else statement
+    if suffix == ".java" and not ends_method:
+        return f"if (true) {statement}"
+    return statement
 
 
 def _with_headers(lines: list[str]) -> list[str]:
@@ -78,5 +85,6 @@ def _with_headers(lines: list[str]) -> list[str]:
         return lines
     headers = [f"#include <{name}>" for name in ("stdio.h", "stdlib.h") if f"<{name}>" not in text]
     # A line such as `#define _GNU_SOURCE` has to stay before all headers.
-    place = next((n for n, line in enumerate(lines, 1) if line.startswith("#include")), 0)
+    includes = (number for number, line in enumerate(lines, 1) if line.startswith("#include"))
+    place = next(includes, 0)
     return [*lines[:place], *headers, *lines[place:]]

@@ -52,29 +52,36 @@ TEMPLATES = jinja2.Environment(
 
 def grader(tests: list[Test]) -> Files:
     """Return a copy of the grader whose default rubric has only these rows."""
-    names = {path.relative_to(PACKAGE).as_posix() for each in GRADER for path in PACKAGE.glob(each)}
+    paths = [path for pattern in GRADER for path in PACKAGE.glob(pattern)]
+    names = {path.relative_to(PACKAGE).as_posix() for path in paths}
     copy = {name: (PACKAGE / name).read_text("utf-8") for name in sorted(names - NEED_THE_LABS)}
     copy["grading/rubric/rubric.json"] = rubric.as_text(tests)
     copy["LICENSE"] = (ROOT / "LICENSE").read_text("utf-8")
     for lab in {test.lab for test in tests}:
-        own = known.get(lab).bundle()
-        copy |= {f"{known.BUNDLED}/{lab}/{name}": text for name, text in own.items()}
+        bundle = known.get(lab).bundle()
+        copy |= {f"{known.BUNDLED}/{lab}/{name}": text for name, text in bundle.items()}
     files = {f"labtools/{name}": text for name, text in copy.items()}
-    more = sorted({f"{line}\n" for test in tests for line in known.get(test.lab).packages})
-    ours = (PACKAGE / "requirements.txt").read_text("utf-8")
-    return files | {"requirements.txt": ours + "".join(more)}
+    lab_packages = {f"{line}\n" for test in tests for line in known.get(test.lab).packages}
+    requirements = (PACKAGE / "requirements.txt").read_text("utf-8")
+    files["requirements.txt"] = requirements + "".join(sorted(lab_packages))
+    return files
 
 
 def for_students(labs: list[LabId], tests: list[Test]) -> Files:
     """Return the tasks, the starters, and the grader with the visible rows of a rubric."""
     visible = [test for test in tests if test.visibility == "visible"]
-    files, titles = grader(visible), {}
+    files = grader(visible)
+    titles = {}
+    checked = []  # the labs that have a visible check
     for lab in labs:
-        own = starter(lab)
-        own["TASK.md"] = task_for_kit(own["TASK.md"], [test for test in visible if test.lab == lab])
-        files |= {f"{slug(lab)}/{name}": text for name, text in own.items()}
-        titles[label(lab)] = own["TASK.md"].partition("\n")[0].removeprefix("# ")
-    checked = [label(lab) for lab in labs if any(test.lab == lab for test in visible)]
+        lab_files = starter(lab)
+        lab_tests = [test for test in visible if test.lab == lab]
+        task = task_for_kit(lab_files["TASK.md"], lab_tests)
+        lab_files["TASK.md"] = task
+        files |= {f"{slug(lab)}/{name}": text for name, text in lab_files.items()}
+        titles[label(lab)] = task.partition("\n")[0].removeprefix("# ")
+        if lab_tests:
+            checked.append(label(lab))
     if not checked:
         raise Unusable("the rubric hides every check, so students could check nothing")
     folders = {label(lab): slug(lab) for lab in labs}
@@ -97,7 +104,10 @@ def task_for_kit(task: str, tests: list[Test]) -> str:
 def for_gradescope(labs: list[LabId], tests: list[Test]) -> Files:
     """Return the grader with the whole rubric, and the two scripts that Gradescope calls."""
     chosen = ",".join(map(label, labs))
-    return grader(tests) | {n: render(n, labs=chosen) for n in ("setup.sh", "run_autograder")}
+    files = grader(tests)
+    for script in ("setup.sh", "run_autograder"):
+        files[script] = render(script, labs=chosen)
+    return files
 
 
 def render(name: str, **values: object) -> str:
@@ -130,22 +140,26 @@ def write(args: argparse.Namespace) -> str:
     if args.out.exists() and (args.out.is_file() or any(args.out.iterdir())):
         raise Unusable(f"{args.out} is already there: remove it, or choose another name")
     tests = read_rubric(args.rubric)
-    there = {test.lab for test in tests}
-    labs = args.labs or _default_labs(there)
-    if not args.labs and (warning := labs_left_out(args.rubric, tests, labs)):
-        print(warning, file=sys.stderr)
-    if absent := set(labs) - there:
+    in_rubric = {test.lab for test in tests}
+    if args.labs:
+        labs = args.labs
+    else:
+        labs = _default_labs(in_rubric)
+        if warning := labs_left_out(args.rubric, tests, labs):
+            print(warning, file=sys.stderr)
+    if absent := set(labs) - in_rubric:
         raise Unusable(f"the rubric has no check of lab {label(min(absent, key=order))}")
     tests = [test for lab in labs for test in _rows(args, lab, tests)]
     if warning := lost_caps(args.rubric, tests):
         print(warning, file=sys.stderr)
     if args.gradescope:
-        for lab in (lab for lab in labs if known.get(lab).recipe):
-            print(
-                f"lab {label(lab)} needs more than Python: add its tools to setup.sh. It is not"
-                " judged in a container without namespaces; see docs/sandbox.md",
-                file=sys.stderr,
-            )
+        for lab in labs:
+            if known.get(lab).recipe:
+                print(
+                    f"lab {label(lab)} needs more than Python: add its tools to setup.sh. It is not"
+                    " judged in a container without namespaces; see docs/sandbox.md",
+                    file=sys.stderr,
+                )
         write_zip(for_gradescope(labs, tests), args.out)
         return f"upload it as an autograder of {sum(test.points for test in tests):g} points"
     write_missing(for_students(labs, tests), args.out)
@@ -172,7 +186,8 @@ def main(argv: list[str] | None = None) -> int:
         parser.error("name the folder to write, as in: labs kit course")
     try:
         with parser.writing(args.out):
-            print(f"wrote {args.out}: {write(args)}")
+            advice = write(args)
+            print(f"wrote {args.out}: {advice}")
     except Unusable as error:
         parser.error(str(error))
     return 0

@@ -17,24 +17,28 @@ from labtools.grading.submissions.rubrics import DEFAULT_RUBRIC, read_rubric
 
 def as_text(tests: Iterable[Test]) -> str:
     """Return the rows of a rubric as `--rubric` reads them."""
-    rows = [
-        {
-            key: value
-            for key, value in asdict(test).items()
-            if value or value == 0 and key in ("points", "cap")
-        }
-        | {"lab": test.lab if test.lab in REQUIRED else label(test.lab)}
-        for test in tests
-    ]
+    rows = [_row(test) for test in tests]
     return json.dumps(rows, indent=2, ensure_ascii=False) + "\n"
+
+
+def _row(test: Test) -> dict[str, object]:
+    """Return the fields of a row that are not empty; 0 points and a cap of 0 are kept."""
+    row = {
+        key: value
+        for key, value in asdict(test).items()
+        if value or (value == 0 and key in ("points", "cap"))
+    }
+    row["lab"] = test.lab if test.lab in REQUIRED else label(test.lab)
+    return row
 
 
 def with_edition(tests: Iterable[Test], stated: str) -> list[Test]:
     """Return rows that name their task's edition. Only for our labs is today's the default."""
-    return [
-        replace(test, task_edition=stated or (__version__ if isinstance(test.lab, int) else ""))
-        for test in tests
-    ]
+    rows = []
+    for test in tests:
+        default = __version__ if isinstance(test.lab, int) else ""
+        rows.append(replace(test, task_edition=stated or default))
+    return rows
 
 
 def main(argv: list[str] | None = None) -> int:

@@ -28,32 +28,50 @@ def starter(lab: LabId, milestone: int = 0) -> Files:
 
     Raise Unusable for a mistake in a teacher's lab that could give its solution away.
     """
-    own, name = known.get(lab), f"lab{label(lab)}"
-    task = own.folder / "TASK.md" if own.folder else TASKS / f"{name}.md"
-    solution = own.folder / "solution" if own.folder else plain_folder(lab)
-    files = {"TASK.md": with_checks(read_text(task), own.rubric())}
-    usual = [p for p in work_files(solution) if p.suffix in SOURCES and "_pb2" not in p.name]
+    known_lab = known.get(lab)
+    if known_lab.folder:  # a teacher's lab
+        task = known_lab.folder / "TASK.md"
+        solution = known_lab.folder / "solution"
+        copies = {}
+    else:
+        task = TASKS / f"lab{label(lab)}.md"
+        solution = plain_folder(lab)
+        copies = _COPIES.get(label(lab), {})
+    files = {"TASK.md": with_checks(read_text(task), known_lab.rubric())}
     secrets: dict[str, set[str]] = {}  # the lines that only the gaps have, by file
-    for path in [solution / file for file in own.recipe.files] if own.recipe else usual:
-        source, file = read_text(path), path.relative_to(solution).as_posix()
-        if not own.folder and file in _COPIES.get(label(lab), ()):
-            todo = "copy your {1} of lab {0} over this file.".format(*_COPIES[label(lab)][file])
+    for path in _sources(known_lab, solution):
+        source = read_text(path)
+        file = path.relative_to(solution).as_posix()
+        if file in copies:
+            earlier_lab, earlier_file = copies[file]
+            todo = f"copy your {earlier_file} of lab {earlier_lab} over this file."
             source = re.sub(r"# Milestone \d: .*", f"# Milestone 1: {todo}", source)
         with located(str(path)):
             files.setdefault(file, gaps.solved(source, milestone, file))
-            whole, bare = gaps.solved(source, name=file), gaps.solved(source, 0, file)
+            whole = gaps.solved(source, name=file)
+            bare = gaps.solved(source, 0, file)
         if whole != bare:
             secrets[file] = _code_lines(whole) - _code_lines(bare)
-    if own.recipe:
-        _refuse_copies({n: files[n] for n in own.recipe.files if n not in secrets}, secrets)
-    files |= {name: verbatim(path) for name, path in own.given_with_libraries.items()}
+    if known_lab.recipe:
+        unmarked = {name: files[name] for name in known_lab.recipe.files if name not in secrets}
+        _refuse_copies(unmarked, secrets)
+    files |= {name: verbatim(path) for name, path in known_lab.given_with_libraries.items()}
     if (solution / LIBRARIES).is_dir() and not any(map(is_library, files)):
         _warn_of_libraries(solution)
-    if absent := [script for script in own.scripts.values() if script not in files]:
+    absent = [script for script in known_lab.scripts.values() if script not in files]
+    if absent:
         raise Unusable(f"the lab's program {absent[0]} is neither in {solution} nor in given/")
     if not secrets:
         raise Unusable(f"{solution} has no `# Milestone 1: ...` gap: students would get all of it")
     return files
+
+
+def _sources(lab: known.KnownLab, solution: Path) -> list[Path]:
+    """Return the files of a solution from which the starter is made."""
+    if lab.recipe:
+        return [solution / file for file in lab.recipe.files]
+    paths = work_files(solution)
+    return [path for path in paths if path.suffix in SOURCES and "_pb2" not in path.name]
 
 
 @functools.cache  # `labs author check` makes a starter for each milestone.
@@ -64,7 +82,8 @@ def _warn_of_libraries(solution: Path) -> None:
 
 def _code_lines(text: str) -> set[str]:
     """Return the lines of a text that are too long to be the same by chance, without blanks."""
-    return {bare for line in text.splitlines() if len(bare := "".join(line.split())) > 9}
+    lines = ("".join(line.split()) for line in text.splitlines())
+    return {line for line in lines if len(line) > 9}
 
 
 def _refuse_copies(unmarked: Files, secrets: dict[str, set[str]]) -> None:
@@ -87,10 +106,16 @@ def with_checks(task: str, tests: list[Test], none: str = "none") -> str:
         cells = [" Checks that turn green ", "---"]
         for row in rows[2:]:
             due = [test for test in tests if str(test.milestone) == row.split("|")[1].strip()]
-            cells.append(f" {', '.join(f'`{test.test}`' for test in due) or none} ")
+            names = ", ".join(f"`{test.test}`" for test in due)
+            cells.append(f" {names or none} ")
         return "".join(f"{row}|{cell}|\n" for row, cell in zip(rows, cells, strict=True))
 
     return _MILESTONES.sub(filled, task)
+
+
+def _quoted(word: str) -> str:
+    """Return a word of a command line, in quotes if it has a blank."""
+    return f'"{word}"' if " " in word else word
 
 
 def main(argv: list[str] | None = None) -> int:
@@ -107,8 +132,8 @@ def main(argv: list[str] | None = None) -> int:
     for name in abridged(files):
         path = args.folder / name
         print(f"wrote {path}" if name in written else f"kept  {path}, which was already there")
-    words = str(known.get(args.lab).folder or label(args.lab)), str(args.folder)
-    lab, folder = (f'"{word}"' if " " in word else word for word in words)
+    lab = _quoted(str(known.get(args.lab).folder or label(args.lab)))
+    folder = _quoted(str(args.folder))
     if copies := _COPIES.get(label(args.lab)):
         print("\nThis lab builds on your own work. Replace the starter's files with copies of it:")
         for name, (earlier, source) in copies.items():

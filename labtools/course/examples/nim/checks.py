@@ -19,8 +19,10 @@ def start(scene: Scene, stones: int) -> tuple[GrpcServer, int]:
 @check(points=20, requirement="R1", milestone=1)
 def games_start(scene: Scene) -> None:
     """Start returns a new game in which player 1 has the turn."""
-    server, stones = scene.serve_grpc("server"), scene.random.randint(5, 99)
-    first, second = (server.call("Start", stones=stones) for _ in range(2))
+    server = scene.serve_grpc("server")
+    stones = scene.random.randint(5, 99)
+    first = server.call("Start", stones=stones)
+    second = server.call("Start", stones=stones)
     expect(first.stones, stones, "the number of stones")
     expect(first.turn, 1, "the turn")
     require(first.id != second.id, "a new id for each game", f"{first.id} twice")

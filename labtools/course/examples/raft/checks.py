@@ -2,8 +2,11 @@
 
 from labtools.author import Cluster, Lab, Scene, Variation, check, require, setting_up, wait
 
-ELECTION_TIMEOUT, HEARTBEAT = (2, 4), 0.5  # s, as in solution/node.py and TASK.md
-CONFIG, LINE = "nodes.conf", "{id} {host} {port}"
+# These two are as in solution/node.py and TASK.md.
+ELECTION_TIMEOUT = (2, 4)  # s
+HEARTBEAT = 0.5  # s
+CONFIG = "nodes.conf"
+LINE = "{id} {host} {port}"
 
 lab = Lab(
     "raft",
@@ -43,14 +46,16 @@ def await_leader(nodes: Cluster, ids: list[int], expected: str) -> int:
 
     # A split vote costs two timeouts, and may happen twice.
     have_agreed = wait(agree, timeout=6 * ELECTION_TIMEOUT[1], every=HEARTBEAT)
-    require(have_agreed, expected, ", ".join(f"server {i} names {named[i]}" for i in ids))
+    seen = ", ".join(f"server {i} names {named[i]}" for i in ids)
+    require(have_agreed, expected, seen)
     return named[ids[0]]
 
 
 @check(points=10, requirement="R8", milestone=4)
 def all_agree_after_a_partition(scene: Scene) -> None:
     """A leader that is cut off is replaced, and all agree once the network heals."""
-    nodes, everyone = Cluster(scene, "server", 3, config=CONFIG, config_line=LINE), [0, 1, 2]
+    nodes = Cluster(scene, "server", 3, config=CONFIG, config_line=LINE)
+    everyone = [0, 1, 2]
     with setting_up():
         old = await_leader(nodes, everyone, "all three name one leader")
     scene.network.isolate(f"server {old}")

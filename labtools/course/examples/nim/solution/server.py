@@ -28,7 +28,8 @@ class Nim(nim_pb2_grpc.NimServicer):
         game = self.games[request.game]
         game.stones -= request.count
         if game.stones == 0:
-            game.turn, game.winner = 0, request.player
+            game.turn = 0
+            game.winner = request.player
         else:
             game.turn = 3 - request.player
         return game

@@ -20,16 +20,21 @@ import raft_pb2 as pb
 import raft_pb2_grpc as rpc
 from grpc import ServicerContext as Context
 
-ELECTION_TIMEOUT, HEARTBEAT = (2, 4), 0.5  # s
+ELECTION_TIMEOUT = (2, 4)  # s
+HEARTBEAT = 0.5  # s
 CALL_TIMEOUT = 1  # s
-# By default gRPC waits up to two minutes before it tries a peer again that was down.
-OPTIONS = [("grpc.initial_reconnect_backoff_ms", 100), ("grpc.max_reconnect_backoff_ms", 100)]
-OPTIONS += [("grpc.so_reuseport", 0)]  # By default a second server would share the port.
+OPTIONS = [
+    # By default gRPC waits up to two minutes before it tries a peer again that was down.
+    ("grpc.initial_reconnect_backoff_ms", 100),
+    ("grpc.max_reconnect_backoff_ms", 100),
+    ("grpc.so_reuseport", 0),  # By default a second server would share the port.
+]
 
 
 class Node(rpc.RaftNodeServicer):
     def __init__(self, my_id: int, addresses: dict[int, str]) -> None:
-        self.id, self.majority = my_id, len(addresses) // 2 + 1
+        self.id = my_id
+        self.majority = len(addresses) // 2 + 1
         self.peers = {
             peer: rpc.RaftNodeStub(grpc.insecure_channel(address, OPTIONS))
             for peer, address in addresses.items()
@@ -42,7 +47,10 @@ class Node(rpc.RaftNodeServicer):
         self.leader_id: int | None = None  # of this term
         self.votes: set[int] = set()  # A set, so that a repeated reply counts once.
         self.timeout = random.uniform(*ELECTION_TIMEOUT)
-        self.deadline = self.next_heartbeat = self.suspended_until = 0.0  # by time.monotonic()
+        # Points in time, by time.monotonic():
+        self.deadline = 0.0
+        self.next_heartbeat = 0.0
+        self.suspended_until = 0.0
 
     def RequestVote(self, request: pb.RequestVoteArgs, context: Context) -> pb.RequestVoteResponse:
         with self.lock:
@@ -66,7 +74,8 @@ class Node(rpc.RaftNodeServicer):
             self.observe(request.leader_term)
             is_accepted = request.leader_term == self.term
             if is_accepted:
-                self.state, self.leader_id = "follower", request.leader_id
+                self.state = "follower"
+                self.leader_id = request.leader_id
                 self.reset_timer()
             return pb.AppendEntriesResponse(term=self.term, heartbeat_result=is_accepted)
             # End.
@@ -103,13 +112,19 @@ class Node(rpc.RaftNodeServicer):
         if term > self.term:
             if self.state != "follower":
                 self.reset_timer()
-            self.state, self.term, self.voted_for, self.leader_id = "follower", term, None, None
+            self.state = "follower"
+            self.term = term
+            self.voted_for = None
+            self.leader_id = None
         # End.
 
     def start_election(self) -> None:
         # Milestone 2: stand in the next term, self.count_vote your own, and ask each peer (R5).
-        self.state, self.term = "candidate", self.term + 1
-        self.voted_for, self.leader_id, self.votes = self.id, None, set()
+        self.state = "candidate"
+        self.term += 1
+        self.voted_for = self.id
+        self.leader_id = None
+        self.votes = set()
         self.reset_timer()
         self.count_vote(self.id, True)
         for peer in self.peers:
@@ -121,7 +136,9 @@ class Node(rpc.RaftNodeServicer):
         if is_granted and self.state == "candidate":
             self.votes.add(voter)
             if len(self.votes) >= self.majority:
-                self.state, self.leader_id, self.next_heartbeat = "leader", self.id, 0.0
+                self.state = "leader"
+                self.leader_id = self.id
+                self.next_heartbeat = 0.0
         # End. Starter: pass
 
     def request_vote(self, peer: int) -> None:
@@ -166,7 +183,8 @@ class Node(rpc.RaftNodeServicer):
             if self.state == "follower":
                 self.start_election()
             else:  # With their old timeouts, two candidates could split the vote for ever.
-                self.state, self.timeout = "follower", random.uniform(*ELECTION_TIMEOUT)
+                self.state = "follower"
+                self.timeout = random.uniform(*ELECTION_TIMEOUT)
                 self.reset_timer()
             # End. Starter: pass
 
@@ -175,8 +193,11 @@ def main() -> None:
     logging.basicConfig()  # Without this, gRPC hides the exceptions of handlers.
     os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # This turns off the log of gRPC's C core.
     lines = Path("nodes.conf").read_text("utf-8-sig", "replace").splitlines()
-    rows = [words for line in lines if (words := line.partition("#")[0].split())]
-    addresses = {int(i): f"{host}:{port}" for i, host, port in rows}
+    addresses = {}
+    for line in lines:
+        if words := line.partition("#")[0].split():
+            node_id, host, port = words
+            addresses[int(node_id)] = f"{host}:{port}"
     node = Node(int(sys.argv[1]), addresses)
     server = grpc.server(ThreadPoolExecutor(16), options=OPTIONS)
     rpc.add_RaftNodeServicer_to_server(node, server)
