@@ -32,18 +32,23 @@ def pytest_addoption(parser):
 
 @pytest.hookimpl(tryfirst=True)  # before xdist reads its options; each worker calls this too
 def pytest_cmdline_main(config):
-    option, here = config.option, config.invocation_params.dir
-    config.args = [path for each in config.args for path in tests_for(here / each) or [each]]
+    option = config.option
+    here = config.invocation_params.dir
+    arguments = []
+    for argument in config.args:
+        arguments += tests_for(here / argument) or [argument]
+    config.args = arguments
     if option.labs:
         config.args = own_labs(option.labs, config.args)
-    paths = {(here / each).resolve() for each in config.args}
+    paths = {(here / argument).resolve() for argument in config.args}
     by_name = option.keyword or config.getoption("lf", None)
     if paths <= {ROOT, ROOT / "tests"} and not (by_name or option.markexpr):
         option.markexpr = "not slow"
     # Workers start before any test is collected, so only the command line can tell how many come.
     files = sum(map(os.path.isfile, paths))
     is_large = any(map(os.path.isdir, paths)) or files >= MANY_FILES
-    if may_add_workers(config) and not by_name and (is_large or option.labs and len(paths) > 1):
+    grades_several_labs = option.labs and len(paths) > 1
+    if may_add_workers(config) and not by_name and (is_large or grades_several_labs):
         option.numprocesses = WORKERS
     if config.getoption("numprocesses", None) and option.dist == "no":
         option.dist = "worksteal"
@@ -62,7 +67,11 @@ def own_labs(folder: str, paths: list[str]) -> list[str]:
     """Return the tests that grade a user's labs; `--labs=DIR tests/lab03` means lab 3 alone."""
     if not any(Path(folder, lab).is_dir() for lab in LABS):
         raise pytest.UsageError(f"--labs: {folder} has none of {', '.join(LABS)}")
-    chosen = [lab for lab in LABS if any(lab[:5] in path for path in paths)] or LABS
+
+    def is_named(lab: str) -> bool:
+        return any(lab[:5] in path for path in paths)
+
+    chosen = [lab for lab in LABS if is_named(lab)] or LABS
     return [f"{ROOT}/tests/own_labs.py::test_the_lab_gets_all_points[{lab}]" for lab in chosen]
 
 

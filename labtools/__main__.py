@@ -33,7 +33,9 @@ COMMANDS = {
 
 def main(argv: list[str] | None = None) -> int:
     system.use_utf8()
-    name, *arguments = (sys.argv[1:] if argv is None else argv) or ["--help"]
+    if argv is None:
+        argv = sys.argv[1:]
+    name, *arguments = argv or ["--help"]
     # The copy of this package in a kit lacks the commands that need the solutions.
     commands = {key: entry for key, entry in COMMANDS.items() if importlib.util.find_spec(entry[0])}
     if "demo" not in commands:
@@ -53,7 +55,9 @@ def main(argv: list[str] | None = None) -> int:
         tool = importlib.import_module(module)
     except ModuleNotFoundError as error:
         return refuse(f"{error}: run `python3 -m pip install -r requirements.txt`")
-    return tool.main([name, *arguments] if module == LAUNCHER else arguments)
+    if module == LAUNCHER:  # It has several commands, so it needs the name too.
+        return tool.main([name, *arguments])
+    return tool.main(arguments)
 
 
 def refuse(reason: str) -> int:

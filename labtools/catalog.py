@@ -39,7 +39,8 @@ def slug(lab: LabId) -> str:
 
 def full_folder(lab: LabId) -> Path:
     """Return the folder of one of our labs, by its number or label; 6b and 6c have that of 6."""
-    return ROOT / LABS[int(label(lab)[0]) - 1]
+    number = int(label(lab)[0])
+    return ROOT / LABS[number - 1]
 
 
 def plain_folder(lab: LabId) -> Path:

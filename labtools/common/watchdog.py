@@ -44,9 +44,10 @@ def main() -> None:
             watched.append(psutil.Process(int(line)))
     for process in filter(psutil.Process.is_running, watched):
         with contextlib.suppress(psutil.Error):
-            for each in [process, *process.children(recursive=True)]:
+            family = [process, *process.children(recursive=True)]
+            for member in family:
                 with contextlib.suppress(psutil.Error):
-                    each.kill()
+                    member.kill()
 
 
 if __name__ == "__main__":
