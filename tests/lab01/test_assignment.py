@@ -87,9 +87,8 @@ def test_clients_at_the_same_time_each_get_their_own_file(port, store):
             client.start(b"file%d" % k, 20)
         for seqno in range(1, 11):
             for k, client in enumerate(clients):
-                assert client.ask(b"d | %d | %d%d" % (seqno, k, seqno % 10)) == b"a | %d" % (
-                    seqno + 1
-                )
+                ack = client.ask(b"d | %d | %d%d" % (seqno, k, seqno % 10))
+                assert ack == b"a | %d" % (seqno + 1)
     for k in range(5):
         expected = b"".join(b"%d%d" % (k, seqno % 10) for seqno in range(1, 11))
         assert wait_until(lambda k=k: saved(store / f"file{k}")) == expected

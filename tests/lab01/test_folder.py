@@ -58,7 +58,8 @@ def opened(path):
 
 def test_an_upload_ends_in_the_folder_in_which_it_began(folder):
     create = opened(folder).create
-    saved, discarded = create("a", 0), create("b", 0)
+    saved = create("a", 0)
+    discarded = create("b", 0)
     moved = folder.rename(folder.with_name("moved"))
     folder.mkdir()
     create("c", 0).save()
@@ -68,7 +69,8 @@ def test_an_upload_ends_in_the_folder_in_which_it_began(folder):
 
 
 def test_a_link_to_the_folder_may_get_another_target(tmp_path, folder):
-    (link := tmp_path / "link").symlink_to(tmp_path)
+    link = tmp_path / "link"
+    link.symlink_to(tmp_path)
     create = opened(link).create
     link.unlink()
     link.symlink_to(folder)

@@ -11,7 +11,8 @@ import pytest
 from labtools.catalog import ROOT
 from tests.support.harness import load
 
-ACCESS, DEFAULT = "system.posix_acl_access", "system.posix_acl_default"
+ACCESS = "system.posix_acl_access"
+DEFAULT = "system.posix_acl_default"
 
 
 def mode_of(path):
@@ -19,7 +20,8 @@ def mode_of(path):
 
 
 def upload_to(path):
-    upload = load(ROOT / "lab01_udp/files.py").Folder(path.parent, print).create(path.name, 3)
+    folder = load(ROOT / "lab01_udp/files.py").Folder(path.parent, print)
+    upload = folder.create(path.name, 3)
     upload.write(b"new")
     return upload
 
@@ -44,7 +46,10 @@ def test_a_replaced_file_keeps_its_permissions_and_is_private_until_then(old, mo
 def test_a_file_that_goes_during_the_upload_still_gives_its_permissions(old, mode, is_moved):
     old.chmod(mode)
     upload = upload_to(old)
-    old.rename(old.with_name("moved")) if is_moved else old.unlink()
+    if is_moved:
+        old.rename(old.with_name("moved"))
+    else:
+        old.unlink()
     upload.save()
     assert (old.read_text(), mode_of(old)) == ("new", mode)
 

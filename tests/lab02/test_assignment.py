@@ -120,4 +120,8 @@ def test_the_main_thread_puts_a_connection_into_a_queue_and_a_worker_takes_it(sp
     server = spawn(SERVER, 0, env=patched(TRACE_QUEUE))
     ask(server.port())
     steps = "put by the main thread", "get by a worker"  # Either may be printed first.
-    wait_until(lambda: all(step in server.err for step in steps), "the put and the get")
+
+    def has_printed_both():
+        return all(step in server.err for step in steps)
+
+    wait_until(has_printed_both, "the put and the get")

@@ -13,9 +13,10 @@ def answer_of(peer, spawn):
     """Start a worker at the ports of a fake server, and return its answer to a line."""
 
     def answer(script, line):
-        (inputs, first), (outputs, second) = peer.bind(zmq.PUB), peer.bind(zmq.SUB)
+        inputs, inputs_port = peer.bind(zmq.PUB)
+        outputs, outputs_port = peer.bind(zmq.SUB)
         outputs.subscribe(b"")
-        spawn(script, first, second)
+        spawn(script, inputs_port, outputs_port)
 
         def answered():  # A publisher drops a message until the subscription has arrived.
             inputs.send(line)
@@ -30,8 +31,9 @@ def answer_of(peer, spawn):
 
 
 def test_the_client_sends_a_typed_line_and_prints_the_message_that_comes_back(peer, spawn):
-    (inputs, first), (outputs, second) = peer.bind(zmq.REP), peer.bind(zmq.XPUB)
-    client = spawn(CLIENT, first, second)
+    inputs, inputs_port = peer.bind(zmq.REP)
+    outputs, outputs_port = peer.bind(zmq.XPUB)
+    client = spawn(CLIENT, inputs_port, outputs_port)
     assert outputs.poll(20_000), "no subscription on client_outputs"
     client.send("any line")
     assert inputs.poll(20_000) and inputs.recv() == b"any line"
@@ -105,7 +107,8 @@ def test_a_command_from_the_terminal_is_answered(shared_pipeline):
 
 
 def test_two_clients_work_at_the_same_time(shared_pipeline):
-    first, second = shared_pipeline.client(), shared_pipeline.client()
+    first = shared_pipeline.client()
+    second = shared_pipeline.client()
     first.send("isprime 101")
     first.expect("^101 is prime$")
     second.send("gcd 100 75")

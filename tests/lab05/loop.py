@@ -8,14 +8,16 @@ import threading
 from labtools.catalog import ROOT
 from tests.support.harness import load
 
-runtime, wire = (load(ROOT / f"lab05_chord/{name}.py") for name in ("runtime", "wire"))
+runtime = load(ROOT / "lab05_chord/runtime.py")
+wire = load(ROOT / "lab05_chord/wire.py")
 
 
 class Loop:
     """A context with a `host`; at its end all servers and channels are closed."""
 
     def __enter__(self):
-        self.host, self.servers = runtime.AsyncioHost(), []
+        self.host = runtime.AsyncioHost()
+        self.servers = []
         self.loop = asyncio.new_event_loop()
         self.thread = threading.Thread(target=self.loop.run_forever, daemon=True)
         self.thread.start()
@@ -57,7 +59,8 @@ class Loop:
 def serving(servicer, kind, server=None, port=0):
     """Run a servicer of ours as a node or a registry; yield its port."""
     server = server or wire.new_server()
-    getattr(wire.services, f"add_{kind}ServiceServicer_to_server")(servicer, server)
+    add_servicer = getattr(wire.services, f"add_{kind}ServiceServicer_to_server")
+    add_servicer(servicer, server)
     port = server.add_insecure_port(f"127.0.0.1:{port}")
     server.start()
     try:

@@ -8,7 +8,9 @@ import pytest
 from lab05_chord.chord_client import _batches as batches
 from tests.lab05.loop import wire
 
-grpc, protobuf, services = wire.grpc, wire.protobuf, wire.services
+grpc = wire.grpc
+protobuf = wire.protobuf
+services = wire.services
 Code = grpc.StatusCode
 
 
@@ -16,11 +18,15 @@ class Node(services.NodeServiceServicer):
     """Answers `get` with the key; a few keys have a meaning."""
 
     def __init__(self):
-        self.alone, self.streamed, self.go = [], [], asyncio.Event()
+        self.alone = []
+        self.streamed = []
+        self.go = asyncio.Event()
 
     async def get(self, request, context):
-        is_streamed = isinstance(context, batches._Answering)
-        (self.streamed if is_streamed else self.alone).append(request.key)
+        if isinstance(context, batches._Answering):
+            self.streamed.append(request.key)
+        else:
+            self.alone.append(request.key)
         if request.key == "wait":
             await self.go.wait()
         if request.key == "refuse":
@@ -33,7 +39,8 @@ class Node(services.NodeServiceServicer):
 @contextlib.asynccontextmanager
 async def serving(has_stream=True):
     """Yield a Node that also has the caller's side: `stream`, and `ask(key)`."""
-    node, server = Node(), grpc.aio.server()
+    node = Node()
+    server = grpc.aio.server()
     services.add_NodeServiceServicer_to_server(node, server)
     if has_stream is True:
         batches.serve_batches(server, node, protobuf.DESCRIPTOR, paced=["get"])
@@ -42,13 +49,19 @@ async def serving(has_stream=True):
     port = server.add_insecure_port("127.0.0.1:0")
     await server.start()
     async with grpc.aio.insecure_channel(f"127.0.0.1:{port}", wire.CHANNEL_OPTIONS) as channel:
-        node.channel, node.server = channel, server
+        node.channel = channel
+        node.server = server
         node.stream = batches.Stream(channel, protobuf.DESCRIPTOR)
 
         async def ask(key, timeout=20):
-            request, get = protobuf.KeyRequest(key=key), services.NodeServiceStub(channel).get
-            alone = lambda size: get(request, timeout=timeout)  # noqa: E731
-            return (await node.stream.call("get", request, timeout, alone)).text
+            request = protobuf.KeyRequest(key=key)
+            get = services.NodeServiceStub(channel).get
+
+            def alone(size):
+                return get(request, timeout=timeout)
+
+            reply = await node.stream.call("get", request, timeout, alone)
+            return reply.text
 
         node.ask = ask
         try:

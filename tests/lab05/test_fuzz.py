@@ -10,8 +10,17 @@ from tests.support.fuzzing import given, st
 from tests.support.harness import load
 
 wire = load(ROOT / "lab05_chord/wire.py")
-RECEIVED = ["Registration", "Departure", "Heartbeat", "View"]
-RECEIVED += ["Operation", "DigestRequest", "FetchRequest", "Copies", "LeaseRequest"]
+RECEIVED = [
+    "Registration",
+    "Departure",
+    "Heartbeat",
+    "View",
+    "Operation",
+    "DigestRequest",
+    "FetchRequest",
+    "Copies",
+    "LeaseRequest",
+]
 LARGEST = 2**63 - 1
 
 
@@ -69,7 +78,8 @@ def test_the_client_splits_any_line_into_a_key_and_a_text(line):
     key, rest = split_key(line)
     assert key in line and rest in line
     if line.strip() and not any(quote in line for quote in "\"“”„«»'‘’‚`"):
-        assert line.strip().split(None, 1) == [key, *[rest] * bool(rest)]
+        expected = [key, rest] if rest else [key]
+        assert line.strip().split(None, 1) == expected
 
 
 @given(st.text(alphabet="0123456789:[]x.- ٣²", max_size=12))

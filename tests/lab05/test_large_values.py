@@ -32,7 +32,8 @@ def operation(kind, text=""):
 )
 def test_a_value_whose_copy_has_timed_out_is_written_anew_in_a_few_attempts(rate, text):
     link = Link(rate)
-    owner, replica = link.near, link.far
+    owner = link.near
+    replica = link.far
     owner.place.serves = lambda key: True  # no heartbeat renews its lease here
     owner.store.put(messages.Record("", 1, text))  # this key is the owner's
     assert not asyncio.run(owner.replication._write("", text))
@@ -55,10 +56,12 @@ def test_a_small_copy_keeps_its_short_timeout_however_often_it_fails(node):
 
 
 def test_a_long_text_is_sent_again_only_when_all_replicas_answer(node):
-    dead, copies = {"host:24"}, []
+    dead = {"host:24"}
+    copies = []
 
     async def call(address, method, request, timeout):
-        copies.extend([address] * (method == "replicate"))
+        if method == "replicate":
+            copies.append(address)
         if address in dead:
             raise messages.Refused
         return messages.Ack(True)
@@ -66,15 +69,19 @@ def test_a_long_text_is_sent_again_only_when_all_replicas_answer(node):
     def save():
         return asyncio.run(node.replication.execute(operation(messages.Kind.SAVE, LARGE))).success
 
-    node.host.call, node.host.limit = call, NOW + 60
-    assert not (save() or save()) and copies == ["host:24", "host:31"]
+    node.host.call = call
+    node.host.limit = NOW + 60
+    assert not save()
+    assert not save()
+    assert copies == ["host:24", "host:31"]
     dead.clear()
     assert save()
 
 
 @pytest.mark.parametrize("serves", [False, True])
 def test_a_long_text_goes_only_to_the_node_that_serves_its_key(serves):
-    node, asked = node_in(view_of([2, 16, 24, 31]), 24), []  # its way to 16 leads over 2
+    node = node_in(view_of([2, 16, 24, 31]), 24)  # its way to 16 leads over 2
+    asked = []
     done = messages.Outcome(messages.Status.DONE, True, chord.Node(16, "host:16"))
 
     def route(address):
@@ -89,7 +96,8 @@ def test_a_long_text_goes_only_to_the_node_that_serves_its_key(serves):
 
 
 class Replica(wire.services.NodeServiceServicer):
-    replicate = install = runtime.handler(lambda self, request: messages.Ack(True))
+    replicate = runtime.handler(lambda self, request: messages.Ack(True))
+    install = replicate
 
 
 COPIES = messages.Copies(1, 1, (messages.Record(KEY, 1, LARGE),))
@@ -129,7 +137,8 @@ class Flaky(Replica):
     """A node whose small calls fail twice, as behind a full queue, before it ends a large one."""
 
     def __init__(self):
-        self.probes, self.probed = 0, asyncio.Event()
+        self.probes = 0
+        self.probed = asyncio.Event()
 
     async def probe(self, context):
         self.probes += 1
@@ -158,9 +167,8 @@ def test_a_large_call_of_a_client_outlasts_probes_that_fail(loop, monkeypatch):
     monkeypatch.setattr(large_replies, "_PROBE_INTERVAL", 0.01)
     with wire.grpc.insecure_channel(f"127.0.0.1:{loop.serve(Flaky())}") as channel:
         method = wire.services.NodeServiceStub(channel).replicate
-        assert large_replies.call_while_answering(
-            method, wire.protobuf.Copies(), 10, channel
-        ).accepted
+        reply = large_replies.call_while_answering(method, wire.protobuf.Copies(), 10, channel)
+        assert reply.accepted
 
 
 class Owner(Replica):
@@ -216,12 +224,14 @@ def test_the_client_gives_up_a_get_on_connections_that_a_tunnel_has_forgotten(sp
 def test_a_large_save_through_another_node_succeeds_with_all_behind_slow_links(spawn, rpc):
     ring = Ring(spawn, 0)
     with contextlib.ExitStack() as relays:
-        for port in (free_port() for _ in range(3)):  # 24, 26, 2
+        for _ in range(3):  # 24, 26, 2
+            port = free_port()
             relay = relays.enter_context(TcpRelay(port, rate=0.15 * MBIT))
             addresses = f"127.0.0.1:{port}", "--announce", f"127.0.0.1:{relay.port}"
-            ring.nodes.append(spawn("lab05_chord/Node.py", ring.address, *addresses))
-            ring.nodes[-1].expect("assigned")
-            ring.nodes[-1].port = relay.port
+            node = spawn("lab05_chord/Node.py", ring.address, *addresses)
+            ring.nodes.append(node)
+            node.expect("assigned")
+            node.port = relay.port
         wait_until(lambda: rpc.is_whole(ring), "all to be in sync")
         client = spawn("lab05_chord/Client.py")
         client.send(f"connect 127.0.0.1:{relay.port}")

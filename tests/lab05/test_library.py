@@ -2,7 +2,6 @@
 
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
-from functools import partial
 from types import SimpleNamespace
 
 import pytest
@@ -101,8 +100,12 @@ def test_a_client_with_a_stale_view_finds_the_owners_without_the_registry(spawn,
         ring.nodes[0].interrupt()
         assert ring.nodes[0].wait() == 0
         wait_until(lambda: rpc.is_whole(ring), "the ring to be whole")
-        asks = [partial(rpc.node(it).inspect, rpc.Inspection(), 5) for it in ring.nodes[1:]]
-        wait_until(lambda: len({ask().epoch for ask in asks}) == 1, "all to have the last view")
+        stubs = [rpc.node(node) for node in ring.nodes[1:]]
+
+        def epochs():
+            return {stub.inspect(rpc.Inspection(), 5).epoch for stub in stubs}
+
+        wait_until(lambda: len(epochs()) == 1, "all to have the last view")
         ring.registry.kill()
         assert [client.get(key) for key in KEYS] == KEYS
 
@@ -124,7 +127,9 @@ def test_with_pipeline_the_client_prints_what_it_prints_without(spawn, release):
     for n in range(50):
         key = f"k{n % 7}"
         lines += [f"save {key} {n}", f"save {key} again", f"get {key}", f"remove {key}"]
-        lines += [f"find {key}", *(["save", "keys", "", "nonsense"] if n % 20 == 0 else [])]
+        lines.append(f"find {key}")
+        if n % 20 == 0:
+            lines += ["save", "keys", "", "nonsense"]
     lines += ["save last x", "remove last", "quit", "save never x"]
     assert typed(spawn, ring.nodes[0], lines, "--pipeline") == typed(spawn, ring.nodes[0], lines)
 
@@ -149,7 +154,8 @@ def test_readers_that_give_up_early_leave_a_stopped_owner(spawn, rpc):
 @pytest.fixture
 def relayed(spawn):
     """The registry's address, and the link of 2 Mbit/s by which clients reach the only node."""
-    ring, port = Ring(spawn, 0), free_port()
+    ring = Ring(spawn, 0)
+    port = free_port()
     with TcpRelay(port, rate=250_000) as relay:
         addresses = ring.address, f"127.0.0.1:{port}", f"--announce=127.0.0.1:{relay.port}"
         spawn("lab05_chord/Node.py", *addresses).expect("assigned")
@@ -159,7 +165,8 @@ def relayed(spawn):
 @pytest.mark.slow
 @pytest.mark.parametrize("count, size", [(250, 7000), (60, 30_000), (6, 300_000)])
 def test_operations_that_queue_on_a_slow_link_do_not_time_out(relayed, count, size):
-    keys, text = [f"{n}" for n in range(count)], "x" * size
+    keys = [f"{n}" for n in range(count)]
+    text = "x" * size
 
     async def scene():
         async with chord_client.AsyncClient(relayed[0], timeout=4) as ring:
@@ -172,7 +179,8 @@ def test_operations_that_queue_on_a_slow_link_do_not_time_out(relayed, count, si
 @pytest.mark.slow
 def test_a_retry_after_110_other_clients_has_an_unknown_outcome(relayed, rpc):
     registry, relay = relayed
-    node, key = rpc.node(SimpleNamespace(port=relay.server[1])), rpc.KeyRequest(key="key")
+    node = rpc.node(SimpleNamespace(port=relay.server[1]))
+    key = rpc.KeyRequest(key="key")
     with chord_client.Client(registry, timeout=30) as ring, ThreadPoolExecutor() as pool:
         assert ring.save("key", "old")
         relay.deafen()
@@ -180,7 +188,8 @@ def test_a_retry_after_110_other_clients_has_an_unknown_outcome(relayed, rpc):
         wait_until(lambda: not node.find(key, 5).success, "the first attempt to arrive")
         save = rpc.Operation(kind=2, key="key", text="new", ring=ring._client._ring.view.ring)
         for process in range(1, 111):
-            save.request_id.process, save.request_id.counter = process, 1
+            save.request_id.process = process
+            save.request_id.counter = 1
             node.route(save, 5)
         relay.cut()
         relay.release()
@@ -193,7 +202,8 @@ def test_a_retry_after_110_other_clients_has_an_unknown_outcome(relayed, rpc):
 @pytest.mark.slow
 def test_clients_wait_for_a_node_that_has_too_many_operations(spawn):
     ring = Ring(spawn, 2)
-    clients = [spawn("lab05_chord/Client.py", *flag) for flag in [["--pipeline"]] * 12 + [[]]]
+    clients = [spawn("lab05_chord/Client.py", "--pipeline") for _ in range(12)]
+    clients.append(spawn("lab05_chord/Client.py"))
     for client in clients:
         client.send(f"connect 127.0.0.1:{ring.nodes[0].port}")
         client.expect("Connected to Node")

@@ -15,7 +15,8 @@ from tests.lab05.test_batches import until, with_node
 from tests.support.harness import load
 
 admission = load(ROOT / "lab05_chord/admission.py")
-SAVE, FIND = messages.Kind.SAVE, messages.Kind.FIND
+SAVE = messages.Kind.SAVE
+FIND = messages.Kind.FIND
 DONE = messages.Outcome(node=chord.Node(16, "host:16"))
 BUSY = messages.Outcome(messages.Status.RETRY, untouched=True, busy=True)
 FAILED = BUSY._replace(busy=False)
@@ -47,7 +48,8 @@ def test_an_operation_that_is_cancelled_as_it_gets_its_turn_passes_it_on():
     async def scene():
         window = Window(1)
         await window.enter(0)
-        last, first = (asyncio.create_task(window.enter(rank)) for rank in (2, 1))
+        last = asyncio.create_task(window.enter(2))
+        first = asyncio.create_task(window.enter(1))
         await settle()
         window.leave()
         first.cancel()
@@ -61,7 +63,9 @@ class Gate:
     """A node's admission with a clock that is set by hand. Its operations wait for `outcome`."""
 
     def __init__(self, address=""):
-        host, self.time, self.begun = runtime.AsyncioHost(), 0.0, 0
+        host = runtime.AsyncioHost()
+        self.time = 0.0
+        self.begun = 0
         host.now = lambda: self.time
         self.node = serving_node()
         self.admission = admission.Admission(host, self.node, address)
@@ -161,7 +165,8 @@ def test_many_failures_cause_one_heartbeat_at_a_time(node):
 
 def test_a_call_on_the_stream_does_not_time_out_while_the_peer_answers_others():
     async def test(peer):
-        peer.calls, peer.heard = 1, math.inf
+        peer.calls = 1
+        peer.heard = math.inf
         asyncio.get_running_loop().call_later(0.05, peer.go.set)
         request = wire.protobuf.KeyRequest(key="wait")
         assert (await runtime._call_small(peer, "get", None, request, 0.001)).text == "wait"
@@ -193,7 +198,8 @@ def test_no_piped_save_fails_at_a_slow_ring(spawn, slow_ring):
     for number, client in enumerate(clients):
         client.write("".join(f"save {number}.{n} x\n" for n in range(64)))
         client.close_stdin()
-    assert [(it.wait(120), it.out.count("True, ")) for it in clients] == [(0, 64)] * 16
+    for client in clients:
+        assert (client.wait(120), client.out.count("True, ")) == (0, 64)
 
 
 @pytest.mark.slow

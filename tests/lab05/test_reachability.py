@@ -89,7 +89,12 @@ def test_a_newcomer_is_refused_without_waiting_for_its_turn(registry, nodes):
 def test_a_link_that_comes_back_in_time_keeps_no_node_out(registry, nodes):
     nodes.replies[NEWCOMER, "far:1"] = messages.Ack(False)
     mended = registry.host.time + 5
-    registry.tick = lambda: registry.host.time > mended and nodes.replies.clear()
+
+    def tick():
+        if registry.host.time > mended:
+            nodes.replies.clear()
+
+    registry.tick = tick
     assert register(registry, nodes, prepare=True).id >= 0
 
 
@@ -122,7 +127,8 @@ def refusal(node):
 
 
 def test_a_ring_on_loopback_refuses_nodes_of_another_machine_and_keeps_serving(spawn, network):
-    ring, there = Distributed(spawn, network, 0), network.host()
+    ring = Distributed(spawn, network, 0)
+    there = network.host()
     (here,) = ring.hosts
     for port in (5001, 5002):
         node = ring.start(here, "Node.py", ring.registry_address, f"127.0.0.1:{port}")
@@ -155,7 +161,8 @@ def test_a_ring_on_several_machines_refuses_a_node_on_loopback(spawn, network):
 @pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("nft"), reason="needs nftables")
 def test_a_node_is_refused_while_a_firewall_drops_its_packets_to_one_member(spawn, network):
-    ring, there = Distributed(spawn, network, 3), network.host()
+    ring = Distributed(spawn, network, 3)
+    there = network.host()
     hidden = ring.nodes[1]
     rule = f"ip saddr {there.address} ip daddr {hidden.host.address} drop;"
     chain = f"chain cut {{ type filter hook forward priority 0; {rule} }}"

@@ -11,23 +11,23 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
-def of(spawn):
-    """`of(release)` starts scripts as `spawn` does."""
+def spawn_of(spawn):
+    """`spawn_of(release)` starts the scripts of a release, as `spawn` does today's."""
 
-    def of(release):
+    def spawn_of(release):
         root = ROOT if release == "today" else unpacked(release)
         return lambda script, *arguments: spawn(root / script, *arguments)
 
-    return of
+    return spawn_of
 
 
 @pytest.mark.parametrize("release", ["cab5e79", *since("1.4.0")])
 @pytest.mark.parametrize("way", ["upgrade", "rollback"])
-def test_a_ring_changes_its_release_node_by_node_and_loses_nothing(of, rpc, way, release):
+def test_a_ring_changes_its_release_node_by_node_and_loses_nothing(spawn_of, rpc, way, release):
     first, second = (release, "today") if way == "upgrade" else ("today", release)
-    ring = Ring(of(first), 3)
+    ring = Ring(spawn_of(first), 3)
     keys = save_some(rpc, ring)
-    ring.spawn = of(second)
+    ring.spawn = spawn_of(second)
     with load(rpc, ring, clients=1):
         for _ in range(2):
             ring.join()
@@ -46,10 +46,12 @@ def test_a_ring_changes_its_release_node_by_node_and_loses_nothing(of, rpc, way,
     "ring_of, node_of, reason",
     [("today", "a784c89", "this Node.py is too old"), ("a784c89", "today", "the ring is too old")],
 )
-def test_a784c89_shares_no_ring_with_today_and_the_node_says_why(of, rpc, ring_of, node_of, reason):
-    ring = Ring(of(ring_of), 2)
+def test_a784c89_shares_no_ring_with_today_and_the_node_says_why(
+    spawn_of, rpc, ring_of, node_of, reason
+):
+    ring = Ring(spawn_of(ring_of), 2)
     keys = save_some(rpc, ring, 12)
-    ring.spawn = of(node_of)
+    ring.spawn = spawn_of(node_of)
     node = ring.start_node()
     assert node.wait() == 1 and reason in node.err and not node.out
     assert rpc.members(ring) == [24, 26]

@@ -17,7 +17,8 @@ from tests.lab05.parts import chord, messages, node_in, view_of
 from tests.lab05.ring import Ring
 from tests.support.harness import load
 
-codec, script = (load(ROOT / f"lab05_chord/{name}.py") for name in ("codec", "Node"))
+codec = load(ROOT / "lab05_chord/codec.py")
+script = load(ROOT / "lab05_chord/Node.py")
 
 
 @pytest.mark.parametrize("name", sorted(codec.layouts.keys() - {"Node", "View", "Records"}))
@@ -34,7 +35,8 @@ def test_a_message_without_a_class_gets_a_named_tuple(monkeypatch):
 
 def test_two_processes_draw_different_identities_from_one_seed():
     """Each registry has the same one."""
-    seed, drawn = random.getstate(), set()
+    seed = random.getstate()
+    drawn = set()
     for _ in range(2):
         random.setstate(seed)
         drawn.add(runtime.AsyncioHost().draw_identity())
@@ -66,7 +68,8 @@ class SlowMember:
     """Each of its rules waits for `go`, and then has a programming error."""
 
     def __init__(self):
-        self.begun, self.go = 0, asyncio.Event()
+        self.begun = 0
+        self.go = asyncio.Event()
         self.place = node_in(view_of([16]), 16).place
 
     async def operate(self, *arguments):
@@ -80,7 +83,8 @@ class SlowMember:
 @pytest.mark.parametrize("method", ["save", "remove", "route"])
 def test_a_write_runs_to_its_end_when_its_caller_gives_up(loop, rpc, caplog, method):
     member = SlowMember()
-    stub = rpc.node(SimpleNamespace(port=loop.serve(script.Servicer(loop.host, member))))
+    servicer = script.Servicer(loop.host, member)
+    stub = rpc.node(SimpleNamespace(port=loop.serve(servicer)))
     request = {
         "save": rpc.SaveRequest(key="k"),
         "remove": rpc.KeyRequest(key="k"),
@@ -163,4 +167,7 @@ def test_a_node_prints_the_traceback_of_a_programming_error(spawn, tmp_path, fil
     node = spawn(lab / "Node.py", Ring(spawn, 0).address, "127.0.0.1:0")
     node.expect_err("NameError: name 'misspelt' is not defined")
     assert f'{file}", line' in node.err
-    assert node.wait() == 1 if ends else node.running
+    if ends:
+        assert node.wait() == 1
+    else:
+        assert node.running

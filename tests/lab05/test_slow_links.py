@@ -15,7 +15,8 @@ from tests.support.harness import load
 from tests.support.relays import TcpRelay
 
 codec = load(ROOT / "lab05_chord/codec.py")
-SLOW, FAST = 12_500, 100_000_000  # bytes/s
+SLOW = 12_500  # bytes/s
+FAST = 100_000_000  # bytes/s
 VIEW = view_of([2, 16])
 
 
@@ -23,11 +24,14 @@ class Link:
     """Two nodes; a call from `near` to `far` takes the virtual time that its real bytes need."""
 
     def __init__(self, rate, obeys_size=True):
-        self.rate, self.obeys_size = rate, obeys_size
-        self.near, self.far = node_in(VIEW, 2), node_in(VIEW, 16)
+        self.rate = rate
+        self.obeys_size = obeys_size
+        self.near = node_in(VIEW, 2)
+        self.far = node_in(VIEW, 16)
         self.far.place.serve_nothing()  # so it takes copies of any key
         self.near.host.call = self.call
-        self.times, self.timeouts = [], 0
+        self.times = []
+        self.timeouts = 0
 
     async def call(self, address, method, request, timeout):
         assert self.timeouts < 50, "it makes no progress"
@@ -69,7 +73,8 @@ both_ways = pytest.mark.parametrize("move", [Link.give, Link.get])
 
 @both_ways
 def test_no_piece_of_small_records_holds_a_slow_link_for_long(move):
-    link, records = Link(SLOW), records_of([200] * 3000)
+    link = Link(SLOW)
+    records = records_of([200] * 3000)
     assert move(link, records) == records
     assert link.timeouts == 0 and max(link.times) < 0.5
     assert link.near.host.time < 1.3 * 600_000 / SLOW
@@ -77,24 +82,28 @@ def test_no_piece_of_small_records_holds_a_slow_link_for_long(move):
 
 @both_ways
 def test_the_pieces_on_a_fast_link_soon_have_their_full_size(move):
-    link, records = Link(FAST), records_of([1000] * 2000)
+    link = Link(FAST)
+    records = records_of([1000] * 2000)
     assert move(link, records) == records and len(link.times) <= 12
 
 
 @both_ways
 def test_a_large_record_among_small_ones_gets_the_time_that_it_needs(move):
-    link, records = Link(SLOW), records_of([10, 990_000, 10, 5_000_000, 10])
+    link = Link(SLOW)
+    records = records_of([10, 990_000, 10, 5_000_000, 10])
     assert move(link, records) == records
     assert link.near.host.time < 3 * 5_990_000 / SLOW
 
 
 def test_a_peer_that_knows_no_piece_size_gets_more_time():
-    link, records = Link(SLOW, obeys_size=False), records_of([20_000] * 100)
+    link = Link(SLOW, obeys_size=False)
+    records = records_of([20_000] * 100)
     assert link.get(records) == records
 
 
 def test_a_link_that_becomes_slow_costs_one_timeout():
-    link, records = Link(FAST), records_of([1000] * 2000)
+    link = Link(FAST)
+    records = records_of([1000] * 2000)
     link.give(records[:1000])
     link.rate = SLOW
     assert link.give(records) == records and link.timeouts == 1
@@ -107,17 +116,18 @@ def test_an_attempt_ends_soon_if_the_peer_hangs(move):
 
 
 def test_a_key_that_changes_often_is_listed_once_and_takes_no_more_room():
-    it = store.Store(1)
+    node_store = store.Store(1)
     for record in records_of([1] * 20):
-        it.put(record)
+        node_store.put(record)
     for version in range(2, 100):
-        it.put(messages.Record("key 0", version, "x"))
-        assert len(it.digest(0, 0, 0, 0).keys) == 20 and len(it._log) <= 25
+        node_store.put(messages.Record("key 0", version, "x"))
+        assert len(node_store.digest(0, 0, 0, 0).keys) == 20 and len(node_store._log) <= 25
 
 
 @pytest.mark.slow
 def test_a_real_node_hands_its_keys_over_at_100_kbit_per_second(spawn, rpc):
-    ring, port = Ring(spawn, 3), free_port()  # 24, 26, 2
+    ring = Ring(spawn, 3)  # 24, 26, 2
+    port = free_port()
     keys = [f"key {n}" for n in range(1000) if 16 < store.key_id(f"key {n}", 5) <= 24][:50]
     with TcpRelay(port, rate=SLOW) as relay:  # before node 16, which holds none of these keys
         addresses = f"127.0.0.1:{port}", "--announce", f"127.0.0.1:{relay.port}"

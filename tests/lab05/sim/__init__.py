@@ -14,7 +14,9 @@ processes.py has one process, ring.py a ring, faults.py what befalls it, scenari
 from labtools.catalog import ROOT
 from tests.support.harness import load
 
-chord, member, membership, messages, store, transfer = (
-    load(ROOT / f"lab05_chord/{name}.py")
-    for name in ("chord", "member", "membership", "messages", "store", "transfer")
-)
+chord = load(ROOT / "lab05_chord/chord.py")
+member = load(ROOT / "lab05_chord/member.py")
+membership = load(ROOT / "lab05_chord/membership.py")
+messages = load(ROOT / "lab05_chord/messages.py")
+store = load(ROOT / "lab05_chord/store.py")
+transfer = load(ROOT / "lab05_chord/transfer.py")

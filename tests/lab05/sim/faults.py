@@ -1,10 +1,13 @@
 """What befalls a ring, one thing at a time."""
 
+import functools
+
 from tests.lab05.sim import chord
 
 
 def join(ring):
-    if sum(p.alive for p in ring.started_nodes) < 2**ring.m:  # a node that comes back has a place
+    living = sum(process.alive for process in ring.started_nodes)
+    if living < 2**ring.m:  # a node that comes back has a place
         ring.start_node()
 
 
@@ -18,15 +21,17 @@ def leave_together(ring):
     """Ctrl-C at neighbours in one moment, down to a single node that stays."""
     nodes = sorted(ring.nodes(), key=lambda process: process.rules.place.id)
     if len(nodes) > 1:
-        first, count = ring.random.randrange(len(nodes)), ring.random.randint(1, len(nodes) - 1)
+        first = ring.random.randrange(len(nodes))
+        count = ring.random.randint(1, len(nodes) - 1)
         for process in (nodes + nodes)[first : first + count]:
             delay = ring.random.choice([0, 0.01, 0.1]) * ring.random.random()
-            ring.sim.after(delay, lambda it=process: ring.stop_node(it))
+            ring.sim.after(delay, functools.partial(ring.stop_node, process))
 
 
 def join_and_leave(ring):
     """Ctrl-C at a node in the moment in which another one joins."""
-    newcomer, nodes = ring.start_node(), ring.nodes()
+    newcomer = ring.start_node()
+    nodes = ring.nodes()
     until = ring.sim.now + 5
     while ring.sim.now < until and newcomer.rules.place.id < 0:
         ring.run(ring.sim.now + 0.002)
@@ -36,7 +41,8 @@ def join_and_leave(ring):
 
 def leave_and_crash(ring):
     """Kill -9 in the middle of leaving."""
-    if len(nodes := ring.nodes()) > 3:
+    nodes = ring.nodes()
+    if len(nodes) > 3:
         process = ring.random.choice(nodes)
         ring.stop_node(process)
         ring.run(ring.sim.now + ring.random.uniform(0, 0.1))
@@ -52,7 +58,8 @@ def nothing(ring):
 def crash_two(ring):
     """kill -9 one node or two, and give the ring time to heal."""
     if len(ring.nodes()) > 4:
-        for process in ring.random.sample(ring.nodes(paused=True), ring.random.randint(1, 2)):
+        count = ring.random.randint(1, 2)
+        for process in ring.random.sample(ring.nodes(paused=True), count):
             process.kill()
         ring.run(ring.sim.now + 8)
 
@@ -78,7 +85,8 @@ def cut(ring):
     """Lose what a process of the ring sends to the others, or what it is sent, or both."""
     processes = [ring.registry, *ring.nodes(paused=True)]
     if len(processes) > 4:
-        chosen, *others = ring.random.sample(processes, ring.random.choice([2, len(processes)]))
+        count = ring.random.choice([2, len(processes)])
+        chosen, *others = ring.random.sample(processes, count)
         pairs = [(chosen.address, other.address) for other in others]
         back = [pair[::-1] for pair in pairs]
         pairs = ring.random.choice([pairs, back, pairs + back])
@@ -102,7 +110,8 @@ def cut_off_registry(ring):
     first = ring.random.randrange(len(nodes))
     nodes = (nodes + nodes)[first : first + count]
     pairs = [(process.address, ring.registry.address) for process in nodes]
-    pairs += ring.random.choice([[], [pair[::-1] for pair in pairs]])
+    back = [pair[::-1] for pair in pairs]
+    pairs += ring.random.choice([[], back])
     for pair in pairs:
         ring.net.cut(*pair)
     for _ in range(ring.random.randint(1, 4)):
@@ -130,12 +139,14 @@ def kill_and_take_over(ring):
     """Kill a node, and start one of another ring on its port before it is missed."""
     crash_soon(ring)
     ring.run(ring.sim.now + ring.random.uniform(0, 3))
-    take_over_a_port(ring.random.choice([other for other in ring.rings if other is not ring]))
+    others = [other for other in ring.rings if other is not ring]
+    take_over_a_port(ring.random.choice(others))
     ring.run(ring.sim.now + 8)
 
 
 def crash_soon(ring):
-    if len(nodes := ring.nodes()) > 3:
+    nodes = ring.nodes()
+    if len(nodes) > 3:
         ring.random.choice(nodes).kill()
 
 
@@ -143,7 +154,7 @@ def storm(ring):
     """Let something go wrong whatever else is going on, as long as two nodes at most are away."""
     faults = [join, join, storm_registry]
     living = [process for process in ring.started_nodes if process.alive]
-    away = {p.address for p in living if p.paused or p.rules.place.leaving}
+    away = {process.address for process in living if process.paused or process.rules.place.leaving}
     if len(away | ring.copies_lost) < chord.REPLICAS and len(ring.nodes()) > 3:
         faults += [leave, leave, storm_crash, storm_hang, storm_hang]
     ring.random.choice(faults)(ring)

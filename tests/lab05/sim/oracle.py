@@ -12,11 +12,18 @@ class Operation:
     """One operation as its client saw it."""
 
     def __init__(self, kind, key, text, called):
-        self.kind, self.key, self.text, self.called = kind, key, text, called
-        self.returned, self.success, self.got = math.inf, None, None
+        self.kind = kind
+        self.key = key
+        self.text = text
+        self.called = called
+        self.returned = math.inf
+        self.success = None
+        self.got = None
 
     def answer(self, outcome, now):
-        self.returned, self.success, self.got = now, outcome.success, outcome.text
+        self.returned = now
+        self.success = outcome.success
+        self.got = outcome.text
 
     def __str__(self):
         result = "no answer" if self.success is None else f"{self.success} {self.got}"
@@ -24,7 +31,8 @@ class Operation:
 
     def apply(self, state):
         """Return the state of the key afterwards, if a dictionary would have answered so."""
-        kind, present = self.kind, state is not None
+        kind = self.kind
+        present = state is not None
         success = not present if kind is messages.Kind.SAVE else present
         if self.success is not None and self.success != success:
             return IMPOSSIBLE

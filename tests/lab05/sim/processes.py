@@ -12,7 +12,10 @@ class Future:
     """A result to come; `await` it."""
 
     def __init__(self):
-        self.done, self.value, self.error, self.then = False, None, None, []
+        self.done = False
+        self.value = None
+        self.error = None
+        self.then = []
 
     def __await__(self):
         if not self.done:
@@ -23,7 +26,9 @@ class Future:
 
     def finish(self, value=None, error=None):
         if not self.done:
-            self.done, self.value, self.error = True, value, error
+            self.done = True
+            self.value = value
+            self.error = error
             for action in self.then:
                 action()
 
@@ -50,9 +55,13 @@ class Process:
     """A process of a simulated ring, and the Host of what runs in it."""
 
     def __init__(self, ring, address):
-        self.ring, self.address = ring, address
-        self.alive, self.paused, self.held = True, False, []
-        self.serial, self.calls = 0, {}
+        self.ring = ring
+        self.address = address
+        self.alive = True
+        self.paused = False
+        self.held = []
+        self.serial = 0
+        self.calls = {}
         self.rules = None
         ring.processes[address] = self
         ring.net.attach(address, lambda source, message: self.run(self.receive, message))
@@ -66,8 +75,8 @@ class Process:
             action(*args)
 
     def resume(self):
-        self.paused, held = False, self.held
-        self.held = []
+        self.paused = False
+        held, self.held = self.held, []
         for action, *args in held:
             self.run(action, *args)
 
@@ -106,10 +115,12 @@ class Process:
 
     def call(self, address, method, request, timeout):
         self.serial += 1
-        number, future = self.serial, Future()
+        number = self.serial
+        future = Future()
         self.calls[number] = address, future
         target = self.ring.processes.get(address)
-        is_alive, is_linked = target and target.alive, self.ring.net.connects(self.address, address)
+        is_alive = target and target.alive
+        is_linked = self.ring.net.connects(self.address, address)
         if self.ring.rejects and not (is_alive and is_linked):  # The two refusals look the same.
             self.ring.sim.after(0.001, lambda: self.run(self.fail, number))
         elif is_alive:
@@ -117,8 +128,12 @@ class Process:
         elif is_linked:  # else no refusal comes, either
             fail = functools.partial(self.fail, number, messages.Refused())
             self.ring.sim.after(0.001, lambda: self.run(fail))
-        expire = functools.partial(self.run, self.fail, number)
-        self.ring.sim.after(timeout, lambda: number in self.calls and expire())
+
+        def expire():
+            if number in self.calls:
+                self.run(self.fail, number)
+
+        self.ring.sim.after(timeout, expire)
         return future
 
     def send(self, target, message):
@@ -130,13 +145,15 @@ class Process:
 
     def fail(self, number, error=None):
         if number in self.calls:
-            self.calls.pop(number)[1].finish(error=error or messages.Unreachable())
+            _, future = self.calls.pop(number)
+            future.finish(error=error or messages.Unreachable())
 
     async def gather(self, *awaitables):
         async def wait(awaitable):
             return await awaitable
 
-        return [await future for future in [start(wait(a)) for a in awaitables]]
+        futures = [start(wait(awaitable)) for awaitable in awaitables]
+        return [await future for future in futures]
 
     def spawn(self, awaitable):
         self.ring.spawned.append(awaitable)
@@ -152,17 +169,20 @@ class Process:
         if what == "reply":
             number, value = rest
             if number in self.calls:
-                self.calls.pop(number)[1].finish(value)
+                _, future = self.calls.pop(number)
+                future.finish(value)
         elif what == "refusal":
             self.fail(*rest, messages.Refused())
         else:
             start(self.answer(*rest))
 
     async def answer(self, source, number, method, request):
+        arguments = request if method == "operate" else (request,)
         try:
-            value = getattr(self.rules, method)(*(request if method == "operate" else (request,)))
+            value = getattr(self.rules, method)(*arguments)
             if inspect.isawaitable(value):
                 value = await value
         except messages.WrongRing:
-            return self.send(source, ("refusal", number))
+            self.send(source, ("refusal", number))
+            return
         self.send(source, ("reply", number, value))

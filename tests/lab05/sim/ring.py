@@ -28,7 +28,8 @@ class Ring:
         self.rings: list[Ring] = beside.rings if beside else []
         self.rings.append(self)
         self.name = "" if beside is None else f" {len(self.rings)}"
-        self.delay_of_each, self.rejects = delay_of_each, rejects
+        self.delay_of_each = delay_of_each
+        self.rejects = rejects
         self.started_nodes: list[Process] = []
         self.told_to_leave: set[Process] = set()
         self.history: list[Operation] = []
@@ -51,7 +52,8 @@ class Ring:
         if self.registry and self.registry.alive:
             return
         self.registry = Process(self, f"registry{self.name}")
-        rules = self.registry.rules = membership.Membership(self.registry, self.m)
+        rules = membership.Membership(self.registry, self.m)
+        self.registry.rules = rules
 
         async def run():
             while True:
@@ -71,7 +73,8 @@ class Ring:
         async def run():
             while True:
                 try:
-                    if (await process.rules.join()).id >= 0:
+                    reply = await process.rules.join()
+                    if reply.id >= 0:
                         break
                 except messages.Unreachable:
                     pass
@@ -103,8 +106,13 @@ class Ring:
 
     def nodes(self, paused=False):
         """The nodes that live, are in the ring as far as they know, and do not leave."""
-        living = (p for p in self.started_nodes if p.alive and p.paused <= paused)
-        return [p for p in living if p.rules.place.is_member() and not p.rules.place.leaving]
+        nodes = []
+        for process in self.started_nodes:
+            if process.alive and (paused or not process.paused):
+                place = process.rules.place
+                if place.is_member() and not place.leaving:
+                    nodes.append(process)
+        return nodes
 
     def client(self, keys, pause, until):
         """Run a client that does one random thing after the other."""
@@ -177,25 +185,31 @@ class Ring:
 
     def handed_over(self, leaver):
         """Tell whether a node that leaves has given all it had to three others."""
-        living = (p.rules for p in self.started_nodes if p.alive and p.rules is not leaver)
-        others = [rules for rules in living if rules.place.is_member()]
+        living = (process.rules for process in self.started_nodes if process.alive)
+        others = [rules for rules in living if rules is not leaver and rules.place.is_member()]
         enough = min(len(others), chord.REPLICAS + 1)
-        id, view = leaver.place.id, leaver.place.view
+        id = leaver.place.id
+        view = leaver.place.view
         held = leaver.store.on(view.held_after(id), id) if id in view.by_id else {}
-        return leaver.place.leaving and all(
-            sum(store.version_of(o.store.records, key) >= record.version for o in others) >= enough
-            for key, record in held.items()
-        )
+
+        def copies(key, version):
+            return sum(store.version_of(other.store.records, key) >= version for other in others)
+
+        if not leaver.place.leaving:
+            return False
+        return all(copies(key, record.version) >= enough for key, record in held.items())
 
     def watch_owners(self, process):
         """Check that no key has two owners, if a process claims something else now."""
-        if self.claims.get(process) != (claim := process.claim()):
+        claim = process.claim()
+        if claim != self.claims.get(process):
             self.claims[process] = claim
             self.check_owners()
 
     def check_owners(self):
         owned = 0
-        for place in (p.rules.place for p in self.nodes(paused=True)):
+        for process in self.nodes(paused=True):
+            place = process.rules.place
             if place.serves(self.key_of[place.id]):  # its own id lies on any arc that it serves
                 arc = self.owned_by(place)
                 assert not owned & arc, f"seed {self.seed}: two own an id at {self.sim.now}"
@@ -224,27 +238,32 @@ class Ring:
             ring.start_registry()
         limit = self.sim.now + 90  # s: a lost piece of a transfer may be noticed only after 30 s
         while not all(ring.is_whole() for ring in self.rings) and self.sim.now < limit:
-            for node in sorted(self.registry.rules.detector.needed) if self.rejects else ():
-                if not self.processes[node.address].alive:  # as an operator ends this wait
-                    self.start_node(node.address)
+            if self.rejects:
+                for node in sorted(self.registry.rules.detector.needed):
+                    if not self.processes[node.address].alive:  # as an operator ends this wait
+                        self.start_node(node.address)
             self.run(self.sim.now + 1)
         self.run(self.sim.now + peace)
 
     def is_whole(self):
         """Tell whether all nodes that live are in the ring to stay, in sync in its newest view."""
-        rules, living = self.registry.rules, [p for p in self.started_nodes if p.alive]
+        rules = self.registry.rules
+        living = [process for process in self.started_nodes if process.alive]
         if self.told_to_leave.intersection(living):
             return False
-        if {p.address for p in living} != {node.address for node in rules.view.members}:
+        addresses = {process.address for process in living}
+        if addresses != {node.address for node in rules.view.members}:
             return False
-        return rules.all_in_sync() and all(p.rules.place.view == rules.view for p in living)
+        if not rules.all_in_sync():
+            return False
+        return all(process.rules.place.view == rules.view for process in living)
 
     def check_ring(self):
         """In peace: one view, all in sync, and every record on exactly its replica set."""
         where = f"seed {self.seed}"
         view = self.registry.rules.view
-        members = [p.rules for p in self.nodes()]
-        assert {r.place.id for r in members} == set(view.ids), where
+        members = [process.rules for process in self.nodes()]
+        assert {rules.place.id for rules in members} == set(view.ids), where
         assert self.registry.rules.all_in_sync(), where
         for rules in members:
             place = rules.place
@@ -255,7 +274,8 @@ class Ring:
                 nodes = [node.id for node in view.replica_set(chord.key_id(key, self.m))]
                 assert place.id in nodes, f"{where}: {key} is also on {place.id}"
                 for other in members:
-                    if (id := other.place.id) in nodes:
+                    id = other.place.id
+                    if id in nodes:
                         assert other.store.records.get(key) == record, f"{where}: {key} on {id}"
 
     def check_history(self, keys):
@@ -275,10 +295,14 @@ class Ring:
             self.run(self.sim.now + 0.2)
         assert done.done, f"seed {self.seed}: the last questions were not answered"
         for key in keys:
-            operations = [o for o in self.history if o.key == key]
+            operations = [operation for operation in self.history if operation.key == key]
             # A question without an answer says nothing.
-            told = [o for o in operations if o.success is not None or o.kind in WRITES]
-            assert can_be_ordered(told, Operation.apply), (
+            relevant = [
+                operation
+                for operation in operations
+                if operation.success is not None or operation.kind in WRITES
+            ]
+            assert can_be_ordered(relevant, Operation.apply), (
                 f"seed {self.seed}: no dictionary would answer so about {key}:\n"
                 + "\n".join(map(str, operations))
             )

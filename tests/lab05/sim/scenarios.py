@@ -157,7 +157,8 @@ def scenario(name: str, seed: int, **more) -> Ring:
 
 def run(names: list[str], seeds: range) -> tuple[int, int, int]:
     """Play scenarios, print each failure; return how many runs, failures, and runs beyond."""
-    failures = beyond = 0
+    failures = 0
+    beyond = 0
     for seed in seeds:
         for name in names:
             try:
