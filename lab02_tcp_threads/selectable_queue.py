@@ -17,19 +17,19 @@ class SelectableQueue(Queue):
 
     def __init__(self) -> None:
         super().__init__(ctx=system.QUEUE_CONTEXT)
-        self._bell, self._button = socket.socketpair()
-        self._unclaimed = 0  # items
+        self._wakeup_reader, self._wakeup_writer = socket.socketpair()
+        self._unclaimed = 0  # items that no call of get() has claimed yet
         self._arrival = threading.Condition()
 
     def fileno(self) -> int:
-        return self._bell.fileno()
+        return self._wakeup_reader.fileno()
 
     def put(self, obj: Any, block: bool = True, timeout: float | None = None) -> None:
         super().put(obj, block, timeout)
         with self._arrival:
             self._unclaimed += 1
             if self._unclaimed == 1:
-                self._button.send(b"!")
+                self._wakeup_writer.send(b"!")
             self._arrival.notify()
 
     def get(self, block: bool = True, timeout: float | None = None) -> Any:
@@ -39,10 +39,10 @@ class SelectableQueue(Queue):
                 raise Empty
             self._unclaimed -= 1
             if not self._unclaimed:
-                self._bell.recv(1)
+                self._wakeup_reader.recv(1)
         return super().get()  # the item may still be on its way through the queue's feeder thread
 
     def close(self) -> None:
         super().close()
-        self._bell.close()
-        self._button.close()
+        self._wakeup_reader.close()
+        self._wakeup_writer.close()

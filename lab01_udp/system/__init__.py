@@ -1,4 +1,4 @@
-"""The calls for sockets and folders that differ by system: unix.py and windows.py have the same."""
+"""The calls for sockets and folders that differ by system; unix.py and windows.py offer each."""
 
 import sys
 

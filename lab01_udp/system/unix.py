@@ -93,7 +93,7 @@ def copy_access(old: os.stat_result, fd: int, access_list: bytes | None = b"") -
 
     Where the server may not set one of them, the file gets fewer rights, never more.
     """
-    mode = old.st_mode & 0o777  # without set-user-id: the content is another one
+    mode = old.st_mode & 0o777  # without set-user-id, since the content is new
     try:
         os.fchown(fd, -1, old.st_gid)
     except OSError:  # Users move between group and others, so each class gets what both had.
@@ -117,12 +117,12 @@ def create_locked(folder: FolderHandle, name: str, mode: int = 0o666) -> int:
             fcntl.flock(fd, fcntl.LOCK_EX)
         if os.fstat(fd).st_nlink:
             return fd
-        os.close(fd)  # before this lock, a server that started has removed the file
+        os.close(fd)  # A starting server has removed the file before it was locked: try again.
 
 
 def remove_unlocked(folder: FolderHandle, name: str) -> None:
     """Remove a regular file; raise OSError if a process has locked it."""
-    # To write, because NFS locks no file that is open to read.
+    # Open it for writing: NFS gives no exclusive lock on a file that is open only for reading.
     fd = os.open(name, os.O_RDWR | os.O_NONBLOCK | os.O_NOFOLLOW, dir_fd=folder)
     with open(fd):
         fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
