@@ -45,7 +45,7 @@ class Reachability:
         return ""
 
     def _worth_testing(self, members: Iterable[Node]) -> list[Node]:
-        """Return all members on other machines, and one that stands for the newcomer's machine."""
+        """Return all members on other machines, and one of those on the newcomer's machine."""
         near: list[Node] = []
         far: list[Node] = []
         for member in members:

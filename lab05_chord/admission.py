@@ -54,7 +54,7 @@ class _Backlog:
         self._address = address
         self._channel: Any = None
         self._probe: asyncio.Task[None] | None = None
-        self._since = -math.inf  # when the last probe began, or else ended
+        self._since = -math.inf  # when the probe in flight began, or else when the last one ended
 
     def check(self, method: str) -> None:
         """Send a probe, if one is due. Each method may have a backlog of its own."""
@@ -95,7 +95,7 @@ class Admission:
         self._windows: dict[object, Window] = defaultdict(
             lambda: Window(_FIRST_SIZE, _SMALLEST_SIZE)
         )
-        self._progress: dict[Window, float] = defaultdict(lambda: -math.inf)  # its last success
+        self._last_success: dict[Window, float] = defaultdict(lambda: -math.inf)
 
     async def run(
         self, operation: Operation, rule: _Rule, wait: float, method: str
@@ -128,7 +128,7 @@ class Admission:
         deadline = arrived + wait
 
         def expire() -> None:
-            if self._member.place.registry_lost and self._progress[window] < arrived:
+            if self._member.place.registry_lost and self._last_success[window] < arrived:
                 window.refuse(math.nextafter(deadline, math.inf), _Stuck)
 
         timer = asyncio.get_running_loop().call_later(wait, expire)
@@ -151,9 +151,9 @@ class Admission:
             outcome = await rule()
             has_failed = not outcome or (outcome.status == Status.RETRY and not outcome.untouched)
             if not has_failed:
-                self._progress[window] = self._host.now()
-            elif not outcome and self._progress[window] < began:
-                window.refuse(math.inf, _Stuck)  # Each would walk for as long, and in vain.
+                self._last_success[window] = self._host.now()
+            elif not outcome and self._last_success[window] < began:
+                window.refuse(math.inf, _Stuck)  # Their lookups would take as long, and fail too.
             window.refuse(self._host.now(), _Stuck if has_failed else _Busy)
             return outcome
         finally:

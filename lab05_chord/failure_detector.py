@@ -30,10 +30,10 @@ import messages
 from chord import Node, View
 from host import Host
 
-# s without a heartbeat. Of nodes that are cut off at once the last heartbeats came at most one
-# interval apart: when the first of them is silent, all are late; half an interval is slack.
+# s without a heartbeat. If several nodes are cut off at once, their last heartbeats came at most
+# one interval apart. So when the first of them is silent, all are late. Half an interval is slack.
 LATE_TIMEOUT = messages.SILENCE_TIMEOUT - 1.5 * messages.HEARTBEAT_INTERVAL
-LONGEST_TICK = 0.5  # s: time beyond is time that the registry itself slept through
+LONGEST_TICK = 0.5  # s; the rest of a longer one does not count: the registry itself was paused
 
 
 class FailureDetector:

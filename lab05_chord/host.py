@@ -1,4 +1,4 @@
-"""All that the rules need of the world: time, chance, calls and tasks.
+"""All that the rules need of the world: time, randomness, calls and tasks.
 
 The scripts give them runtime.AsyncioHost; the tests give them a simulation in virtual time.
 """
@@ -44,7 +44,7 @@ class Host(Protocol):
         """Run beside everything else; report any exception but Unreachable."""
 
     def joined(self, id: int, view: View) -> None:
-        """Hear that this node has got its place in the ring."""
+        """Take note that this node has got its place in the ring."""
 
 
 async def try_call(

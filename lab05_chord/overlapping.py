@@ -1,4 +1,4 @@
-"""A client's operations at one node that overlap, for --pipeline. The node walks as always."""
+"""A client's overlapping operations at one node, for --pipeline. The node still does the lookup."""
 
 import asyncio
 import math
@@ -76,7 +76,8 @@ class Overlapping:
                     if not may_retry(error):
                         self._on_failure(error)
                         raise
-                    await asyncio.sleep(next(pauses))  # It keeps its room, or another would go.
+                    # It stays in the window meanwhile, or the busy node would get the next one.
+                    await asyncio.sleep(next(pauses))
                 finally:
                     self._window.leave((time.monotonic() - sent) / _TARGET)
         finally:

@@ -20,7 +20,7 @@ class Pace:
     def arrived(self, size: int, seconds: float) -> None:
         """Learn from the time that a piece has taken."""
         fitting = size * PIECE_TIME / max(seconds, PIECE_TIME / GROWTH)
-        if seconds < PIECE_TIME:  # a short last piece says nothing against long ones
+        if seconds < PIECE_TIME:  # It may be a short last piece, which must not shrink the size.
             fitting = max(fitting, self.size)
         self.size = int(min(max(fitting, SMALLEST_PIECE), LARGEST_PIECE))
 

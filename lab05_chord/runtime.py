@@ -41,7 +41,7 @@ class AsyncioHost:
 
     def __init__(self, joined: Callable[[int, View], None] = lambda id, view: None) -> None:
         self.joined = joined
-        self.view: Callable[[], View] = View  # returns that of the node
+        self.view: Callable[[], View] = View  # returns the node's present view
         self.channels = Channels(grpc.aio.insecure_channel, lambda old: self.spawn(close(old)))
         self.tasks: set[asyncio.Future] = set()  # the event loop keeps only weak references
 

@@ -32,7 +32,7 @@ codecs.register_error("mark", mark_error)
 def detect_encoding(file: io.TextIOWrapper) -> None:
     """Let an unread file follow its byte order mark, if it has one, and accept any line ends.
 
-    Bad bytes raise no exception, so that they spoil only their own line: see undecodable().
+    Bad bytes raise no exception, so that they affect only their own line: see undecodable().
     """
     head = file.buffer.peek() if isinstance(file.buffer, io.BufferedReader) else b""
     marked = (name for mark, name in BYTE_ORDER_MARKS.items() if head.startswith(mark))
@@ -68,8 +68,8 @@ def printable(text: str) -> str:
 def is_control(character: str) -> bool:
     """Tell whether a character is no text: it controls a terminal, or the order of what is shown.
 
-    More is not printable for Python: the wide blank of Japanese, the joiners in Persian words and
-    in emoji, and emoji that are newer than its tables.
+    str.isprintable() refuses more than that: the wide blank of Japanese, the joiners in Persian
+    words and in emoji, and emoji that are newer than Python's tables.
     """
     category = unicodedata.category(character)
     return category in ("Cc", "Cf", "Cs", "Zl", "Zp") and character not in "\u200c\u200d"

@@ -17,8 +17,8 @@ from collections.abc import Iterator
 from concurrent import futures
 from typing import TextIO
 
-PATIENCE = 0.1  # s that a server waits for a line to be written
-LAST_PATIENCE = 0.3  # s more, if the process may end next
+PATIENCE = 0.1  # s: the timeout of a server's wait for a line to be written
+LAST_PATIENCE = 0.3  # s: a further timeout, if the process may end next
 MAX_UNWRITTEN = 1000  # lines; further ones are dropped
 
 

@@ -116,7 +116,7 @@ class Attempts:
         self._timeout = timeout
         self.since = since  # when the operation began, or the last one ahead of it succeeded
         self.queued = 0.0  # when it first turned to a server, which gives its place among others
-        self.problem = _SILENCE  # with the last attempt
+        self.problem = _SILENCE  # why the last attempt has failed
         self.may_be_done = False  # it is a write that a server may have got
         self.timed_out: set[str] = set()  # the servers that have not answered an attempt in time
         self.allowed = ATTEMPT_TIMEOUT  # s for the present attempt
@@ -168,7 +168,7 @@ async def within(left: Callable[[], float], call: Awaitable[Message]) -> Message
 
 
 class Connection:
-    """The way to one server: a stream, and a second channel so that large calls do not block it."""
+    """The link to one server: a stream, and a second channel so that no large call blocks it."""
 
     def __init__(self, address: str, proto: FileDescriptor) -> None:
         self._channels = open_channel(address), open_channel(address)
@@ -246,7 +246,8 @@ class Connections:
         self._limits: dict[str, asyncio.Semaphore] = {}
         self._in_flight: set[Attempts] = set()
         self._progress = 0.0  # when an operation last succeeded
-        self._restarted = -math.inf, 0.0  # when timeouts last restarted, and from which place on
+        # The last restart of timeouts: its time, and the lowest `queued` that it has covered.
+        self._restarted = -math.inf, 0.0
         self.is_closed = False
 
     def limit(self, name: str, count: int) -> asyncio.Semaphore:
@@ -288,8 +289,8 @@ class Connections:
         """
         self._progress = now()
         done.since = self._progress
-        when, behind = self._restarted
-        if self._progress - when < _SAME_MOMENT and done.queued >= behind:
+        restarted_at, queued_from = self._restarted
+        if self._progress - restarted_at < _SAME_MOMENT and done.queued >= queued_from:
             return  # An earlier reply of the same message has restarted them all.
         self._restarted = self._progress, done.queued
         for other in self._in_flight:
@@ -320,8 +321,8 @@ class Connections:
     async def to(self, address: str, attempts: Attempts) -> AsyncIterator[Connection]:
         """Yield a connection on which a server has answered; nothing has been sent before that.
 
-        After an AioRpcError the next attempt gets a new connection: this one may have died without
-        a word, or may wait before it connects again. The waits of cancelled attempts add up to
+        After an AioRpcError the next attempt gets a new connection: this one may have died
+        silently, or may back off before it reconnects. The waits of cancelled attempts add up to
         a timeout too, or else callers that all give up early would stay with a stopped server.
         """
         if self.is_closed:

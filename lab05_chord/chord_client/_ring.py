@@ -1,6 +1,6 @@
 """A client of the whole ring: it keeps the registry's view, and asks the owner of each key.
 
-It speaks to the owner as a node does at the end of its walk (lookup.py): by `route`, and under a
+It calls the owner as a node does at the end of a lookup (lookup.py): by `route`, and under a
 request id, so that a retry is applied once. A stale view costs only time, since a node answers for
 no key but its own. So the client asks for a new view only when an attempt fails.
 """
@@ -34,7 +34,7 @@ from ._process import Background, now
 from ._window import Window, back_off
 
 TIMEOUT = 10.0  # s; the registry drops a dead node after 3
-REFRESH_INTERVAL = 0.05  # s between two questions to the registry
+REFRESH_INTERVAL = 0.05  # s between two requests to the registry
 TOMBSTONE_TIMEOUT = 300.0  # s for which a ring remembers the requests on a free key, as in store.py
 FIRST_WRITES = 4  # in flight to a node whose speed is not known yet
 FEWEST_GETS = 16  # that may be in flight to a node: large replies must not hold up small ones
@@ -58,7 +58,7 @@ class _Ring:
         self._registry = registry
         self._messages = messages
         self.view = self._messages.View()
-        self.problem = ""  # with the last question to the registry
+        self.problem = ""  # what went wrong with the last request to the registry
         self._windows: dict[tuple[str, int, bool], Window] = {}
         self._nodes: list[tuple[int, str]] = []  # (id, address), in the order of the circle
         self._task: asyncio.Task[None] | None = None
@@ -156,7 +156,8 @@ class _Operation:
                     raise give_up(FORGOTTEN, may_be_done=True)
                 self._request.ticket = outcome.ticket
                 return None
-            # This counts only without a registry: then the nodes have to show the way.
+            # Choose the node for the next attempt. That matters only while the registry gives no
+            # view: otherwise the next attempt looks up the owner again.
             if outcome and outcome.status == NEXT:
                 self._node = outcome.node.id, outcome.node.address
             else:

@@ -70,7 +70,7 @@ class Window:
 
 
 def back_off(first: float = 0.0) -> Iterator[float]:
-    """Yield the seconds to pause after each refusal; chance keeps the callers apart."""
+    """Yield the seconds to pause after each refusal, with jitter to keep the callers apart."""
     pause = max(first, _FIRST_PAUSE)
     while True:
         yield random.SystemRandom().uniform(pause / 2, pause)  # The program's seed is left alone.

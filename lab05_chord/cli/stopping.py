@@ -168,7 +168,7 @@ def end_on_signal(*last_words: str, tidy: Callable[[], object] = lambda: None) -
 @contextlib.contextmanager
 def interruptible(reason: str) -> Iterator[None]:
     """A context in which a stop signal ends the process: `reason` on stderr, exit status 130."""
-    ending = threading.Lock()  # kept by the first of two: a signal, or the end of the context
+    ending = threading.Lock()  # taken by whichever comes first: a signal, or the context's end
 
     def end() -> None:
         with ending:

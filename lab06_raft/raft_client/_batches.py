@@ -17,7 +17,7 @@ A Chord node opens one only when two of its calls to the same peer overlap, so a
 at the prompt makes only unary calls.
 
 Neither side's queue grows without bound when the other does not read. A caller takes its call out
-of the queue when it gives up, and a server stops reading while it owes too many replies.
+of the queue when it gives up, and a server stops reading while too many replies are unsent.
 """
 
 import asyncio
@@ -40,10 +40,10 @@ LARGE_REQUEST = 8_000  # bytes; a larger one would hold up the calls behind it o
 # request, so it stays below this size, and no write is made twice.
 LARGE_REPLY = 2 * LARGE_REQUEST
 BATCH_SIZE = 16_000  # bytes after which a message ends
-MAX_OWED = 1000  # calls of one stream whose replies a server has not sent yet
-BURST = 8  # calls in one message from which it waits for its turn; see serve_batches()
+MAX_UNSENT = 1000  # calls of one stream whose replies a server has not sent yet
+BURST = 8  # calls; a message with at least so many waits for its turn: see serve_batches()
 SHARE = 64  # calls of such a message that begin in one turn
-IDLE_TIMEOUT = 2.0  # s without a call until a stream is closed, so that its connection can rest
+IDLE_TIMEOUT = 2.0  # s without a call until a stream is closed, so that its connection is idle
 UPGRADE_INTERVAL = 10.0  # s until a server without the stream is asked for it again
 
 _CODES = {code.value[0]: code for code in grpc.StatusCode}
@@ -137,8 +137,8 @@ class Stream:
         self._greeted = asyncio.Event()  # It is also set when the task ends, with `_error`.
         self._error = failure(grpc.StatusCode.UNAVAILABLE, "the stream has ended")
         self._is_open = False
-        self._is_used = False
-        self._alone = 0  # small calls in flight that found no open stream
+        self._is_used = False  # since _close_when_idle() last looked
+        self._unary_calls = 0  # small calls in flight that found no open stream
         self._opening = 0  # callers that wait in open()
         self._missing_until = 0.0
 
@@ -195,14 +195,14 @@ class Stream:
             if not reply.large:
                 raise failure(_CODES.get(reply.code, grpc.StatusCode.UNKNOWN), reply.details)
             return await alone(reply.large)
-        # For calls that come one at a time, a stream would have nothing to put together.
-        if self._alone and not self.is_missing:
+        # Open the stream only if calls overlap: otherwise it would have nothing to batch.
+        if self._unary_calls and not self.is_missing:
             self._start()
-        self._alone += 1
+        self._unary_calls += 1
         try:
             return await alone(size)
         finally:
-            self._alone -= 1
+            self._unary_calls -= 1
 
     async def _send(self, method: str, request: Message, size: int, timeout: Timeout) -> Message:
         id = next(self._ids)
@@ -283,7 +283,7 @@ class Stream:
 
 
 def _copy(error: grpc.aio.AioRpcError) -> grpc.aio.AioRpcError:
-    """Return an error anew: one that many callers raise would collect all their tracebacks."""
+    """Return a copy of an error: one that many callers raise would collect all their tracebacks."""
     return failure(error.code(), error.details() or "")
 
 
@@ -303,7 +303,7 @@ def serve_batches(
     replies = message_factory.GetMessageClass(method.output_type)
 
     async def answer(batches: AsyncIterator[Message], context: grpc.aio.ServicerContext) -> None:
-        await _Answering(servicer, context, replies).run(batches, paced, turn)
+        await _ServerStream(servicer, context, replies).run(batches, paced, turn)
 
     handler: Any = grpc.stream_stream_rpc_method_handler(
         answer,
@@ -318,14 +318,14 @@ def serve_batches(
 
 def is_streamed(context: object) -> bool:
     """Tell by the context that a method has got whether its call came on a stream."""
-    return isinstance(context, _Answering)
+    return isinstance(context, _ServerStream)
 
 
 class _Aborted(Exception):
     """A method has refused its call; the arguments are the status code and the details."""
 
 
-class _Answering:
+class _ServerStream:
     """One stream at the server. For the methods it stands in for the context of a unary call."""
 
     def __init__(
@@ -337,7 +337,7 @@ class _Answering:
         self._queue = _Queue(replies)
         self._tasks: set[asyncio.Task[None]] = set()
         self._numbers = itertools.count()  # the caller's ids may repeat
-        self._owed = 0
+        self._unsent_replies = 0
         self._sent = asyncio.Event()
         self.peer = context.peer
 
@@ -357,10 +357,10 @@ class _Answering:
                     if is_burst and number % SHARE == 0 and call.WhichOneof("request") in paced:
                         async with turn:
                             await asyncio.sleep(0)
-                    await self._owe_less_than(MAX_OWED)
-                    self._owed += 1
+                    await self._wait_until_unsent_below(MAX_UNSENT)
+                    self._unsent_replies += 1
                     self._spawn(self._answer(call))
-            await self._owe_less_than(1)
+            await self._wait_until_unsent_below(1)
         finally:
             for task in self._tasks:  # as gRPC cancels a unary method whose caller has gone
                 task.cancel()
@@ -370,8 +370,8 @@ class _Answering:
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    async def _owe_less_than(self, count: int) -> None:
-        while self._owed >= count:
+    async def _wait_until_unsent_below(self, count: int) -> None:
+        while self._unsent_replies >= count:
             self._sent.clear()
             await self._sent.wait()
 
@@ -381,7 +381,7 @@ class _Answering:
             while True:
                 batch = await self._queue.take()
                 await self._context.write(batch)
-                self._owed -= len(batch.items)
+                self._unsent_replies -= len(batch.items)
                 self._sent.set()
 
     async def _answer(self, call: Message) -> None:

@@ -1,7 +1,7 @@
 # Shared, so that each lab runs alone: edit lab05_chord/chord_client/_process.py, run `make copies`.
 """A client in its program's process: its clock, a thread for blocking use, forks, and the exit.
 
-A child of fork() can use gRPC only if gRPC was at rest in the parent (doc/fork_support.md of
+A child of fork() can use gRPC only if gRPC was not running in the parent (doc/fork_support.md of
 grpc/grpc). So a client gets its thread, its channels and its id only with its first operation.
 """
 
@@ -63,7 +63,7 @@ class _Clock(threading.local):
 
     def __init__(self) -> None:
         self._loop: asyncio.AbstractEventLoop | None = None  # in which it ticks
-        self._stops = math.inf  # when the next tick is overdue
+        self._stops_at = math.inf  # when the next tick is overdue, and the clock stops
         self._lost = 0.0  # s for which it has stood still
         self._ticks_left = 0
 
@@ -74,19 +74,19 @@ class _Clock(threading.local):
         if loop is not self._loop:
             self._loop = loop
             self._tick(loop)
-        return min(time.monotonic(), self._stops) - self._lost
+        return min(time.monotonic(), self._stops_at) - self._lost
 
     def _tick(self, loop: asyncio.AbstractEventLoop) -> None:
         if loop is not self._loop:
             return
-        self._lost += max(0.0, time.monotonic() - self._stops)
+        self._lost += max(0.0, time.monotonic() - self._stops_at)
         self._ticks_left -= 1
         if self._ticks_left:
-            self._stops = time.monotonic() + 2 * _TICK
+            self._stops_at = time.monotonic() + 2 * _TICK
             loop.call_later(_TICK, self._tick, loop)
         else:
             self._loop = None
-            self._stops = math.inf
+            self._stops_at = math.inf
 
 
 now = _Clock().now
