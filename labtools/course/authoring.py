@@ -109,7 +109,7 @@ def _explain(shown: LabResult, is_solution: bool) -> None:
 
 
 def _excusable(lab: known.KnownLab) -> dict[str, float]:
-    """Return the points that a failure of each first cause can excuse, directly or not."""
+    """Return, by check, the points that its failure can excuse as a root cause."""
 
     def causes(name: str) -> set[str]:
         roots = set()
@@ -119,7 +119,7 @@ def _excusable(lab: known.KnownLab) -> dict[str, float]:
 
     found: dict[str, float] = {}
     for name, check in lab.checks.items():
-        if check.function.__module__.startswith("labtools."):  # A variation has taken it from us.
+        if check.function.__module__.startswith("labtools."):  # one of our checks, in a variation
             continue
         for cause in causes(name):
             found[cause] = found.get(cause, 0) + check.points
@@ -176,10 +176,10 @@ def _claims(
     whole = results[_WHOLE]
     start = results[_STARTER]
     yield f"the solution passes every check: {points(whole)}", is_green(whole), whole
-    easy = [result.test.test for result in start.results if result.status == "passed"]
+    passed = [result.test.test for result in start.results if result.status == "passed"]
     earned = points(start)
-    if easy:
-        earned += f", and it passes {', '.join(easy)}"
+    if passed:
+        earned += f", and it passes {', '.join(passed)}"
     yield f"the starter does not: {earned}", start.score < start.most, start
     if has_build:
         broken = [lab for lab in results.values() if lab.fault.startswith(NO_BUILD)]
@@ -191,12 +191,12 @@ def _claims(
         filled = results[_Stage(milestone, milestone)]
         yield f"milestone {milestone} passes after that", is_green(filled), filled
     # Before its gaps are filled, a check may well see nothing of its subject.
-    erring = [lab for lab in results.values() if any(map(_has_erred, lab.results))]
-    shown = erring[0] if erring else whole
-    yield "no check ends in an error of its own", not erring, shown
+    with_errors = [lab for lab in results.values() if any(map(_ended_in_error, lab.results))]
+    shown = with_errors[0] if with_errors else whole
+    yield "no check ends in an error of its own", not with_errors, shown
 
 
-def _has_erred(result: Result) -> bool:
+def _ended_in_error(result: Result) -> bool:
     return result.status == "unjudged" and not result.seen.startswith(UNOBSERVED)
 
 
