@@ -1,15 +1,15 @@
-"""Wait for a fact, or let time pass."""
+"""Wait for a condition, or let time pass."""
 
 import time
 from collections.abc import Callable
 from typing import TypeVar
 
-PATIENCE = 20.0  # s until a test gives up on a fact; a busy machine takes long
+PATIENCE = 20.0  # s: the default timeout of a wait; a busy machine takes long
 T = TypeVar("T")
 
 
 class Failure(AssertionError):
-    """A fact has not come true in time; the message says what was seen instead."""
+    """A condition has not come true in time; the message says what was seen instead."""
 
 
 def wait_until(fact: Callable[[], T | None], what: str = "", timeout: float = PATIENCE) -> T:
@@ -19,10 +19,10 @@ def wait_until(fact: Callable[[], T | None], what: str = "", timeout: float = PA
         waited = time.monotonic() - begun
         if waited > timeout:
             raise Failure(f"not within {timeout:g} s: {what or fact}")
-        time.sleep(min(0.01 + waited / 20, 0.1))  # to look may take much of a processor
+        time.sleep(min(0.01 + waited / 20, 0.1))  # Back off: a poll may take much processor time.
     return value
 
 
 def pass_time(seconds: float) -> None:
-    """Let time pass in a scene whose length is the point; never use it to wait for a fact."""
+    """Sleep where the duration itself is under test; never use it to wait for a condition."""
     time.sleep(seconds)
