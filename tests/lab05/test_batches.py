@@ -23,7 +23,7 @@ class Node(services.NodeServiceServicer):
         self.go = asyncio.Event()
 
     async def get(self, request, context):
-        if isinstance(context, batches._Answering):
+        if isinstance(context, batches._ServerStream):
             self.streamed.append(request.key)
         else:
             self.alone.append(request.key)
@@ -107,7 +107,7 @@ def test_calls_one_after_the_other_stay_unary_and_overlapping_ones_open_the_stre
 def test_each_call_gets_its_own_reply_and_none_waits_for_a_slow_one():
     async def test(node):
         slow = asyncio.create_task(node.ask("wait"))
-        keys = [f"key {number}" for number in range(3000)]  # more than a server may owe
+        keys = [f"key {number}" for number in range(3000)]  # more than MAX_UNSENT
         assert await asyncio.gather(*map(node.ask, keys)) == keys
         node.go.set()
         assert await slow == "wait" and not node.alone
@@ -211,7 +211,7 @@ def test_a_stream_is_not_idle_while_a_caller_waits_for_its_greeting(monkeypatch)
 
 
 def test_a_server_that_does_not_read_leaves_nothing_in_the_queue():
-    class Deaf(services.BatchServiceServicer):
+    class NotReading(services.BatchServiceServicer):
         async def batch(self, requests, context):
             await context.write(protobuf.Replies())
             await asyncio.Event().wait()
@@ -222,7 +222,7 @@ def test_a_server_that_does_not_read_leaves_nothing_in_the_queue():
         assert {error.code() for error in errors} == {Code.DEADLINE_EXCEEDED}
         assert not node.stream._queue._items and not node.stream._waiting
 
-    with_node(test, Deaf())
+    with_node(test, NotReading())
 
 
 def test_a_server_stops_reading_while_its_replies_are_not_taken(monkeypatch):
@@ -240,12 +240,12 @@ def test_a_server_stops_reading_while_its_replies_are_not_taken(monkeypatch):
 
     async def scene():
         node = Node()
-        answering = batches._Answering(node, Blocked(), protobuf.Replies)
-        task = asyncio.create_task(answering.run(requests(), (), asyncio.Lock()))
+        stream = batches._ServerStream(node, Blocked(), protobuf.Replies)
+        task = asyncio.create_task(stream.run(requests(), (), asyncio.Lock()))
         await until(lambda: len(node.streamed) >= 20)
         await asyncio.sleep(0.02)
         task.cancel()
         assert len(node.streamed) == 20
 
-    monkeypatch.setattr(batches, "MAX_OWED", 20)
+    monkeypatch.setattr(batches, "MAX_UNSENT", 20)
     asyncio.run(scene())

@@ -124,9 +124,9 @@ def test_a_large_call_ends_and_gives_up_its_connection_if_the_peer_is_silent(loo
 @pytest.mark.slow
 @pytest.mark.parametrize("hung", [24, 26], ids=["owner", "replica"])
 def test_a_large_save_waits_for_a_hung_node_only_until_it_is_dropped(spawn, patched, hung):
-    patient = f"import sys; sys.path.insert(0, {str(ROOT / 'lab05_chord')!r}); import runtime\n"
-    patient += "runtime.PROBE_TIMEOUT = 3600"
-    ring = Ring(lambda *command: spawn(*command, env=patched(patient)), 3)
+    patch = f"import sys; sys.path.insert(0, {str(ROOT / 'lab05_chord')!r}); import runtime\n"
+    patch += "runtime.PROBE_TIMEOUT = 3600"
+    ring = Ring(lambda *command: spawn(*command, env=patched(patch)), 3)
     with chord_client.Client(ring.address, timeout=20) as client:
         assert client.get("Kazan") is None
         ring.node(hung).pause()

@@ -64,14 +64,14 @@ def test_a_save_at_a_node_that_hangs_is_retried_and_applied_once_or_else_unknown
 
     async def scene():
         async with (
-            chord_client.AsyncClient(ring.address, timeout=30) as patient,
-            chord_client.AsyncClient(ring.address, timeout=2.3) as brief,
+            chord_client.AsyncClient(ring.address, timeout=30) as long_client,
+            chord_client.AsyncClient(ring.address, timeout=2.3) as short_client,
         ):
-            await asyncio.gather(patient.get("key"), brief.get("key"))
+            await asyncio.gather(long_client.get("key"), short_client.get("key"))
             ring.nodes[0].pause()
-            saving = asyncio.create_task(patient.save("key", "text"))
+            saving = asyncio.create_task(long_client.save("key", "text"))
             with pytest.raises(chord_client.OutcomeUnknown):
-                await brief.save("other", "text")
+                await short_client.save("other", "text")
             ring.nodes[0].resume()  # it reads the first attempt too
             assert await saving is True
 

@@ -8,7 +8,7 @@ The oracle is a plain dictionary: for every key there must be an order of all op
 each within its own begin and end, in which a dictionary would have given the same answers. An
 operation that got no answer may stand anywhere after its beginning, or nowhere.
 
-processes.py has one process, ring.py a ring, faults.py what befalls it, scenarios.py how they mix.
+processes.py has one process, ring.py a ring, faults.py its faults, scenarios.py how they mix.
 """
 
 from labtools.catalog import ROOT

@@ -1,4 +1,4 @@
-"""What befalls a ring, one thing at a time."""
+"""The faults of a ring, one at a time."""
 
 import functools
 

@@ -71,7 +71,7 @@ class Process:
         if self.paused:
             self.held.append((action, *args))
         elif self.alive:
-            self.ring.at_work = self
+            self.ring.active = self
             action(*args)
 
     def resume(self):

@@ -34,10 +34,10 @@ class Ring:
         self.told_to_leave: set[Process] = set()
         self.history: list[Operation] = []
         self.spawned = []
-        self.at_work: Process | None = None
+        self.active: Process | None = None  # the one that has run in this event
         self.claims: dict[Process, tuple | None] = {}
         self.copies_lost: set[str] = set()  # nodes gone since the ring was last whole
-        self.beyond = False  # more of them than the ring promises to bear
+        self.lost_too_many = False  # more of them than the ring promises to tolerate
         self.members = ()
         self.left_behind = {}  # address of a node that is no member any more -> the others then
         self.m = m
@@ -99,7 +99,7 @@ class Ring:
                 assert not living, (
                     f"seed {self.seed}: it left as if it were the last one; {living} still lived"
                 )
-                self.beyond = True
+                self.lost_too_many = True
             process.kill()
 
         start(leave())
@@ -148,14 +148,14 @@ class Ring:
             ring.check_owners()
         while self.sim.step(until):
             for ring in self.rings:
-                process, ring.at_work = ring.at_work, None  # no event changes another one
+                process, ring.active = ring.active, None  # no event changes another one
                 if process is ring.registry:
                     ring.watch_members()
                 elif process:
                     ring.watch_owners(process)
         self.sim.now = max(self.sim.now, until)
 
-    # what the ring promises to bear: that two nodes are gone before it is whole again
+    # what the ring promises to tolerate: that two nodes are gone before it is whole again
 
     def watch_members(self):
         """Count the nodes that are dropped, and see whether the ring is whole again."""
@@ -180,8 +180,8 @@ class Ring:
         if process.address in addresses:
             if not self.handed_over(process.rules):
                 self.copies_lost.add(process.address)
-            self.beyond |= len(self.copies_lost) > chord.REPLICAS
-            self.beyond |= self.copies_lost >= addresses  # a ring of two has no third copy
+            self.lost_too_many |= len(self.copies_lost) > chord.REPLICAS
+            self.lost_too_many |= self.copies_lost >= addresses  # a ring of two has no third copy
 
     def handed_over(self, leaver):
         """Tell whether a node that leaves has given all it had to three others."""
@@ -228,8 +228,8 @@ class Ring:
             coroutine.close()
         self.spawned.clear()
 
-    def calm_down(self, peace):
-        """End all faults, wait until the ring is whole again, and let more time pass in peace."""
+    def end_faults(self, peace):
+        """End all faults, wait until the ring is whole again, and run for `peace` more seconds."""
         self.net.calm()
         for process in self.processes.values():
             if process.paused:
@@ -259,7 +259,7 @@ class Ring:
         return all(process.rules.place.view == rules.view for process in living)
 
     def check_ring(self):
-        """In peace: one view, all in sync, and every record on exactly its replica set."""
+        """After the faults: one view, all in sync, and every record on exactly its replica set."""
         where = f"seed {self.seed}"
         view = self.registry.rules.view
         members = [process.rules for process in self.nodes()]
@@ -296,7 +296,7 @@ class Ring:
         assert done.done, f"seed {self.seed}: the last questions were not answered"
         for key in keys:
             operations = [operation for operation in self.history if operation.key == key]
-            # A question without an answer says nothing.
+            # A read without an answer says nothing.
             relevant = [
                 operation
                 for operation in operations

@@ -77,10 +77,10 @@ def play(
             first.run(first.sim.now + first.random.uniform(0, 2 * every))
             ring = first.random.choice(first.rings) if rings > 1 else first
             first.random.choice(faults)(ring)
-        first.calm_down(peace)
+        first.end_faults(peace)
         for ring in first.rings:
             ring.check_ring()
-            if not ring.beyond:
+            if not ring.lost_too_many:
                 ring.check_history(keys)
     finally:
         for ring in first.rings:
@@ -156,13 +156,16 @@ def scenario(name: str, seed: int, **more) -> Ring:
 
 
 def run(names: list[str], seeds: range) -> tuple[int, int, int]:
-    """Play scenarios, print each failure; return how many runs, failures, and runs beyond."""
+    """Run scenarios and print each failure.
+
+    Return the number of runs, of failures, and of runs that lost more nodes than a ring tolerates.
+    """
     failures = 0
     beyond = 0
     for seed in seeds:
         for name in names:
             try:
-                beyond += scenario(name, seed).beyond
+                beyond += scenario(name, seed).lost_too_many
             except Exception as error:  # rules that raise are a finding too
                 where = traceback.extract_tb(error.__traceback__)[-1]
                 found = error if isinstance(error, AssertionError) else f"{error!r} in {where}"
