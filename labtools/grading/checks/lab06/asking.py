@@ -33,7 +33,8 @@ _check = partial(check, milestone=4)
 def suspended_timer_stands_still(scene: Scene) -> None:
     """The timer does not run during the sleep, and is reset after it."""
     server = start(scene)
-    server.ask(server.ballot(term := server.next_term(), 0))
+    term = server.next_term()
+    server.ask(server.ballot(term, 0))
     step = server.stand() - term  # That an election adds 1 to the term is for another check.
     server.refuse()
     _timer_sleeps(server, step)
@@ -44,7 +45,8 @@ def suspended_timer_stands_still(scene: Scene) -> None:
 
 def _timer_sleeps(server: Subject, step: int) -> None:
     wakes = timing.suspend(server)
-    asleep, term = server.link.now(), max(server.peers.term, server.state.term)
+    asleep = server.link.now()
+    term = max(server.peers.term, server.state.term)
     server.peers.undecided_from = term + 1
     server.pause(wakes - asleep)
     for call in server.peers.ballots:
@@ -79,14 +81,17 @@ def a_leader_sleeps_too(scene: Scene) -> None:
 def judge_sleep(server: Subject, longer: int = 0, more: Iterable[Step] = ()) -> None:
     """Judge that it neither answers nor sends heartbeats in a sleep, and answers after it."""
     probes: list[Step] = [RequestVote(0, 0), AppendEntries(0, 0), *more]  # They change nothing.
-    probes += [GET_LEADER] if GET_LEADER.rpc in server.link.rpcs else []
-    wakes, asleep = timing.suspend(server, longer), server.link.now()
+    if GET_LEADER.rpc in server.link.rpcs:
+        probes.append(GET_LEADER)
+    wakes = timing.suspend(server, longer)
+    asleep = server.link.now()
     calls = len(server.link.passed_on)
     for probe in probes:
         answer = server.call(probe, timeout=0.1)
         # An empty reply is as good as none.
         has_content = answer.leader is not None if probe == GET_LEADER else (answer.term or 0) > 0
-        if (has_content or answer.value and probe in more) and answer.ended < wakes:
+        has_value = answer.value and probe in more
+        if (has_content or has_value) and answer.ended < wakes:
             server.note(f"{server.words(probe)} -> an answer")
             raise server.missed("no answer during its sleep", f"it answers {server.words(probe)}")
     if len(server.link.passed_on) > calls and server.link.now() < wakes:
@@ -107,7 +112,8 @@ def all_know_the_leader(scene: Scene) -> None:
     """GetLeader returns the id and the address of the leader."""
     server = start(scene)
     for leader, vote in (0, 0), (2, 0), (0, 2):
-        server.send(server.ballot(term := server.next_term(), vote))
+        term = server.next_term()
+        server.send(server.ballot(term, vote))
         server.ask(server.heartbeat(term, leader))
         server.judge_leader()
         with roles.keeping_its_vote(server):
@@ -162,7 +168,8 @@ def a_new_server_names_none(scene: Scene) -> None:
 @_check(points=3, requirement="R13", name="A server prints the required lines")
 def server_prints_the_required_lines(scene: Scene) -> None:
     """States, votes and commands are printed in the task's words."""
-    server, read = start(scene), 0
+    server = start(scene)
+    read = 0
     program = server.link.server.program
 
     def prints(*lines: str) -> None:
@@ -178,11 +185,18 @@ def server_prints_the_required_lines(scene: Scene) -> None:
     term = server.lead()
     candidate = "The leader is dead", f"I am a candidate. Term: {term}", f"Voted for node {ME}"
     prints(*candidate, "Votes received", f"I am a leader. Term: {term}")
-    server.send(server.heartbeat(term := server.next_term(), 2))
+
+    term = server.next_term()
+    server.send(server.heartbeat(term, 2))
     prints(f"I am a follower. Term: {term}")
-    is_given = server.send(server.ballot(term := server.next_term(), 0)).result
-    prints(f"I am a follower. Term: {term}", *(["Voted for node 0"] if is_given else []))
-    server.send(server.heartbeat(term := server.next_term(), 0))
+
+    term = server.next_term()
+    is_given = server.send(server.ballot(term, 0)).result
+    vote = ["Voted for node 0"] if is_given else []
+    prints(f"I am a follower. Term: {term}", *vote)
+
+    term = server.next_term()
+    server.send(server.heartbeat(term, 0))
     prints(f"I am a follower. Term: {term}")
 
     def asks() -> None:
@@ -202,4 +216,6 @@ def server_prints_the_required_lines(scene: Scene) -> None:
 
 def _pattern(line: str) -> str:
     """Return a pattern for the words of a line, in any case and with any punctuation."""
-    return r"(?i)" + r"(?:\.0)?[^\w\n]+".join(re.findall(r"\w+", line)) + r"(?!\d)"
+    words = re.findall(r"\w+", line)
+    separator = r"(?:\.0)?[^\w\n]+"
+    return r"(?i)" + separator.join(words) + r"(?!\d)"

@@ -33,19 +33,23 @@ def heartbeats_reset_the_timer(scene: Scene) -> None:
 
 @scenario_of(heartbeats_reset_the_timer)
 def timeouts_lie_in_the_range(scene: Scene) -> None:
-    server, spans = _running(scene), []
-    shortest, longest, _ = times = server.times
+    server = _running(scene)
+    spans = []
+    times = server.times
+    shortest, longest, _ = times
     for _ in range(10):
         span = timing.timeout(server)
-        spans.append(min(span, timing.least_timeout(server)) if span > longest else span)
+        if span > longest:
+            span = min(span, timing.least_timeout(server))
+        spans.append(span)
         require(
-            shortest - _CLOCK < spans[-1] < longest + times.tick,
+            shortest - _CLOCK < span < longest + times.tick,
             f"an election {shortest * 1000:g} to {longest * 1000:g} ms after the last heartbeat",
             f"elections after {in_ms(spans)}",
-            certain=spans[-1] > 2 * longest and not server.peers.has_stalled,
+            certain=span > 2 * longest and not server.peers.has_stalled,
         )
         server.refuse()
-        timing.expire(server, spans[-1])
+        timing.expire(server, span)
 
 
 @_check(points=3, requirement="R7", name="The timeout is random")
@@ -60,7 +64,8 @@ def each_start_draws_a_timeout(scene: Scene) -> None:
 
 
 def _draws_anew(scene: Scene, at_each_start: bool) -> None:
-    server, spans = _running(scene), []
+    server = _running(scene)
+    spans = []
     for _ in range(_DRAWS):
         spans.append(timing.least_timeout(server))
         if max(spans) - min(spans) > server.times.different:
@@ -95,7 +100,7 @@ def _asks_every_peer(server: Subject, when: str) -> None:
         raise server.missed(f"it sends {server.words(wanted)}", server.words(sent))
 
     def unasked() -> set[int]:
-        asked = {it.peer for it in server.peers.ballots if it.request.term == sent.term}
+        asked = {call.peer for call in server.peers.ballots if call.request.term == sent.term}
         return set(server.others) - asked
 
     server.refuse()
@@ -112,7 +117,8 @@ def votes_reset_the_timer(scene: Scene) -> None:
     server.follow()
     server.elect(0)
     timing.judge_reset(server, server.ballot(server.next_term(), 0), "each vote it gives", rises=2)
-    if not server.ask(second := server.ballot(server.state.term, 2)).result:
+    second = server.ballot(server.state.term, 2)
+    if not server.ask(second).result:
         with if_demanded(scene, "a vote that it refuses does not"):
             timing.judge_no_reset(server, second, "a vote that it refuses")
 

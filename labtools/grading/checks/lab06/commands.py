@@ -24,9 +24,11 @@ def client_calls_the_connected_server(scene: Scene) -> None:
     """The client calls the server that connect named last, and prints the leader's id and
     address.
     """
-    leader, port = scene.random.randint(3, 9), scene.new_port()
+    leader = scene.random.randint(3, 9)
+    port = scene.new_port()
     replies = {"GetLeader": (leader, f"{HOST}:{port}", port, True)}
-    first, second = FakeServer(scene, replies), FakeServer(scene, replies)
+    first = FakeServer(scene, replies)
+    second = FakeServer(scene, replies)
     try:
         client = Client(scene, first.port, first.calls, "getleader")
         text = client.run("getleader", "GetLeader")
@@ -39,7 +41,8 @@ def client_calls_the_connected_server(scene: Scene) -> None:
         if not first.calls:
             raise
         cluster = Cluster(scene)  # Its own server may lay out the reply in another way.
-        server = cluster.servers[cluster.settled_leader()[0]]
+        real_leader, _ = cluster.settled_leader()
+        server = cluster.servers[real_leader]
         relay = GrpcRelay(scene, scene.new_port(), server.port, "client", server.lane)
         client = Client(scene, relay.port, relay.calls, "getleader")
         named = server.named_in(client.run("getleader", "GetLeader"))
@@ -73,7 +76,8 @@ def _started(scene: Scene) -> Program:
 @check(points=1, requirement="R15", milestone=4, name="The client names a server that is not there")
 def client_names_an_unavailable_server(scene: Scene) -> None:
     """When a call fails, the client says that the server is unavailable, and goes on."""
-    port, seen = scene.new_port(), []
+    port = scene.new_port()
+    seen = []
     line = rf"(?i)server .*{port}.* is unavailable"
     for separator in SEPARATORS:
         client = start_client(scene, [port])

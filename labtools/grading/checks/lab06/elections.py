@@ -36,7 +36,11 @@ def leader_stays(scene: Scene) -> None:
     seconds = max(2, 2 * times_of(scene).longest)
     scene.note_step(f"watch for {seconds:g} s")
     pass_time(seconds)
-    later = [f"server {i} for term {t}" for t, i in sorted(cluster.elections()) if t > term]
+    later = [
+        f"server {i} for term {new_term}"
+        for new_term, i in sorted(cluster.elections())
+        if new_term > term
+    ]
     expected = f"heartbeats keep server {leader} the leader of term {term}"
     require(not later, expected, f"elections: {', '.join(later)}")
 
@@ -60,7 +64,8 @@ def two_candidates_are_cut_off(scene: Scene) -> None:
 
 def _let_two_stand(scene: Scene, fault: Callable[[Cluster, int, int], None]) -> None:
     """Let a fault bring two candidates into one term; then again, with late and doubled calls."""
-    cluster, times = Cluster(scene), times_of(scene)
+    cluster = Cluster(scene)
+    times = times_of(scene)
     try:
         for is_disturbed in False, True:
             leader, term = cluster.settled_leader()
@@ -104,7 +109,8 @@ def new_leader_after_a_suspension(scene: Scene) -> None:
     with setting_up(new_leader_after_a_death):
         cluster.leader(cluster.others(old), above=term, timeout=period)
     # On a busy machine a chance election would depose it, whatever it makes of the heartbeats.
-    vote, lane = described(scene, VOTE), f"server {old}"
+    vote = described(scene, VOTE)
+    lane = f"server {old}"
     scene.network.lose(
         lambda call: call.receiver == lane and call.method is vote, f"RequestVote to {lane} is lost"
     )
@@ -115,8 +121,8 @@ def new_leader_after_a_suspension(scene: Scene) -> None:
         pass_time(longest)
         beats = cluster.sent(APPEND, begun)
         # Whether a follower takes the term of a heartbeat is for the check of R3.
-        least = min(it.term for it in beats) if beats else cluster.servers[old].term()
-        return least > term and len({it.sender for it in beats}) <= 1
+        least = min(beat.term for beat in beats) if beats else cluster.servers[old].term()
+        return least > term and len({beat.sender for beat in beats}) <= 1
 
     cluster.until(has_given_up, f"server {old} follows the new leader after its sleep")
 
@@ -135,8 +141,10 @@ def three_of_five_are_enough(scene: Scene) -> None:
     for others in "refuse", "are down", "are silent":
         server = start(scene, size=5)
         half = len(server.others) // 2
-        rest, voters = server.others[:half], server.others[half:]
-        refused, lost = {"refuse": (rest, ()), "are down": ((), rest)}.get(others, ((), ()))
+        rest = server.others[:half]
+        voters = server.others[half:]
+        refused = rest if others == "refuse" else ()
+        lost = rest if others == "are down" else ()
         server.judge_victory(voters, refused, lost)
 
 
@@ -147,7 +155,8 @@ def the_only_server_elects_itself(scene: Scene) -> None:
 
 def lone_leader(scene: Scene) -> Server:
     """Return the only server of a cluster, once it leads."""
-    alone, longest = Cluster(scene, 1), max(times_of(scene).longest, scene.known(Habits).timeout)
+    alone = Cluster(scene, 1)
+    longest = max(times_of(scene).longest, scene.known(Habits).timeout)
 
     def leads() -> bool:  # It has no peer to send heartbeats to, but its term stands still.
         if wait(lambda: alone.printed("leader"), timeout=longest):

@@ -34,19 +34,21 @@ def a_winner_keeps_its_own_vote(scene: Scene) -> None:
     server = start(scene)
     term = server.stand(STANDS)
     server.refuse([0])
-    answers = (server.ask(server.ballot(term, 0)) for _ in range(2))
-    given = next((answer for answer in answers if answer.result), None)
+    answer = server.ask(server.ballot(term, 0))
+    if not answer.result:
+        answer = server.ask(server.ballot(term, 0))
     server.vote(term, granted=[2])
     leads = server.leads(term)
-    if given:  # This does harm only if the server also counts that vote for itself.
+    if answer.result:  # This does harm only if the server also counts that vote for itself.
         expected = "RequestVote returns False: it has voted for itself in this term"
         if leads:
             seen = "it returns True, and leads by the same vote"
             failed = server.wrong(expected, seen, TWO_LEADERS)
-            failed._labtools_notes.wrong_step = given.step  # The later step shows its harm.
+            failed._labtools_notes.wrong_step = answer.step  # The later step shows its harm.
             raise failed
-        raise server.about(given, server.wrong(expected, "it returns True", certain=False))
-    term = term if leads else server.lead(LEADS)
+        raise server.about(answer, server.wrong(expected, "it returns True", certain=False))
+    if not leads:
+        term = server.lead(LEADS)
     for rival in roles.PEERS:
         server.judge(server.ballot(term, rival), TWO_LEADERS)
         server.pause(server.times.heartbeat)
@@ -105,7 +107,8 @@ def old_terms_are_refused(scene: Scene) -> None:
 
 
 def _accepts_a_new_term(server: Subject) -> None:
-    is_given = server.send(server.ballot(term := server.next_term(), 0)).result
+    term = server.next_term()
+    is_given = server.send(server.ballot(term, 0)).result
     is_followed = server.ask(server.heartbeat(term, 0)).result
     server.require(is_given or is_followed, "only a stale term gets False", "every request does")
 
@@ -146,12 +149,17 @@ def replies_have_term_and_result(scene: Scene) -> None:
     server = start(scene)
     for request in server.ballot, server.heartbeat:
         term = server.next_term()
-        answers = [server.send(request(term, 0)), server.judge(server.heartbeat(term, 0))]
-        answers.append(server.ask(server.ballot(term, 2)))
+        answers = [
+            server.send(request(term, 0)),
+            server.judge(server.heartbeat(term, 0)),
+            server.ask(server.ballot(term, 2)),
+        ]
         stale = server.ask(request(term - 1, 2))
         if not stale.result and stale.term != term - 1:  # Otherwise it has obeyed a stale term.
             answers.append(stale)
-        for answer in (it for it in answers if it.term != term and not it.error):
+        for answer in answers:
+            if answer.term == term or answer.error:
+                continue
             server.check_timer(answer, is_wrong=True)
             expected = f"each reply has the server's term after the request, {term}"
             raise server.about(answer, server.missed(expected, f"one has the term {answer.term}"))

@@ -29,7 +29,8 @@ def five_servers_need_three(scene: Scene) -> None:
     server = start(scene, size=5)
     too_few = server.state.majority - 2
     for peers in server.others, server.others[::-1]:  # The votes of two elections do not add up.
-        server.vote(term := server.stand(), granted=peers[:too_few], refused=peers[too_few:])
+        term = server.stand()
+        server.vote(term, granted=peers[:too_few], refused=peers[too_few:])
         server.judge_defeat(term)
     server.judge_victory(server.others)
 
@@ -37,7 +38,8 @@ def five_servers_need_three(scene: Scene) -> None:
 @scenario_of(five_servers_need_three)
 def half_of_the_votes_are_too_few(scene: Scene) -> None:
     server = start(scene, size=4)
-    server.vote(term := server.stand(), granted=server.others[:-2], refused=server.others[-2:])
+    term = server.stand()
+    server.vote(term, granted=server.others[:-2], refused=server.others[-2:])
     server.judge_defeat(term)
 
 
@@ -84,7 +86,8 @@ def higher_term_in_a_reply_is_adopted(scene: Scene) -> None:
     server.pause(server.times.often)
     told = server.link.now()
     server.wait(lambda: server.peers.ballots[-1].time > told, server.habits.patience)
-    if (last := server.peers.ballots[-1].request.term) <= term:
+    last = server.peers.ballots[-1].request.term
+    if last <= term:
         raise server.missed(f"its next election is for term {term + 1}", f"its last is for {last}")
     server.lead()
     server.outdate()
@@ -105,7 +108,8 @@ def minority_elects_no_leader(scene: Scene) -> None:
     tries again.
     """
     server = start(scene)
-    server.vote(term := server.stand(), lost=server.others)
+    term = server.stand()
+    server.vote(term, lost=server.others)
     server.judge_defeat(term)
     server.judge_election("after an election in which all calls have failed")
     server.refuse()
@@ -118,7 +122,9 @@ def heartbeats_are_sent_every_50_ms(scene: Scene) -> None:
     not answer, and after a call has failed.
     """
     server = start(scene)
-    wanted, pace = AppendEntries(server.lead(), ME), server.times.heartbeat
+    term = server.lead()
+    wanted = AppendEntries(term, ME)
+    pace = server.times.heartbeat
     server.pause(pace)  # A server with a log sends its first entry, and then its commit, at once.
     seconds = max(1.5 * server.times.longest, 12 * pace)
     arrivals = timing.judge_heartbeats(server, seconds)
@@ -129,10 +135,11 @@ def heartbeats_are_sent_every_50_ms(scene: Scene) -> None:
             raise server.about_its(call, failed)
     # Many sleep between two rounds of calls, and a busy machine makes those calls slow.
     probes = [server.call(RequestVote(0, 0)) for _ in range(5)]
-    slowest = 1.4 * pace + min(4 * statistics.median(it.ended - it.began for it in probes), 0.025)
+    round_trip = statistics.median(probe.ended - probe.began for probe in probes)
+    slowest = 1.4 * pace + min(4 * round_trip, 0.025)
     fastest = 0 if server.habits.has_log else 0.8 * pace  # Entries may have calls of their own.
     for times in arrivals:
-        gaps = sorted(b - a for a, b in itertools.pairwise(times)) or [seconds]
+        gaps = sorted(later - earlier for earlier, later in itertools.pairwise(times)) or [seconds]
         # After a stall, calls arrive in a bunch; the count over the whole span stays right.
         gap = max(statistics.median(gaps), seconds / len(times))
         if gaps[len(gaps) // 4] > slowest or gap < fastest:
@@ -145,7 +152,8 @@ def heartbeats_are_sent_every_50_ms(scene: Scene) -> None:
 @scenario_of(heartbeats_are_sent_every_50_ms)
 def heartbeats_go_on_beside_absent_peers(scene: Scene) -> None:
     server = start(scene, size=5)
-    absent, seconds = server.others[: server.state.majority - 1], 1.5 * server.times.longest
+    absent = server.others[: server.state.majority - 1]
+    seconds = 1.5 * server.times.longest
     server.lead()
     server.note(f"some of its calls to {servers(absent)} fail")
     server.peers.down = absent

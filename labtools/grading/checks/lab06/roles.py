@@ -1,6 +1,7 @@
 """Labs 6 and 6b: the table of roles and messages. Each check takes the rows about its own rule."""
 
 import contextlib
+import itertools
 from collections.abc import Iterator
 
 from labtools.author import relying_on, setting_up
@@ -11,7 +12,9 @@ from labtools.grading.checks.lab06.programs.invariants import OLD_TERM, TWO_LEAD
 from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER, ME
 
 # A FOLLOWER has voted for server 0 and follows it. NEW is for the first rows of a table.
-NEW, VOTER, NO_VOTER = "just started", "has voted, knows no leader", "follows, has not voted"
+NEW = "just started"
+VOTER = "has voted, knows no leader"
+NO_VOTER = "follows, has not voted"
 FOLLOWERS = VOTER, FOLLOWER, NO_VOTER
 PEERS = 0, 2  # The id 0 is easily taken for none.
 
@@ -29,7 +32,8 @@ def enter(server: Subject, role: str, is_excused: bool = True) -> None:
         server.stand(STANDS, ELECTIONS)
         server.refuse([0])
     elif role == LEADER:
-        server.lead(*[LEADS, ELECTIONS] if is_excused else [])
+        excuses = [LEADS, ELECTIONS] if is_excused else []
+        server.lead(*excuses)
 
 
 @contextlib.contextmanager
@@ -38,7 +42,8 @@ def keeping_its_vote(server: Subject) -> Iterator[None]:
     state = server.state
 
     def is_given() -> bool:
-        return server.ask(server.ballot(state.term, 0 if state.voted_for == 2 else 2)).result
+        rival = 0 if state.voted_for == 2 else 2
+        return server.ask(server.ballot(state.term, rival)).result
 
     # It is asked twice, since a refusal that frees the vote is for the check of R4.
     is_refused = state.voted_for is not None and not (is_given() or is_given())
@@ -55,11 +60,13 @@ def second_votes(*roles: str) -> list[Row[Subject]]:
     def steps(server: Subject, role: str, first: int, leader: int, is_late: bool = False) -> None:
         enter(server, role)
         term = server.next_term()
-        vote, beat = server.ballot(term, first), server.heartbeat(term, leader)
+        vote = server.ballot(term, first)
+        beat = server.heartbeat(term, leader)
         rival = server.ballot(term, 2 - first)
         if is_late:
             server.send(beat)
-        if not (server.ask if role in (CANDIDATE, LEADER) else server.judge)(vote).result:
+        answer = server.ask(vote) if role in (CANDIDATE, LEADER) else server.judge(vote)
+        if not answer.result:
             return  # Whether it steps down is for other checks.
         if role == CANDIDATE:
             server.note(f"its own call for a vote gets the reply (term {term}, False)")
@@ -82,7 +89,8 @@ def stale_terms(*roles: str) -> list[Row[Subject]]:
         enter(server, role)
         term = server.state.term
         with keeping_its_vote(server):
-            for stale in (kind(term - 1, peer) for kind in server.requests for peer in PEERS):
+            for kind, peer in itertools.product(server.requests, PEERS):
+                stale = kind(term - 1, peer)
                 told = server.judge(stale, OLD_TERM).term
                 server.require(told != term - 1, f"it stays in term {term}", f"it tells {told}")
         if role == LEADER:

@@ -13,7 +13,9 @@ from typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-FOLLOWER, CANDIDATE, LEADER = "follower", "candidate", "leader"
+FOLLOWER = "follower"
+CANDIDATE = "candidate"
+LEADER = "leader"
 ME = 1  # the server's id
 
 
@@ -107,12 +109,12 @@ class Server:
 
     def reply(self, peer: int, request: Request, term: int, result: bool) -> Self:
         """Take a peer's reply to a request of the server (R3, R8)."""
-        s = self.observe(term)
+        after = self.observe(term)
         is_vote = result and isinstance(request, RequestVote)
-        if not is_vote or (s.role, s.term) != (CANDIDATE, request.term):
-            return s
-        s = replace(s, votes=s.votes | {peer})
-        return s.lead() if len(s.votes) >= s.majority else s
+        if not is_vote or (after.role, after.term) != (CANDIDATE, request.term):
+            return after
+        after = replace(after, votes=after.votes | {peer})
+        return after.lead() if len(after.votes) >= after.majority else after
 
     def lead(self) -> Self:
         return replace(self, role=LEADER, leader=ME)

@@ -39,9 +39,14 @@ def walk(scene: Scene, start: Callable[[], _Server], moves: Sequence[_Move[_Serv
 
     if found := take(0, len(plan)):
         end, failed = found
-        shorter = filter(None, (take(end - n, end) for n in (1, 2, 4, 8, 16) if n < end))
-        alike = (it for _, it in shorter if it.harm == failed.harm)
-        raise next(alike, failed)
+        for length in 1, 2, 4, 8, 16:
+            if length >= end:
+                break
+            if shorter := take(end - length, end):
+                _, failed_sooner = shorter
+                if failed_sooner.harm == failed.harm:
+                    raise failed_sooner
+        raise failed
 
 
 def walk_elections(scene: Scene) -> None:
@@ -50,7 +55,8 @@ def walk_elections(scene: Scene) -> None:
 
 
 def _ballot(server: Subject, rng: random.Random) -> None:
-    state, candidate = server.state, rng.choice(server.others)
+    state = server.state
+    candidate = rng.choice(server.others)
     if not state.term or rng.random() < 0.3:
         server.judge(server.ballot(server.next_term(), candidate))
     else:
@@ -59,7 +65,8 @@ def _ballot(server: Subject, rng: random.Random) -> None:
 
 
 def _heartbeat(server: Subject, rng: random.Random) -> None:
-    state, leader = server.state, rng.choice(server.others)
+    state = server.state
+    leader = rng.choice(server.others)
     if not state.term or state.role == LEADER or rng.random() < 0.3:
         server.judge_adoption(server.heartbeat(server.next_term(), leader))
     else:
@@ -67,7 +74,8 @@ def _heartbeat(server: Subject, rng: random.Random) -> None:
 
 
 def _stale(server: Subject, rng: random.Random) -> None:
-    if (term := server.state.term - rng.choice((1, 1, 2))) > 0:
+    term = server.state.term - rng.choice((1, 1, 2))
+    if term > 0:
         request = server.ballot if rng.random() < 0.5 else server.heartbeat
         server.judge(request(term, rng.choice(server.others)), OLD_TERM)
 
@@ -79,11 +87,13 @@ def _get_leader(server: Subject, rng: random.Random) -> None:
 def _election(server: Subject, rng: random.Random) -> None:
     if server.state.role == LEADER:
         server.follow()
-    peers, count = rng.sample(server.others, len(server.others)), rng.randint(0, len(server.others))
+    peers = rng.sample(server.others, len(server.others))
+    count = rng.randint(0, len(server.others))
     if count + 1 >= server.state.majority:
         server.judge_victory(peers[:count], refused=peers[count:])
     else:
-        server.vote(term := server.stand(), peers[:count], refused=peers[count:])
+        term = server.stand()
+        server.vote(term, peers[:count], refused=peers[count:])
         server.judge_defeat(term)
         server.stand()
         server.refuse()

@@ -9,7 +9,9 @@ from labtools.author import Unobservable
 from labtools.grading.checks.lab06.programs.messages import further
 from labtools.grading.checks.lab06.spec import AppendEntries, Request
 
-BALLOTS, HEARTBEATS, ENTRIES = "requests for votes", "heartbeats", "entries"
+BALLOTS = "requests for votes"
+HEARTBEATS = "heartbeats"
+ENTRIES = "entries"
 _Rule = tuple[str, object]  # a quantity and what is added to it, or else "" and a constant
 
 
@@ -40,10 +42,17 @@ class Sample(NamedTuple):
 
     def quantities(self) -> dict[str, int]:
         """Return what a further number may stand for."""
-        if not isinstance(it := self.request, AppendEntries):
-            return {"term": it.term, "sender": it.sender}
-        places = {"length": self.length, "last": it.last, "previous": it.previous}
-        return places | {"count": len(it.entries), "term": it.term, "sender": it.sender}
+        request = self.request
+        if not isinstance(request, AppendEntries):
+            return {"term": request.term, "sender": request.sender}
+        return {
+            "length": self.length,
+            "last": request.last,
+            "previous": request.previous,
+            "count": len(request.entries),
+            "term": request.term,
+            "sender": request.sender,
+        }
 
 
 class Extras:
@@ -57,13 +66,15 @@ class Extras:
         """Take a message of the server; return the numbers in it that no rule explains."""
         unknown = []
         for key, holder in sample.fields().items():
-            value = getattr(holder, key[1])
+            _, name = key
+            value = getattr(holder, name)
             rules: list[_Rule] = [("address", 0) if value == sample.address else ("", value)]
             if type(value) is int:
-                rules += [(name, value - known) for name, known in sample.quantities().items()]
-            self._rules[key] = [it for it in self._rules.get(key, rules) if it in rules]
+                quantities = sample.quantities()
+                rules += [(quantity, value - known) for quantity, known in quantities.items()]
+            self._rules[key] = [rule for rule in self._rules.get(key, rules) if rule in rules]
             if isinstance(value, int) and not self._rules[key]:
-                unknown.append(key[1])
+                unknown.append(name)
         return unknown
 
     def fill(self, sample: Sample, asked: Message | None = None) -> None:
@@ -72,12 +83,15 @@ class Extras:
             raise Unobservable(self.obstacles[sample.kind])
         echoes = {} if asked is None else further(asked, 5, has_result=False)
         for (kind, name), holder in sample.fields().items():
-            for quantity, value in self._rules.get((kind, name), [])[:1]:
-                if name in echoes:
-                    value = getattr(echoes[name], name)
-                elif quantity == "address":
-                    value = sample.address
-                elif quantity and isinstance(value, int):
-                    value += sample.quantities()[quantity]
-                with contextlib.suppress(ValueError, TypeError):  # The field cannot hold it.
-                    setattr(holder, name, getattr(holder, name) or value)
+            rules = self._rules.get((kind, name))
+            if not rules:
+                continue
+            quantity, value = rules[0]
+            if name in echoes:
+                value = getattr(echoes[name], name)
+            elif quantity == "address":
+                value = sample.address
+            elif quantity and isinstance(value, int):
+                value += sample.quantities()[quantity]
+            with contextlib.suppress(ValueError, TypeError):  # The field cannot hold it.
+                setattr(holder, name, getattr(holder, name) or value)

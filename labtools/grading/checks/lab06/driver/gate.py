@@ -35,12 +35,15 @@ def gate(scene: Scene, learn_more: Callable[[Subject], None] | None = None) -> N
             _observe_empty_log(server)
             if server.habits.asks_for_votes:
                 server = _observe_elections(server, server.habits)
+        last_step = learn_more or _prove_requests
         with contextlib.suppress(Failed):
-            (learn_more or _prove_requests)(server)
+            last_step(server)
 
     if failed := SERVER.learn(scene, observe):
-        client = "client" in scene.scripts and start_client(scene, [scene.new_port()])
-        if not client or client.ends(0.5):
+        if "client" not in scene.scripts:
+            raise failed
+        client = start_client(scene, [scene.new_port()])
+        if client.ends(0.5):
             raise failed
         scene.known(Habits).no_server = failed.seen
 
@@ -60,7 +63,8 @@ def _start(scene: Scene) -> Subject:
 
 def _observe_start(server: Subject, habits: Habits) -> None:
     """Note how soon it stands for election, so that no check waits for one that will not come."""
-    first, latest = server.times.first_election, server.times.any_election
+    first = server.times.first_election
+    latest = server.times.any_election
     began = server.link.now()
     if server.call(RequestVote(0, 0)).error:
         is_unfinished = failure("", "", server.link.server.program).certain
@@ -104,11 +108,14 @@ def _note_late_start(server: Subject, began: float) -> None:
 
 def _observe_empty_log(server: Subject) -> None:
     wire = server.scene.known(Dialect).wire
-    for call in server.link.calls[:1]:
-        if (end := tuple(numbers(call.requests[0])[2:4])) in _EMPTY_LOGS:
+    if server.link.calls:
+        first_request = server.link.calls[0].requests[0]
+        end = tuple(numbers(first_request)[2:4])
+        if end in _EMPTY_LOGS:
             wire.empty_ballot = end[0], end[1]
             prove_counting(server)
-    for wire.empty_heartbeat in (*_EMPTY_LOGS, _EMPTY_LOGS[0]):
+    for empty_log in (*_EMPTY_LOGS, _EMPTY_LOGS[0]):  # If it takes none, the task's form stays.
+        wire.empty_heartbeat = empty_log
         if server.call(server.heartbeat(server.next_term(), 0)).result:
             return
 
@@ -140,7 +147,8 @@ def _observe_elections(server: Subject, habits: Habits) -> Subject:
     server.refuse()
     if not server.leads(server.state.term):
         return server
-    habits.counts_refusals, server = True, Subject(server.scene)
+    habits.counts_refusals = True
+    server = Subject(server.scene)
     try:
         server.lead()
     except Failed:
@@ -151,15 +159,18 @@ def _observe_elections(server: Subject, habits: Habits) -> Subject:
 def _prove_requests(server: Subject) -> None:
     with contextlib.suppress(Failed):
         kinds = (described(server.scene, rpc).input_type for rpc in (VOTE, APPEND))
-        if server.habits.asks_for_votes and any(len(it.fields) > 2 for it in kinds):
+        if server.habits.asks_for_votes and any(len(kind.fields) > 2 for kind in kinds):
             server.lead()  # Only then does it show a heartbeat.
-    prove_elections(server.scene, read(server.scene, server.link.calls, server.link.server.ports))
+    own = read(server.scene, server.link.calls, server.link.server.ports)
+    prove_elections(server.scene, own)
 
 
 def read(scene: Scene, calls: list[Call], ports: Sequence[int]) -> list[Sample]:
     """Return the requests in calls of the submission's servers."""
-    wire, names, found = scene.known(Dialect).wire, offered(scene), []
-    for call in sorted(calls, key=lambda it: it.began):
+    wire = scene.known(Dialect).wire
+    names = offered(scene)
+    found = []
+    for call in sorted(calls, key=lambda call: call.began):
         decode = wire.read_ballot if names[call.method] == VOTE else wire.read_entries
         address = f"{HOST}:{ports[number_of(call.sender)]}"
         found.append(Sample(call.requests[0], decode(call.requests[0]), address))
@@ -167,9 +178,16 @@ def read(scene: Scene, calls: list[Call], ports: Sequence[int]) -> list[Sample]:
 
 
 def prove_elections(scene: Scene, own: list[Sample]) -> None:
-    beats, ballots = ([it for it in own if it.kind == kind] for kind in (HEARTBEATS, BALLOTS))
-    prove(scene, HEARTBEATS, beats, Subject, lambda it: it.require(it.follow().result, "True", ""))
-    prove(scene, BALLOTS, ballots, Subject, lambda it: it.judge(it.ballot(it.next_term(), 0)))
+    def follows(server: Subject) -> None:
+        server.require(server.follow().result, "True", "")
+
+    def votes(server: Subject) -> None:
+        server.judge(server.ballot(server.next_term(), 0))
+
+    beats = [sample for sample in own if sample.kind == HEARTBEATS]
+    ballots = [sample for sample in own if sample.kind == BALLOTS]
+    prove(scene, HEARTBEATS, beats, Subject, follows)
+    prove(scene, BALLOTS, ballots, Subject, votes)
 
 
 def prove(
@@ -186,8 +204,10 @@ def prove(
     requests in a `trial` of ordinary steps.
     """
     dialect = scene.known(Dialect)
-    if names := sorted({name for it in own for name in dialect.differences(it)}):
-        doubt = f"the grader cannot reproduce the field {', '.join(names)} of the server's {kind}"
+    differing = {name for sample in own for name in dialect.differences(sample)}
+    if differing:
+        names = ", ".join(sorted(differing))
+        doubt = f"the grader cannot reproduce the field {names} of the server's {kind}"
     if doubt and not passes(scene, new, trial):
         dialect.extras.obstacles[kind] = f"{doubt}, and the server does not take the grader's"
 

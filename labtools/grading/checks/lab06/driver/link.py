@@ -85,7 +85,9 @@ class Link:
         self.calls: list[Call] = []  # of the server, as it has sent them
         self.passed_on: list[tuple[int, bytes]] = []  # its calls of other RPCs: peer and request
         self.failing = {"GetVal"}  # those of these RPCs that fail
-        self._scene, self._dialect, self._names = scene, scene.known(Dialect), offered(scene)
+        self._scene = scene
+        self._dialect = scene.known(Dialect)
+        self._names = offered(scene)
         self.rpcs = set(self._names.values())  # that it has, by the task's names
         self._inbox: queue.Queue[PeerCall | None] = queue.Queue()
         self._replies: list[queue.Queue[Reply | None]] = []
@@ -97,7 +99,8 @@ class Link:
         self.ports = self.server.wait()  # on which it listens
         habits = scene.known(Habits)
         if habits.starts_late and habits.asks_for_votes:
-            expected, program = "RequestVote when its timer has run out", self.server.program
+            expected = "RequestVote when its timer has run out"
+            program = self.server.program
             wait(lambda: self.calls, program, timeout=habits.patience, expected=expected)
         elif habits.starts_late:
             # No election shows that it is ready, and a request would change its state.
@@ -134,7 +137,8 @@ class Link:
 
     def begin(self, step: Step, timeout: float) -> Future[Answer]:
         """Call the server, and return at once."""
-        method, began = described(self._scene, rpc_of(step)), self.now()
+        method = described(self._scene, rpc_of(step))
+        began = self.now()
         request = self._dialect.wire.write(method.input_type, step)
         if isinstance(step, Request):
             self._dialect.extras.fill(Sample(request, step, self.address(step.sender)))
@@ -142,12 +146,13 @@ class Link:
 
         def call() -> Answer:
             try:
-                got = self.server.caller.send(method, request, timeout)
+                reply = self.server.caller.send(method, request, timeout)
             except grpc.RpcError as error:
                 is_late = error.code().name in ("DEADLINE_EXCEEDED", "UNAVAILABLE")
                 return Answer(began, self.now(), error=status_of(error), is_late=is_late)
-            term, named = next(iter(numbers(got)), None), self.server.named(got)
-            return Answer(began, self.now(), term, agrees(got), named, value_in(got), got)
+            term = next(iter(numbers(reply)), None)
+            named = self.server.named(reply)
+            return Answer(began, self.now(), term, agrees(reply), named, value_in(reply), reply)
 
         def run() -> None:
             try:
@@ -164,8 +169,10 @@ class Link:
         return [call for call in self._scene.history.of(Call) if call.request is answer.request]
 
     def _answer(self, peer: int, call: Call) -> Message | None:
-        kind, wire = call.method.output_type, self._dialect.wire
-        if (name := self._names.get(call.method)) not in (VOTE, APPEND):
+        kind = call.method.output_type
+        wire = self._dialect.wire
+        name = self._names.get(call.method)
+        if name not in (VOTE, APPEND):
             # A forwarded write gets False, and an RPC of the student's own an empty reply.
             self.passed_on.append((peer, call.requests[0].SerializeToString()))
             return None if name in self.failing else fill(kind, [])
@@ -175,17 +182,20 @@ class Link:
         self._replies.append(replies)
         self.calls.append(call)
         self._inbox.put(PeerCall(call.began, call.deadline, peer, request, replies.put, call))
+        timeout = min(call.deadline - call.began, self._scene.time_limit)
         with contextlib.suppress(queue.Empty):
-            if it := replies.get(timeout=min(call.deadline - call.began, self._scene.time_limit)):
-                return self._reply(call, peer, request, it)
+            if reply := replies.get(timeout=timeout):
+                return self._reply(call, peer, request, reply)
         return None
 
-    def _reply(self, call: Call, peer: int, request: Request, it: Reply) -> Message:
-        reply, length = build(call.method.output_type, it.term, it.result), it.length
-        if it.result and isinstance(request, AppendEntries) and not request.entries:
+    def _reply(self, call: Call, peer: int, request: Request, reply: Reply) -> Message:
+        """Return a peer's reply as a message of the submission's .proto."""
+        message = build(call.method.output_type, reply.term, reply.result)
+        length = reply.length
+        if reply.result and isinstance(request, AppendEntries) and not request.entries:
             # A follower may still have a dead leader's entries after those that agree.
             length += 2 if request.previous_term != request.term else 0
-        sample = Sample(reply, request, self.address(peer), it.result, length)
+        sample = Sample(message, request, self.address(peer), reply.result, length)
         self._dialect.extras.fill(sample, asked=call.requests[0])
-        sign(reply, peer)
-        return reply
+        sign(message, peer)
+        return message

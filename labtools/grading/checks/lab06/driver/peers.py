@@ -38,20 +38,25 @@ class Peers:
         self.decided = 0  # the highest term in which one has answered a call for its vote
         self.has_stalled = False  # A busy machine has held the grader up.
         self.was_late = False  # A reply was not sent, and a busy machine may be the cause.
-        self._link, self._tell, self._looked = link, tell, link.now()
+        self._link = link
+        self._tell = tell
+        self._looked = link.now()
         self._open: list[PeerCall] = []
 
     def serve(self, fact: Callable[[], object], seconds: float) -> bool:
         """Answer calls until a fact holds, or the time or the server ends; return the fact."""
-        deadline, pause = self._link.now() + seconds, 0.0
+        deadline = self._link.now() + seconds
+        pause = 0.0
         while True:
             while call := self._link.receive(pause):
                 self._take(call)
                 pause = 0.0
-            before, self._looked = self._looked, self._link.now()
+            before = self._looked
+            self._looked = self._link.now()
             self.has_stalled |= self._looked - before > _LOOK + _STALL
             self._open = [call for call in self._open if not self._handle(call)]
-            if (holds := bool(fact())) or self._looked >= deadline or self._link.has_ended():
+            holds = bool(fact())
+            if holds or self._looked >= deadline or self._link.has_ended():
                 return holds
             pause = min(deadline - self._looked, _LOOK)
 
@@ -63,9 +68,11 @@ class Peers:
     def drop(self) -> None:
         """Let all calls fail that wait."""
         self.was_late |= bool(self.delayed) or any(call in self.ballots for call in self._open)
-        for call in [*self._open, *(call for call, _ in self.delayed)]:
+        delayed = [call for call, _ in self.delayed]
+        for call in self._open + delayed:
             self._end(call, None)
-        self._open, self.delayed = [], []
+        self._open = []
+        self.delayed = []
 
     def _take(self, call: PeerCall) -> None:
         self._open.append(call)
@@ -78,7 +85,8 @@ class Peers:
 
     def _handle(self, call: PeerCall) -> bool:
         """Act on a call; return False if it has to wait."""
-        request, key = call.request, (call.request.term, call.peer)
+        request = call.request
+        key = (request.term, call.peer)
         is_decided = isinstance(request, RequestVote) and key in self.votes
         if request.term < self.later_term and not is_decided:
             self._end(call, Reply(self.later_term, False))
@@ -103,7 +111,8 @@ class Peers:
         if log is not None and fits:
             log = log[: request.previous] + request.entries + log[request.last :]
             self.logs[call.peer] = log
-        reply = Reply(request.term, fits, request.last if log is None else len(log))
+        length = request.last if log is None else len(log)
+        reply = Reply(request.term, fits, length)
         if self.delays(request):
             self.delayed.append((call, reply))
         else:

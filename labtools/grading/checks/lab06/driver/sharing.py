@@ -14,13 +14,18 @@ from labtools.grading.checks.lab06.driver.subject import Subject
 _Scenario = Callable[[Scene], None]
 _Server = TypeVar("_Server", bound=Subject)
 Row = Callable[[_Server], object]
-_MOST_FAILURES, _MOST_REPEATS = 2, 6  # in a table, since each takes seconds
+# Limits for one table, since each failure or repeat takes seconds.
+_MOST_FAILURES = 2
+_MOST_REPEATS = 6
 
 
 def rows(steps: Callable[..., object], **dimensions: Iterable[object]) -> list[Row[Subject]]:
     """Return a row for each combination of arguments. The last dimension changes fastest."""
-    named = ([(name, value) for value in values] for name, values in dimensions.items())
-    return [functools.partial(steps, **dict(it)) for it in itertools.product(*named)]
+    found: list[Row[Subject]] = []
+    for combination in itertools.product(*dimensions.values()):
+        arguments = dict(zip(dimensions, combination, strict=True))
+        found.append(functools.partial(steps, **arguments))
+    return found
 
 
 def table(scene: Scene, new: Callable[[Scene], _Server], *parts: Iterable[Row[_Server]]) -> None:
@@ -28,13 +33,18 @@ def table(scene: Scene, new: Callable[[Scene], _Server], *parts: Iterable[Row[_S
 
     A row is repeated on a new server if its set-up fails on a used one, or if load may be at fault.
     """
-    server, opening, passed, repeats = new(scene), list(scene.tried), 0, 0
+    server = new(scene)
+    opening = list(scene.tried)
+    passed = 0
+    repeats = 0
 
     def take(row: Row[_Server]) -> None:
         nonlocal server, opening, passed, repeats
         if server.is_spent:
             forget(scene)
-            server, opening, passed = new(scene), list(scene.tried), 0
+            server = new(scene)
+            opening = list(scene.tried)
+            passed = 0
         elif passed:
             scene.tried[:] = opening
             scene.trace.clear()
@@ -44,7 +54,8 @@ def table(scene: Scene, new: Callable[[Scene], _Server], *parts: Iterable[Row[_S
             passed += 1
         except Failed as failed:
             server.is_spent = True
-            repeats += not isinstance(failed, Spoiled)
+            if not isinstance(failed, Spoiled):
+                repeats += 1
             is_deciding = failed._labtools_notes.set_up_by is None
             is_proof = isinstance(failed, Unsafe) or (failed.certain and is_deciding)
             if is_proof or not passed or repeats > _MOST_REPEATS:
@@ -63,7 +74,8 @@ class _Shared:
 def start(scene: Scene, size: int = 3) -> Subject:
     """Return a follower in a cluster of this size. Outside `in_turn` it is always a new one."""
     shared = scene.known(_Shared)
-    if shared.is_on and (server := shared.server) and server.state.size == size:
+    server = shared.server
+    if shared.is_on and server and server.state.size == size:
         server.peers.silent = ()
         server.dismiss()
         server.send(server.ballot(server.next_term(), 0))
@@ -82,7 +94,8 @@ def _take(scene: Scene, scenario: _Scenario) -> None:
     if shared.server:
         shared.is_on = True
         with contextlib.suppress(Failed):
-            return scenario(scene)
+            scenario(scene)
+            return
     shared.is_on = False
     forget(scene)
     try:

@@ -56,11 +56,15 @@ class Subject:
     is_spent = False  # Its state is unknown, so the next row of a table needs a new server.
 
     def __init__(self, scene: Scene, size: int = 3) -> None:
-        self.scene, self.habits, self.times = scene, scene.known(Habits), times_of(scene)
+        self.scene = scene
+        self.habits = scene.known(Habits)
+        self.times = times_of(scene)
         size = min(size, self.habits.largest)
         self.others = tuple(i for i in range(size) if i != ME)
-        self.possible, self.link = (Server(size),), Link(scene, size)
-        self.peers = Peers(self.link, None if self.habits.counts_refusals else False, self._hear)
+        self.possible = (Server(size),)
+        self.link = Link(scene, size)
+        refusal = None if self.habits.counts_refusals else False
+        self.peers = Peers(self.link, refusal, self._hear)
         self._stood: set[int] = set()  # terms of the elections for which the scenario has waited
         self._sends_false_as_a_vote = self.habits.counts_only_refusals
         scene.tried[-1] += f", in a cluster of {size} whose other servers are fake"
@@ -75,7 +79,10 @@ class Subject:
     def _hear(self, call: PeerCall, reply: Reply | None) -> None:
         # An election for which no step has waited is left to `check_timer`.
         if reply and (reply.term <= self.state.term or reply.term == self.peers.later_term):
-            self._become(it.reply(call.peer, call.request, *reply[:2]) for it in self.possible)
+            self._become(
+                state.reply(call.peer, call.request, reply.term, reply.result)
+                for state in self.possible
+            )
 
     # The report
 
@@ -100,7 +107,8 @@ class Subject:
 
     def wrong(self, expected: str, seen: str, harm: str = "", certain: bool = True) -> Failed:
         """Return the failure of a deciding step. One with a `harm` caps the lab."""
-        steps, kind = self.scene.tried, Unsafe if harm else Failed
+        steps = self.scene.tried
+        kind = Unsafe if harm else Failed
         failed = kind(expected, seen, "", certain, picture=self.picture(), steps=steps, harm=harm)
         failed.may_be_late = not certain
         return failed
@@ -130,7 +138,8 @@ class Subject:
 
     def spoil(self) -> NoReturn:
         """Let the scenario begin again, since the server's timer has run out in it."""
-        expected, seen = "no election while requests come", "its timer runs out between two steps"
+        expected = "no election while requests come"
+        seen = "its timer runs out between two steps"
         with setting_up(RESETS, ELECTIONS):
             raise Spoiled(expected, seen, steps=self.scene.tried)
 
@@ -164,7 +173,7 @@ class Subject:
 
     def ballot(self, term: int, candidate: int) -> RequestVote:
         """Return the request of a candidate that has the empty entry of each earlier leader."""
-        led = {it.request.term for it in self.peers.beats if it.request.term < term}
+        led = {call.request.term for call in self.peers.beats if call.request.term < term}
         return RequestVote(term, candidate, len(led), max(led, default=0))
 
     def heartbeat(self, term: int, leader: int) -> AppendEntries:
@@ -206,8 +215,9 @@ class Subject:
 
     def send(self, request: Request) -> Answer:
         """Send a request that gives the server its term. Nothing excuses a failure of the first."""
-        own = STEPS_DOWN if self.state.role == LEADER else ADOPTS
-        with setting_up(own, ELECTIONS) if self.state.term else setting_up():
+        excuse = STEPS_DOWN if self.state.role == LEADER else ADOPTS
+        excuses = (excuse, ELECTIONS) if self.state.term else ()
+        with setting_up(*excuses):
             return self.judge_adoption(request)
 
     def elect(self, candidate: int) -> None:
@@ -218,7 +228,8 @@ class Subject:
     def follow(self) -> Answer:
         """Let server 0 win the next term; return the answer to its first heartbeat."""
         self.dismiss()
-        self.ask(self.ballot(term := self.next_term(), 0))
+        term = self.next_term()
+        self.ask(self.ballot(term, 0))
         return self.ask(self.heartbeat(term, 0))
 
     def check_timer(self, answer: Answer, is_wrong: bool = False) -> None:
@@ -245,12 +256,13 @@ class Subject:
         """Judge the result of a request. `harm` is what the other result would permit."""
         allowed = list(self._allowed(request))
         answer = self.ask(request)
-        is_right = not answer.error and any(it == answer.result for _, it, _ in allowed)
+        is_right = not answer.error and any(result == answer.result for _, result, _ in allowed)
         self.check_timer(answer, is_wrong=not is_right)
         why, result, _ = allowed[0]
         expected = f"{rpc_of(request)} returns {result}: {why}"
         if answer.error:
-            raise (self.missed if answer.is_late else self.wrong)(expected, answer.error)
+            fail = self.missed if answer.is_late else self.wrong
+            raise fail(expected, answer.error)
         if is_right:
             return answer
         # An election that the grader has missed can explain a refusal, but never a True.
@@ -260,7 +272,8 @@ class Subject:
 
     def judge_adoption(self, request: Request) -> Answer:
         """Judge whether the server takes the higher term of a request."""
-        answer = again = self.ask(request)
+        answer = self.ask(request)
+        again = answer
         if (answer.term or 0) < request.term:  # It may tell the term from before the request.
             self.require_answer(request, answer)
             again = self.call(request)
@@ -272,12 +285,14 @@ class Subject:
 
     def judge_leader(self) -> None:
         """Judge the reply of GetLeader."""
-        (why, known), answer = self.state.get_leader(), self.ask(GET_LEADER)
+        why, known = self.state.get_leader()
+        answer = self.ask(GET_LEADER)
         if answer.error or answer.leader != known:
             self.check_timer(answer._replace(term=None), is_wrong=True)
             whom = "no server" if known is None else f"the id and the address of server {known}"
             named = "no server" if answer.leader is None else f"server {answer.leader}"
-            expected, seen = f"GetLeader returns {whom}: {why}", answer.error or f"it names {named}"
+            expected = f"GetLeader returns {whom}: {why}"
+            seen = answer.error or f"it names {named}"
             is_certain = not (answer.leader == ME or self.peers.has_stalled)
             raise self.wrong(expected, seen, certain=is_certain)
 
@@ -294,18 +309,19 @@ class Subject:
         Args:
             keep: those of its last election go on waiting too.
         """
-        peers, least = self.peers, max(self.state.term, self.peers.decided) + 1
+        peers = self.peers
+        least = max(self.state.term, self.peers.decided) + 1
         peers.undecided_from = min(peers.undecided_from, least) if keep else least
 
         def first() -> PeerCall | None:
-            return next((it for it in peers.ballots if it.request.term >= least), None)
+            return next((call for call in peers.ballots if call.request.term >= least), None)
 
         self.note("nothing comes")
         self.wait(first, seconds)
         if call := first():
             self.saw(f"it sends {self.words(call.request)}")
             self._stood.add(call.request.term)
-            self._become(it.stand(call.request.term) for it in self.possible)
+            self._become(state.stand(call.request.term) for state in self.possible)
         return call
 
     def judge_election(self, when: str = "when its timer runs out") -> PeerCall:
@@ -320,7 +336,8 @@ class Subject:
         for _ in range(_MOST_ELECTIONS):
             is_again = self.state.role == CANDIDATE
             with setting_up(STANDS_AGAIN, ELECTIONS) if is_again else setting_up(*excuses):
-                if self.judge_election().time > self.link.now() - self.times.shortest / 2:
+                election = self.judge_election()
+                if election.time > self.link.now() - self.times.shortest / 2:
                     break
         return self.state.term
 
@@ -333,12 +350,13 @@ class Subject:
     ) -> None:
         """Answer its calls for the votes of a term. The other peers stay silent."""
         parts = []
-        for ids, result in (granted, True), (refused, False), (lost, None):
-            # So the checks of a leader also reach a server that takes False for a vote.
-            result = result and not self._sends_false_as_a_vote
+        # So the checks of a leader also reach a server that takes False for a vote.
+        consent = not self._sends_false_as_a_vote
+        for ids, result in (granted, consent), (refused, False), (lost, None):
             self.peers.votes |= {(term, peer): result for peer in ids}
             if ids:
-                parts.append(f"{'an error' if result is None else result} from {servers(ids)}")
+                outcome = "an error" if result is None else result
+                parts.append(f"{outcome} from {servers(ids)}")
         self.note(f"its RequestVote of term {term} gets {'; '.join(parts)}")
         self.pause(0)
 
@@ -354,7 +372,7 @@ class Subject:
         """Tell whether it sends heartbeats of this term or a later one before its next election."""
 
         def beat() -> PeerCall | None:
-            return next((it for it in self.peers.beats if it.request.term >= term), None)
+            return next((call for call in self.peers.beats if call.request.term >= term), None)
 
         latest = self.state.term
         is_unanimous = all(self.peers.votes.get((latest, peer)) for peer in self.others)
@@ -366,9 +384,12 @@ class Subject:
 
     def judge_defeat(self, term: int) -> None:
         """Judge that the answers to its calls of this term make no leader."""
-        if self.leads(term) and (state := self.state).role != LEADER:
-            why = f"it has {len(state.votes)} of {state.size} votes"
-            why = why if state.term == term else f"the votes are for term {term}, which is over"
+        if self.leads(term) and self.state.role != LEADER:
+            state = self.state
+            if state.term == term:
+                why = f"it has {len(state.votes)} of {state.size} votes"
+            else:
+                why = f"the votes are for term {term}, which is over"
             raise self.wrong(f"it does not lead: {why}", "it sends heartbeats", TWO_LEADERS)
         self.scene.is_in_doubt |= self.peers.was_late
 
@@ -381,16 +402,21 @@ class Subject:
     ) -> None:
         """Judge that these answers make it the leader."""
         for _ in range(_MOST_ELECTIONS):
-            self.vote(term := self.stand(*excuses), granted, refused, lost)
+            term = self.stand(*excuses)
+            self.vote(term, granted, refused, lost)
             if self.leads(term):
                 self.peers.undecided_from = math.inf
-                return self._become(it if it.role == LEADER else it.lead() for it in self.possible)
+                self._become(
+                    state if state.role == LEADER else state.lead() for state in self.possible
+                )
+                return
             if self.peers.term == term:
                 break
         if self._sends_false_as_a_vote:  # Only real votes may demand a victory.
             self._sends_false_as_a_vote = False
             self.follow()
-            return self.judge_victory(granted, refused, lost, excuses)
+            self.judge_victory(granted, refused, lost, excuses)
+            return
         silent = sorted(set(self.others) - {*granted, *refused, *lost})
         hint = f" without a reply from {servers(silent)}: {BLOCKS}" if silent else ""
         expected = f"with {len(granted) + 1} of {self.state.size} votes it leads"
@@ -404,7 +430,8 @@ class Subject:
 
     def outdate(self) -> int:
         """Answer its calls with a term that its own elections do not reach soon; return that."""
-        term = self.peers.later_term = self.next_term() + 10
+        term = self.next_term() + 10
+        self.peers.later_term = term
         self.note(f"its calls get the reply (term {term}, False)")
         with setting_up():
             if not self.wait(lambda: self.state.term == term, self.habits.patience):

@@ -53,11 +53,12 @@ def _repeat(
     """Send a request again and again; return the answers up to an election, and its first call."""
     again = "with a higher term each time" if rises else "again and again"
     server.note(f"{server.words(request)} comes {again}, every {in_ms([server.times.often])}")
-    term, ends = max(server.state.term, request.term), server.link.now() + seconds
+    term = max(server.state.term, request.term)
+    ends = server.link.now() + seconds
     answers: list[Answer] = []
 
     def election() -> PeerCall | None:
-        return next((it for it in server.peers.ballots if it.request.term > term), None)
+        return next((call for call in server.peers.ballots if call.request.term > term), None)
 
     while server.link.now() < ends and not election():
         answers.append(server.call(request))
@@ -66,7 +67,7 @@ def _repeat(
     if call := election():
         server.saw(f"it sends {server.words(call.request)}")
         # The timer had run out before any reply with the election's term.
-        answers = [it for it in answers if (it.term or 0) < call.request.term]
+        answers = [answer for answer in answers if (answer.term or 0) < call.request.term]
     return answers, call
 
 
@@ -86,9 +87,12 @@ def judge_reset(server: Subject, request: Request, what: str, rises: int = 0) ->
 
 def judge_no_reset(server: Subject, request: Request, what: str) -> None:
     """Judge that a follower's timer runs out, however often a request comes."""
-    if _repeat(server, request, seconds := 3 * longest(server))[1]:
+    seconds = 3 * longest(server)
+    _, election = _repeat(server, request, seconds)
+    if election:
         return
-    ended, step = server.link.now(), len(server.scene.tried)
+    ended = server.link.now()
+    step = len(server.scene.tried)
     server.stand()
     if server.link.now() - ended < seconds / 2:  # Otherwise its timer is just slow.
         seen = f"no election in {seconds:.1f} s of such requests, but one soon after the last"
@@ -109,7 +113,8 @@ def judge_heartbeats(
     server: Subject, seconds: float, silent: Collection[int] = (), traffic: Request | None = None
 ) -> list[list[float]]:
     """Judge that no peer that answers would time out; return when each has got heartbeats."""
-    began, server.peers.silent = server.link.now(), silent
+    began = server.link.now()
+    server.peers.silent = silent
     fate = f"no reply from {servers(silent)}" if silent else "True"
     beside = f", while {server.words(traffic)} comes" if traffic else ""
     server.note(f"for {seconds:.1f} s its heartbeats get {fate}{beside}")
@@ -118,9 +123,14 @@ def judge_heartbeats(
             server.call(traffic)
         server.pause(server.times.heartbeat / 2)
     found = []
-    for peer in (peer for peer in server.others if peer not in silent):
-        found.append([it.time for it in server.peers.beats if it.peer == peer and it.time > began])
-        gap = max(b - a for a, b in itertools.pairwise([began, *found[-1], began + seconds]))
+    for peer in server.others:
+        if peer in silent:
+            continue
+        beats = [call for call in server.peers.beats if call.peer == peer]
+        arrivals = [call.time for call in beats if call.time > began]
+        found.append(arrivals)
+        moments = [began, *arrivals, began + seconds]
+        gap = max(later - earlier for earlier, later in itertools.pairwise(moments))
         if gap > server.times.longest:
             expected = f"a heartbeat to server {peer} every {in_ms([server.times.heartbeat])}"
             hint = f": {BLOCKS}" if silent else ""
@@ -132,11 +142,13 @@ def judge_heartbeats(
 
 def judge_retreat(server: Subject, harm: str = "") -> None:
     """Judge that a leader which has just heard of a higher term becomes a follower of that."""
-    peers, term, late = server.peers, server.state.term, server.link.now() + IN_FLIGHT
+    peers = server.peers
+    term = server.state.term
+    late = server.link.now() + IN_FLIGHT
     peers.undecided_from = term + 1
 
     def goes_on() -> bool:
-        called = [it.peer for it in peers.beats if it.time > late]
+        called = [call.peer for call in peers.beats if call.time > late]
         return any(called.count(peer) > STRAY for peer in server.others)
 
     if server.wait(lambda: goes_on() or peers.term > term, server.times.soon) and goes_on():
@@ -151,7 +163,8 @@ def judge_retreat(server: Subject, harm: str = "") -> None:
 def suspend(server: Subject, longer: int = 0) -> float:
     """Put it to sleep for more than a timeout, and so many seconds longer; return when it wakes."""
     seconds = int(server.times.longest + FALLING_ASLEEP) + 1 + longer
-    step, wakes = Command("Suspend", (seconds,)), server.link.now() + seconds
+    step = Command("Suspend", (seconds,))
+    wakes = server.link.now() + seconds
     server.dismiss()
     server.note(server.words(step))
     pending = server.link.begin(step, seconds + 30)  # Some answer only when they wake.

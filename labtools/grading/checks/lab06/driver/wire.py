@@ -37,7 +37,8 @@ class Wire:
     """The messages of lab 6. They may have fields for a log, of which this reads none."""
 
     # The index and the term that stand for an empty log, in each of the two requests.
-    empty_ballot = empty_heartbeat = 0, 0
+    empty_ballot = 0, 0
+    empty_heartbeat = 0, 0
     judged = 2  # The checks judge so many numbers of a request, so they may be wrong ones.
 
     def write(self, kind: Descriptor, step: Step) -> Message:
@@ -60,13 +61,17 @@ class Wire:
 
 def sign(reply: Message, peer: int) -> None:
     """Put a peer's id into its reply, if that has a field for it."""
-    names = [field.name for _, field in places(reply)]
-    renumber(reply, {at: peer for at, name in enumerate(names) if at and _OWN_ID.match(name)})
+    changes = {}
+    for place, (_, descriptor) in enumerate(places(reply)):
+        if place > 0 and _OWN_ID.match(descriptor.name):  # The first number is the term.
+            changes[place] = peer
+    renumber(reply, changes)
 
 
 def shifted(index: int, term: int, empty: tuple[int, int]) -> tuple[int, int]:
     """Return a place in the log as a server counts it whose empty log ends at `empty`."""
-    return index + empty[0], term if index else empty[1]
+    empty_index, empty_term = empty
+    return index + empty_index, term if index else empty_term
 
 
 @dataclass

@@ -32,7 +32,9 @@ class FakeServer:
     """A server that gives fixed replies: `replies` has each, or its values, by the RPC's name."""
 
     def __init__(self, scene: Scene, replies: Mapping[str, Message | Sequence[object]]) -> None:
-        self.scene, self.replies, self.port = scene, dict(replies), scene.new_port()
+        self.scene = scene
+        self.replies = dict(replies)
+        self.port = scene.new_port()
         self._names = {described(scene, name): name for name in replies}
         self.calls = GrpcPeer(scene, self.port, self._answer, lane=f"grader on {self.port}").calls
 
@@ -48,7 +50,8 @@ class Client:
         self.scene = scene
         seen = []
         for separator in SEPARATORS:
-            self.separator, self.program = separator, start_client(scene, [port])
+            self.separator = separator
+            self.program = start_client(scene, [port])
             self.connect(port, calls)
             self.program.answer(line, timeout=2)
             if wait(lambda: calls, self.program, timeout=0.5):
@@ -62,17 +65,17 @@ class Client:
 
     def run(self, line: str, name: str, *values: object) -> str:
         """Type a command, check that it makes this call, and return what the client prints."""
-        method, before = described(self.scene, name), len(self.calls)
+        method = described(self.scene, name)
+        before = len(self.calls)
         text = self.program.answer(line, timeout=1.5)
         expected = f"{line} calls {name}({', '.join(map(str, values))}) at the connected server"
-        request = wait(
-            lambda: [call for call in self.calls[before:] if call.method is method],
-            self.program,
-            timeout=2,
-            expected=expected,
-        )[0].request
+
+        def new_calls() -> list[Call]:
+            return [call for call in self.calls[before:] if call.method is method]
+
+        calls = wait(new_calls, self.program, timeout=2, expected=expected)
+        request = calls[0].request
         found = [str(value).removesuffix(".0") for value in flat(unfold(request))]
-        require(
-            found[: len(values)] == list(map(str, values)), expected, show(request), certain=True
-        )
+        wanted = [str(value) for value in values]
+        require(found[: len(wanted)] == wanted, expected, show(request), certain=True)
         return text

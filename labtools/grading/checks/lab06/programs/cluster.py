@@ -52,7 +52,8 @@ _ELECTIONS = 5  # for a favoured candidate, whose votes a busy machine can make 
 
 
 def _refusers(asked: list[Sent]) -> set[int]:
-    return {it.receiver for it in asked if it.call.returned and not agrees(it.call.reply)}
+    answered = (request for request in asked if request.call.returned)
+    return {request.receiver for request in answered if not agrees(request.call.reply)}
 
 
 class Cluster:
@@ -77,9 +78,8 @@ class Cluster:
         self._all.start(*ids)
 
     def _start(self, programs: author.Cluster, i: int) -> Program:
-        self.servers[i] = Server(
-            self.scene, i, programs.ports_for(i) if self.relayed else self.ports
-        )
+        ports = programs.ports_for(i) if self.relayed else self.ports
+        self.servers[i] = Server(self.scene, i, ports)
         return self.servers[i].program
 
     def kill(self, *ids: int) -> None:
@@ -124,7 +124,8 @@ class Cluster:
         def is_barred(call: Call) -> bool:
             return not when(sent(number_of(call.sender), number_of(call.receiver), call))
 
-        earlier, self._filter = self._filter, self.scene.network.lose(is_barred, what)
+        earlier = self._filter
+        self._filter = self.scene.network.lose(is_barred, what)
         if earlier:
             earlier.lift()
 
@@ -159,8 +160,13 @@ class Cluster:
         Until the next `allow` or `heal`, no other call arrives, not even its heartbeats.
         """
         vote = described(self.scene, VOTE)
+
+        def asks_a_voter(request: Sent) -> bool:
+            is_to_a_voter = request.sender == candidate and request.receiver in voters
+            return is_to_a_voter and request.call.method is vote
+
         self.allow(
-            lambda it: it.sender == candidate and it.receiver in voters and it.call.method is vote,
+            asks_a_voter,
             f"only RequestVote of server {candidate} arrives, at the servers {voters}",
         )
         for _ in range(_ELECTIONS):
@@ -175,11 +181,15 @@ class Cluster:
         raise Failed(f"server {candidate} gets an answer to RequestVote, and acts on it", seen)
 
     def _own(self, name: str, sender: int, above: int) -> list[Sent]:
-        return [it for it in self.sent(name) if it.sender == sender and it.term > above]
+        requests = self.sent(name)
+        return [
+            request for request in requests if request.sender == sender and request.term > above
+        ]
 
     def _stand_ahead(self, candidate: int, voters: list[int]) -> list[Sent]:
         """Put a server's term far ahead of the others; return the requests of its next election."""
-        ahead, server = max(it.term for it in self.sent(VOTE)) + 20, self.servers[candidate]
+        ahead = max(request.term for request in self.sent(VOTE)) + 20
+        server = self.servers[candidate]
         self.until(
             lambda: server.attempt(VOTE, ahead, voters[0]) is not None,  # it may be suspended
             f"{server.lane} answers RequestVote",
@@ -188,7 +198,7 @@ class Cluster:
 
         def ended() -> list[Sent]:
             asked = self._own(VOTE, candidate, ahead)
-            first = [it for it in asked if it.term == asked[0].term]
+            first = [request for request in asked if request.term == asked[0].term]
             is_over = len(first) < len(asked) or _refusers(first) >= set(voters)
             return first if is_over or self._own(APPEND, candidate, ahead) else []
 
@@ -202,12 +212,19 @@ class Cluster:
             read = self._read.setdefault((i, j), [])
             read += [sent(i, j, call) for call in link.calls[len(read) :]]
         method = described(self.scene, name)
-        every = itertools.chain(*self._read.values())
-        return [each for each in every if each.call.method is method and each.call.began >= since]
+        requests = itertools.chain(*self._read.values())
+        return [
+            request
+            for request in requests
+            if request.call.method is method and request.call.began >= since
+        ]
 
     def printed(self, state: str) -> set[tuple[int, int]]:
         """Return each (term, server) that was printed with this state."""
-        return {(t, i) for i, it in self.servers.items() for s, t in it.states() if s == state}
+        found: set[tuple[int, int]] = set()
+        for i, server in self.servers.items():
+            found.update((term, i) for printed, term in server.states() if printed == state)
+        return found
 
     def reigns(self) -> set[tuple[int, int]]:
         """Return each (term, leader) so far. Printed lines count only after real elections."""
@@ -223,12 +240,16 @@ class Cluster:
 
     def voters(self, term: int, candidate: int) -> list[int]:
         """Return the peers that have voted for a candidate."""
-        asked = [it for it in self.sent(VOTE) if (it.term, it.sender) == (term, candidate)]
-        return sorted({it.receiver for it in asked if agrees(it.call.reply)})
+        voters = set()
+        for request in self.sent(VOTE):
+            if request.term == term and request.sender == candidate and agrees(request.call.reply):
+                voters.add(request.receiver)
+        return sorted(voters)
 
     def until(self, fact: Callable[[], _T | None], expected: str, timeout: float = 0.0) -> _T:
         programs = [server.program for server in self.servers.values()]
-        if found := wait(fact, *programs, timeout=timeout or patience(self.scene), every=0.02):
+        timeout = timeout or patience(self.scene)
+        if found := wait(fact, *programs, timeout=timeout, every=0.02):
             return found
         counts = Counter(call.method.name for link in self.links.values() for call in link.calls)
         calls = ", ".join(f"{count} of {name}" for name, count in counts.items()) or "none"
@@ -236,8 +257,9 @@ class Cluster:
         raise failure(expected, seen, *programs)
 
     def _latest(self, among: list[int], above: int) -> tuple[int, int] | None:
-        term, leader = max(((t, i) for t, i in self.reigns() if i in among), default=(-1, 0))
-        is_over = any(t > term and i in among for t, i in self.elections())
+        leaders = [(term, i) for term, i in self.reigns() if i in among]
+        term, leader = max(leaders, default=(-1, 0))
+        is_over = any(other_term > term and i in among for other_term, i in self.elections())
         return (leader, term) if term > above and not is_over else None
 
     def leader(
@@ -247,7 +269,8 @@ class Cluster:
         among = among or self.others()
         self.scene.note_step("wait for a leader")
         expected = f"one of the servers {among} is elected and sends heartbeats"
-        expected += f" within {timeout:g} s" if timeout else ""
+        if timeout:
+            expected += f" within {timeout:g} s"
         return self.until(lambda: self._latest(among, above), expected, timeout)
 
     def elects(self, above: int) -> bool:
@@ -262,8 +285,10 @@ class Cluster:
 
         def is_heard() -> bool:
             latest = self._latest(self.others(), -1)
-            beats = [it for it in self.sent(APPEND, begun) if (it.sender, it.term) == latest]
-            heard = Counter(it.receiver for it in beats if it.call.replies)
+            beats = [
+                beat for beat in self.sent(APPEND, begun) if (beat.sender, beat.term) == latest
+            ]
+            heard = Counter(beat.receiver for beat in beats if beat.call.replies)
             return latest is not None and all(heard[i] >= 2 for i in self.others(latest[0]))
 
         wait(is_heard, timeout=max(2, 4 * times_of(self.scene).heartbeat), every=0.02)
@@ -275,5 +300,6 @@ class Cluster:
         for term, leader in sorted(reigns):
             announced = Announced(term, sender=f"server {leader}")
             self.scene.record(announced, f"has printed that it leads term {term}")
-        if isinstance(violation := one_leader(self.scene.history), Failed):
+        violation = one_leader(self.scene.history)
+        if isinstance(violation, Failed):
             raise violation

@@ -49,17 +49,21 @@ def _single_values(message: Message, prefix: str = "") -> Iterator[_Place]:
 
 
 def _in_order_of_task(values: list[_Place]) -> list[_Place]:
-    slots = [slot for slot in values if slot[1].type != FieldDescriptor.TYPE_BOOL]
+    """Return the fields that may hold a number, sorted as in the task where their names tell."""
+    slots = [(path, field) for path, field in values if field.type != FieldDescriptor.TYPE_BOOL]
 
-    def are(word: str, place: int) -> list[bool]:
-        return [word in field.name.lower() for _, field in slots[place : place + 2]]
+    def are_terms(place: int) -> list[bool]:
+        """Tell for the field at this place, and for the next, whether it is named as a term."""
+        return ["term" in field.name.lower() for _, field in slots[place : place + 2]]
 
-    if are("term", 0) == [False, True]:
+    if are_terms(0) == [False, True]:  # The sender's term comes before its id.
         slots[:2] = slots[1], slots[0]
-    if named := [slot for slot in slots[2:] if "commit" in slot[1].name.lower()][:1]:
-        slots = [slot for slot in slots if slot[1] is not named[0][1]]
-        slots[4:4] = named
-    if are("term", 2) == [True, False]:
+    commits = [(path, field) for path, field in slots[2:] if "commit" in field.name.lower()]
+    if commits:  # The commit index is the fifth number.
+        _, commit_field = commits[0]
+        slots = [(path, field) for path, field in slots if field is not commit_field]
+        slots.insert(4, commits[0])
+    if are_terms(2) == [True, False]:  # An entry's index comes before its term.
         slots[2:4] = slots[3], slots[2]
     return slots
 
@@ -69,12 +73,15 @@ def _value_at(message: Message, path: str) -> Any:
 
 
 def _slot_at(message: Message, path: str, field: FieldDescriptor) -> Slot:
-    holder = path.rpartition(".")[0]
-    return (_value_at(message, holder) if holder else message), field
+    holder_path, _, _ = path.rpartition(".")
+    holder = _value_at(message, holder_path) if holder_path else message
+    return holder, field
 
 
-def _slots(message: Message) -> list[Slot]:
-    return [_slot_at(message, path, field) for path, field in _layout(message).values]
+def _flags(message: Message) -> list[Slot]:
+    """Return the slots that hold a truth value."""
+    slots = [_slot_at(message, path, field) for path, field in _layout(message).values]
+    return [(holder, field) for holder, field in slots if field.type == FieldDescriptor.TYPE_BOOL]
 
 
 def places(message: Message) -> list[Slot]:
@@ -84,8 +91,10 @@ def places(message: Message) -> list[Slot]:
 
 def further(message: Message, known: int, has_result: bool) -> dict[str, Message]:
     """Return the fields beside the task's `known` numbers and its result, each with its holder."""
-    flags = [slot for slot in _slots(message) if slot[1].type == FieldDescriptor.TYPE_BOOL]
-    return {field.name: it for it, field in places(message)[known:] + flags[has_result:]}
+    flags = _flags(message)
+    if has_result:
+        flags = flags[1:]
+    return {field.name: holder for holder, field in places(message)[known:] + flags}
 
 
 def numbers(message: Message) -> list[int]:
@@ -99,7 +108,8 @@ def numbers(message: Message) -> list[int]:
 def renumber(message: Message, changes: Mapping[int, int]) -> None:
     """Set the numbers at these places, as far as the message has them."""
     for place, (holder, field) in enumerate(places(message)):
-        if (value := changes.get(place)) is None:
+        value = changes.get(place)
+        if value is None:
             continue
         if field.type == field.TYPE_STRING:
             setattr(holder, field.name, str(value))
@@ -111,9 +121,10 @@ def renumber(message: Message, changes: Mapping[int, int]) -> None:
 def build(descriptor: Descriptor, *values: int) -> Message:
     """Return a message from its values in the task's order; a result comes last."""
     message: Message = message_factory.GetMessageClass(descriptor)()
-    flags = [slot for slot in _slots(message) if slot[1].type == FieldDescriptor.TYPE_BOOL]
+    flags = _flags(message)
     if flags and isinstance(values[-1], bool):
-        setattr(flags[0][0], flags[0][1].name, values[-1])
+        holder, field = flags[0]
+        setattr(holder, field.name, values[-1])
         values = values[:-1]
     renumber(message, dict(enumerate(values)))
     return message
@@ -131,8 +142,12 @@ def value_in(reply: Message) -> str | None:
     """Return the value in a reply of GetVal; it is empty for True without a value."""
     values = flat(unfold(reply))
     flags = [value for value in values if isinstance(value, bool)]
-    texts = (str(it) for it in values if not isinstance(it, bool) and it and it != "None")
-    return next(texts, "" if flags else None) if all(flags[:1]) else None
+    if flags and not flags[0]:
+        return None
+    for value in values:
+        if value and not isinstance(value, bool) and value != "None":
+            return str(value)
+    return "" if flags else None
 
 
 # An invariant must not guess, so these return None where a message could mean something else.
@@ -143,7 +158,8 @@ def stated_result(reply: Message | None) -> bool | None:
     if reply is None:
         return None
     for path, _ in _layout(reply).values:
-        if (text := str(_value_at(reply, path))) in ("True", "False"):
+        text = str(_value_at(reply, path))
+        if text in ("True", "False"):
             return text == "True"
     return None
 
@@ -153,6 +169,7 @@ def stated_term(message: Message | None) -> int | None:
     if message is None:
         return None
     for path in _layout(message).terms:
-        if (text := str(_value_at(message, path))).isdecimal():
+        text = str(_value_at(message, path))
+        if text.isdecimal():
             return int(text)
     return None

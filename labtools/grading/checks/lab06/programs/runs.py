@@ -66,7 +66,9 @@ class Sent(NamedTuple):
 
 
 def sent(sender: int, receiver: int, call: Call) -> Sent:
-    return Sent(sender, receiver, next(iter(numbers(call.requests[0])), 0), call)
+    found = numbers(call.requests[0])
+    term = found[0] if found else 0
+    return Sent(sender, receiver, term, call)
 
 
 def is_student(lane: str) -> bool:
@@ -83,7 +85,10 @@ def number_of(lane: str) -> int:
 
 def read_sent(call: Call) -> Sent | None:
     """Return a RequestVote or AppendEntries, if it is certain which number is its term."""
-    if call.method.client_streaming or not call.request or len(found := numbers(call.request)) < 2:
+    if call.method.client_streaming or not call.request:
+        return None
+    found = numbers(call.request)
+    if len(found) < 2:
         return None
     sender = number_of(call.sender) if is_student(call.sender) else found[1]
     is_in_order = is_student(call.sender) and found[1] == sender
@@ -129,14 +134,19 @@ class Elections:
         found: dict[tuple[int, int], Sent] = {}
         for beat in self.beats:
             if is_student(beat.call.sender) and not beat.call.is_copy:
-                counts[beat[:3]] += 1
-                if counts[beat[:3]] > self._stray:
+                link_in_term = beat.sender, beat.receiver, beat.term
+                counts[link_in_term] += 1
+                if counts[link_in_term] > self._stray:
                     found.setdefault((beat.term, beat.sender), beat)
         return found
 
     def asked(self, candidate: int) -> list[Sent]:
         """Return the requests for votes that a server of the submission has made itself."""
-        return [it for it in self.votes if it.sender == candidate and is_student(it.call.sender)]
+        return [
+            request
+            for request in self.votes
+            if request.sender == candidate and is_student(request.call.sender)
+        ]
 
 
 class Run(Elections):
@@ -163,7 +173,10 @@ def runs(history: History) -> list[Run]:
     """Return the runs whose messages can be read with certainty."""
     now = time.perf_counter()  # the servers run on, and a later reply may rest on later calls
     clusters = history.of(Formed)
-    starts = [it.time for it in clusters] + [it.time for it in history.of(Restarted)]
-    ends = [min((it for it in starts if it > each.time), default=now) for each in clusters]
-    found = [Run(formed, history, end) for formed, end in zip(clusters, ends, strict=True)]
+    starts = [formed.time for formed in clusters]
+    starts += [restart.time for restart in history.of(Restarted)]
+    found = []
+    for formed in clusters:
+        end = min((start for start in starts if start > formed.time), default=now)
+        found.append(Run(formed, history, end))
     return [run for run in found if run.is_readable]

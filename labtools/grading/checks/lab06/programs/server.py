@@ -31,7 +31,8 @@ from labtools.grading.checks.lab06.programs.messages import build, numbers, plac
 from labtools.grading.checks.lab06.programs.settings import RPCS, Settings, Times
 
 CALL_TIME = 3.0  # s
-VOTE, APPEND = "RequestVote", "AppendEntries"
+VOTE = "RequestVote"
+APPEND = "AppendEntries"
 STATE = re.compile(r"I am (?:a |the )?(follower|candidate|leader)\W{1,4}Term:? *(\d+)", re.I)
 
 
@@ -70,12 +71,16 @@ def patience(scene: Scene) -> float:
 
 def configure(scene: Scene, folder: Path, ports: Sequence[int]) -> None:
     """Write config.conf; its last line has a line end only if the submission's file has one."""
-    config, line = scene.known(Settings).config, scene.known(Settings).config_line
+    config = scene.known(Settings).config
+    line = scene.known(Settings).config_line
     own = [path for path in folder.rglob("*") if path.name.lower() == config.lower()]
     text = Cluster.config_text(line, ports).removesuffix("\n")
     newline = "\n" if own and own[0].read_bytes().endswith(b"\n") else ""
-    beside = [(folder / script).parent for script in scene.scripts.values()]
-    for path in {*own, *(at / name for at in beside for name in (config, config.capitalize()))}:
+    paths = set(own)
+    for script in scene.scripts.values():
+        script_folder = (folder / script).parent
+        paths.update([script_folder / config, script_folder / config.capitalize()])
+    for path in paths:
         path.unlink(missing_ok=True)
         path.write_text(text + newline)
 
@@ -86,8 +91,11 @@ class Server:
     def __init__(self, scene: Scene, number: int, ports: Sequence[int]) -> None:
         why = scene.known(Habits).no_server
         require(not why, "a server that listens on its port", why, certain=True)
-        self.scene, self.id, self.ports = scene, number, ports
-        self.port, self.lane = ports[number], f"server {number}"
+        self.scene = scene
+        self.id = number
+        self.ports = ports
+        self.port = ports[number]
+        self.lane = f"server {number}"
         folder = scene.copy_folder()
         configure(scene, folder, ports)
         peers = ",".join(f"{HOST}:{port}" for port in ports)  # for a variation's command line
@@ -145,9 +153,11 @@ class Server:
         """Make a call that may block; return a list that gets its reply later."""
         described(self.scene, name)
         replies: list[Message | None] = []
-        threading.Thread(
-            target=lambda: replies.append(self.attempt(name, *values, timeout=30)), daemon=True
-        ).start()
+
+        def call() -> None:
+            replies.append(self.attempt(name, *values, timeout=30))
+
+        threading.Thread(target=call, daemon=True).start()
         return replies
 
     def term(self) -> int:
@@ -155,9 +165,12 @@ class Server:
         printed: list[tuple[str, int]] = []
         for name in (VOTE, APPEND):
             reply = self.attempt(name, 0, (self.id + 1) % len(self.ports))
-            if reply is not None and any(numbers(reply)[:1]):
-                return numbers(reply)[0]
-            if reply is not None and not numbers(reply):
+            if reply is None:
+                continue
+            found = numbers(reply)
+            if found and found[0]:
+                return found[0]
+            if not found:
                 printed = self.states()
         return max((term for _, term in printed), default=0)
 
@@ -171,16 +184,22 @@ class Server:
             return None
         if self.scene.known(Settings).leader_address:
             return self.named_in(" ".join(map(str, flat(unfold(reply)))))
-        for holder, field in places(reply)[:1]:
-            if not field.has_presence or holder.HasField(field.name):
-                return next((it for it in numbers(reply)[:1] if it >= 0), None)
-        return None
+        slots = places(reply)
+        if not slots:
+            return None
+        holder, field = slots[0]
+        if field.has_presence and not holder.HasField(field.name):
+            return None
+        found = numbers(reply)
+        return found[0] if found and found[0] >= 0 else None
 
     def named_in(self, text: str) -> int | None:
         """Return the server whose id and address are in a text."""
         rest, hosts = re.subn(rf"{HOST}|localhost", " ", text)
+        if not hosts:
+            return None
         found = set(map(int, re.findall(r"\d+", rest)))
-        return next((i for i, port in enumerate(self.ports) if hosts and {i, port} <= found), None)
+        return next((i for i, port in enumerate(self.ports) if {i, port} <= found), None)
 
     def check_names(self, other: int, why: str) -> None:
         """Raise Failed unless GetLeader names this other server."""

@@ -16,7 +16,8 @@ RPCS = {  # by the task's name: what a submission's name for it contains
     "GetVal": "getval|^get$",
 }
 HEARTBEAT = 0.050  # s
-SHORTEST, LONGEST = 0.150, 0.300  # s, of an election timeout
+SHORTEST = 0.150  # s, of an election timeout
+LONGEST = 0.300  # s
 
 
 class Times(NamedTuple):
