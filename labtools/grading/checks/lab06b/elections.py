@@ -23,7 +23,10 @@ from labtools.grading.checks.lab06.spec import (
 from labtools.grading.checks.lab06b.driver.subject import LogSubject
 
 _ROLES = *roles.FOLLOWERS, CANDIDATE, LEADER
-_SENDERS = _OLDER, _NEWER, _WRITER = "an older log", "a longer log", "a leader with an entry"
+_OLDER = "an older log"
+_NEWER = "a longer log"
+_WRITER = "a leader with an entry"
+_SENDERS = _OLDER, _NEWER, _WRITER
 _check = partial(check, milestone=1)
 
 
@@ -125,13 +128,16 @@ def _with_a_log(scene: Scene) -> LogSubject:
         server.fill(1)
         server.commit()
     except Failed as obstacle:
-        raise obstacle if isinstance(obstacle, Spoiled) else Unobservable("no log") from None
+        if isinstance(obstacle, Spoiled):
+            raise obstacle from None
+        raise Unobservable("no log") from None
     return server
 
 
 def _meets(server: LogSubject, role: str, sender: str) -> None:
     """A request comes with a stale term and with the server's, and then with a higher one."""
-    (index, last), entry = server.state.end, server.new_entry(server.next_term() - 1)
+    index, last = server.state.end
+    entry = server.new_entry(server.next_term() - 1)
     request: Request = RequestVote(entry.term, 2)
     if sender == _NEWER:
         request = RequestVote(entry.term, 2, index + 3, last)
@@ -146,8 +152,13 @@ def _meets(server: LogSubject, role: str, sender: str) -> None:
             server.judge(replace(request, term=server.state.term), harm)
     server.judge_leader()
     term = server.next_term()
-    later = (server.heartbeat if sender == _WRITER else server.ballot)(term, 2)
-    answer = server.judge_adoption(RequestVote(term, 2) if sender == _OLDER else later)
+    if sender == _OLDER:
+        later: Request = RequestVote(term, 2)
+    elif sender == _NEWER:
+        later = server.ballot(term, 2)
+    else:
+        later = server.heartbeat(term, 2)
+    answer = server.judge_adoption(later)
     server.require((answer.term or 0) >= term, f"its reply has the term {term}", "an older one")
     if answer.result == (sender != _OLDER):  # The result is for the checks of the log.
         server.judge_leader()
@@ -158,20 +169,25 @@ def _meets(server: LogSubject, role: str, sender: str) -> None:
 def _keeps_its_vote(server: LogSubject, gap: int) -> None:
     leader = server.new_leader(entries=2)
     with roles.keeping_its_vote(server):
-        server.is_spent = server.ask(leader.request(server.agreed + gap, 1)).result == bool(gap)
+        answer = server.ask(leader.request(server.agreed + gap, 1))
+        fits = gap == 0
+        server.is_spent = answer.result != fits  # After a wrong answer, its log is unknown.
 
 
 def _refuses_without_a_reset(server: LogSubject) -> None:
     roles.enter(server, FOLLOWER)
-    if not server.ask(older := RequestVote(server.next_term(), 2)).result:
+    older = RequestVote(server.next_term(), 2)
+    if not server.ask(older).result:
         with if_demanded(server.scene, "a vote that it refuses does not"):
             timing.judge_no_reset(server, older, "a vote that it refuses")
 
 
 def _sleeps(server: LogSubject) -> None:
     roles.enter(server, FOLLOWER)
-    key, write = server.state.log[0].key, server.new_entry(0)
-    asking.judge_sleep(server, more=[Command("GetVal", (key,)), Command("SetVal", write[1:])])
+    key = server.state.log[0].key
+    write = server.new_entry(0)
+    commands = [Command("GetVal", (key,)), Command("SetVal", (write.key, write.value))]
+    asking.judge_sleep(server, more=commands)
     server.judge_value(key, harm="")
 
 

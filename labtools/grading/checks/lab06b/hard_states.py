@@ -20,8 +20,10 @@ from labtools.grading.checks.lab06b.driver.subject import FAILOVER, MAJORITY
 def stores_agree_after_faults(scene: Scene) -> None:
     """No acknowledged write is lost and the stores agree, under lost, late and repeated calls."""
     store = StoreCluster(scene)
-    cluster, append = store.cluster, described(scene, APPEND)
-    kept, doubtful = [store.begin()], pair(scene)
+    cluster = store.cluster
+    append = described(scene, APPEND)
+    kept = [store.begin()]
+    doubtful = pair(scene)
     scene.network.disturb(duplicate=1, delay=0.02, when=lambda call: call.method is append)
     kept += _write_at_once(store, [pair(scene) for _ in range(3)])
     old = store.leader
@@ -34,7 +36,10 @@ def stores_agree_after_faults(scene: Scene) -> None:
         store.expect([store.leader], *kept[-1])
     cluster.heal()
     store.follow_the_leader()
-    store.audit([*kept, *(doubtful for reply in replies if agrees(reply))], [doubtful[0]])
+    if any(agrees(reply) for reply in replies):
+        kept.append(doubtful)
+    doubtful_key, _ = doubtful
+    store.audit(kept, [doubtful_key])
 
 
 def _write_at_once(store: StoreCluster, pairs: list[Pair]) -> list[Pair]:
@@ -45,5 +50,6 @@ def _write_at_once(store: StoreCluster, pairs: list[Pair]) -> list[Pair]:
         client = store.cluster.servers[store.leader].called_by(f"client {number + 1}")
         return agrees(client.attempt("SetVal", *pairs[number]))
 
-    results = store.scene.concurrently(*(functools.partial(write, n) for n in range(len(pairs))))
+    writes = [functools.partial(write, number) for number in range(len(pairs))]
+    results = store.scene.concurrently(*writes)
     return list(itertools.compress(pairs, results))

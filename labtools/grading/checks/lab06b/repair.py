@@ -64,7 +64,8 @@ def _is_still_a_heartbeat(server: LogSubject, role: str, gap: int) -> None:
         follows(server.heartbeat(server.next_term(), 2), "each heartbeat")
     roles.enter(server, role)
     end = len(server.state.log)
-    refused = server.new_leader(entries=3, keeps=end - 1).request(end + gap)
+    leader = server.new_leader(entries=3, keeps=end - 1)
+    refused = leader.request(end + gap)
     server.note("a request that does not fit its log still counts as a heartbeat")
     follows(refused, "a request that it refuses")
 
@@ -104,14 +105,16 @@ def follower_commits_only_confirmed_entries(scene: Scene) -> None:
         leader.commit = 3
         server.judge(leader.request(1, 1))  # The entry that it carries is confirmed too.
         server.judge_applied(leader.log[1])
-        server.new_leader().log = leader.log
+        successor = server.new_leader()
+        successor.log = leader.log
         server.take(2)
         server.new_leader(entries=4, keeps=3)  # So its entries 4 and 5 are a dead leader's.
         return server
 
     def steps(server: LogSubject, commit: int, piece: tuple[int, int]) -> None:
         server.leader.commit = commit
-        answer = server.ask(request := server.leader.request(*piece))
+        request = server.leader.request(*piece)
+        answer = server.ask(request)
         if request.previous <= 3:
             server.require_answer(request, answer)
         elif answer.result:  # That it must refuse this is for the checks of R7.
@@ -137,9 +140,12 @@ def repeated_request_deletes_nothing(scene: Scene) -> None:
             server.commit(APPLIES)
         elif since == "an election":
             leader = server.new_leader()
-        end, count = len(leader.log), count if server.log_habits.sends_batches else min(count, 1)
+        end = len(leader.log)
+        if not server.log_habits.sends_batches:
+            count = min(count, 1)
         server.append(count - 2)  # A long request also has a new entry.
-        refusals.append(server.judge_piece(end - 2 if is_recent else 0, count))
+        after = end - 2 if is_recent else 0
+        refusals.append(server.judge_piece(after, count))
         server.judge(leader.request(end), LOSS)
         server.commit(APPLIES)
         server.take(1)  # If it has appended an entry again, that is committed in this one's place.
@@ -189,8 +195,11 @@ def replace_entries(
     Return the failure of a refusal after which the leader has had to go back.
     """
     server.fill(server.state.commit + 3)
-    dead, keeps = server.state, server.state.commit + keeps
-    known, count = (known, count) if server.log_habits.sends_batches else (0, 1)
+    dead = server.state
+    keeps = server.state.commit + keeps
+    if not server.log_habits.sends_batches:
+        known = 0
+        count = 1
     leader = server.new_leader(count, keeps, are_old=entries == "of an earlier term")
     if entries == "the same write again":
         again = dead.log[keeps]._replace(term=leader.term)
@@ -198,7 +207,9 @@ def replace_entries(
     refusal = server.judge_piece(keeps - known, known + count)
     server.judge(leader.request(len(leader.log)), DIVERGENCE)
     is_shorter = len(leader.log) < len(dead.log) and entries == "of its term"
-    if is_shorter and (call := server.next_election(server.soon)):
+    if not is_shorter:
+        return refusal
+    if call := server.next_election(server.soon):
         is_kept = call.request == RequestVote(call.request.term, ME, *dead.end)
         expected = f"entry {len(dead.log)} is deleted with the conflicting entry {keeps + 1}"
         server.require(not is_kept, expected, "its log still ends with that entry", DIVERGENCE)

@@ -9,7 +9,7 @@ from labtools.grading.checks.lab06.driver.sharing import rows, table
 from labtools.grading.checks.lab06.elections import lone_leader
 from labtools.grading.checks.lab06.programs.habits import Habits
 from labtools.grading.checks.lab06.programs.messages import agrees
-from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER, Entry
+from labtools.grading.checks.lab06.spec import CANDIDATE, FOLLOWER, LEADER, AppendEntries, Entry
 from labtools.grading.checks.lab06b.driver.store import DIVERGENCE, LOSS, StoreCluster, pair
 from labtools.grading.checks.lab06b.driver.subject import OUTAGE, LogSubject
 from labtools.grading.checks.lab06b.driver.wire import LogHabits
@@ -43,13 +43,15 @@ def no_commit_without_a_majority(scene: Scene) -> None:
     """No server applies an entry that no majority has."""
 
     def steps(server: LogSubject, others: str) -> None:
-        server.reach(few := server.others[:-2], is_silent=others == "are silent")
+        few = server.others[:-2]
+        server.reach(few, is_silent=others == "are silent")
         write = server.begin_write()
         server.answer_to(write, OUTAGE if others == "are down" else 0)
         if others == "refuse":
             server.note("they are restarted, and only the requests that they refuse reach them")
             server.peers.logs |= dict.fromkeys(server.peers.down, ())
-            server.peers.loses, server.peers.down = lambda request: not request.previous, ()
+            server.peers.loses = lambda request: not request.previous
+            server.peers.down = ()
         why = f"only {len(few) + 1} of {server.state.size} servers have it"
         server.judge_uncommitted(write, why)
 
@@ -62,7 +64,8 @@ def a_follower_waits_for_the_commit_index(scene: Scene) -> None:
         server.new_leader()
         server.take(2)
         server.leader.commit += commit
-        server.ask(beat := server.leader.request(server.agreed))
+        beat = server.leader.request(server.agreed)
+        server.ask(beat)
         if then != "nothing":
             roles.enter(server, then)
             beat = server.new_leader().request(server.agreed)
@@ -79,14 +82,23 @@ def true_means_committed(scene: Scene) -> None:
 
 def _while_no_peer_answers(server: LogSubject) -> None:
     _recover(server)
-    server.judge_true(first := server.begin_write())
+    first = server.begin_write()
+    server.judge_true(first)
     server.pause(0.01)
     for write in [server.begin_write() for _ in range(2)]:  # They are committed together.
         server.judge_true(write)
     server.reach([])
     # The store has neither the key nor the value, only the key, or both.
-    writes = [server.begin_write(*known) for known in ((), [first.key], [first.key, first.value])]
-    server.wait(lambda: all(server.writes[it].done() for it in writes), OUTAGE)
+    writes = [
+        server.begin_write(),
+        server.begin_write(first.key),
+        server.begin_write(first.key, first.value),
+    ]
+
+    def have_ended() -> bool:
+        return all(server.writes[write].done() for write in writes)
+
+    server.wait(have_ended, OUTAGE)
     for write in writes:
         server.judge_not_true(server.answer_to(write, 0), _NO_TRUE)
 
@@ -131,7 +143,8 @@ def value_is_set_and_read(scene: Scene) -> None:
 
 def _passes_a_write(server: LogSubject) -> None:
     server.pause(0.01)
-    server.judge_sent(write := server.begin_write())
+    write = server.begin_write()
+    server.judge_sent(write)
     server.judge_requests()
     if not server.wait(lambda: write in server.peers.logs[0], server.soon):
         expected = f"it sends the entry after index {len(server.peers.logs[0])}, the last of a peer"
@@ -148,7 +161,8 @@ def _passes_a_write(server: LogSubject) -> None:
 def values_are_words(scene: Scene) -> None:
     """Keys and values are strings without blanks."""
     store = StoreCluster(scene)
-    key = store.set_and_read(pair(scene)[0], "x")
+    key, _ = pair(scene)
+    store.set_and_read(key, "x")
     followers = store.followers if store.spread(key, "x") else []  # That is for another check.
 
     def steps(row: tuple[str, str]) -> None:
@@ -190,7 +204,8 @@ def missing_key_has_no_value(scene: Scene) -> None:
         before = {entry for request in server.sent() for entry in request.entries}
         has_no_value(server)
         (write,) = server.writes
-        if (answer := server.read(write.key)).value != write.value:
+        answer = server.read(write.key)
+        if answer.value != write.value:
             expected = f"GetVal returns {write.value} from its own store"
             raise server.missed(expected, answer.error or f"it returns {answer.value or False}")
         server.pause(2 * server.log_habits.round if role == LEADER else 0)
@@ -207,11 +222,13 @@ def followers_apply_in_order(scene: Scene) -> None:
     """Each server applies committed entries to its own store, in the order of the log."""
 
     def steps(server: LogSubject, are_old: bool, at_once: int, commit: str) -> None:
-        leader, begin = server.new_leader(4, are_old=are_old), server.agreed
-        *log, one, two, last = leader.log
+        leader = server.new_leader(4, are_old=are_old)
+        begin = server.agreed
+        *log, second, third, last = leader.log
         key = log[0].key
-        leader.log = *log, one._replace(key=key), two._replace(key=key), last
-        at_once = at_once if server.log_habits.sends_batches else 1
+        leader.log = *log, second._replace(key=key), third._replace(key=key), last
+        if not server.log_habits.sends_batches:
+            at_once = 1
         for after in range(begin, len(leader.log), at_once):
             server.judge(leader.request(after, at_once))
         if commit == "from the next leader":
@@ -234,7 +251,8 @@ def _a_leader_applies_in_order_too(server: LogSubject) -> None:
     for write in writes:
         server.judge_sent(write)
     server.judge_applied(server.write())
-    last, value = max(writes, key=server.index_of), server.read(key).value
+    last = max(writes, key=server.index_of)
+    value = server.read(key).value
     expected = f"GetVal({key}) returns {last.value}, the last of its values in the log"
     server.require(value == last.value, expected, f"it returns {value or False}", DIVERGENCE)
 
@@ -247,7 +265,8 @@ def majority_is_enough(scene: Scene) -> None:
         _recover(server)
         down = {server.others[i] for i in absent[: server.state.size // 2]}
         server.reach({*server.others} - down)
-        server.judge_commit(write := server.begin_write())
+        write = server.begin_write()
+        server.judge_commit(write)
         server.judge_true(write)
 
     table(scene, partial(_leader, size=5), rows(steps, absent=[(0, 1), (-1, -2)]))
@@ -325,9 +344,16 @@ def reply_counts_only_for_what_was_sent(scene: Scene) -> None:
 
 def _overtake_the_replies(server: LogSubject, has_entry: bool) -> Entry:
     """Return a write that it appends while replies to heartbeats, or to an entry, are under way."""
-    peers, count = server.peers, 4 if has_entry else 2  # An entry that is sent twice counts once.
-    value = has_entry and server.begin_write().value
-    peers.delays = lambda it: value in [e.value for e in it.entries] if value else it.last > 0
+    peers = server.peers
+    count = 4 if has_entry else 2  # An entry that is sent twice counts once.
+    value = server.begin_write().value if has_entry else ""
+
+    def is_delayed(request: AppendEntries) -> bool:
+        if has_entry:
+            return any(entry.value == value for entry in request.entries)
+        return request.last > 0
+
+    peers.delays = is_delayed
     server.note("its next requests arrive, but the replies are slow")
     server.wait(lambda: peers.delayed, 3 * server.log_habits.round)
     # A reply that comes after the deadline of its call would show nothing.

@@ -49,12 +49,14 @@ class Server(spec.Server):
 
     def _vote_by_index(self, request: RequestVote) -> Iterator[tuple[str, bool, Self]]:
         index, term = self.end
-        yield from self._vote(request, (request.last_index, request.last_term) < (index, term))
+        is_older = (request.last_index, request.last_term) < (index, term)
+        yield from self._vote(request, is_older)
         if request.last_index == index and request.last_term != term:  # Some want the same entry.
             yield "the candidate's last entry is another", False, self
 
     def _vote(self, request: RequestVote, is_older: bool) -> Iterator[tuple[str, bool, Self]]:
-        own = "its own, which ends at index {}, term {}".format(*self.end)
+        index, term = self.end
+        own = f"its own, which ends at index {index}, term {term}"
         if is_older:
             yield f"the candidate's log is older than {own}", False, self
             return
@@ -64,18 +66,21 @@ class Server(spec.Server):
 
     def append_entries(self, request: AppendEntries) -> Iterator[tuple[str, bool, Self]]:
         """Take entries that fit (R7), replace those that conflict (R9), and commit (R5)."""
-        ((_, _, s),) = super().append_entries(request)
-        if (found := s.term_at(request.previous)) is None:
-            yield f"its log ends at index {len(s.log)}", False, s
+        _, _, follower = next(super().append_entries(request))
+        found = follower.term_at(request.previous)
+        if found is None:
+            yield f"its log ends at index {len(follower.log)}", False, follower
         elif found != request.previous_term:
-            yield f"its entry {request.previous} is of term {found}", False, s
+            yield f"its entry {request.previous} is of term {found}", False, follower
         else:
-            own, new = s.log[request.previous :], request.entries
+            own = follower.log[request.previous :]
+            new = request.entries
             is_conflict = own[: len(new)] != new[: len(own)]
-            log = s.log[: request.previous] + (new if is_conflict else max(own, new, key=len))
-            commit = max(s.commit, min(request.commit, request.last))
+            tail = new if is_conflict else max(own, new, key=len)
+            log = follower.log[: request.previous] + tail
+            commit = max(follower.commit, min(request.commit, request.last))
             why = f"its log agrees with the leader's up to index {request.previous}"
-            yield why, True, replace(s, log=log, commit=commit)
+            yield why, True, replace(follower, log=log, commit=commit)
 
     def get_val(self, key: str) -> Iterator[tuple[str | None, Self]]:
         """Answer from a store that has the committed entries, or the first of them (R5, R6)."""
@@ -104,13 +109,14 @@ class Server(spec.Server):
 
     def reply(self, peer: int, request: Request, term: int, result: bool) -> Self:
         """Count the entries of a request that has succeeded (R3), and commit (R4)."""
-        s = super().reply(peer, request, term, result)
-        is_own = result and (s.role, s.term) == (LEADER, request.term)
+        after = super().reply(peer, request, term, result)
+        is_own = result and (after.role, after.term) == (LEADER, request.term)
         if not (is_own and isinstance(request, AppendEntries)):
-            return s
-        s = replace(s, match=s.match | {(peer, request.last)})
-        for n in range(min(request.last, len(s.log)), s.commit, -1):
+            return after
+        after = replace(after, match=after.match | {(peer, request.last)})
+        for index in range(min(request.last, len(after.log)), after.commit, -1):
             # No later leader can lack what every server has, whatever its term is (§5.4.2).
-            if s.copies(n) >= (s.majority if s.term_at(n) == s.term else s.size):
-                return replace(s, commit=n)
-        return s
+            needed = after.majority if after.term_at(index) == after.term else after.size
+            if after.copies(index) >= needed:
+                return replace(after, commit=index)
+        return after

@@ -7,7 +7,7 @@ from labtools.grading.checks.lab06 import roles
 from labtools.grading.checks.lab06.driver.link import PeerCall
 from labtools.grading.checks.lab06.driver.sharing import rows, table
 from labtools.grading.checks.lab06.driver.subject import ELECTIONS
-from labtools.grading.checks.lab06.spec import LEADER, RequestVote
+from labtools.grading.checks.lab06.spec import LEADER, AppendEntries, RequestVote
 from labtools.grading.checks.lab06b.driver.store import BY_INDEX, LOSS, StoreCluster, pair
 from labtools.grading.checks.lab06b.driver.subject import (
     APPLIES,
@@ -61,7 +61,8 @@ def no_vote_for_a_shorter_log(scene: Scene) -> None:
 
     def keeps_its_vote_free(server: LogSubject) -> None:
         server.fill(len(server.state.log) + 1, APPLIES)
-        server.judge(older := RequestVote(server.next_term(), 0), LOSS)
+        older = RequestVote(server.next_term(), 0)
+        server.judge(older, LOSS)
         with relying_on(scene, ELECTIONS):
             server.judge(server.ballot(older.term, 2))
 
@@ -74,18 +75,20 @@ def _compare_logs(server: LogSubject) -> None:
     own = server.stand(ELECTIONS)
     sent = next(call.request for call in server.peers.ballots if call.request.term == own)
     assert isinstance(sent, RequestVote)
-    index, term = sent.last_index, sent.last_term
-    states = [it for it in server.possible if it.end == (index, term) and not it.writes]
-    expected = "its RequestVote names its last entry, {} of term {}".format(*server.state.end)
+    index = sent.last_index
+    term = sent.last_term
+    states = [state for state in server.possible if state.end == (index, term) and not state.writes]
+    last_index, last_term = server.state.end
+    expected = f"its RequestVote names its last entry, {last_index} of term {last_term}"
     server.require(states, expected, f"it names entry {index} of term {term}")
     server.possible = tuple(states)
     server.dismiss()
     server.elect(2)
     for more, later in _ENDS:
-        is_older = (more, later) in _OLDER_ENDS
+        harm = LOSS if (more, later) in _OLDER_ENDS else ""
         request = RequestVote(server.next_term(), 0, index + more, term + later)
-        if not server.judge(request, LOSS if is_older else "").result:
-            server.judge(request, LOSS if is_older else "")  # Now the term is not new to it.
+        if not server.judge(request, harm).result:
+            server.judge(request, harm)  # Now the term is not new to it.
 
 
 @_check(
@@ -106,12 +109,16 @@ def earlier_terms_are_not_counted(scene: Scene) -> None:
             server.judge_value(leader.log[-1].key)
         server.reach(server.others[1:])
         server.note("from now on, requests with an entry of its own term fail")
-        server.peers.loses = lambda request: any(it.term == request.term for it in request.entries)
+        server.peers.loses = _has_entry_of_its_term
         term = server.lead(lacking=lacking)
         server.pause(2 * server.log_habits.round)
         why = f"no majority has an entry of term {term}, so a later leader can replace it"
         for entry in leader.log[-2:]:
             server.judge_uncommitted(entry, why)
+
+
+def _has_entry_of_its_term(request: AppendEntries) -> bool:
+    return any(entry.term == request.term for entry in request.entries)
 
 
 @scenario_of(earlier_terms_are_not_counted)
@@ -267,17 +274,19 @@ def _refills(server: LogSubject, peer: int, has_write: bool) -> None:
 
     def gets_on() -> bool:
         """Tell whether it has lately sent a request that it had not sent before."""
-        first = {it.request: it.time for it in reversed(server.peers.beats) if it.peer == peer}
-        return max(first.values(), default=0) > server.link.now() - server.patience / 2
+        calls = [call for call in server.peers.beats if call.peer == peer]
+        first_sent = {call.request: call.time for call in reversed(calls)}
+        return max(first_sent.values(), default=0) > server.link.now() - server.patience / 2
 
     for _ in range(_MOST_WAITS):
         if server.wait(is_level, server.patience):
-            return server.judge_requests()
+            server.judge_requests()
+            return
         if not gets_on():
             break
     last = [call for call in server.peers.beats if call.peer == peer][-1]
-    has = len(server.peers.logs[peer])
-    seen = f"server {peer} stays at index {has}; that was the last request to it"
+    length = len(server.peers.logs[peer])
+    seen = f"server {peer} stays at index {length}; that was the last request to it"
     failed = server.missed("after a refusal it goes back, until the peer has the whole log", seen)
     raise server.about_its(last, failed)
 
@@ -286,10 +295,14 @@ def _refills(server: LogSubject, peer: int, has_write: bool) -> None:
 def values_survive_the_leader(scene: Scene) -> None:
     """A new leader has every committed value."""
     store = StoreCluster(scene)
-    pairs, cluster = [store.begin()], store.cluster
+    pairs = [store.begin()]
+    cluster = store.cluster
     lagging, other = store.followers
     if cluster.relayed:
-        cluster.allow(lambda it: lagging not in it[:2], f"server {lagging} is cut off")
+        cluster.allow(
+            lambda request: lagging not in (request.sender, request.receiver),
+            f"server {lagging} is cut off",
+        )
         store.followers = [other]
         with setting_up(MAJORITY, APPLIES):
             pairs.append(store.set(*pair(scene)))

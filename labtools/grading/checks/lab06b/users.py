@@ -37,8 +37,9 @@ def follower_forwards_setval(scene: Scene) -> None:
     # Whether the leader's rival has become a follower is for the rows of the other scenario.
     rivals = [i for term, i in store.cluster.elections() if term == store.term]
     store.followers.sort(key=lambda i: i not in rivals)
-    for follower in (i for i in store.followers if i not in rivals):
-        store.set_and_read(*pair(scene), at=follower)
+    for follower in store.followers:
+        if follower not in rivals:
+            store.set_and_read(*pair(scene), at=follower)
     # Now the leader needs this follower's copy, which it must take while it waits for the result.
     store.cluster.kill(store.followers.pop(0))
     with setting_up(MAJORITY):
@@ -56,20 +57,24 @@ def a_write_goes_to_the_leader_and_not_to_the_vote(scene: Scene) -> None:
     def steps(server: LogSubject, role: str, leader: int) -> None:
         roles.enter(server, role)
         term = server.state.term if role in (roles.VOTER, CANDIDATE) else server.next_term()
-        server.check_timer(server.ask(beat := server.heartbeat(term, leader)))
+        beat = server.heartbeat(term, leader)
+        server.check_timer(server.ask(beat))
         server.dismiss()
-        write, deadline = server.begin_write(), server.link.now() + server.times.soon
+        write = server.begin_write()
+        deadline = server.link.now() + server.times.soon
 
         def is_passed_on() -> bool:
             return any(
-                to == leader and write.key.encode() in it for to, it in server.link.passed_on
+                peer == leader and write.key.encode() in request
+                for peer, request in server.link.passed_on
             )
 
         while not server.wait(is_passed_on, server.times.often):
             server.check_timer(server.call(beat))
             if server.link.now() > deadline:
                 answer = server.answer_to(write, 0)
-                seen = answer and answer.error or "no call with that key reaches it"
+                error = answer.error if answer else ""
+                seen = error or "no call with that key reaches it"
                 raise server.missed(f"it passes SetVal on to its leader, server {leader}", seen)
 
     def steps_down(server: LogSubject, role: str, leader: int) -> None:
@@ -94,7 +99,8 @@ def setval_fails_without_a_leader(scene: Scene) -> None:
             server.link.failing.add("SetVal")
             why = "the call to its leader fails"
         server.dismiss()
-        if answer := server.answer_to(write := server.begin_write(), server.times.soon):
+        write = server.begin_write()
+        if answer := server.answer_to(write, server.times.soon):
             expected = f"SetVal returns False, or waits: {why}"
             server.judge_not_true(answer, expected)
             server.require(not answer.error or answer.is_late or is_down, expected, answer.error)
@@ -112,10 +118,12 @@ def setval_fails_without_a_leader(scene: Scene) -> None:
 @_check(points=5, requirement="R12", name="The client has setval and getval")
 def client_sets_and_gets(scene: Scene) -> None:
     """setval and getval call the connected server; getval prints the value or None."""
-    (key, number), (_, other) = pair(scene), pair(scene)
+    key, number = pair(scene)
+    _, other = pair(scene)
     first = FakeServer(scene, {"SetVal": [True], "GetVal": [other, True]})
     second = FakeServer(scene, first.replies | {"SetVal": [False]})
-    takes_words = "x" in unfold(fill(described(scene, "SetVal").input_type, [key, "x"]))
+    request = fill(described(scene, "SetVal").input_type, [key, "x"])
+    takes_words = "x" in unfold(request)
     word = f"Volga={other}" if takes_words else other
     client = Client(scene, first.port, first.calls, f"getval {key}")
     key = key.title()

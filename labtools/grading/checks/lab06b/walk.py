@@ -20,10 +20,12 @@ def walk_logs(scene: Scene) -> None:
 
 def _request(server: LogSubject, rng: random.Random) -> None:
     """Send a piece of the leader's log from around the end of the server's."""
-    leader, agreed = server.leader, server.agreed
+    leader = server.leader
+    agreed = server.agreed
     if len(leader.log) < agreed + 3:
         server.append(rng.randint(1, 2), key=rng.choice(["", leader.log[-1].key]))
-    after = min(max(agreed + rng.choice((-2, -1, 0, 0, 0, 1, 2)), 0), len(leader.log))
+    offset = rng.choice((-2, -1, 0, 0, 0, 1, 2))
+    after = min(max(agreed + offset, 0), len(leader.log))
     count = rng.randint(0, 3 if server.log_habits.sends_batches else 1)
     server.judge(leader.request(after, count), DIVERGENCE if after > agreed else "")
     for entry in server.state.log[-1:]:
@@ -46,9 +48,12 @@ def _ballot(server: LogSubject, rng: random.Random) -> None:
     # It may have deleted a dead leader's entries. A wrong vote must not pass for a sign of that.
     if len({state.end for state in server.possible}) > 1:
         server.judge_entries()
-    index, term = (end + rng.randint(-1, 1) for end in server.state.end)
+    index, term = server.state.end
+    index += rng.randint(-1, 1)
+    term += rng.randint(-1, 1)
     if index > server.state.commit and term > 0:
-        server.judge(RequestVote(max(server.next_term(), server.leader.term + 1), 0, index, term))
+        new_term = max(server.next_term(), server.leader.term + 1)
+        server.judge(RequestVote(new_term, 0, index, term))
         _new_leader(server, rng)
 
 

@@ -4,6 +4,8 @@ import contextlib
 import itertools
 import time
 
+from google.protobuf.message import Message
+
 from labtools.author import Call, Failed, Scene, Unobservable, failure, fill, unfold
 from labtools.grading.checks.lab06.driver import gate as elections
 from labtools.grading.checks.lab06.driver.extras import BALLOTS, ENTRIES, Sample
@@ -23,7 +25,9 @@ from labtools.grading.checks.lab06b.driver.wire import (
 )
 
 _SAMPLES = [(f"x{number}", f"5{number}") for number in range(901, 906)]
-_FIRST, _BATCH, _OF_THE_NEXT_TERM = _SAMPLES[:1], _SAMPLES[1:-1], _SAMPLES[-1:]
+_FIRST = _SAMPLES[:1]
+_BATCH = _SAMPLES[1:-1]
+_OF_THE_NEXT_TERM = _SAMPLES[-1:]
 _ENOUGH = 3  # samples, to tell what varies in an entry
 
 
@@ -33,22 +37,23 @@ def gate(scene: Scene) -> None:
 
 
 def _learn(server: Subject) -> None:
-    scene, link, habits = server.scene, server.link, server.scene.known(LogHabits)
+    scene = server.scene
+    link = server.link
+    habits = server.scene.known(LogHabits)
     server.habits.has_log = True
     _learn_extras(scene, elections.read(scene, link.calls, link.server.ports))
     with contextlib.suppress(Failed):  # The checks tell what is wrong.
         if server.habits.asks_for_votes:
             _among_fake_peers(server)
     link.close()
-    own, count = elections.read(scene, link.calls, link.server.ports), len(_keys_in(link.calls))
+    own = elections.read(scene, link.calls, link.server.ports)
+    count = len(_keys_in(link.calls))
     try:
         with contextlib.suppress(Failed):
             if count < _ENOUGH and not failure("", "", link.server.program).certain:
                 own, count = _in_its_cluster(scene, count) or (own, count)
             if count < 2 and _appends(own) and "SetVal" in link.rpcs:
-                for field in list(described(scene, "SetVal").input_type.fields)[2:]:
-                    habits.unwritable = f"the grader cannot tell what {field.name} in SetVal is for"
-                    raise Unobservable(habits.unwritable)
+                _require_plain_setval(scene)
             own = _learn_entries(scene, own)
             _learn_replies(scene)
     except Unobservable as why:
@@ -60,6 +65,15 @@ def _learn(server: Subject) -> None:
         with contextlib.suppress(Failed, Unobservable):
             _prove_counting_of_entries(scene, wire)
             _prove_counting_of_votes(scene, wire)
+
+
+def _require_plain_setval(scene: Scene) -> None:
+    """Raise Unobservable if SetVal has a field beside the key and the value."""
+    fields = list(described(scene, "SetVal").input_type.fields)
+    if len(fields) > 2:
+        habits = scene.known(LogHabits)
+        habits.unwritable = f"the grader cannot tell what {fields[2].name} in SetVal is for"
+        raise Unobservable(habits.unwritable)
 
 
 def _prove_counting_of_entries(scene: Scene, wire: LogWire) -> None:
@@ -92,11 +106,14 @@ def _learn_extras(scene: Scene, own: list[Sample]) -> None:
 
 
 def _appends(own: list[Sample]) -> list[Sample]:
-    return [it for it in own if it.kind != BALLOTS]
+    return [sample for sample in own if sample.kind != BALLOTS]
 
 
 def _keys_in(calls: list[Call]) -> set[str]:
-    return {key for key, _ in _SAMPLES if any(carries(call, key) for call in calls)}
+    def is_carried(key: str) -> bool:
+        return any(carries(call, key) for call in calls)
+
+    return {key for key, _ in _SAMPLES if is_carried(key)}
 
 
 def _among_fake_peers(server: Subject) -> None:
@@ -116,17 +133,24 @@ def _among_fake_peers(server: Subject) -> None:
 
 def _write(server: Subject, writes: list[tuple[str, str]], seconds: float) -> None:
     """Make writes between two rounds, and wait until it has sent them."""
-    habits, began, keys = server.scene.known(LogHabits), server.link.now(), set(dict(writes))
+    habits = server.scene.known(LogHabits)
+    began = server.link.now()
+    keys = {key for key, _ in writes}
     calls = server.link.calls
     server.pause(0.015)
     server.peers.silent = server.others  # Even a server that sends each write at once must batch.
-    first, *_ = [server.link.begin(Command("SetVal", it), APPLY_TIME) for it in writes]
+    pending = [server.link.begin(Command("SetVal", write), APPLY_TIME) for write in writes]
     server.pause(0.025)
     server.peers.silent = ()
-    server.wait(lambda: keys & _keys_in(calls) or first.done() and first.result().error, seconds)
+
+    def has_failed() -> bool:
+        return pending[0].done() and bool(pending[0].result().error)
+
+    server.wait(lambda: keys & _keys_in(calls) or has_failed(), seconds)
     server.require(keys & _keys_in(calls), "an entry", "none")
     habits.round = max(habits.round, 1.2 * (server.link.now() - began))
-    server.require(server.wait(lambda: keys <= _keys_in(calls), seconds), "entries", "one")
+    has_sent_all = server.wait(lambda: keys <= _keys_in(calls), seconds)
+    server.require(has_sent_all, "entries", "one")
 
 
 def _in_its_cluster(scene: Scene, known: int) -> tuple[list[Sample], int] | None:
@@ -136,13 +160,17 @@ def _in_its_cluster(scene: Scene, known: int) -> tuple[list[Sample], int] | None
         store = StoreCluster(scene)
     except Failed:
         return None
-    cluster, habits, (key, value) = store.cluster, scene.known(LogHabits), _SAMPLES[0]
+    cluster = store.cluster
+    habits = scene.known(LogHabits)
 
     def write(writes: list[tuple[str, str]]) -> None:
+        def are_sent() -> bool:
+            return all(store.carriers(key) for key, _ in writes)
+
         began = time.perf_counter()
-        for it in writes:
-            cluster.servers[store.leader].launch("SetVal", *it)
-        cluster.until(lambda: all(store.carriers(it) for it, _ in writes), "entries", APPLY_TIME)
+        for key, value in writes:
+            cluster.servers[store.leader].launch("SetVal", key, value)
+        cluster.until(are_sent, "entries", APPLY_TIME)
         habits.round = max(habits.round, (time.perf_counter() - began) / len(writes))
 
     with contextlib.suppress(Failed):
@@ -153,10 +181,12 @@ def _in_its_cluster(scene: Scene, known: int) -> tuple[list[Sample], int] | None
             cluster.kill(store.leader)  # So a follower can answer only from its own store.
         store.find_leader(store.followers, above=store.term)
         write(_OF_THE_NEXT_TERM)
-    calls = [it.call for rpc in (VOTE, APPEND) for it in cluster.sent(rpc)]
-    if (count := len(_keys_in(calls))) > known:
+    calls = [request.call for rpc in (VOTE, APPEND) for request in cluster.sent(rpc)]
+    count = len(_keys_in(calls))
+    if count > known:
         return elections.read(scene, calls, cluster.ports), count
-    if not known and any(value_at(it, key) == value for it in cluster.servers.values()):
+    key, value = _SAMPLES[0]
+    if not known and any(value_at(server, key) == value for server in cluster.servers.values()):
         raise Unobservable("its cluster replicates, but the grader finds no entry in AppendEntries")
     return None
 
@@ -164,28 +194,24 @@ def _in_its_cluster(scene: Scene, known: int) -> tuple[list[Sample], int] | None
 def _learn_entries(scene: Scene, own: list[Sample]) -> list[Sample]:
     """Learn the form of its entries, and prove it; return its requests as they then read."""
     dialect = scene.known(Dialect)
-    loaded = [it.message for it in own if items(it.message) and len(numbers(it.message)) >= 5]
+    messages = [sample.message for sample in own]
+    loaded = [message for message in messages if items(message) and len(numbers(message)) >= 5]
     previous, previous_term, commit = numbers(loaded[0])[2:5] if loaded else (0, 1, 0)
     if previous_term <= 0:  # That was the end of an empty log.
         dialect.wire.empty_heartbeat = min(previous, 0), previous_term
-    samples: dict[tuple[int, Entry], str] = {}
-    for key, value in _SAMPLES:
-        for request in loaded:  # The first request with an entry is of that entry's term.
-            term, _, before = numbers(request)[:3]
-            placed = enumerate(items(request), before - dialect.wire.empty_heartbeat[0] + 1)
-            if found := [(i, text) for i, text in placed if key in text and value in text]:
-                samples[found[0][0], Entry(term, key, value)] = found[0][1]
-                break
+    empty_index, _ = dialect.wire.empty_heartbeat
+    samples = _find_samples(loaded, empty_index)
     starter = _as_in_the_starter(scene)
     if samples:
-        scene.known(LogHabits).sends_batches = any(len(items(it)) > 1 for it in loaded)
+        scene.known(LogHabits).sends_batches = any(len(items(message)) > 1 for message in loaded)
     elif not starter:
-        sizes = [it.message.ByteSize() for it in _appends(own)] or [0]
+        sizes = [sample.message.ByteSize() for sample in _appends(own)] or [0]
         if max(sizes) - min(sizes) >= len("".join(_SAMPLES[0])):  # The write was in one of them.
             raise Unobservable("AppendEntries has no list of entries as text or numbers")
         raise Failed("an entry", "none")
     wire = LogWire(dialect.wire, Template(samples or starter), min(commit, 0))
-    own, dialect.wire = wire.reread(own, _SAMPLES), wire
+    own = wire.reread(own, _SAMPLES)
+    dialect.wire = wire
     _learn_extras(scene, own)
     is_thin = len(samples) < _ENOUGH and not starter
     doubt = "the grader has seen too few entries to be sure of their form" if is_thin else ""
@@ -193,12 +219,30 @@ def _learn_entries(scene: Scene, own: list[Sample]) -> list[Sample]:
     return own
 
 
+def _find_samples(requests: list[Message], empty_index: int) -> dict[tuple[int, Entry], str]:
+    """Return the text of each sample write in these requests, by its index and its entry."""
+    samples: dict[tuple[int, Entry], str] = {}
+    for key, value in _SAMPLES:
+        for request in requests:  # The first request with an entry is of that entry's term.
+            term, _, previous = numbers(request)[:3]
+            placed = enumerate(items(request), previous - empty_index + 1)
+            if found := [(i, text) for i, text in placed if key in text and value in text]:
+                index, text = found[0]
+                samples[index, Entry(term, key, value)] = text
+                break
+    return samples
+
+
 def _as_in_the_starter(scene: Scene) -> dict[tuple[int, Entry], str]:
     """Return an entry with its text, if the .proto has the starter's kind of entries."""
-    kind, entry = described(scene, APPEND).input_type, Entry(LARGE_TERM, *_SAMPLES[0])
+    kind = described(scene, APPEND).input_type
+    entry = Entry(LARGE_TERM, *_SAMPLES[0])
     request = build(kind, 0)
     for field in kind.fields:
-        if field.message_type and hasattr(listed := getattr(request, field.name), "append"):
+        if not field.message_type:
+            continue
+        listed = getattr(request, field.name)
+        if hasattr(listed, "append"):
             listed.append(fill(field.message_type, entry))
             if unfold(listed[0]) == list(entry):
                 return {(1, entry): items(request)[0]}
@@ -215,12 +259,15 @@ def _learn_replies(scene: Scene) -> None:
     replies = (build(described(scene, rpc).output_type, 0) for rpc in (VOTE, APPEND))
     if not any(further(reply, 1, has_result=True) for reply in replies):
         return
-    server, most = Subject(scene), 3 if scene.known(LogHabits).sends_batches else 1
+    server = Subject(scene)
+    most = 3 if scene.known(LogHabits).sends_batches else 1
     log = tuple(Entry(LARGE_TERM + i // 3, f"x9{i:02}", f"59{i:02}") for i in range(30))
-    length, terms = 0, itertools.count(LARGE_TERM + 20, 20)  # Its own elections do not catch up.
+    length = 0
+    terms = itertools.count(LARGE_TERM + 20, 20)  # Its own elections do not catch up.
 
     def learn(request: Request, result: bool) -> list[str]:
-        if (answer := server.call(request)).message is None or answer.result != result:
+        answer = server.call(request)
+        if answer.message is None or answer.result != result:
             return []
         sample = Sample(answer.message, request, server.link.address(ME), result, length)
         return scene.known(Dialect).extras.learn(sample)
@@ -228,10 +275,14 @@ def _learn_replies(scene: Scene) -> None:
     for candidate in server.others:
         learn(RequestVote(next(terms), candidate), True)
     for ahead, count in (0, 3), (2, 0), (0, 1), (0, 2), (-1, 0), (5, 1), (0, 1), (1, 2):
-        at, fits = max(length + ahead, 0), ahead <= 0
-        entries, before = log[at : at + min(count, most)], log[at - 1].term if at else 0
-        request = AppendEntries(next(terms), server.others[count % 2], at, before, entries)
-        length = max(length, request.last) if fits else length
+        previous = max(length + ahead, 0)
+        previous_term = log[previous - 1].term if previous else 0
+        entries = log[previous : previous + min(count, most)]
+        leader = server.others[count % 2]
+        request = AppendEntries(next(terms), leader, previous, previous_term, entries)
+        fits = ahead <= 0
+        if fits:
+            length = max(length, request.last)
         for name in learn(request, fits):
             if "term" not in name.lower():  # No term is a fair hint for a short log.
                 raise Unobservable(f"the grader cannot tell what {name} in a reply stands for")

@@ -16,10 +16,12 @@ def text_of(entry: Entry) -> str:
     return f"{entry.key}={entry.value}" if entry.key else "empty"
 
 
-def shared(one: tuple[Entry, ...], other: tuple[Entry, ...]) -> int:
+def shared(log: tuple[Entry, ...], other_log: tuple[Entry, ...]) -> int:
     """Return how many entries two logs have in common."""
-    differing = (i for i, pair in enumerate(zip(one, other, strict=False)) if pair[0] != pair[1])
-    return next(differing, min(len(one), len(other)))
+    for i, (entry, other_entry) in enumerate(zip(log, other_log, strict=False)):
+        if entry != other_entry:
+            return i
+    return min(len(log), len(other_log))
 
 
 @dataclass
@@ -32,7 +34,8 @@ class FakeLeader:
     commit: int
 
     def request(self, after: int, count: int = 0) -> AppendEntries:
-        before, entries = self.log[after - 1].term if after else 0, self.log[after : after + count]
+        before = self.log[after - 1].term if after else 0
+        entries = self.log[after : after + count]
         return AppendEntries(self.term, self.id, after, before, entries, self.commit)
 
 
@@ -47,9 +50,11 @@ def log_in(request: Request) -> str:
 
 
 def picture_of(server: Server, leader: FakeLeader) -> RowsPicture | None:
-    def row(of: Server | FakeLeader) -> list[Box]:
-        numbered = enumerate(of.log, 1)
-        return [Box(f"t{e.term} {text_of(e)}", e.term, solid=i <= of.commit) for i, e in numbered]
+    def row(owner: Server | FakeLeader) -> list[Box]:
+        return [
+            Box(f"t{entry.term} {text_of(entry)}", entry.term, solid=index <= owner.commit)
+            for index, entry in enumerate(owner.log, 1)
+        ]
 
     rows = {f"server {ME}": row(server)}
     if leader.term == server.term and leader.log != server.log:

@@ -29,7 +29,9 @@ def pair(scene: Scene) -> tuple[str, int]:
 def value_at(server: Server, key: str) -> str | None:
     """Return the value that a server has for a key."""
     reply = server.attempt("GetVal", key, timeout=1)
-    return None if reply is None else value_in(reply) or None
+    if reply is None:
+        return None
+    return value_in(reply) or None
 
 
 def carries(call: Call, key: str) -> bool:
@@ -44,7 +46,8 @@ class StoreCluster:
         scene.known(LogHabits).need_writes()
         with setting_up():
             described(scene, "SetVal")
-            self.scene, self.cluster = scene, Cluster(scene)
+            self.scene = scene
+            self.cluster = Cluster(scene)
             self.follow_the_leader()
 
     # Leaders
@@ -63,7 +66,9 @@ class StoreCluster:
         term = self.cluster.favour(candidate, [voter])
         expected = f"server {voter} votes for server {candidate}, whose log is as new as its own"
         require(term, expected, "it refuses")
-        self.leader, self.term, self.followers = candidate, term or 0, [voter]
+        self.leader = candidate
+        self.term = term or 0
+        self.followers = [voter]
 
     # Writes
 
@@ -95,7 +100,7 @@ class StoreCluster:
 
     def carriers(self, key: str) -> list[Sent]:
         """Return the AppendEntries that have carried a key."""
-        return [it for it in self.cluster.sent(APPEND) if carries(it.call, key)]
+        return [request for request in self.cluster.sent(APPEND) if carries(request.call, key)]
 
     def await_entry(self, *keys: str) -> None:
         """Wait until an entry for one of these keys is seen on its way to a follower."""
@@ -104,7 +109,8 @@ class StoreCluster:
 
     def is_sent(self, key: str) -> bool:
         """Tell whether AppendEntries has carried a key; if no call shows it, ask a follower."""
-        if any(carries(it, key) for link in self.cluster.links.values() for it in link.calls):
+        calls = (call for link in self.cluster.links.values() for call in link.calls)
+        if any(carries(call, key) for call in calls):
             return bool(self.carriers(key))
         return bool(value_at(self.cluster.servers[self.followers[-1]], key))
 
@@ -118,7 +124,8 @@ class StoreCluster:
         self, ids: list[int], key: str, value: int | str, timeout: float = APPLY_TIME
     ) -> None:
         """Wait until these servers have applied a value."""
-        for server in (self.cluster.servers[i] for i in ids):
+        for i in ids:
+            server = self.cluster.servers[i]
             if not self._has(server.id, key, value, timeout):
                 expected = f"GetVal({key}) at {server.lane} returns True and {value!s:.40}"
                 raise Failed(expected, show(server.call("GetVal", key)), server.lane)
@@ -136,16 +143,19 @@ class StoreCluster:
         leader commits older entries only with one of its own term.
         """
         wanted = {key: str(value) for key, value in kept}
-        keys, last = [*wanted, *others], self.set(*pair(self.scene))
+        keys = [*wanted, *others]
+        last_key, last_value = self.set(*pair(self.scene))
         at_the_leader: dict[str, str | None] = {}
-        for i in (self.leader, *(self.cluster.others(self.leader) if with_followers else ())):
-            self.expect([i], *last, timeout=2 * APPLY_TIME)  # Its log may need a long repair.
+        followers = self.cluster.others(self.leader) if with_followers else []
+        for i in (self.leader, *followers):
+            # Its log may need a long repair.
+            self.expect([i], last_key, last_value, timeout=2 * APPLY_TIME)
             server = self.cluster.servers[i]
             for key in keys:  # The kept ones come first, so that nothing hides their loss.
                 found = value_in(server.call("GetVal", key))
                 if key in wanted and found != wanted[key]:
                     seen = f"server {i} has {found or 'no value'} for {key}, though it has"
-                    seen += f" applied the later write {last[0]}={last[1]}"
+                    seen += f" applied the later write {last_key}={last_value}"
                     expected = f"{key}={wanted[key]} is never lost, since SetVal has returned True"
                     calls = self._calls(key, i)
                     raise Unsafe(expected, seen, server.lane, evidence=calls, harm=LOSS)
@@ -155,5 +165,6 @@ class StoreCluster:
 
     def _calls(self, key: str, reader: int) -> list[Call]:
         """Return the first SetVal of a key, and the last GetVal at a server."""
-        calls = [it for it in self.scene.history.of(Call) if carries(it, key)]
-        return [calls[0], [it for it in calls if it.receiver == f"server {reader}"][-1]]
+        calls = [call for call in self.scene.history.of(Call) if carries(call, key)]
+        at_the_reader = [call for call in calls if call.receiver == f"server {reader}"]
+        return [calls[0], at_the_reader[-1]]

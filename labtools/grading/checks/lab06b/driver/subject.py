@@ -22,8 +22,10 @@ from labtools.grading.checks.lab06b.driver.store import APPLY_TIME, DIVERGENCE, 
 from labtools.grading.checks.lab06b.driver.wire import LogHabits, LogWire
 
 # The checks that are about the steps of a set-up.
-APPLIES, CONFLICTS = "followers_apply_in_order", "conflicting_entries_are_replaced"
-FAILOVER, MAJORITY = "leader_is_elected_and_replaced", "majority_is_enough"
+APPLIES = "followers_apply_in_order"
+CONFLICTS = "conflicting_entries_are_replaced"
+FAILOVER = "leader_is_elected_and_replaced"
+MAJORITY = "majority_is_enough"
 
 OUTAGE = 2.6  # s; most servers let a write wait for less
 _WRITE_TIME = 60.0  # s; the task lets a write wait without a limit
@@ -39,7 +41,8 @@ class LogSubject(Subject):
     def __init__(self, scene: Scene, size: int = 3) -> None:
         super().__init__(scene, size)
         self.possible = (spec.Server(len(self.others) + 1, index_first=True),)
-        self.log_habits, self.leader = scene.known(LogHabits), FakeLeader(0, 2, (), 0)
+        self.log_habits = scene.known(LogHabits)
+        self.leader = FakeLeader(0, 2, (), 0)
         self.writes: dict[Entry, Future[Answer]] = {}
         self._foreign: list[PeerCall] = []  # its requests that are no piece of its log
         self._offered: set[tuple[int, str]] = set()  # (peer, value), in calls that got a reply
@@ -49,7 +52,7 @@ class LogSubject(Subject):
     @property
     def state(self) -> spec.Server:
         """The first of the possible states in which it has appended most of the writes."""
-        return min(self.possible, key=lambda it: len(it.writes))
+        return min(self.possible, key=lambda state: len(state.writes))
 
     def new_entry(self, term: int, key: str = "") -> Entry:
         """Return an entry with a value that no other has, and by default with such a key too."""
@@ -70,7 +73,8 @@ class LogSubject(Subject):
         return words if isinstance(step, Command) else f"{words[:-1]}, {log_in(step)})"
 
     def summary(self) -> str:
-        log = "last entry {} of term {}".format(*self.state.end)
+        index, term = self.state.end
+        log = f"last entry {index} of term {term}"
         return f"{super().summary()} ({log}, commit {self.state.commit})"
 
     def picture(self) -> RowsPicture | None:
@@ -106,20 +110,24 @@ class LogSubject(Subject):
         answer = self.read(key)
         value = answer.value or None  # How it tells that it has none is for another check.
         allowed = [outcome for state in self.possible for outcome in state.get_val(key)]
-        values = dict.fromkeys(it or "False" for it, _ in allowed)
+        values = dict.fromkeys(stored or "False" for stored, _ in allowed)
         if (value or "False") not in values:
             self.require_answer(Command("GetVal", (key,)), answer)
             why = f"the log is committed up to index {self.state.commit}"
-            why += f", and applied up to {self.state.applied}" if self.state.applied else ""
+            if self.state.applied:
+                why += f", and applied up to {self.state.applied}"
             expected = f"GetVal({key}) returns {' or '.join(values)}: {why}"
             raise self.wrong(expected, f"it returns {value or False}", harm)
-        self._become(after for it, after in allowed if it == value)
+        self._become(after for stored, after in allowed if stored == value)
         return value
 
     def judge_applied(self, entry: Entry, meanwhile: Callable[[], object] = lambda: None) -> None:
         """Judge that the store comes to have the value of a committed entry."""
         deadline = self.link.now() + APPLY_TIME
-        while (answer := self.read(entry.key)).value != entry.value:
+        while True:
+            answer = self.read(entry.key)
+            if answer.value == entry.value:
+                return
             if self.link.now() > deadline:
                 expected = f"GetVal({entry.key}) returns the committed {entry.value} within 3 s"
                 raise self.missed(expected, answer.error or f"it returns {answer.value or False}")
@@ -140,7 +148,8 @@ class LogSubject(Subject):
                     continue
                 # It may commit past this request, as far as its entries are indeed the leader's.
                 same = shared(after.log, self.leader.log)
-                if (commit := min(request.commit, same)) > after.commit:
+                commit = min(request.commit, same)
+                if commit > after.commit:
                     yield why, result, replace(after, commit=commit)
                 if same < request.previous <= len(state.log):  # That entry is a dead leader's.
                     yield why, result, replace(after, log=after.log[: request.previous - 1])
@@ -163,9 +172,11 @@ class LogSubject(Subject):
         """
         self._need_entries()
         self.dismiss()
-        peer, log = 2 if self.leader.id == 0 else 0, self.state.log[:keeps]
+        peer = 2 if self.leader.id == 0 else 0
+        log = self.state.log[:keeps]
         self.leader = FakeLeader(self.next_term(), peer, log, self.state.commit)
-        terms = set(range(log[-1].term if log else 1, self.leader.term + 1))
+        earliest = log[-1].term if log else 1
+        terms = set(range(earliest, self.leader.term + 1))
         terms -= {entry.term for entry in self.state.log[len(log) :]}
         term = min(terms) if are_old else self.leader.term
         self.leader.log += tuple(self.new_entry(term) for _ in range(entries))
@@ -217,16 +228,19 @@ class LogSubject(Subject):
 
     def fill(self, length: int, *excuses: str) -> None:
         """Let new leaders give it two entries each, until its log is so long."""
-        while (lacking := length - len(self.state.log)) > 0 or not self.leader.term:
+        while len(self.state.log) < length or not self.leader.term:
+            lacking = length - len(self.state.log)
             self.new_leader()
             self.take(min(lacking, 2), *excuses)
 
     def judge_store(self) -> None:
         """Let the fake leader commit its log; judge that the store comes to have all of it."""
         leader = self.leader
-        keys = [it.key for it in leader.log[max(self.state.applied - 1, 0) :] if it.key]
+        start = max(self.state.applied - 1, 0)
+        keys = [entry.key for entry in leader.log[start:] if entry.key]
         leader.commit = len(leader.log)
-        self.judge(beat := leader.request(leader.commit))
+        beat = leader.request(leader.commit)
+        self.judge(beat)
         try:
             self.judge_applied(leader.log[-1], meanwhile=lambda: self.call(beat))
         finally:  # A wrong value tells more than a missing one.
@@ -279,7 +293,8 @@ class LogSubject(Subject):
         count = 0
         while count < len(self.possible):
             count = len(self.possible)
-            self._become([*self.possible, *(new for it in self.possible for new in it.appends())])
+            appended = [after for state in self.possible for after in state.appends()]
+            self._become([*self.possible, *appended])
 
     def lead(self, *excuses: str, lacking: int = 0) -> int:
         """Let all peers elect the server, though each lacks so many of its entries."""
@@ -293,11 +308,13 @@ class LogSubject(Subject):
     def reach(self, peers: Collection[int], is_silent: bool = False) -> None:
         """Let its AppendEntries reach only these peers. The others are down, or else silent."""
         rest = [peer for peer in self.others if peer not in peers]
-        self.peers.down, self.peers.silent = ((), rest) if is_silent else (rest, ())
-        fate = "get no reply" if is_silent else "fail"
-        self.note(
-            f"its AppendEntries to {servers(rest)} {fate}" if rest else "all peers answer again"
-        )
+        self.peers.down = () if is_silent else rest
+        self.peers.silent = rest if is_silent else ()
+        if rest:
+            fate = "get no reply" if is_silent else "fail"
+            self.note(f"its AppendEntries to {servers(rest)} {fate}")
+        else:
+            self.note("all peers answer again")
         self.pause(0.02)  # The replies so far arrive before the next step.
 
     def reconnect(self) -> None:
@@ -364,13 +381,17 @@ class LogSubject(Subject):
 
     def index_of(self, write: Entry) -> int:
         """Return the index at which it has first sent a write in this term, or else 0."""
-        placed = (pair for it in self.sent() for pair in enumerate(it.entries, it.previous + 1))
-        return next((index for index, entry in placed if entry.value == write.value), 0)
+        for request in self.sent():
+            for index, entry in enumerate(request.entries, request.previous + 1):
+                if entry.value == write.value:
+                    return index
+        return 0
 
     def judge_sent(self, write: Entry) -> None:
         """Judge that the entry of a write goes to each peer that answers."""
         self._need_entries()
-        pending, absent = self.writes[write], {*self.peers.down, *self.peers.silent}
+        pending = self.writes[write]
+        absent = {*self.peers.down, *self.peers.silent}
         reached = [peer for peer in self.others if peer not in absent]
 
         def lacking() -> list[int]:
@@ -379,7 +400,10 @@ class LogSubject(Subject):
         def error() -> str:
             return pending.result().error if pending.done() else ""
 
-        self.wait(lambda: not lacking() or error() and not self.index_of(write), self.patience)
+        def has_failed_unsent() -> bool:
+            return bool(error()) and not self.index_of(write)
+
+        self.wait(lambda: not lacking() or has_failed_unsent(), self.patience)
         if lacking():
             seen = f"it does not: {BLOCKS}" if self.peers.silent else error() or "it does not"
             raise self.missed(f"it sends {text_of(write)} to {servers(lacking())}", seen)
@@ -387,7 +411,8 @@ class LogSubject(Subject):
 
     def has_announced(self, write: Entry) -> bool:
         """Tell whether it has sent a commit index that covers a write."""
-        return 0 < self.index_of(write) <= max((it.commit for it in self.sent()), default=0)
+        index = self.index_of(write)
+        return index > 0 and any(request.commit >= index for request in self.sent())
 
     def judge_commit(self, write: Entry) -> None:
         """Judge that a write is sent, and then committed: as its store or its requests show."""
@@ -406,7 +431,8 @@ class LogSubject(Subject):
         """Make an ordinary write, without which a check earns nothing."""
         self.pause(0.01)  # No reply is in flight when the entry is appended.
         with setting_up():
-            self.judge_commit(write := self.begin_write())
+            write = self.begin_write()
+            self.judge_commit(write)
         if not any(Entry(write.term) in request.entries for request in self.sent()):
             # It would have sent an empty entry by now, so only a wrong index has suggested one.
             log = tuple(entry for entry in self.state.log if entry != Entry(write.term))

@@ -83,31 +83,37 @@ class Template:
     """
 
     def __init__(self, samples: dict[tuple[int, Entry], str]) -> None:
-        texts = {it: _without(text, it[1]) for it, text in samples.items()}
-        self.text = max(texts.values(), key=lambda it: len(_slots(it)))  # A field of 0 is left out.
+        texts = {(index, entry): _without(text, entry) for (index, entry), text in samples.items()}
+        # Take the text with the most numbers, since a field of 0 is left out.
+        self.text = max(texts.values(), key=lambda text: len(_slots(text)))
         self._indexes: dict[_Slot, int] = {}  # for numbers that count the entries: what they add
-        as_term, half = Counter[_Slot](), len(samples) / 2
+        as_term = Counter[_Slot]()
+        half = len(samples) / 2
         for slot in _slots(self.text):
-            found = {it: int(_slots(text).get(slot, "0")[0]) for it, text in texts.items()}
+            found = {sample: _number_at(slot, text) for sample, text in texts.items()}
             as_term[slot] = sum(entry.term == number for (_, entry), number in found.items())
             counted = {(index, number - index) for (index, _), number in found.items()}
-            ((added, count),) = Counter(added for _, added in counted).most_common(1)
+            added, count = Counter(added for _, added in counted).most_common(1)[0]
             if count > max(1, half):
                 self._indexes[slot] = added
-        self._terms = [it for it, count in as_term.items() if count == max(as_term.values()) > half]
+        most = max(as_term.values(), default=0)
+        self._terms = [slot for slot, count in as_term.items() if count == most and count > half]
         first, *later = {entry.term for _, entry in samples}
         is_chance = len(self._terms) > 1 and first < LARGE_TERM and not later
         if is_chance or not self._terms:
             raise Unobservable(f"the grader cannot find the term in {min(samples.values())}")
-        words = re.findall(r"(?=\w*\d)\w{8,}", self.text)
-        self._ids = [word for word in words if any(word not in it for it in texts.values())]
+        self._ids: list[str] = []  # long words with a digit that differ between the entries
+        for word in re.findall(r"(?=\w*\d)\w{8,}", self.text):
+            if any(word not in text for text in texts.values()):
+                self._ids.append(word)
 
     def write(self, index: int, entry: Entry) -> str:
         numbers = {slot: max(index + added, 0) for slot, added in self._indexes.items()}
         numbers |= dict.fromkeys(self._terms, entry.term)
         text = self.text
-        for slot, it in reversed(_slots(text).items()):
-            text = f"{text[: it.start()]}{numbers.get(slot, it[0])}{text[it.end() :]}"
+        for slot, token in reversed(_slots(text).items()):
+            number = numbers.get(slot, token[0])
+            text = f"{text[: token.start()]}{number}{text[token.end() :]}"
         for word in self._ids:  # Like ids and times, they differ, and grow along a log.
             text = text.replace(word, f"{word[:-5]}{entry.term % 1000:03}{index % 100:02}")
         return text.replace("\0k", entry.key).replace("\0v", entry.value)
@@ -123,11 +129,20 @@ def _without(text: str, entry: Entry) -> str:
     return text.replace(entry.key, "\0k").replace(entry.value, "\0v")
 
 
+def _number_at(slot: _Slot, text: str) -> int:
+    """Return a number of an entry's text; one that is left out is 0."""
+    token = _slots(text).get(slot)
+    return int(token[0]) if token else 0
+
+
 def _slots(text: str) -> dict[_Slot, re.Match[str]]:
-    slots, name, counts = {}, "", Counter[str]()
+    slots = {}
+    name = ""
+    counts = Counter[str]()
     for token in _TOKEN.finditer(text):
-        name = token[1] or name
-        if not token[1]:
+        if token[1]:
+            name = token[1]
+        else:
             counts[name] += 1
             slots[name, counts[name]] = token
     return slots
@@ -143,10 +158,12 @@ class LogWire(Wire):
     judged = 4
 
     def __init__(self, elections: Wire, template: Template, no_commit: int = 0) -> None:
-        self.empty_ballot, self.empty_heartbeat = elections.empty_ballot, elections.empty_heartbeat
+        self.empty_ballot = elections.empty_ballot
+        self.empty_heartbeat = elections.empty_heartbeat
         # The grader writes by this one. It differs if the server as a follower counts otherwise.
         self.empty_at_follower = elections.empty_heartbeat
-        self._template, self.no_commit = template, no_commit
+        self._template = template
+        self.no_commit = no_commit
         self._values: dict[str, set[str]] = {}  # that the grader has used, by key
         self._own: dict[tuple[int, Entry], str] = {}  # the server's entries, as it has sent them
 
@@ -156,7 +173,8 @@ class LogWire(Wire):
             self._values.setdefault(key, set()).update(value)
         if not isinstance(step, AppendEntries):
             return super().write(kind, step)
-        message, text = build(kind, 0), self._template.text
+        message = build(kind, 0)
+        text = self._template.text
         in_json = (field.name for _, field in places(message) if f'{field.name}: "[' in text)
         lists: dict[str, list[object]] = {name: [] for name in in_json}
         for index, entry in enumerate(step.entries, step.previous + 1):
@@ -178,19 +196,26 @@ class LogWire(Wire):
 
     def reread(self, own: list[Sample], writes: list[tuple[str, str]]) -> list[Sample]:
         """Return requests with their entries; raise Unobservable if those are not read whole."""
-        texts = {text: type(it.message) for it in own for text in items(it.message)}
-        parsed = (text_format.Merge(text, kind()) for text, kind in texts.items())
-        shapes = {tuple(field.name for field, _ in it.ListFields()) for it in parsed}
+        texts = {text: type(sample.message) for sample in own for text in items(sample.message)}
+        shapes = set()  # the names of the fields that an entry sets
+        for text, kind in texts.items():
+            parsed = text_format.Merge(text, kind())
+            shapes.add(tuple(field.name for field, _ in parsed.ListFields()))
         if len(shapes) > 1 or any(len(set(_KEY.findall(text))) > 1 for text in texts):
             raise Unobservable(f"the grader cannot tell the entries apart in {max(texts, key=len)}")
         self._values |= {key: {value} for key, value in writes}
-        own = [
-            it if it.kind == BALLOTS else it._replace(request=self.read_entries(it.message))
-            for it in own
-        ]
+        samples = []
+        for sample in own:
+            if sample.kind == BALLOTS:
+                samples.append(sample)
+            else:
+                request = self.read_entries(sample.message)
+                samples.append(sample._replace(request=request))
         # Without these copies, it is the template that has to reproduce them.
-        self._own = {it: text for it, text in self._own.items() if not it[1].key}
-        return own
+        self._own = {
+            (index, entry): text for (index, entry), text in self._own.items() if not entry.key
+        }
+        return samples
 
     def read_ballot(self, message: Message) -> RequestVote:
         return RequestVote(*_numbers(message, self.empty_ballot)[:4])
@@ -203,9 +228,9 @@ class LogWire(Wire):
         return AppendEntries(term, sender, index, last_term, entries, commit - self.no_commit)
 
     def _entry(self, index: int, text: str) -> Entry:
-        key = next((it for it in _KEY.findall(text) if it in self._values), "")
-        values = [it for it in list(self._values.get(key, ())) if it and it in text] if key else []
-        value = next(iter(values), "")
+        key = next((word for word in _KEY.findall(text) if word in self._values), "")
+        used = list(self._values.get(key, ())) if key else []
+        value = next((word for word in used if word and word in text), "")
         entry = Entry(self._template.term_in(text, key, value), key, value)
         self._own[index, entry] = text
         return entry
@@ -214,4 +239,7 @@ class LogWire(Wire):
 def _numbers(request: Message, empty: tuple[int, int]) -> tuple[int, int, int, int, int]:
     """Return the numbers of a request, with the place in the log as the task counts it."""
     term, sender, index, last_term, commit = [*numbers(request), 0, 0, 0, 0, 0][:5]
-    return term, sender, index - empty[0], 0 if (index, last_term) == empty else last_term, commit
+    if (index, last_term) == empty:
+        last_term = 0
+    empty_index, _ = empty
+    return term, sender, index - empty_index, last_term, commit
