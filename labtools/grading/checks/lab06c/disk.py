@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from functools import partial
 
-from labtools.author import Scene, check, pass_time, require, show
+from labtools.author import Call, Scene, check, pass_time, require, show
 from labtools.grading.checks.lab06.programs.invariants import TWO_LEADERS
 from labtools.grading.checks.lab06.programs.server import APPEND, VOTE
 from labtools.grading.checks.lab06.programs.settings import Times
@@ -11,11 +11,16 @@ from labtools.grading.checks.lab06b.driver.store import DIVERGENCE, LOSS
 from labtools.grading.checks.lab06c.driver.lone import LoneServer, Place
 from labtools.grading.checks.lab06c.driver.store import Store, new_key
 
+
+def _await_term_of_reply(server: LoneServer) -> None:
+    server.until(lambda: server.term_of(1) >= server.term, "it takes a reply's term")
+
+
 NEWS: dict[str, Callable[[LoneServer], object]] = {  # that change only a server's term
     "heartbeat": lambda server: server.append((0, 0)),
     "refused heartbeat": lambda server: server.append((99, server.term)),
     "refused vote": lambda server: server.vote(2, is_behind=True),
-    "reply": lambda it: it.until(lambda: it.term_of(1) >= it.term, "it takes a reply's term"),
+    "reply": _await_term_of_reply,
 }
 TEXTS = "", "Волга", "None", """0,;:|='"\\n"""  # that a file format may garble
 _check = partial(check, milestone=1)
@@ -64,15 +69,21 @@ def own_vote_is_saved(scene: Scene) -> None:
 
 def _is_killed_as_it_asks(server: LoneServer, role: str) -> None:
     server.become(role)
-    kill = server.cluster.kill_at(lambda it: getattr(it.request, "term", 0) > server.term, VOTE)
-    server.term = server.until(lambda: kill.caught, "it stands for election")[0].request.term
+
+    def has_new_term(call: Call) -> bool:
+        return getattr(call.request, "term", 0) > server.term
+
+    kill = server.cluster.kill_at(has_new_term, VOTE)
+    caught = server.until(lambda: kill.caught, "it stands for election")
+    server.term = caught[0].request.term
     _keeps_its_vote(server, chosen=1)
 
 
 def _keeps_its_vote(server: LoneServer, chosen: int, kills: int = 1) -> None:
     for _ in range(kills):
         server.restart()
-    reply = server.vote(rival := 0 if chosen == 2 else 2)
+    rival = 0 if chosen == 2 else 2
+    reply = server.vote(rival)
     expected = f"it refuses server {rival}: it has voted for server {chosen} in term {server.term}"
     server.require(not reply.result, expected, "it votes again")
     server.scene.is_in_doubt |= reply.term > server.term  # Its timer was faster than the request.
@@ -138,10 +149,12 @@ def _keeps_its_log(server: LoneServer, absent: Place) -> None:
 def leader_saves_its_own_entry(scene: Scene) -> None:
     """A write that a leader has committed with one follower survives on the leader's disk."""
     store = Store(scene, down=[2])
-    store.other.set(key := new_key(scene), "a").send()
+    key = new_key(scene)
+    store.other.set(key, "a").send()
     leader = store.leader()
     store.kill(leader, 1 - leader)
-    store.doubt_after(min((term for _, term in store.entries(key)), default=store.term))
+    terms = [term for _, term in store.entries(key)]
+    store.doubt_after(min(terms, default=store.term))
     store.cluster.start(leader, 2)
     store.require_kept({key: "a"}, f"server {leader} has saved the entry that it has counted")
 
@@ -168,14 +181,16 @@ def _applies(server: LoneServer, commit: int, last_applied: str, uncommitted: st
         server.next_term()
         server.take(after=3, commit=commit)
         server.await_value(1, last_applied)
-    for reply in (server.grader.call("GetVal", key=key) for key in uncommitted):
+    for key in uncommitted:
+        reply = server.grader.call("GetVal", key=key)
         server.require(not reply.success, "no value, since the entry is not committed", show(reply))
 
 
 @_check(points=6, requirement="R1", name="Writes outlive all servers", outcome=LOSS)
 def writes_survive_a_kill_of_all(scene: Scene) -> None:
     """After a kill of all servers, a majority rebuilds the store from its data directories."""
-    store, values = Store(scene, down=[2]), {new_key(scene) + text: text for text in TEXTS}
+    store = Store(scene, down=[2])
+    values = {new_key(scene) + text: text for text in TEXTS}
     for key, value in (min(values), "old"), *values.items():
         store.other.set(key, value).send()
     store.restart_all()

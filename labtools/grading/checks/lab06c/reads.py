@@ -21,14 +21,18 @@ _check = partial(check, milestone=3, outcome=STALE, starts_early=True)
 def confirmed_reads_are_fresh(scene: Scene) -> None:
     """A leader with a majority confirms its reads; a server that is cut off confirms none."""
     store = Store.shared(scene)
-    store.other.read(key := new_key(scene))  # No client has written yet.
+    key = new_key(scene)
+    store.other.read(key)  # No client has written yet.
     store.other.set(key, "new").send()
-    store.await_value(behind := store.follower(), store.settle())
+    behind = store.follower()
+    marker = store.settle()
+    store.await_value(behind, marker)
     store.isolate(behind)
     store.other.set(key, "a").send()
     store.each(product([key], [behind], ["follower", "candidate"]), _cannot_confirm, goes_on=True)
     store.each([(new_key(scene), ""), (key, "b")], _confirms)
-    store.each([(store.settle(), store.leader(), "leader")], _cannot_confirm)
+    marker = store.settle()
+    store.each([(marker, store.leader(), "leader")], _cannot_confirm)
     store.heal()
 
 
@@ -45,7 +49,8 @@ def _cannot_confirm(store: Store, key: str, number: int, role: str) -> None:
     elif role == "leader":
         store.lose_calls_to(number)
         store.hold_calls(number)
-    began, reply = time.monotonic(), store.grader.attempt("GetVal", number, key=key)
+    began = time.monotonic()
+    reply = store.grader.attempt("GetVal", number, key=key)
     expected = f"a {role} that is cut off answers within 2 s from its own store: 'new'"
     if reply and reply.confirmed and role != "leader":
         raise Unsafe(f"a {role} confirms no old value", show(reply), steps=store.steps(key))
@@ -64,14 +69,20 @@ def deposed_leader_does_not_confirm(scene: Scene) -> None:
 
 def _is_deposed(store: Store, news: str) -> None:
     """Read at a leader as it is cut off, and when it is replaced. Then let some news reach it."""
-    scene, client = store.scene, store.client()
-    client.read(key := store.settle())
+    scene = store.scene
+    client = store.client()
+    key = store.settle()
+    client.read(key)
     store.doubt_after(store.term)
-    old, began, reads, faults = store.leader(), time.perf_counter(), [], {}
+    old = store.leader()
+    began = time.perf_counter()
+    reads = []
+    faults = {}
     if news == "old replies":
         faults[news] = store.hold_calls(old, replies=True)
         reads.append(client.begin_read(old, key))
-    faults |= {"refusals": store.hold_calls(old), "new requests": store.lose_calls_to(old)}
+    faults["refusals"] = store.hold_calls(old)
+    faults["new requests"] = store.lose_calls_to(old)
     store.cut_off.add(old)
     reads.append(client.begin_read(old, key))
     store.other.set(key, "a").send()
@@ -85,9 +96,11 @@ def _is_deposed(store: Store, news: str) -> None:
     store.heal()
     scene.concurrently(*(read.result for read in reads))
     store.judge(key, f"server {old} confirms no old value, since it has been replaced", STALE)
-    calls = [it for it in scene.history.of(Call) if it.sender == f"server {old}"]
-    for read in (it for it in store.cluster.operations if it.name == "GetVal" and it.reply):
-        is_backed = any(read.called < it.began < it.returned < read.returned for it in calls)
+    calls = [call for call in scene.history.of(Call) if call.sender == f"server {old}"]
+    for read in store.cluster.operations:
+        if read.name != "GetVal" or not read.reply:
+            continue
+        is_backed = any(read.called < call.began < call.returned < read.returned for call in calls)
         expected = "a leader confirms once a peer has answered a request sent after the read came"
         if not is_backed and read.called >= began:
             calls_of_the_read = [read.last_try] if read.last_try else []
@@ -99,15 +112,24 @@ def _is_deposed(store: Store, news: str) -> None:
 @_check(points=8, requirement="R12", name="A new leader commits before it confirms")
 def new_leader_commits_before_it_confirms(scene: Scene) -> None:
     """A new leader that has not heard of the last commit confirms no read without that write."""
-    store, network = Store(scene, down=[2]), scene.network
-    (client := store.client()).read(key := new_key(scene))
+    store = Store(scene, down=[2])
+    network = scene.network
+    client = store.client()
+    key = new_key(scene)
+    client.read(key)
     store.change_leader()  # So the new leader will have led, and confirmed, once before.
 
     def reaches_the_write(index: int) -> bool:
-        return bool(places := store.entries(key)) and index >= max(places)[0]
+        places = store.entries(key)
+        if not places:
+            return False
+        last_index, _ = max(places)
+        return index >= last_index
 
     def acknowledges_the_write(call: Any) -> bool:
-        last = is_append(call) and call.request.prev_log_index + len(call.request.entries)
+        last = 0
+        if is_append(call):
+            last = call.request.prev_log_index + len(call.request.entries)
         return reaches_the_write(last) and bool(call.reply.success)
 
     # The follower gets the entry, but never hears that it is committed.

@@ -15,8 +15,11 @@ class State(NamedTuple):
 
 def apply(operation: Any, state: State | None) -> object:
     """Return the state after an operation, or IMPOSSIBLE if its reply does not fit."""
-    state, request, reply = state or State(), operation.request, operation.reply
-    values, sessions = dict(state.values), dict(state.sessions)
+    state = state or State()
+    request = operation.request
+    reply = operation.reply
+    values = dict(state.values)
+    sessions = dict(state.sessions)
     if operation.name == "GetVal":
         return state if reply is None or value_in(reply) == values.get(request.key) else IMPOSSIBLE
 
@@ -36,53 +39,78 @@ def apply(operation: Any, state: State | None) -> object:
 
 def first_wrong(operations: list[Any]) -> tuple[Any, str] | None:
     """Return the first operation on a key that no order explains, and the answers that fit."""
-    ended = sorted(operations, key=lambda it: it.returned)
+    ended = sorted(operations, key=lambda operation: operation.returned)
 
     def unjudged(place: int) -> list[Any]:
-        return [replace(it, reply=None) for it in ended[place + 1 :]]
+        return [replace(operation, reply=None) for operation in ended[place + 1 :]]
 
     def fits(place: int, reply: Any) -> bool:
         own = replace(ended[place], reply=reply)
         return can_be_ordered([*ended[:place], own, *unjudged(place)], apply)
 
-    for place, wrong in ((k, it) for k, it in enumerate(ended) if not fits(k, it.reply)):
-        cause = _last_writes([*ended[: place + 1], *unjudged(place)], wrong)
-        if wrong.name == "CompareAndSet":
-            expected, swaps = _optional(wrong.request, "expected"), not wrong.reply.swapped
-            found = "absent" if expected is None else f"set to {expected!r}"
-            found = found if swaps else f"not {found}"
-            return wrong, f"swapped={swaps}: its first try must find the key {found}{cause}"
-        reply, values = type(wrong.reply), [it.request.value for it in ended if it.name != "GetVal"]
-        right = [f"value={it!r}" for it in values if fits(place, reply(success=True, value=it))]
-        return wrong, (" or ".join(right) or "success=False") + cause
+    for place, operation in enumerate(ended):
+        if fits(place, operation.reply):
+            continue
+        cause = _last_writes([*ended[: place + 1], *unjudged(place)], operation)
+        if operation.name == "CompareAndSet":
+            return operation, _right_swap(operation) + cause
+        reply = type(operation.reply)
+        written = [write.request.value for write in ended if write.name != "GetVal"]
+        fitting = [value for value in written if fits(place, reply(success=True, value=value))]
+        right = " or ".join(f"value={value!r}" for value in fitting) or "success=False"
+        return operation, right + cause
     return None
+
+
+def _right_swap(wrong: Any) -> str:
+    """Return the answer that a CompareAndSet should have got, with the reason."""
+    expected = _optional(wrong.request, "expected")
+    swaps = not wrong.reply.swapped
+    found = "absent" if expected is None else f"set to {expected!r}"
+    if not swaps:
+        found = f"not {found}"
+    return f"swapped={swaps}: its first try must find the key {found}"
 
 
 def applied_again(operations: list[Any]) -> Any:
     """Return the first retry of a write, if all answers fit a store that applies retries."""
-    writes = [it for it in operations if getattr(it.request, "client_id", 0)]
-    retries = (it for k, it in enumerate(writes) if it.request in [w.request for w in writes[:k]])
-    fits = can_be_ordered(operations, lambda it, state: apply(it, state and State(state.values)))
-    return next(retries, None) if fits else None
+
+    def apply_without_sessions(operation: Any, state: State | None) -> object:
+        return apply(operation, State(state.values) if state else None)
+
+    if not can_be_ordered(operations, apply_without_sessions):
+        return None
+    writes = [operation for operation in operations if getattr(operation.request, "client_id", 0)]
+    requests = []
+    for write in writes:
+        if write.request in requests:
+            return write
+        requests.append(write.request)
+    return None
 
 
 def _last_writes(operations: list[Any], wrong: Any) -> str:
     """Name the write whose value an operation must find; several, if the order is open."""
     writers: dict[Any, None] = {}
     if getattr(wrong.request, "client_id", 0):  # A retry gets the result of its first try.
-        tries = (it for it in operations if it.request == wrong.request)
-        wrong = min(tries, key=lambda it: it.called)
+        tries = (operation for operation in operations if operation.request == wrong.request)
+        wrong = min(tries, key=lambda operation: operation.called)
 
     def step(operation: Any, before: Any) -> object:
         state, writer = before or (State(), None)
         if operation is wrong:
             writers[writer] = None
-        if not isinstance(after := apply(operation, state), State):
+        after = apply(operation, state)
+        if not isinstance(after, State):
             return IMPOSSIBLE
-        return after, writer if after.values == state.values else operation
+        if after.values != state.values:
+            writer = operation
+        return after, writer
 
     can_be_ordered(operations, step)
-    names = (f"{it.name}({show(it.request)})" if it else "the start" for it in writers)
+    names = []
+    for write in writers:
+        names.append(f"{write.name}({show(write.request)})" if write else "the start")
     return f", as left by {' or '.join(dict.fromkeys(names))}"
 
 

@@ -20,12 +20,15 @@ _OWN = "a write gets `success` only once its own entry is committed and applied"
 
 VALUES = None, "", "a"  # None stands for an absent value.
 # A kind of write is the key's value before, the expected value, and the new one.
-SET, CHANGE, REFUSED = ("a", ANY, "b"), ("a", "a", "b"), ("a", "c", "b")
+SET = ("a", ANY, "b")
+CHANGE = ("a", "a", "b")
+REFUSED = ("a", "c", "b")
 RESULTS: list[Kind] = [SET, CHANGE, REFUSED]
 RARE: list[Kind] = [(None, None, ""), ("", "", None)]  # with deletes and empty values
 COMPARISONS = [*product(VALUES, VALUES, ["b"]), ("a", "A", "b")]
 REMOVALS = ("a", "a", ""), ("a", "a", None), ("a", None, None)
-SWAPS, RETRIES = "swaps_only_the_expected_value", "retry_gets_the_first_result"
+SWAPS = "swaps_only_the_expected_value"
+RETRIES = "retry_gets_the_first_result"
 _swap_check = partial(check, milestone=2, outcome=WRONG_SWAP)
 _check = partial(check, milestone=2, outcome=TWICE, starts_early=True)
 
@@ -37,21 +40,26 @@ def swaps_only_the_expected_value(scene: Scene) -> None:
     """
     store = Store(scene)
     store.each(product([SET, *COMPARISONS, *REMOVALS]), _swaps)
-    store.each(product(_sent_to_a_deposed_leader(store)), lambda _, row: row.judge(_OWN, LOSS))
-    (row := Row(store, ("", "", None))).write.send()
+    rows = _sent_to_a_deposed_leader(store)
+    store.each(product(rows), lambda _, row: row.judge(_OWN, LOSS))
+    row = Row(store, ("", "", None))
+    row.write.send()
     store.require_kept({row.key: None}, "GetVal finds no value for a deleted key")
     store.each(product([(None, None, None)]), _swaps)
 
 
 def _swaps(store: Store, kind: Kind) -> None:
-    (row := Row(store, kind)).send_through_a_follower()
+    row = Row(store, kind)
+    row.send_through_a_follower()
     row.judge(_SWAPPED, WRONG_SWAP)
 
 
 def _sent_to_a_deposed_leader(store: Store) -> list[Row]:
     """Return writes that have timed out, and later ones whose entries were replaced."""
-    store.isolate(old := store.leader())
-    first, later = ([Row(store, SET), Row(store, CHANGE)] for _ in range(2))
+    old = store.leader()
+    store.isolate(old)
+    first = [Row(store, SET), Row(store, CHANGE)]
+    later = [Row(store, SET), Row(store, CHANGE)]
     store.scene.concurrently(*(partial(row.write.send_once, old) for row in first))
     waiting = [store.begin(row.write.send_once, old) for row in later]
     for _ in later:  # The new leader's log grows beyond their indexes.
@@ -64,7 +72,8 @@ def _sent_to_a_deposed_leader(store: Store) -> list[Row]:
 @_swap_check(points=5, requirement="R7", name="One of two rivals wins", batch="races")
 def one_of_two_rivals_swaps(scene: Scene) -> None:
     """Of two clients that try to change the same value at once, exactly one swaps."""
-    (store := Store.shared(scene)).each([(None, "b"), ("a", "b")], _compete)
+    store = Store.shared(scene)
+    store.each([(None, "b"), ("a", "b")], _compete)
     with relying_on(scene, SWAPS):
         store.each([("", None)], _compete)
 
@@ -87,16 +96,19 @@ def retry_gets_the_first_result(scene: Scene) -> None:
 
 
 def _retry_twice(store: Store, kind: Kind) -> None:
-    (row := _written_and_undone(store, kind)).send_through_a_follower()
+    row = _written_and_undone(store, kind)
+    row.send_through_a_follower()
     row.write.send()
     row.judge(_ONCE, TWICE)
 
 
 def _is_overtaken(store: Store, kind: Kind, was_applied: bool) -> None:
     row = _written_and_undone(store, kind) if was_applied else Row(store, kind)
-    (later := row.client.swap(row.key, "b", "c")).send()
+    later = row.client.swap(row.key, "b", "c")
+    later.send()
     row.write.send_once(store.leader())
-    store.other.swap(row.key, kind[0], "b").send()
+    before, _, _ = kind
+    store.other.swap(row.key, before, "b").send()
     later.send()
     row.judge("an older write changes nothing, nor does a retry after it", TWICE)
 
@@ -128,7 +140,8 @@ def retry_at_a_new_leader(scene: Scene) -> None:
     store = Store.shared(scene)
     answered = [_written_and_undone(store, kind) for kind in RESULTS]
     store.change_leader()
-    store.each([[answered[RESULTS.index(CHANGE)]]], _retry)
+    change = answered[RESULTS.index(CHANGE)]
+    store.each([(change,)], _retry)
     waiting = [Row(store, kind) for kind in RESULTS]
     store.block_commits()
     for row in waiting:
@@ -142,7 +155,8 @@ def retry_at_a_new_leader(scene: Scene) -> None:
 @_check(points=4, requirement="R9", name="A retry outlives a restart", batch="races")
 def retry_after_a_restart(scene: Scene) -> None:
     """A kill of all servers changes no key, and a retry still gets the first result."""
-    _retry_after_a_restart(store := Store.shared(scene), RESULTS)
+    store = Store.shared(scene)
+    _retry_after_a_restart(store, RESULTS)
     with relying_on(scene, SWAPS):
         _retry_after_a_restart(store, RARE)
 
@@ -157,7 +171,8 @@ def _retry_after_a_restart(store: Store, kinds: list[Kind]) -> None:
 
 def _written_and_undone(store: Store, kind: Kind) -> Row:
     with setting_up():
-        (row := Row(store, kind)).write.send()
+        row = Row(store, kind)
+        row.write.send()
         row.undo().send()
         store.judge(row.key, _SWAPPED, WRONG_SWAP)
     return row
@@ -171,4 +186,5 @@ def _retry(store: Store, row: Row) -> None:
 
 def _relying(store: Store, row: Row) -> AbstractContextManager[None]:
     """A bug in the retries of only some kinds of write is for the check of R8."""
-    return relying_on(store.scene, *[] if row.kind == CHANGE else [RETRIES])
+    checks = [] if row.kind == CHANGE else [RETRIES]
+    return relying_on(store.scene, *checks)

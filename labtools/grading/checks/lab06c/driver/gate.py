@@ -27,9 +27,12 @@ def gate(scene: Scene) -> None:
     """The .proto has all that the starter's has, and a server listens."""
     lack = lack_of_proto(scene)
     require(not lack, "the raft.proto of lab 6c's starter", lack, certain=True)
-    found = {it for rpc in (VOTE, APPEND) for it in _fields_of(described(scene, rpc).input_type)}
+    found: set[str] = set()
+    for rpc in VOTE, APPEND:
+        request = described(scene, rpc).input_type
+        found.update(name.rstrip("?") for name in _fields_of(request))
     given = f"{_FIELDS[VOTE][0]} {_FIELDS[APPEND][0]} {_OTHERS}".split()
-    if added := sorted({it.rstrip("?") for it in found}.difference(given)):
+    if added := sorted(found.difference(given)):
         _try_without(LoneServer(scene), ", ".join(added))
     else:
         Servers(scene, down=[1, 2])

@@ -51,7 +51,8 @@ class LoneServer(Servers):
         return self.grader.call(VOTE, term=self.term, candidate_id=candidate, **log)
 
     def append(self, after: Place, **fields: object) -> Any:
-        fields |= {"prev_log_index": after[0], "prev_log_term": after[1]}
+        index, term = after
+        fields |= {"prev_log_index": index, "prev_log_term": term}
         return self.grader.call(APPEND, term=self.term, leader_id=0, **fields)
 
     def take(self, after: int = 0, commit: int = 0) -> None:
@@ -82,12 +83,14 @@ class LoneServer(Servers):
                 self.scene.note_step(f"let it become a {role}")
                 self._is_electing = role == "leader"
                 sent = self.watch(1, APPEND if self._is_electing else VOTE)
-                self.term = self.until(sent, f"it becomes a {role}")[-1].term
+                requests = self.until(sent, f"it becomes a {role}")
+                self.term = requests[-1].term
                 self._is_electing = False
 
     def _answer(self, call: Any) -> Any:
         """Answer as server 0: give a vote during `become`, and refuse a leader of an old term."""
-        reply, name = type(fill(call.method.output_type, [])), call.method.name
+        reply = type(fill(call.method.output_type, []))
+        name = call.method.name
         if name == VOTE and self._is_electing:
             return reply(term=call.request.term, result=True)
         if name == APPEND and call.request.term < self.term:

@@ -11,8 +11,11 @@ class Row:
     """A key that has its value before, and a client whose next write is `write`."""
 
     def __init__(self, store: Store, kind: Kind) -> None:
-        before, expected, value = self.kind = kind
-        self._store, self.key, self.client = store, new_key(store.scene), store.client()
+        before, expected, value = kind
+        self.kind = kind
+        self._store = store
+        self.key = new_key(store.scene)
+        self.client = store.client()
         if before is not None:
             with setting_up():
                 self.client.set(self.key, before).send()
@@ -29,12 +32,15 @@ class Row:
 
     def undo(self) -> Write:
         """Return another client's write, after which this one would change the key if applied."""
-        now, self.value = self.value, self._fitting
+        now = self.value
+        self.value = self._fitting
         return self._store.other.swap(self.key, now, self.value)
 
     def judge(self, expected: str, harm: str) -> None:
         """Ask for the value, without the confirmed reads of milestone 3; then judge all answers."""
+        now = self.value
         # An absent key is created, since deleting it is a rare step that has a row of its own.
-        now, self.value = self.value, "seen" if self.value is None else self.value
+        if now is None:
+            self.value = "seen"
         self._store.other.swap(self.key, now, self.value).send()
         self._store.judge(self.key, expected, harm)

@@ -34,7 +34,8 @@ _T = TypeVar("_T")
 
 
 def new_key(scene: Scene) -> str:
-    return pair(scene)[0]
+    key, _ = pair(scene)
+    return key
 
 
 def is_append(call: Call) -> bool:
@@ -45,7 +46,8 @@ class Servers:
     """The programs of a cluster, and the calls between them."""
 
     def __init__(self, scene: Scene, down: Sequence[int] = ()) -> None:
-        self.scene, self._earlier = scene, len(scene.history.of(Call))  # of a spoiled scenario
+        self.scene = scene
+        self._earlier = len(scene.history.of(Call))  # of a spoiled scenario
         self.cluster = Cluster(scene, "server", 3, config="config.conf", down=down)
         self.grader = ClusterClient(scene, self.cluster, lane=GRADER, timeout=TIMEOUT)
 
@@ -68,17 +70,23 @@ class Servers:
     def sent(self, *names: str, of_last: int = 0) -> list[tuple[int, Any]]:
         """Return each request of these RPCs that a server has made, after that server's id."""
         calls = self.scene.history.of(Call)[self._earlier :][-of_last:]
-        own = (it for it in calls if it.method.name in names and it.sender in self.cluster.lanes)
-        return [(self.cluster.lanes.index(call.sender), call.request) for call in own]
+        lanes = self.cluster.lanes
+        own = (call for call in calls if call.method.name in names and call.sender in lanes)
+        return [(lanes.index(call.sender), call.request) for call in own]
 
     def watch(self, number: int, *names: str) -> Callable[[], list[Any]]:
         """Return a function that lists such requests of a server from now on."""
         known = len(self.sent(*names))
-        return lambda: [it for sender, it in self.sent(*names)[known:] if sender == number]
+
+        def new_requests() -> list[Any]:
+            return [request for sender, request in self.sent(*names)[known:] if sender == number]
+
+        return new_requests
 
     def term_of(self, number: int) -> int:
         """Return a server's term, which it tells in its reply to a request of term 0."""
-        return int(self.grader.call(VOTE, [number], term=0, candidate_id=(number + 1) % 3).term)
+        reply = self.grader.call(VOTE, [number], term=0, candidate_id=(number + 1) % 3)
+        return int(reply.term)
 
     def await_value(self, number: int, key: str) -> None:
         polling = ClusterClient(self.scene, self.cluster, spec.value_in, GRADER, TIMEOUT)
@@ -101,7 +109,8 @@ class Servers:
         programs = [self.cluster[number] for number in self.cluster.alive]
 
         def look() -> _T | None:
-            if broken := [it for it in programs if it.crashed or it.has_own_error]:
+            broken = [program for program in programs if program.crashed or program.has_own_error]
+            if broken:
                 raise failure(expected, "", *broken)
             return fact()
 
@@ -113,7 +122,8 @@ class Store(Servers):
 
     def __init__(self, scene: Scene, down: Sequence[int] = ()) -> None:
         super().__init__(scene, down)
-        self.term, self._client_ids = 0, itertools.count(3)
+        self.term = 0
+        self._client_ids = itertools.count(3)
         self.cut_off: set[int] = set()
         self.other = Client(self, 1, "other client")
         threads = ThreadPoolExecutor(8)
@@ -126,7 +136,8 @@ class Store(Servers):
     @staticmethod
     def shared(scene: Scene) -> "Store":
         """Return the cluster of the check before in this batch, unless that has failed."""
-        if not (stores := scene.known(list[Store])) or not stores[-1].cluster.alive:
+        stores = scene.known(list[Store])
+        if not stores or not stores[-1].cluster.alive:
             with unless_dead(scene):
                 stores.append(Store(scene))
         return stores[-1]
@@ -138,8 +149,10 @@ class Store(Servers):
 
         def latest() -> tuple[int, int] | None:
             beats = self.sent(APPEND, of_last=50)
-            reign = max(((it.term, sender) for sender, it in beats), default=None)
-            return reign if reign and reign[1] in self.connected() else None
+            if not beats:
+                return None
+            term, leader = max((request.term, sender) for sender, request in beats)
+            return (term, leader) if leader in self.connected() else None
 
         self.term, leader = self.until(latest, f"the servers {self.connected()} elect a leader")
         return leader
@@ -165,10 +178,13 @@ class Store(Servers):
 
     def lose_calls_to(self, number: int) -> Fault:
         lane = self.cluster.lanes[number]
-        return self.scene.network.lose(lambda it: it.receiver == lane, f"calls to {lane} are lost")
+        return self.scene.network.lose(
+            lambda call: call.receiver == lane, f"calls to {lane} are lost"
+        )
 
     def change_leader(self) -> None:
-        self.hold_calls(old := self.leader())
+        old = self.leader()
+        self.hold_calls(old)
         self.until(lambda: self.leader() != old, "another server is elected")
         self.heal()
         self.settle()
@@ -176,7 +192,8 @@ class Store(Servers):
     def restart_all(self) -> None:
         self.settle()
         pass_time(3 * HEARTBEAT)  # A save that is only late is for other checks.
-        self.kill(*(ids := self.cluster.alive))
+        ids = self.cluster.alive
+        self.kill(*ids)
         self.cluster.start(*ids)
 
     def block_commits(self) -> Fault:
@@ -185,12 +202,12 @@ class Store(Servers):
 
     def entries(self, key: str) -> dict[tuple[int, int], Any]:
         """Return the entries with a key that were sent so far, by index and term."""
-        return {
-            (index, entry.term): entry
-            for _, request in self.sent(APPEND)
-            for index, entry in enumerate(request.entries, request.prev_log_index + 1)
-            if entry.key == key
-        }
+        found = {}
+        for _, request in self.sent(APPEND):
+            for index, entry in enumerate(request.entries, request.prev_log_index + 1):
+                if entry.key == key:
+                    found[index, entry.term] = entry
+        return found
 
     # Clients
 
@@ -201,12 +218,14 @@ class Store(Servers):
 
     def settle(self) -> str:
         """Write a new key, and return it. A server that has it has applied all earlier writes."""
-        self.other.set(key := new_key(self.scene), "new").send()
+        key = new_key(self.scene)
+        self.other.set(key, "new").send()
         return key
 
     def begin_write(self, key: str, send: Callable[[], _T]) -> Future[_T]:
         """Send a write in the background, and wait until the leader has sent the entry."""
-        before, pending = len(self.entries(key)), self.begin(send)
+        before = len(self.entries(key))
+        pending = self.begin(send)
         wait(lambda: len(self.entries(key)) > before, timeout=SENDING_TIME, every=0.02)
         return pending
 
@@ -221,28 +240,37 @@ class Store(Servers):
 
     def steps(self, key: object, last: object = None) -> list[str]:
         """Return the faults and the calls about one key, perhaps only up to an operation."""
-        own = [it for it in self.scene.tried if "(key=" not in it or f"(key={key!r}" in it]
+        own = [step for step in self.scene.tried if "(key=" not in step or f"(key={key!r}" in step]
         ends = [number for number, step in enumerate(own, 1) if step == str(last)]
         return own[: max(ends, default=None)]
 
     def judge(self, key: str, expected: str, harm: str) -> None:
         """Raise Unsafe unless spec.py explains all that the clients were told of a key."""
-        of_clients = (it for it in self.cluster.operations if it.sender != GRADER)
-        operations = [it for it in of_clients if it.request.key == key]
-        if not (found := spec.first_wrong(operations)):
+        operations = [
+            operation
+            for operation in self.cluster.operations
+            if operation.sender != GRADER and operation.request.key == key
+        ]
+        found = spec.first_wrong(operations)
+        if not found:
             return
         wrong, right = found
-        seen, steps = f"{wrong.answer}, but must be {right}", self.steps(key, wrong)
+        seen = f"{wrong.answer}, but must be {right}"
+        steps = self.steps(key, wrong)
+        writes = [operation for operation in operations if operation.name != "GetVal"]
         # A busy machine causes retries. A bug about them must cost only in its own checks.
-        if any(it.tries > 1 and it.name != "GetVal" for it in operations):
+        if any(write.tries > 1 for write in writes):
             raise Spoiled(expected, seen, steps=steps)
         # A wrong answer may only show what the write before it has done.
-        writes = [it for it in operations if it.name != "GetVal" and it.called < wrong.called]
-        shown, step = [*writes[-1:], wrong], 0
-        if (retry := spec.applied_again(operations)) and retry.called <= wrong.called:
-            shown, step = [wrong, retry], len(self.steps(key, retry))
+        earlier = [write for write in writes if write.called < wrong.called]
+        shown = [*earlier[-1:], wrong]
+        step = 0
+        retry = spec.applied_again(operations)
+        if retry and retry.called <= wrong.called:
+            shown = [wrong, retry]
+            step = len(self.steps(key, retry))
             seen = f"the retry was applied again, as the answer in step {len(steps)} shows"
-        calls = [it.last_try for it in shown if it.last_try]
+        calls = [operation.last_try for operation in shown if operation.last_try]
         unsafe = Unsafe(expected, seen, wrong.receiver, evidence=calls, steps=steps, harm=harm)
         unsafe._labtools_notes.wrong_step = step
         raise unsafe
@@ -250,9 +278,12 @@ class Store(Servers):
     def require_kept(self, values: Mapping[str, str | None], expected: str) -> None:
         """Check that the leader has these values, without the confirmed reads of milestone 3."""
         marker = self.settle()
-        self.await_value(leader := self.leader(), marker)
+        leader = self.leader()
+        self.await_value(leader, marker)
         for key, value in {**values, marker: "new"}.items():
-            if (found := spec.value_in(self.grader.call("GetVal", [leader], key=key))) != value:
+            reply = self.grader.call("GetVal", [leader], key=key)
+            found = spec.value_in(reply)
+            if found != value:
                 seen = f"server {leader} has {found!r} for {key}, but must have {value!r}"
                 raise Unsafe(expected, seen, steps=self.steps(key))
 
@@ -261,7 +292,9 @@ class Client:
     """A client that tries the leader first, and then the other connected servers."""
 
     def __init__(self, store: Store, client_id: int, lane: str) -> None:
-        self._store, self.id, self._sequences = store, client_id, itertools.count(1)
+        self._store = store
+        self.id = client_id
+        self._sequences = itertools.count(1)
         self.connection = ClusterClient(store.scene, store.cluster, spec.has_result, lane, TIMEOUT)
 
     def set(self, key: str, value: str | None) -> "Write":
@@ -283,7 +316,8 @@ class Client:
     def call(self, name: str, **fields: object) -> Any:
         leader = self._store.leader()
         ids = sorted(self._store.connected(), key=lambda number: number != leader)
-        before, term = len(self._store.scene.history.of(Call)), self._store.term
+        before = len(self._store.scene.history.of(Call))
+        term = self._store.term
         try:
             return self.connection.call(name, ids, **fields)
         except Failed as failed:
@@ -300,7 +334,7 @@ class Client:
 def _is_calm(calls: list[Any], term: int) -> bool:
     """Tell whether one leader was followed all the time, so that load explains no failure."""
     beats = [call for call in calls if is_append(call) and call.returned and call.reply.success]
-    has_election = any(it.method.name == VOTE and it.request.term > term for it in calls)
+    has_election = any(call.method.name == VOTE and call.request.term > term for call in calls)
     return len(beats) > TIMEOUT / HEARTBEAT / 2 and not has_election
 
 
