@@ -52,7 +52,7 @@ def _timer_sleeps(server: Subject, step: int) -> None:
     for call in server.peers.ballots:
         if asleep < call.time < wakes:
             failed = server.missed("no election during its sleep", "it sends RequestVote")
-            raise server.about_its(call, failed)
+            raise server.about_call(call, failed)
     with setting_up(_SLEEPS, STANDS_AGAIN):
         election = server.judge_election("after its sleep")
     timing.judge_delay(server, election.time - wakes, "the end of its sleep")
@@ -100,7 +100,7 @@ def judge_sleep(server: Subject, longer: int = 0, more: Iterable[Step] = ()) -> 
     for call in server.peers.beats:
         if asleep < call.time < wakes:
             failed = server.missed("no request during its sleep", "it sends AppendEntries")
-            raise server.about_its(call, failed)
+            raise server.about_call(call, failed)
     while all(server.call(probe, _WAKING / 2).error for probe in probes):
         if server.link.now() > wakes + _WAKING:
             raise server.missed("it answers again after its sleep", "it does not")
@@ -151,7 +151,7 @@ def getleader_during_an_election(scene: Scene) -> None:
         server.judge_leader()
         with roles.keeping_its_vote(server):
             server.ask(GET_LEADER)
-        server.follow()  # The leader of this term is none of the next.
+        server.follow()  # In the next term, it must no longer name this leader.
     server.stand(STANDS)
     server.refuse([0])
     with relying_on(scene, VOTES):

@@ -155,7 +155,7 @@ def replies_have_term_and_result(scene: Scene) -> None:
             server.ask(server.ballot(term, 2)),
         ]
         stale = server.ask(request(term - 1, 2))
-        if not stale.result and stale.term != term - 1:  # Otherwise it has obeyed a stale term.
+        if not stale.result and stale.term != term - 1:  # Otherwise it has accepted a stale term.
             answers.append(stale)
         for answer in answers:
             if answer.term == term or answer.error:

@@ -91,7 +91,7 @@ def higher_term_in_a_reply_is_adopted(scene: Scene) -> None:
         raise server.missed(f"its next election is for term {term + 1}", f"its last is for {last}")
     server.lead()
     server.outdate()
-    timing.judge_retreat(server)
+    timing.judge_step_down(server)
     term = server.outdate()
     server.pause(server.times.often)
     server.judge(server.ballot(term, 0))  # Its vote of the old term is gone.
@@ -132,7 +132,7 @@ def heartbeats_are_sent_every_50_ms(scene: Scene) -> None:
         sent = call.request
         if sent.term > wanted.term or (isinstance(sent, AppendEntries) and sent.sender != ME):
             failed = server.missed(f"it sends {server.words(wanted)}", server.words(sent))
-            raise server.about_its(call, failed)
+            raise server.about_call(call, failed)
     # Many sleep between two rounds of calls, and a busy machine makes those calls slow.
     probes = [server.call(RequestVote(0, 0)) for _ in range(5)]
     round_trip = statistics.median(probe.ended - probe.began for probe in probes)
@@ -145,7 +145,7 @@ def heartbeats_are_sent_every_50_ms(scene: Scene) -> None:
         if gaps[len(gaps) // 4] > slowest or gap < fastest:
             expected = f"a heartbeat to each peer every {in_ms([pace])}"
             failed = server.wrong(expected, f"one every {in_ms([gap])}", certain=False)
-            raise server.about_its(server.peers.beats[-1], failed)
+            raise server.about_call(server.peers.beats[-1], failed)
         scene.is_in_doubt |= gap > 1.6 * pace
 
 

@@ -114,7 +114,7 @@ def higher_terms(*roles: str) -> list[Row[Subject]]:
         server.require_answer(request, answer)
         server.check_timer(answer)
         with setting_up(STANDS) if role == CANDIDATE else contextlib.nullcontext():
-            timing.judge_retreat(server, TWO_LEADERS)
+            timing.judge_step_down(server, TWO_LEADERS)
         if is_usual and not answer.result:
             failed = server.missed(f"{server.words(request)} returns True", "it returns False")
             raise server.about(answer, failed)

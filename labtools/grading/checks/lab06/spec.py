@@ -20,7 +20,7 @@ ME = 1  # the server's id
 
 
 class Entry(NamedTuple):
-    """Of lab 6b's log. Lab 6 leaves all fields that are about the log at their defaults."""
+    """An entry of lab 6b's log. Lab 6 leaves all fields about the log at their defaults."""
 
     term: int
     key: str = ""  # An entry without a key changes no store.

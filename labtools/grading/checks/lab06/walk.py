@@ -1,4 +1,4 @@
-"""Lab 6: a random walk, as a net for what the scenarios miss. It ends at its first wrong step.
+"""Lab 6: a random walk, to catch what the scenarios miss. It ends at its first wrong step.
 
 A move is a few steps that right peers could take in any state.
 """

@@ -26,7 +26,7 @@ class Sample(NamedTuple):
 
     @property
     def kind(self) -> str:
-        """That of its request."""
+        """The kind of its request: BALLOTS, HEARTBEATS or ENTRIES."""
         if not isinstance(self.request, AppendEntries):
             return BALLOTS
         return ENTRIES if self.request.entries else HEARTBEATS

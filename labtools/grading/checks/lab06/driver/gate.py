@@ -30,7 +30,7 @@ def gate(scene: Scene, learn_more: Callable[[Subject], None] | None = None) -> N
 
     def observe(scene: Scene) -> None:
         server = _start(scene)
-        with contextlib.suppress(Failed):  # What does not work leaves no habit to follow.
+        with contextlib.suppress(Failed):  # A step that fails shows no habit to follow.
             _observe_start(server, server.habits)
             _observe_empty_log(server)
             if server.habits.asks_for_votes:
@@ -68,7 +68,7 @@ def _observe_start(server: Subject, habits: Habits) -> None:
     began = server.link.now()
     if server.call(RequestVote(0, 0)).error:
         is_unfinished = failure("", "", server.link.server.program).certain
-        if is_unfinished or not _comes_to_life(server, began):
+        if is_unfinished or not _becomes_responsive(server, began):
             habits.patience = first
             return
     if server.peers.ballots or server.next_election(first):
@@ -81,7 +81,7 @@ def _observe_start(server: Subject, habits: Habits) -> None:
         habits.patience = latest if habits.asks_for_votes else first
 
 
-def _comes_to_life(server: Subject, began: float) -> bool:
+def _becomes_responsive(server: Subject, began: float) -> bool:
     """Tell whether it answers or stands for election, after its first request has failed."""
     probe = RequestVote(1, 0)
     if not server.peers.ballots and not server.call(probe).error:
@@ -89,7 +89,7 @@ def _comes_to_life(server: Subject, began: float) -> bool:
     server.peers.undecided_from = 0
     while server.link.now() < began + server.times.any_election:
         if server.wait(lambda: server.peers.ballots, server.times.often):
-            # If its timer has started in time, the failed requests are no matter of its start.
+            # If its timer has started in time, a late start is not why the requests have failed.
             if server.peers.ballots[0].time > began + server.times.first_election:
                 _note_late_start(server, began)
             return True
@@ -142,8 +142,8 @@ def _observe_elections(server: Subject, habits: Habits) -> Subject:
     """Note what would fail many checks: a slow timer, and refusals that count as votes."""
     habits.timeout = timing.timeout(server)
     server.scene.time_limit += _TIMER_WAITS * max(habits.timeout // server.times.longest - 1, 0)
-    patience = 8 * habits.timeout / server.times.slowdown
-    habits.patience = min(max(habits.patience, patience), 3 * server.times.any_election)
+    election_wait = 8 * habits.timeout / server.times.slowdown
+    habits.patience = min(max(habits.patience, election_wait), 3 * server.times.any_election)
     server.refuse()
     if not server.leads(server.state.term):
         return server
@@ -200,8 +200,8 @@ def prove(
 ) -> None:
     """Let the grader send requests of a kind only if it can reproduce the server's `own`.
 
-    Nobody can reproduce a timestamp. So it is also enough that a `new` server takes the grader's
-    requests in a `trial` of ordinary steps.
+    A field such as a timestamp cannot be reproduced. So it is also enough that a `new` server takes
+    the grader's requests in a `trial` of ordinary steps.
     """
     dialect = scene.known(Dialect)
     differing = {name for sample in own for name in dialect.differences(sample)}

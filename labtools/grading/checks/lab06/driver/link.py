@@ -52,7 +52,7 @@ class Answer(NamedTuple):
 
 
 class Reply(NamedTuple):
-    """Of a peer, whose log has `length` entries."""
+    """The reply of a fake peer, whose log has `length` entries."""
 
     term: int
     result: bool

@@ -6,8 +6,8 @@ from collections.abc import Callable, Collection
 from labtools.grading.checks.lab06.driver.link import Link, PeerCall, Reply
 from labtools.grading.checks.lab06.spec import AppendEntries, Entry, RequestVote
 
-_LOOK = 0.02  # s between two looks at a fact
-_STALL = 0.05  # s by which a look may be late; some servers wait only twice as long for a reply
+_POLL_INTERVAL = 0.02  # s between two polls of a fact
+_STALL = 0.05  # s by which a poll may be late; some servers wait only twice as long for a reply
 
 
 class Peers:
@@ -15,11 +15,11 @@ class Peers:
 
     Args:
         refusal: False, or None to let a call for a vote fail instead.
-        tell: hears of each call when it comes, and again with a reply that is sent in time.
+        on_call: called for each call when it comes, and again with a reply that is sent in time.
     """
 
     def __init__(
-        self, link: Link, refusal: bool | None, tell: Callable[[PeerCall, Reply | None], None]
+        self, link: Link, refusal: bool | None, on_call: Callable[[PeerCall, Reply | None], None]
     ) -> None:
         self.refusal = refusal
         self.votes: dict[tuple[int, int], bool | None] = {}  # by term and peer; None is an error
@@ -39,8 +39,8 @@ class Peers:
         self.has_stalled = False  # A busy machine has held the grader up.
         self.was_late = False  # A reply was not sent, and a busy machine may be the cause.
         self._link = link
-        self._tell = tell
-        self._looked = link.now()
+        self._on_call = on_call
+        self._last_poll = link.now()
         self._open: list[PeerCall] = []
 
     def serve(self, fact: Callable[[], object], seconds: float) -> bool:
@@ -51,14 +51,14 @@ class Peers:
             while call := self._link.receive(pause):
                 self._take(call)
                 pause = 0.0
-            before = self._looked
-            self._looked = self._link.now()
-            self.has_stalled |= self._looked - before > _LOOK + _STALL
+            before = self._last_poll
+            self._last_poll = self._link.now()
+            self.has_stalled |= self._last_poll - before > _POLL_INTERVAL + _STALL
             self._open = [call for call in self._open if not self._handle(call)]
             holds = bool(fact())
-            if holds or self._looked >= deadline or self._link.has_ended():
+            if holds or self._last_poll >= deadline or self._link.has_ended():
                 return holds
-            pause = min(deadline - self._looked, _LOOK)
+            pause = min(deadline - self._last_poll, _POLL_INTERVAL)
 
     def release(self) -> None:
         """Send the replies that are delayed."""
@@ -81,7 +81,7 @@ class Peers:
             self.term = max(self.term, call.request.term)
         else:
             self.beats.append(call)
-        self._tell(call, None)
+        self._on_call(call, None)
 
     def _handle(self, call: PeerCall) -> bool:
         """Act on a call; return False if it has to wait."""
@@ -126,5 +126,5 @@ class Peers:
             self.was_late |= self.has_stalled
             reply = None
         if reply:
-            self._tell(call, reply)
+            self._on_call(call, reply)
         call.end(reply)

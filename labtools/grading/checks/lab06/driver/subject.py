@@ -64,7 +64,7 @@ class Subject:
         self.possible = (Server(size),)
         self.link = Link(scene, size)
         refusal = None if self.habits.counts_refusals else False
-        self.peers = Peers(self.link, refusal, self._hear)
+        self.peers = Peers(self.link, refusal, self._on_call)
         self._stood: set[int] = set()  # terms of the elections for which the scenario has waited
         self._sends_false_as_a_vote = self.habits.counts_only_refusals
         scene.tried[-1] += f", in a cluster of {size} whose other servers are fake"
@@ -76,7 +76,8 @@ class Subject:
     def _become(self, states: Iterable[Server]) -> None:
         self.possible = tuple(dict.fromkeys(states)) or self.possible
 
-    def _hear(self, call: PeerCall, reply: Reply | None) -> None:
+    def _on_call(self, call: PeerCall, reply: Reply | None) -> None:
+        """Update the possible states for a call of the server, or for a peer's reply to it."""
         # An election for which no step has waited is left to `check_timer`.
         if reply and (reply.term <= self.state.term or reply.term == self.peers.later_term):
             self._become(
@@ -96,8 +97,8 @@ class Subject:
     def words(self, step: Step) -> str:
         if isinstance(step, Command):
             return f"{step.rpc}({', '.join(map(str, step.values))})"
-        who = "candidate" if isinstance(step, RequestVote) else "leader"
-        return f"{rpc_of(step)}(term {step.term}, {who} {step.sender})"
+        role = "candidate" if isinstance(step, RequestVote) else "leader"
+        return f"{rpc_of(step)}(term {step.term}, {role} {step.sender})"
 
     def summary(self) -> str:
         return f"a {self.state.role} of term {self.state.term}"
@@ -125,7 +126,7 @@ class Subject:
         failed.evidence = [*self.link.records_of(answer)]
         return failed
 
-    def about_its(self, call: PeerCall, failed: Failed) -> Failed:
+    def about_call(self, call: PeerCall, failed: Failed) -> Failed:
         """Let a failure end with one of the server's own calls, and show the lines that made it."""
         self.note(f"it has sent {self.words(call.request)} to server {call.peer}")
         failed.steps = list(self.scene.tried)
@@ -136,7 +137,7 @@ class Subject:
         if not fact:
             raise self.wrong(expected, seen, harm)
 
-    def spoil(self) -> NoReturn:
+    def start_over(self) -> NoReturn:
         """Let the scenario begin again, since the server's timer has run out in it."""
         expected = "no election while requests come"
         seen = "its timer runs out between two steps"
@@ -245,7 +246,7 @@ class Subject:
             return any(term >= self.state.term for term in terms - self._stood)
 
         if self.wait(has_stood, IN_FLIGHT if is_wrong else 0):
-            self.spoil()
+            self.start_over()
 
     def require_answer(self, step: Step, answer: Answer) -> None:
         if answer.error:
@@ -350,7 +351,7 @@ class Subject:
     ) -> None:
         """Answer its calls for the votes of a term. The other peers stay silent."""
         parts = []
-        # So the checks of a leader also reach a server that takes False for a vote.
+        # A server that counts only False as a vote gets False, so that it can be tested as leader.
         consent = not self._sends_false_as_a_vote
         for ids, result in (granted, consent), (refused, False), (lost, None):
             self.peers.votes |= {(term, peer): result for peer in ids}

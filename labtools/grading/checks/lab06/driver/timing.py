@@ -78,7 +78,7 @@ def judge_reset(server: Subject, request: Request, what: str, rises: int = 0) ->
         return
     # The last request may have crossed the timer, so the one before it has to show the fault.
     if len(answers) < 2 or election.time - answers[-2].began > 0.8 * server.times.shortest:
-        server.spoil()
+        server.start_over()
     waited = in_ms([max(election.time - answers[-1].began, 0)])
     failed = server.missed(f"{what} resets the timer", f"it starts an election {waited} after one")
     failed.certain &= not server.peers.beats  # One that has led may keep the heartbeats' timer.
@@ -140,7 +140,7 @@ def judge_heartbeats(
     return found
 
 
-def judge_retreat(server: Subject, harm: str = "") -> None:
+def judge_step_down(server: Subject, harm: str = "") -> None:
     """Judge that a leader which has just heard of a higher term becomes a follower of that."""
     peers = server.peers
     term = server.state.term

@@ -39,7 +39,7 @@ class Wire:
     # The index and the term that stand for an empty log, in each of the two requests.
     empty_ballot = 0, 0
     empty_heartbeat = 0, 0
-    judged = 2  # The checks judge so many numbers of a request, so they may be wrong ones.
+    judged = 2  # how many leading numbers of a request the checks judge; `differences` skips them
 
     def write(self, kind: Descriptor, step: Step) -> Message:
         if isinstance(step, AppendEntries):

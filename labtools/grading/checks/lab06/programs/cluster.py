@@ -118,7 +118,7 @@ class Cluster:
         self.scene.network.isolate(f"server {i}")
 
     def allow(self, when: Callable[[Sent], object], what: str) -> None:
-        """Lose all calls but these, in place of what the last `allow` has said."""
+        """Lose all calls but these, in place of the filter that the last `allow` has set."""
         self._need_relays()
 
         def is_barred(call: Call) -> bool:
@@ -130,7 +130,7 @@ class Cluster:
             earlier.lift()
 
     def allow_all(self) -> None:
-        """End what `allow` has said, and no other fault."""
+        """Lift the filter that `allow` has set, and no other fault."""
         if self._filter:
             self._filter.lift()
 
@@ -181,6 +181,7 @@ class Cluster:
         raise Failed(f"server {candidate} gets an answer to RequestVote, and acts on it", seen)
 
     def _own(self, name: str, sender: int, above: int) -> list[Sent]:
+        """Return one server's requests of one kind whose term is above this one."""
         requests = self.sent(name)
         return [
             request for request in requests if request.sender == sender and request.term > above
@@ -296,8 +297,8 @@ class Cluster:
 
     def check_safety(self) -> None:
         """Raise Unsafe if a term has had two leaders, also if only printed lines show that."""
-        reigns = set() if self.relayed else self.printed("leader") & self.elections()
-        for term, leader in sorted(reigns):
+        leaders = set() if self.relayed else self.printed("leader") & self.elections()
+        for term, leader in sorted(leaders):
             announced = Announced(term, sender=f"server {leader}")
             self.scene.record(announced, f"has printed that it leads term {term}")
         violation = one_leader(self.scene.history)

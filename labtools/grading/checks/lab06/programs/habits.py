@@ -24,7 +24,7 @@ class Habits:
 
     no_server: str = ""  # why none listens
     fixed_port: int = 0  # of server 0, if the servers ignore config.conf
-    patience: float = ELECTION_TIME  # s to wait for an election
+    patience: float = ELECTION_TIME  # the timeout, in s, of a wait for an election
     asks_for_votes: bool = False
     starts_late: bool = False  # it listens for some time before it answers
     counts_refusals: bool = False  # as votes

@@ -65,7 +65,7 @@ def times_of(scene: Scene) -> Times:
 
 
 def patience(scene: Scene) -> float:
-    """Return the seconds to wait for an election; the gate has seen how soon they begin."""
+    """Return the timeout of a wait for an election; the gate has seen how soon they begin."""
     return scene.known(Habits).patience
 
 

@@ -34,7 +34,7 @@ class Times(NamedTuple):
 
     @property
     def often(self) -> float:
-        """Between two requests that keep a timer from running out."""
+        """The interval between requests that is short enough to keep a timer from running out."""
         return self.shortest / 4
 
     @property
@@ -49,17 +49,17 @@ class Times(NamedTuple):
 
     @property
     def soon(self) -> float:
-        """For what a server does without a timer; some do it only when their timer runs out."""
+        """The timeout for what a server should do at once; some wait for their timer first."""
         return 2 * self.slowdown * LONGEST + 0.2
 
     @property
     def first_election(self) -> float:
-        """For a server that has just started to stand, if it starts its timer at once."""
+        """The timeout for a new server's first election, if it starts its timer at once."""
         return self.longest + 1.2
 
     @property
     def any_election(self) -> float:
-        """For an election of any server; some first wait for all others to be started."""
+        """The timeout for an election of any server; some first wait for all others to start."""
         return max(8.0, 5 * self.longest)
 
 
