@@ -163,7 +163,7 @@ def _meets(server: LogSubject, role: str, sender: str) -> None:
     if answer.result == (sender != _OLDER):  # The result is for the checks of the log.
         server.judge_leader()
     if sender == _OLDER:
-        timing.judge_retreat(server, TWO_LEADERS)
+        timing.judge_step_down(server, TWO_LEADERS)
 
 
 def _keeps_its_vote(server: LogSubject, gap: int) -> None:

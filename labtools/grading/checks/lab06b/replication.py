@@ -151,7 +151,7 @@ def _passes_a_write(server: LogSubject) -> None:
         raise server.missed_in_its_requests(expected)
     server.judge_applied(write)
     server.judge_true(write)
-    if not server.wait(lambda: server.has_announced(write), server.patience):
+    if not server.wait(lambda: server.has_announced(write), server.write_timeout):
         expected = f"it sends the commit index {server.index_of(write)}"
         raise server.missed_in_its_requests(expected)
     server.judge_requests()
@@ -330,7 +330,7 @@ def reply_counts_only_for_what_was_sent(scene: Scene) -> None:
     """Success moves the match index to the last entry that the request carried."""
 
     def moves_on(server: LogSubject) -> None:
-        if not server.wait(lambda: not server.sent()[-1].entries, server.patience):
+        if not server.wait(lambda: not server.sent()[-1].entries, server.write_timeout):
             expected = "success moves a peer's next index past the entries"
             raise server.missed_in_its_requests(expected, "still sends")
 
@@ -343,7 +343,7 @@ def reply_counts_only_for_what_was_sent(scene: Scene) -> None:
 
 
 def _overtake_the_replies(server: LogSubject, has_entry: bool) -> Entry:
-    """Return a write that it appends while replies to heartbeats, or to an entry, are under way."""
+    """Return a write that it appends while replies to heartbeats, or to an entry, are in flight."""
     peers = server.peers
     count = 4 if has_entry else 2  # An entry that is sent twice counts once.
     value = server.begin_write().value if has_entry else ""

@@ -24,7 +24,7 @@ _LONGER_BUT_OLDER = 1, -1
 # The answer to the longer but older log tells whether the server may be comparing the index first.
 # That log comes again at the end, since later answers can show that it is not.
 _ENDS = *_OLDER_ENDS, (0, 0), _LONGER_BUT_OLDER, (1, 0), (1, 1), (0, 1), (-1, 1), _LONGER_BUT_OLDER
-_MOST_WAITS = 3  # for a leader that repairs a log slowly, but gets on
+_MOST_WAITS = 3  # for a leader that repairs a log slowly, but makes progress
 _REPLY_TIME = 0.03  # s that a reply needs to arrive before the deadline of its call
 _check = partial(check, milestone=3, starts_early=True)  # Most need only one server.
 
@@ -227,7 +227,7 @@ def _hold_two_refusals(server: LogSubject, peer: int) -> bool:
         return [call for call, reply in peers.delayed if not reply.result]
 
     peers.delays = lambda request: request.previous == 1
-    server.wait(lambda: refusals() or peers.logs[peer], server.patience)
+    server.wait(lambda: refusals() or peers.logs[peer], server.write_timeout)
     if refusals():
         server.wait(lambda: len(refusals()) > 1, _time_to_hold(server, refusals()[0]))
     peers.delays = lambda request: False
@@ -269,26 +269,26 @@ def _refills(server: LogSubject, peer: int, has_write: bool) -> None:
         server.begin_write()
     wanted = {entry.value for entry in server.state.log if entry.key}
 
-    def is_level() -> bool:
+    def is_caught_up() -> bool:
         return wanted <= {entry.value for entry in server.peers.logs[peer]}
 
-    def gets_on() -> bool:
+    def makes_progress() -> bool:
         """Tell whether it has lately sent a request that it had not sent before."""
         calls = [call for call in server.peers.beats if call.peer == peer]
         first_sent = {call.request: call.time for call in reversed(calls)}
-        return max(first_sent.values(), default=0) > server.link.now() - server.patience / 2
+        return max(first_sent.values(), default=0) > server.link.now() - server.write_timeout / 2
 
     for _ in range(_MOST_WAITS):
-        if server.wait(is_level, server.patience):
+        if server.wait(is_caught_up, server.write_timeout):
             server.judge_requests()
             return
-        if not gets_on():
+        if not makes_progress():
             break
     last = [call for call in server.peers.beats if call.peer == peer][-1]
     length = len(server.peers.logs[peer])
     seen = f"server {peer} stays at index {length}; that was the last request to it"
     failed = server.missed("after a refusal it goes back, until the peer has the whole log", seen)
-    raise server.about_its(last, failed)
+    raise server.about_call(last, failed)
 
 
 @_check(points=5, requirement="R10", name="A committed value survives its leader", outcome=LOSS)

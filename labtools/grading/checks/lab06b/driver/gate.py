@@ -284,5 +284,5 @@ def _learn_replies(scene: Scene) -> None:
         if fits:
             length = max(length, request.last)
         for name in learn(request, fits):
-            if "term" not in name.lower():  # No term is a fair hint for a short log.
+            if "term" not in name.lower():  # A hint for a short log may leave its term unset.
                 raise Unobservable(f"the grader cannot tell what {name} in a reply stands for")

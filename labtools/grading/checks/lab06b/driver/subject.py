@@ -29,7 +29,7 @@ MAJORITY = "majority_is_enough"
 
 OUTAGE = 2.6  # s; most servers let a write wait for less
 _WRITE_TIME = 60.0  # s; the task lets a write wait without a limit
-_MOST_STATES = 200  # Each write that it has not sent multiplies them.
+_MOST_STATES = 200  # possible states; each write that it has not sent yet multiplies them
 _CRASH = "a crash that takes confirmed entries with it"
 
 
@@ -44,7 +44,7 @@ class LogSubject(Subject):
         self.log_habits = scene.known(LogHabits)
         self.leader = FakeLeader(0, 2, (), 0)
         self.writes: dict[Entry, Future[Answer]] = {}
-        self._foreign: list[PeerCall] = []  # its requests that are no piece of its log
+        self._mismatched: list[PeerCall] = []  # its requests that do not match its log
         self._offered: set[tuple[int, str]] = set()  # (peer, value), in calls that got a reply
         self._has_sent_twice = False
         self._numbers = iter(scene.random.sample(range(100, 900), 800))
@@ -263,12 +263,12 @@ class LogSubject(Subject):
     # As the leader
 
     @property
-    def patience(self) -> float:
+    def write_timeout(self) -> float:
         """The seconds for a write to be sent or committed, at the pace that the gate has seen."""
         return self.scene.allow(max(APPLY_TIME, 4 * self.log_habits.round))
 
-    def _hear(self, call: PeerCall, reply: Reply | None) -> None:
-        super()._hear(call, reply)
+    def _on_call(self, call: PeerCall, reply: Reply | None) -> None:
+        super()._on_call(call, reply)
         self._add_unseen_entries()
         request = call.request
         if not isinstance(request, AppendEntries) or request.term != self.state.term:
@@ -280,7 +280,7 @@ class LogSubject(Subject):
         elif fitting := [state for state in self.possible if state.may_send(request)]:
             self._become(fitting)
         elif self.state.role == LEADER:
-            self._foreign.append(call)
+            self._mismatched.append(call)
             self._guess_the_order()
 
     def _guess_the_order(self) -> None:
@@ -318,7 +318,7 @@ class LogSubject(Subject):
         self.pause(0.02)  # The replies so far arrive before the next step.
 
     def reconnect(self) -> None:
-        """Let all peers answer again. One that the leader has given up brings about an election."""
+        """Let all peers answer again. If the leader has stopped calling one, elect it anew."""
         self.reach(self.others)
         since = len(self.peers.beats)
 
@@ -353,7 +353,7 @@ class LogSubject(Subject):
 
     def judge_true(self, write: Entry) -> None:
         """Judge that SetVal returns True for a write that a majority takes."""
-        answer = self.answer_to(write, self.patience)
+        answer = self.answer_to(write, self.write_timeout)
         expected = "SetVal returns True when a majority has its entry"
         if not answer:
             self.note(f"SetVal({write.key}, {write.value}) has not returned")
@@ -369,7 +369,7 @@ class LogSubject(Subject):
     def missed_in_its_requests(self, expected: str, verb: str = "sends") -> Failed:
         """Return the failure of a wait for a request, which shows the last one that it has sent."""
         last = self._calls()[-1]
-        return self.about_its(last, self.missed(expected, f"it {verb} {self.words(last.request)}"))
+        return self.about_call(last, self.missed(expected, f"it {verb} {self.words(last.request)}"))
 
     def _calls(self) -> list[PeerCall]:
         return [call for call in self.peers.beats if call.request.term == self.state.term]
@@ -403,7 +403,7 @@ class LogSubject(Subject):
         def has_failed_unsent() -> bool:
             return bool(error()) and not self.index_of(write)
 
-        self.wait(lambda: not lacking() or has_failed_unsent(), self.patience)
+        self.wait(lambda: not lacking() or has_failed_unsent(), self.write_timeout)
         if lacking():
             seen = f"it does not: {BLOCKS}" if self.peers.silent else error() or "it does not"
             raise self.missed(f"it sends {text_of(write)} to {servers(lacking())}", seen)
@@ -417,7 +417,7 @@ class LogSubject(Subject):
     def judge_commit(self, write: Entry) -> None:
         """Judge that a write is sent, and then committed: as its store or its requests show."""
         self.judge_sent(write)
-        deadline = self.link.now() + self.patience
+        deadline = self.link.now() + self.write_timeout
         while not self.wait(lambda: self.has_announced(write), self.times.often / 2):
             if self.read(write.key).value == write.value:
                 return
@@ -441,11 +441,11 @@ class LogSubject(Subject):
 
     def judge_requests(self) -> None:
         """Judge that each of its requests so far has had a piece of its log."""
-        if self._foreign:
+        if self._mismatched:
             expected = "a request has entries of its log, and the index and term of the one before"
-            call = self._foreign[0]
+            call = self._mismatched[0]
             failed = self.wrong(expected, f"it sends {self.words(call.request)}", certain=False)
-            raise self.about_its(call, failed)
+            raise self.about_call(call, failed)
 
     def judge_counting(self) -> None:
         """Judge that it counts entries alike as a leader and as a follower; the gate has tried."""
@@ -465,12 +465,12 @@ class LogSubject(Subject):
             self.pause(APPLY_TIME)  # A server that has crashed first waits for its threads.
         states = [state for state in self.possible if entry in state.log]
         index = max((state.log.index(entry) + 1 for state in states), default=math.inf)
-        if not self._foreign and any(entry in state.log[: state.commit] for state in states):
+        if not self._mismatched and any(entry in state.log[: state.commit] for state in states):
             return
         expected = f"{text_of(entry)} is not committed: {why}"
         self.require(answer.value != entry.value, expected, "its store has the value", LOSS)
         for call in self._calls():
             if isinstance(call.request, AppendEntries) and call.request.commit >= index:
                 failed = self.wrong(expected, f"it sends {self.words(call.request)}", LOSS)
-                raise self.about_its(call, failed)
+                raise self.about_call(call, failed)
         self.scene.is_in_doubt |= self.peers.was_late

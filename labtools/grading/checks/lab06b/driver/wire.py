@@ -76,7 +76,7 @@ def _as_text(field: FieldDescriptor, value: object) -> str:
 
 
 class Template:
-    """An entry in the server's own form, as most of its entries have it: a bug may spoil some.
+    """An entry in the server's own form, as most of its entries have it: a bug may garble some.
 
     Args:
         samples: their texts, by the index and the entry that each stands for.
@@ -211,7 +211,7 @@ class LogWire(Wire):
             else:
                 request = self.read_entries(sample.message)
                 samples.append(sample._replace(request=request))
-        # Without these copies, it is the template that has to reproduce them.
+        # Forget the texts of these writes, so that the gate tests whether the template fits them.
         self._own = {
             (index, entry): text for (index, entry), text in self._own.items() if not entry.key
         }
