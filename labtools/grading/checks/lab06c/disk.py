@@ -16,7 +16,7 @@ def _await_term_of_reply(server: LoneServer) -> None:
     server.until(lambda: server.term_of(1) >= server.term, "it takes a reply's term")
 
 
-NEWS: dict[str, Callable[[LoneServer], object]] = {  # that change only a server's term
+MESSAGES: dict[str, Callable[[LoneServer], object]] = {  # that change only a server's term
     "heartbeat": lambda server: server.append((0, 0)),
     "refused heartbeat": lambda server: server.append((99, server.term)),
     "refused vote": lambda server: server.vote(2, is_behind=True),
@@ -29,17 +29,17 @@ _check = partial(check, milestone=1)
 @_check(points=5, requirement="R2", name="The term is saved", outcome=LOSS)
 def term_is_saved(scene: Scene) -> None:
     """A restarted server has the last term that it has heard of, in a request or a reply."""
-    # Each row costs a restart, so each kind of news meets only one role.
+    # Each row costs a restart, so each kind of message meets only one role.
     roles = "follower", "candidate", "follower", "leader"
-    LoneServer(scene).each(zip(roles, NEWS, strict=True), _keeps_its_term)
+    LoneServer(scene).each(zip(roles, MESSAGES, strict=True), _keeps_its_term)
 
 
-def _keeps_its_term(server: LoneServer, role: str, news: str) -> None:
-    if news == "refused vote":
+def _keeps_its_term(server: LoneServer, role: str, message: str) -> None:
+    if message == "refused vote":
         server.write("a")
     server.become(role)
     server.next_term()
-    NEWS[news](server)
+    MESSAGES[message](server)
     server.restart()
     term = server.term_of(1)
     server.require(term >= server.term, f"a term of at least {server.term}", f"the term {term}")

@@ -63,12 +63,12 @@ def _cannot_confirm(store: Store, key: str, number: int, role: str) -> None:
 @_check(points=8, requirement="R11", name="A deposed leader confirms no read", batch="reads")
 def deposed_leader_does_not_confirm(scene: Scene) -> None:
     """A leader that was cut off and replaced confirms no read, even if old replies reach it."""
-    news = "refusals", "old replies", "new requests"
-    Store.shared(scene).each(product(news), _is_deposed, goes_on=True)
+    arrivals = "refusals", "old replies", "new requests"
+    Store.shared(scene).each(product(arrivals), _is_deposed, goes_on=True)
 
 
-def _is_deposed(store: Store, news: str) -> None:
-    """Read at a leader as it is cut off, and when it is replaced. Then let some news reach it."""
+def _is_deposed(store: Store, arrival: str) -> None:
+    """Read at a leader as it is cut off, and when it is replaced. Then let `arrival` reach it."""
     scene = store.scene
     client = store.client()
     key = store.settle()
@@ -78,8 +78,8 @@ def _is_deposed(store: Store, news: str) -> None:
     began = time.perf_counter()
     reads = []
     faults = {}
-    if news == "old replies":
-        faults[news] = store.hold_calls(old, replies=True)
+    if arrival == "old replies":
+        faults[arrival] = store.hold_calls(old, replies=True)
         reads.append(client.begin_read(old, key))
     faults["refusals"] = store.hold_calls(old)
     faults["new requests"] = store.lose_calls_to(old)
@@ -88,9 +88,10 @@ def _is_deposed(store: Store, news: str) -> None:
     store.other.set(key, "a").send()
     reads.append(client.begin_read(old, key))
     scene.is_in_doubt |= bool(wait(reads[-1].done, timeout=HEARTBEAT))  # It may not lead any more.
-    faults[news].lift()
-    scene.is_in_doubt |= news == "old replies" and time.perf_counter() > began + _CALL_TIMEOUT
-    if news != "new requests":  # Those would bring the new value, and so hide a wrong confirmation.
+    faults[arrival].lift()
+    scene.is_in_doubt |= arrival == "old replies" and time.perf_counter() > began + _CALL_TIMEOUT
+    # New requests would bring the new value, and so hide a wrong confirmation.
+    if arrival != "new requests":
         reads[-1].result()
     wait(reads[-1].done, timeout=2 * HEARTBEAT)
     store.heal()
@@ -133,14 +134,14 @@ def new_leader_commits_before_it_confirms(scene: Scene) -> None:
         return reaches_the_write(last) and bool(call.reply.success)
 
     # The follower gets the entry, but never hears that it is committed.
-    secret = network.lose(
+    lost_commits = network.lose(
         lambda call: is_append(call) and reaches_the_write(call.request.leader_commit),
         "the requests that tell of the next write's commit are lost",
     )
     client.set(key, "a").send()
     blocked = store.block_commits()
     store.kill(store.leader())
-    secret.lift()
+    lost_commits.lift()
     # It is elected by server 2, whose empty log makes it refuse. A refusal shows that the leader
     # has a majority, and commits nothing.
     store.cluster.start(2)

@@ -1,4 +1,4 @@
-"""Lab 6c: clients compete for a key while leaders are killed, as a net for what scenarios miss."""
+"""Lab 6c: clients compete for a key while leaders are killed, to catch what scenarios miss."""
 
 import functools
 from typing import Any

@@ -47,7 +47,7 @@ class Servers:
 
     def __init__(self, scene: Scene, down: Sequence[int] = ()) -> None:
         self.scene = scene
-        self._earlier = len(scene.history.of(Call))  # of a spoiled scenario
+        self._earlier = len(scene.history.of(Call))  # calls of earlier tries of the scenario
         self.cluster = Cluster(scene, "server", 3, config="config.conf", down=down)
         self.grader = ClusterClient(scene, self.cluster, lane=GRADER, timeout=TIMEOUT)
 
@@ -197,7 +197,7 @@ class Store(Servers):
         self.cluster.start(*ids)
 
     def block_commits(self) -> Fault:
-        """Keep the leader in office, but let it commit nothing."""
+        """Let the leader go on leading, but commit nothing."""
         return self.scene.network.lose(is_append, f"the replies to {APPEND} are lost", replies=True)
 
     def entries(self, key: str) -> dict[tuple[int, int], Any]:
@@ -323,7 +323,7 @@ class Client:
         except Failed as failed:
             flag = "confirmed" if name == "GetVal" else "success"
             failed.expected = f"a leader with a majority answers {name} with `{flag}`"
-            failed.certain |= _is_calm(self._store.scene.history.of(Call)[before:], term)
+            failed.certain |= _has_stable_leader(self._store.scene.history.of(Call)[before:], term)
             failed.steps = self._store.steps(fields["key"])
             raise
 
@@ -331,7 +331,7 @@ class Client:
         return Write(self, name, fields | {"client_id": self.id, "sequence": next(self._sequences)})
 
 
-def _is_calm(calls: list[Any], term: int) -> bool:
+def _has_stable_leader(calls: list[Any], term: int) -> bool:
     """Tell whether one leader was followed all the time, so that load explains no failure."""
     beats = [call for call in calls if is_append(call) and call.returned and call.reply.success]
     has_election = any(call.method.name == VOTE and call.request.term > term for call in calls)
