@@ -40,7 +40,8 @@ def attach(
     if usual.servers != 1:
         raise Unusable(f"--attach needs a check of one server, but {name} starts {usual.servers}")
     usual = usual.violations.get(name, usual)
-    if usual.status in LOST and (steps := usual.failure.steps):
+    steps = usual.failure.steps
+    if usual.status in LOST and steps:
         number = usual.failure.wrong_step or len(steps)
         say(plain(f"It fails at step {number}: {steps[number - 1]}\nExpected: {usual.expected}"))
     say(_ADVICE)
@@ -52,10 +53,14 @@ def attach(
     outcome = outcome.violations.get(name, outcome)
     if outcome.status == "unjudged":
         raise Unusable(plain(f"with --attach, {name} {outcome.seen}"))
-    verdict, status = "All steps were right.", 0
     if outcome.status in LOST:
-        verdict, status = f"Expected: {outcome.expected}\nSeen: {outcome.seen}", 1
+        verdict = f"Expected: {outcome.expected}\nSeen: {outcome.seen}"
+        status = 1
     elif usual.status in LOST:
-        verdict, status = f"{_GONE} {_TIMER if outcome.delayed else _UNKNOWN}", 1
+        verdict = f"{_GONE} {_TIMER if outcome.delayed else _UNKNOWN}"
+        status = 1
+    else:
+        verdict = "All steps were right."
+        status = 0
     say(plain(f"\n{verdict}\nYou can stop your server."))
     return status

@@ -39,12 +39,14 @@ def select(tests: list[Test], milestone: int | None, names: list[str]) -> list[T
     """Return the chosen checks, those of earlier milestones first."""
     last = max(test.milestone for test in tests)
     if milestone and milestone > last:
-        known = f"the milestones 1 to {last}" if last else "no milestones in this rubric"
-        raise Unusable(f"lab {label(tests[0].lab)} has {known}")
+        available = f"the milestones 1 to {last}" if last else "no milestones in this rubric"
+        raise Unusable(f"lab {label(tests[0].lab)} has {available}")
     tests = sorted(tests, key=lambda test: test.milestone or last)
     if milestone:
         tests = [test for test in tests if (test.milestone or last) <= milestone]
-    chosen = [test for name in names for test in named(tests, name)] if names else tests
+    chosen = tests
+    if names:
+        chosen = [test for name in names for test in named(tests, name)]
     if not chosen:
         raise Unusable(f"the rubric has no check up to milestone {milestone}")
     return [test for test in tests if test in chosen]
@@ -54,7 +56,8 @@ def named(tests: list[Test], name: str) -> list[Test]:
     """Return the checks with this name or requirement, or else with these words in their names."""
     word = name.casefold()
     found = [test for test in tests if word in (test.test, test.requirement.casefold())]
-    found = found or [test for test in tests if word in f"{test.test} {test.name}".casefold()]
+    if not found:
+        found = [test for test in tests if word in f"{test.test} {test.name}".casefold()]
     if not found:
         raise Unusable(f"none of the chosen checks is named {name!r}: --list shows them")
     return found
@@ -66,16 +69,18 @@ def listing(tests: list[Test]) -> str:
     for test in tests:
         note = " (run by the teacher)" if test.reference and not HAS_SOLUTIONS else ""
         subject = f"{test.requirement} {test.name}{note}".strip()
-        rows.append((f"{test.milestone or '':>9}  {test.points:6g}", test.test, subject))
-    width, room = max(len(name) for _, name, _ in rows), console.columns()
+        numbers = f"{test.milestone or '':>9}  {test.points:6g}"
+        rows.append((numbers, test.test, subject))
+    width = max(len(name) for _, name, _ in rows)
+    room = console.columns()
     lines = [f"{numbers}  {name:{width}}  {subject}" for numbers, name, subject in rows]
     if max(map(len, lines)) > room:
         margin = " " * (len(rows[0][0]) + 4)
-        below = (console.wrap(subject, max(room - len(margin), 1)) for *_, subject in rows)
-        lines = [
-            f"{console.wrap(f'{numbers}  {name}')}\n{indent(subject, margin)}"
-            for (numbers, name, _), subject in zip(rows, below, strict=True)
-        ]
+        subject_width = max(room - len(margin), 1)
+        lines = []
+        for numbers, name, subject in rows:
+            lines.append(console.wrap(f"{numbers}  {name}"))
+            lines.append(indent(console.wrap(subject, subject_width), margin))
     return "\n".join(lines)
 
 
@@ -95,18 +100,18 @@ def check(args: argparse.Namespace) -> int:
         about = known.about(args.lab) if args.verbose else ""
         sys.stdout.write(f"{listing(chosen)}\n{about}")  # in one piece, for `| head`
         return 0
-    found, top = submissions.find_lab(args.path, args.lab), args.path.resolve()
+    found = submissions.find_lab(args.path, args.lab)
+    top = args.path.resolve()
     if warning := lost_caps(args.rubric, options.tests(args.lab)):
         print(warning, file=sys.stderr)
     if args.milestone:  # A rubric may number the milestones in its own way.
-        due, checks = (
-            select(options.tests(args.lab), args.milestone, []),
-            known.get(args.lab).checks,
-        )
+        due = select(options.tests(args.lab), args.milestone, [])
+        checks = known.get(args.lab).checks
         options.milestone = max(checks[test.test].milestone for test in due)
     if args.exitfirst:
         options.first = last_failures.failed(top, args.lab)
-    with cli.installed(args.packages) as options.site, cli.this_machine(args) as machine:
+    with cli.installed(args.packages) as site, cli.this_machine(args) as machine:
+        options.site = site
         if args.attach:
             return attach(Grader(machine, options), found, top, chosen, _say)
         if found.folder.resolve() != top:
@@ -114,11 +119,13 @@ def check(args: argparse.Namespace) -> int:
         lines = Lines(machine, args.exitfirst)
         if args.repeat:
             grader = Grader(machine, options)
-            _add_lines(args, grader, result := _repeat(args, grader, found, chosen))
+            result = _repeat(args, grader, found, chosen)
+            _add_lines(args, grader, result)
         else:
             grader = Grader(machine, options, lines)
             with lines.showing(lambda failure: grader.add_lines([failure], _EARLY_TIME)):
-                _add_lines(args, grader, result := grader.grade_lab(args.lab, found, top, chosen))
+                result = grader.grade_lab(args.lab, found, top, chosen)
+                _add_lines(args, grader, result)
     result.results = [row for row in result.results if not row.seen.startswith(STOPPED)]
     last_failures.remember(top, result)
     if left := len(chosen) - len(result.results):
@@ -142,7 +149,9 @@ def _add_lines(args: argparse.Namespace, grader: Grader, lab: LabResult) -> None
     if grader.machine.stopped == STOPPED and not args.deadline:
         grader.machine.stopped = ""  # All checks have ended, and the failure needs its second run.
     failures = [lab.gate] if lab.gate else words.by_urgency(lab)
-    grader.add_lines(failures if args.report else failures[: _most(args)], _LAST_TIME)
+    if not args.report:
+        failures = failures[: _most(args)]
+    grader.add_lines(failures, _LAST_TIME)
 
 
 def _write_reports(args: argparse.Namespace, name: str, result: LabResult) -> None:
@@ -163,7 +172,8 @@ def _repeat(
     first = random.randrange(1_000_000) if args.seed is None else args.seed
     options = grader.options
     options.hunts = True
-    for run, options.seed in enumerate(range(first, first + args.repeat), 1):
+    for run, seed in enumerate(range(first, first + args.repeat), 1):
+        options.seed = seed
         result = grader.grade_lab(args.lab, found, args.path.resolve(), chosen)
         points = f"{reports.number(result.score)} of {reports.number(result.most)} points"
         _say(f"run {run} of {args.repeat}, seed {options.seed}: {points}")
@@ -173,9 +183,10 @@ def _repeat(
 
 
 def _status(lab: LabResult, args: argparse.Namespace) -> int:
-    has_failed = lab.score < lab.most or lab.fault or any(r.status in LOST for r in lab.results)
     if not lab.judged:
         return 2
+    has_lost_a_check = any(result.status in LOST for result in lab.results)
+    has_failed = lab.score < lab.most or lab.fault or has_lost_a_check
     return 1 if has_failed or (args.repeat and lab.finding) else 0
 
 
@@ -194,25 +205,57 @@ def parse_report(text: str) -> Path:
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
     parser = Parser("check", __doc__, "4 lab4 --milestone 1")
-    add = parser.add_argument
-    add("lab", type=lab_folders.parse_lab, help=known.HELP)
-    path = "the folder with your solution (default: the current folder)"
-    add("path", nargs="?", default=".", type=cli.parse_path, help=path)
-    add("--milestone", type=cli.parse_count, metavar="K", help="run milestones 1 to K only")
-    only = "run only this check, and explain it in full; you can give several. NAME is a name from"
-    only += " --list, a part of that name, or a requirement such as R3"
-    add("--only", action="append", default=[], metavar="NAME", help=only)
-    first = "stop at a failure; the checks that failed last time (see ~/.cache/labs) run first"
-    add("-x", "--exitfirst", action="store_true", help=first)
-    repeat = "look for a rare bug: run up to N times with new seeds, until a run fails"
-    add("--repeat", type=cli.parse_count, metavar="N", help=repeat)
-    verbose = "explain every failure in full; with --list, also how the lab is checked"
-    add("-v", "--verbose", action="store_true", help=verbose)
-    debug = "you start your server yourself, for example in a debugger; needs --only"
-    add("--attach", action="store_true", help=debug)
-    add("--list", action="store_true", help="list the checks, and run none")
-    forms = "write a report: FILE ends in .html (with diagrams) or .md; may be repeated"
-    add("--report", type=parse_report, action="append", default=[], metavar="FILE", help=forms)
+    parser.add_argument("lab", type=lab_folders.parse_lab, help=known.HELP)
+    parser.add_argument(
+        "path",
+        nargs="?",
+        default=".",
+        type=cli.parse_path,
+        help="the folder with your solution (default: the current folder)",
+    )
+    parser.add_argument(
+        "--milestone", type=cli.parse_count, metavar="K", help="run milestones 1 to K only"
+    )
+    parser.add_argument(
+        "--only",
+        action="append",
+        default=[],
+        metavar="NAME",
+        help="run only this check, and explain it in full; you can give several. NAME is a name"
+        " from --list, a part of that name, or a requirement such as R3",
+    )
+    parser.add_argument(
+        "-x",
+        "--exitfirst",
+        action="store_true",
+        help="stop at a failure; the checks that failed last time (see ~/.cache/labs) run first",
+    )
+    parser.add_argument(
+        "--repeat",
+        type=cli.parse_count,
+        metavar="N",
+        help="look for a rare bug: run up to N times with new seeds, until a run fails",
+    )
+    parser.add_argument(
+        "-v",
+        "--verbose",
+        action="store_true",
+        help="explain every failure in full; with --list, also how the lab is checked",
+    )
+    parser.add_argument(
+        "--attach",
+        action="store_true",
+        help="you start your server yourself, for example in a debugger; needs --only",
+    )
+    parser.add_argument("--list", action="store_true", help="list the checks, and run none")
+    parser.add_argument(
+        "--report",
+        type=parse_report,
+        action="append",
+        default=[],
+        metavar="FILE",
+        help="write a report: FILE ends in .html (with diagrams) or .md; may be repeated",
+    )
     cli.add_options(parser)
     args = parser.parse_intermixed_args(argv)
     if args.attach and (args.report or args.repeat or args.deadline):

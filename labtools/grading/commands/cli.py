@@ -47,9 +47,13 @@ def add_task_edition(parser: argparse.ArgumentParser) -> None:
         except ValueError as error:
             raise argparse.ArgumentTypeError(str(error)) from None
 
-    had = "use this if your tasks came from an older release of this project, such as 1.4.0;"
-    had += " requirements that were added later then cost no points"
-    parser.add_argument("--task-edition", type=parse, metavar="RELEASE", help=had)
+    parser.add_argument(
+        "--task-edition",
+        type=parse,
+        metavar="RELEASE",
+        help="use this if your tasks came from an older release of this project, such as 1.4.0;"
+        " requirements that were added later then cost no points",
+    )
 
 
 def task_edition(args: argparse.Namespace) -> str:
@@ -59,17 +63,40 @@ def task_edition(args: argparse.Namespace) -> str:
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     """Add the options that every command of the grader has."""
-    add = parser.add_argument
-    rubric = "a file of checks and points; `labs rubric FILE` writes ours, which you can edit"
-    add("--rubric", type=parse_path, default=DEFAULT_RUBRIC, metavar="FILE", help=rubric)
-    jobs = "run at most N checks at once (default: 8 per core, or 1 on Windows, if memory allows)"
-    add("--jobs", type=parse_count, metavar="N", help=jobs)
-    seed = "seed of ports, numbers and keys; each report names its seed"
-    add("--seed", type=int, metavar="N", help=seed)
-    deadline = "a time limit for the whole run; checks that are left over are not judged"
-    add("--deadline", type=parse_count, metavar="SECONDS", help=deadline)
-    more = "install these packages for the programs, for this run; needs pip or uv"
-    add("--with", dest="packages", nargs="+", default=[], metavar="PACKAGE", help=more)
+    parser.add_argument(
+        "--rubric",
+        type=parse_path,
+        default=DEFAULT_RUBRIC,
+        metavar="FILE",
+        help="a file of checks and points; `labs rubric FILE` writes ours, which you can edit",
+    )
+    parser.add_argument(
+        "--jobs",
+        type=parse_count,
+        metavar="N",
+        help="run at most N checks at once"
+        " (default: 8 per core, or 1 on Windows, if memory allows)",
+    )
+    parser.add_argument(
+        "--seed",
+        type=int,
+        metavar="N",
+        help="seed of ports, numbers and keys; each report names its seed",
+    )
+    parser.add_argument(
+        "--deadline",
+        type=parse_count,
+        metavar="SECONDS",
+        help="a time limit for the whole run; checks that are left over are not judged",
+    )
+    parser.add_argument(
+        "--with",
+        dest="packages",
+        nargs="+",
+        default=[],
+        metavar="PACKAGE",
+        help="install these packages for the programs, for this run; needs pip or uv",
+    )
     add_task_edition(parser)
 
 
@@ -85,13 +112,11 @@ def read_options(args: argparse.Namespace, labs: list[LabId], *hidden: Path | No
     options.hurried = bool(args.deadline)
     for lab in labs:
         lab_folders.remember(known.get(lab))
-        options.tasks[lab] = tasks.of_class(
-            lab, args.rubric, options.tests(lab), task_edition(args)
-        )
+        tests = options.tests(lab)
+        options.tasks[lab] = tasks.of_class(lab, args.rubric, tests, task_edition(args))
     if not any(map(options.tests, labs)):
-        raise Unusable(
-            f"the rubric {args.rubric} has no check of lab {', '.join(map(label, labs))}"
-        )
+        labels = ", ".join(map(label, labs))
+        raise Unusable(f"the rubric {args.rubric} has no check of lab {labels}")
     return options
 
 
@@ -112,7 +137,8 @@ def command(args: argparse.Namespace, words: Iterable[object]) -> str:
     if edition := task_edition(args):
         parts += ["--task-edition", edition]
     asked = {package for lab in known.every() for package in lab.packages}
-    if packages := [package for package in args.packages if package not in asked]:
+    packages = [package for package in args.packages if package not in asked]
+    if packages:
         parts += ["--with", *packages]
     return typed(parts)
 
@@ -154,7 +180,8 @@ def this_machine(args: argparse.Namespace) -> Iterator[Machine]:
         if machine.warning:
             _complain(machine.warning)
         if args.deadline:
-            timer = threading.Timer(begun + args.deadline - time.monotonic(), machine.stop, [LATE])
+            seconds_left = begun + args.deadline - time.monotonic()
+            timer = threading.Timer(seconds_left, machine.stop, [LATE])
             timer.start()
             machine.callback(timer.cancel)
         yield machine

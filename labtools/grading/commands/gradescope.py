@@ -53,7 +53,8 @@ def grade(args: argparse.Namespace) -> int:
         options = cli.read_options(args, args.labs, args.root)
         for lab in unjudged(options, "the autograder has ended before it came to this lab"):
             results.changed(lab)
-        with cli.installed(args.packages) as options.site, cli.this_machine(args) as machine:
+        with cli.installed(args.packages) as site, cli.this_machine(args) as machine:
+            options.site = site
             grader = Grader(machine, options, results)
             for lab in grader.grade(args.root / "submission", is_only_one=True):
                 results.changed(lab)
@@ -65,9 +66,12 @@ def grade(args: argparse.Namespace) -> int:
 
 def parse_args(argv: list[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser("python -m labtools.grading.gradescope", description=__doc__)
-    add = parser.add_argument
-    add("--labs", type=parse_labs, default=list(REQUIRED), help="such as 1,3,6b (default: 1 to 6)")
-    add("--root", type=Path, default=Path("/autograder"), help="it has submission/ and results/")
+    parser.add_argument(
+        "--labs", type=parse_labs, default=list(REQUIRED), help="such as 1,3,6b (default: 1 to 6)"
+    )
+    parser.add_argument(
+        "--root", type=Path, default=Path("/autograder"), help="it has submission/ and results/"
+    )
     cli.add_options(parser)
     parser.set_defaults(deadline=DEADLINE, jobs=min(JOBS, budget.jobs_in_memory()))
     return parser.parse_args(argv)

@@ -32,7 +32,8 @@ def parse_lab(text: str) -> LabId:
     except argparse.ArgumentTypeError as error:
         if not LAB_NAME.fullmatch(text) or Path(text, "checks.py").is_file():
             raise
-        if not (folder := _recall(text)):
+        folder = _recall(text)
+        if not folder:
             hint = "For a teacher's own lab, write the path of its folder"
             raise argparse.ArgumentTypeError(f"{error}. {hint}") from None
     print(f"Using the checks in {folder}", file=sys.stderr)

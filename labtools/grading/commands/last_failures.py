@@ -20,8 +20,10 @@ def failed(folder: Path, lab: LabId) -> list[str]:
 def remember(folder: Path, lab: LabResult) -> None:
     """Note the failures of a run, and keep those of checks that it has not judged."""
     passed = {result.test.test for result in lab.results if result.status in PASSED}
-    lost = [result for result in lab.results if result.status in LOST]
-    names = [name for result in lost for name in (result.test.test, result.witness) if name]
+    names: list[str] = []
+    for result in lab.results:
+        if result.status in LOST:
+            names += filter(None, [result.test.test, result.witness])
     names += [name for name in failed(folder, lab.lab) if name not in passed]
     with contextlib.suppress(OSError, RuntimeError):  # such as a user without a home folder
         path = cache_path(folder, lab.lab)
@@ -34,7 +36,8 @@ def remember(folder: Path, lab: LabResult) -> None:
 
 def cache_path(folder: Path, lab: LabId, kind: str = "failed") -> Path:
     """Return a place in the user's cache for this lab folder."""
-    key = hashlib.sha256(ascii((str(folder), lab)).encode()).hexdigest()[:16]
+    identity = ascii((str(folder), lab))
+    key = hashlib.sha256(identity.encode()).hexdigest()[:16]
     return cache_folder() / f"{kind}-{key}"
 
 

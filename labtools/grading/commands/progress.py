@@ -16,7 +16,9 @@ from labtools.grading.runner.machine import Machine
 
 STOPPED = "stopped at the first failure"
 _INTERVAL = 0.2  # s between two looks at the results
-_ERASE_ROW_ABOVE, _CUT_LONG_ROWS, _WRAP_LONG_ROWS = "\x1b[F\x1b[2K", "\x1b[?7l", "\x1b[?7h"
+_ERASE_ROW_ABOVE = "\x1b[F\x1b[2K"
+_CUT_LONG_ROWS = "\x1b[?7l"
+_WRAP_LONG_ROWS = "\x1b[?7h"
 
 
 class Lines(Listener):
@@ -27,7 +29,8 @@ class Lines(Listener):
     """
 
     def __init__(self, machine: Machine, stop_at_failure: bool) -> None:
-        self._machine, self._stop_at_failure = machine, stop_at_failure
+        self._machine = machine
+        self._stop_at_failure = stop_at_failure
         self.is_live = sys.stdout.isatty() and os.environ.get("TERM") != "dumb"
         self._ended = threading.Event()
         self._lab: LabResult | None = None  # once its gate has ended
@@ -54,7 +57,8 @@ class Lines(Listener):
         """Keep the view up to date, and `trace` its failure. After Ctrl-C the view stays."""
         if self.is_live and sys.platform == "win32":
             os.system("")  # This lets an older console take escape sequences.
-        (follower := threading.Thread(target=self._follow, args=[trace])).start()
+        follower = threading.Thread(target=self._follow, args=[trace])
+        follower.start()
         errors = io.StringIO()  # The view would overwrite them.
         try:
             with contextlib.redirect_stderr(errors if self.is_live else sys.stderr):
@@ -68,19 +72,29 @@ class Lines(Listener):
     def _first(self) -> tuple[Result | None, bool]:
         """Return the failure to explain, and whether it is final."""
         lab = self._lab
-        final = [it for it in (lab.gate, *lab.results) if it and it.status in LOST] if lab else []
-        running = [it.test.test for it in lab.results if it.status == "unjudged"] if lab else [GATE]
-        suspects = [it for it in self._suspects.copy().values() if it.test.test in running]
+        if lab:
+            results = [lab.gate, *lab.results]
+            final = [result for result in results if result and result.status in LOST]
+            running = [result.test.test for result in lab.results if result.status == "unjudged"]
+        else:
+            final = []
+            running = [GATE]
+        failed_tries = self._suspects.copy().values()
+        suspects = [result for result in failed_tries if result.test.test in running]
         first = next(iter(simplest_first([*final, *suspects])), None)
-        return first, any(first is it for it in final)
+        is_final = any(first is result for result in final)
+        return first, is_final
 
     def _follow(self, trace: Callable[[Result], None]) -> None:
-        tracer, traced = threading.Thread(), None
+        tracer = threading.Thread()
+        traced = None
         while not self._ended.wait(_INTERVAL):
             first, is_final = self._first()
             is_running = not (self._lab and self._lab.judged)
             if first and first is not traced and is_running and not tracer.is_alive():
-                (tracer := threading.Thread(target=trace, args=[traced := first])).start()
+                traced = first
+                tracer = threading.Thread(target=trace, args=[first])
+                tracer.start()
             if self.is_live:
                 self._draw(console.so_far(self._lab, first, is_final))
 

@@ -21,7 +21,8 @@ from labtools.grading.term.upgrades import have_same_rows
 
 def commands(args: argparse.Namespace, options: Options, run: Run, works: list[Work]) -> list[str]:
     """Return a command for each download with marks of other checks, among these of one lab."""
-    lab, args = works[0].lab, copy.copy(args)
+    lab = works[0].lab
+    args = copy.copy(args)
     if lab in run.due:
         checks = basis.checks(lab, options)
         behind = [work for work in works if work.checks != checks or basis.KEPT in work.basis]
@@ -36,7 +37,8 @@ def commands(args: argparse.Namespace, options: Options, run: Run, works: list[W
     searched = args.subs.resolve() if lab in run.due else None
     downloads = defaultdict(list)
     for work in behind:
-        downloads[str(args.subs) if work in here else _download_of(work, searched)].append(work)
+        download = str(args.subs) if work in here else _download_of(work, searched)
+        downloads[download].append(work)
     return [_command(args, lab, download, downloads[download]) for download in sorted(downloads)]
 
 
@@ -53,7 +55,8 @@ def _download_of(work: Work, searched: Path | None) -> str:
 
 
 def _command(args: argparse.Namespace, lab: LabId, download: str, works: list[Work]) -> str:
-    values = {it: getattr(args, it) for it in ("seed", "roster", "map", "overrides", "scheduler")}
+    repeated_options = "seed", "roster", "map", "overrides", "scheduler"
+    values = {option: getattr(args, option) for option in repeated_options}
     if any(work.basis.get(basis.OVERRIDE) and not work.override.commands for work in works):
         values["map"] = args.map or "ITS_MAP"
     words = ["grade", download, args.out, "--labs", cli.as_argument(lab), "--new-marks"]
