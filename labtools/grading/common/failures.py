@@ -64,7 +64,9 @@ class Failure:
 
     @classmethod
     def from_json(cls, fields: dict[str, Any]) -> "Failure":
-        return replace(cls(**fields), code=[Excerpt(**it) for it in fields["code"]])
+        failure = cls(**fields)
+        code = [Excerpt(**excerpt) for excerpt in fields["code"]]
+        return replace(failure, code=code)
 
 
 def gaps_due(seen: str, milestone: int) -> list[int]:
@@ -84,5 +86,5 @@ def in_short(seen: str, failure: Failure) -> str:
     if own or not output:
         return own
     title, *rest = output.split("\n")
-    lines = list(itertools.takewhile(lambda line: line[:1].isspace(), rest))[-_LAST_LINES:]
-    return failure.error or "\n".join([title, *lines])
+    indented = list(itertools.takewhile(lambda line: line[:1].isspace(), rest))
+    return failure.error or "\n".join([title, *indented[-_LAST_LINES:]])

@@ -11,8 +11,14 @@ from pathlib import Path, PurePath
 
 LIBRARIES = "node_modules"  # programs may need these files, but no student has written them
 IGNORED = {  # folders that have no files of a student
-    *(".git", ".idea", ".venv", "venv", "site-packages"),
-    *(LIBRARIES, "__pycache__", "__MACOSX"),
+    ".git",
+    ".idea",
+    ".venv",
+    "venv",
+    "site-packages",
+    LIBRARIES,
+    "__pycache__",
+    "__MACOSX",
 }
 LITTER = {"Thumbs.db", "desktop.ini", "__MACOSX"}  # what file managers leave
 _PLAIN = re.compile("plain(6[bc])?")
@@ -83,7 +89,8 @@ def digest(path: Path) -> str:
     hashed = hashlib.sha256()
     for file in work_files(path) if path.is_dir() else [path]:
         try:
-            hashed.update(ascii((file.relative_to(path).parts, file.stat().st_size)).encode())
+            name_and_size = file.relative_to(path).parts, file.stat().st_size
+            hashed.update(ascii(name_and_size).encode())
             with file.open("rb") as stream:
                 while block := stream.read(1 << 20):
                     hashed.update(block)
@@ -110,9 +117,8 @@ def decode_name(name: bytes) -> str:
     except UnicodeDecodeError:
         # Accented letters stand among ASCII letters; Cyrillic letters make whole words.
         mixed = re.search(rb"[A-Za-z][\x80-\xff]|[\x80-\xff][A-Za-z]", name)
-        return name.decode(
-            "cp850" if mixed and not re.search(rb"[\x80-\xff]{3}", name) else "cp866"
-        )
+        is_western = mixed and not re.search(rb"[\x80-\xff]{3}", name)
+        return name.decode("cp850" if is_western else "cp866")
 
 
 def readable(name: str) -> str:
@@ -123,11 +129,13 @@ def readable(name: str) -> str:
 def portable(name: str) -> str:
     """Return a file name that every system accepts, and that stays in its folder."""
     name = re.sub(r'[\x00-\x1f<>:"/\\|?*]|[. ]$', "_", name)
-    if len(data := name.encode("utf-8", "replace")) > MAX_NAME:
+    data = name.encode("utf-8", "replace")
+    if len(data) > MAX_NAME:
         # The beginning names the student and the end the program; the hash keeps two names apart.
         cut = data[: MAX_NAME - 50] + b"~%08x~" % zlib.crc32(data) + data[-40:]
         name = cut.decode("utf-8", "ignore")
-    return f"_{name}" if re.match(r"(?i)(con|prn|aux|nul|com\d|lpt\d)$", name) else name
+    is_reserved_on_windows = re.match(r"(?i)(con|prn|aux|nul|com\d|lpt\d)$", name)
+    return f"_{name}" if is_reserved_on_windows else name
 
 
 def sources(folder: Path) -> Iterator[Path]:

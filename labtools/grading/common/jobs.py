@@ -130,8 +130,12 @@ def _outcome(fields: dict[str, Any]) -> Outcome:
         "findings": Findings(**fields["findings"]),
         "failure": Failure.from_json(fields["failure"]),
         "trace": [Event(**event) for event in fields["trace"]],
-        "violations": {name: _outcome(each) for name, each in fields["violations"].items()},
+        "violations": _outcomes_by_check(fields["violations"]),
         "others": list(map(_outcome, fields["others"])),
-        "batch": {name: _outcome(each) for name, each in fields["batch"].items()},
+        "batch": _outcomes_by_check(fields["batch"]),
     }
     return Outcome(**fields | nested)
+
+
+def _outcomes_by_check(encoded: dict[str, dict[str, Any]]) -> dict[str, Outcome]:
+    return {check: _outcome(fields) for check, fields in encoded.items()}

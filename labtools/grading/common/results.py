@@ -99,7 +99,8 @@ class LabResult:
     def score(self) -> float:
         """The points of all checks, or the cap."""
         points = self.uncapped
-        if (cause := self.capped_by) and cause.test.cap is not None:
+        cause = self.capped_by
+        if cause and cause.test.cap is not None:
             points = min(points, self.most * cause.test.cap / 100)
         return _rounded(points)
 
@@ -111,15 +112,18 @@ class LabResult:
     @property
     def capped_by(self) -> Result | None:
         """The violation with the lowest cap; none for which the teacher has given points."""
-        unsafe = [r for r in self.results if r.status == "unsafe" and not r.score]
-        capping = [result for result in unsafe if result.test.cap is not None]
+        unsafe = [result for result in self.results if result.status == "unsafe"]
+        capping = [result for result in unsafe if not result.score and result.test.cap is not None]
         # Of two, the one without `tried` names its own steps, and the other is a late effect.
-        return min(capping, key=lambda it: (it.test.cap or 0, bool(it.tried)), default=None)
+        return min(
+            capping, key=lambda result: (result.test.cap or 0, bool(result.tried)), default=None
+        )
 
     @property
     def most(self) -> float:
         """The points that could be had in this run."""
-        return _rounded(sum(r.test.points for r in self.results if r.status != "teacher"))
+        points = sum(result.test.points for result in self.results if result.status != "teacher")
+        return _rounded(points)
 
     @property
     def judged(self) -> bool:
@@ -149,7 +153,10 @@ def from_json(data: dict[str, Any]) -> list[LabResult]:
 
 def _result(row: dict[str, Any]) -> Result:
     row = _with_events(row) | {"test": Test(**row["test"])}
-    row["failure"] = Failure.from_json(row["failure"]) if "failure" in row else _older_failure(row)
+    if "failure" in row:
+        row["failure"] = Failure.from_json(row["failure"])
+    else:
+        row["failure"] = _older_failure(row)
     return Result(**row)
 
 
@@ -157,14 +164,19 @@ def _older_failure(row: dict[str, Any]) -> Failure:
     """Take out of a row what formats up to 6 have stored beside its other fields."""
     own = {key: row.pop(key) for key in ("harm", "steps", "printed", "stacks") if key in row}
     row["seen"], busy, _ = row.get("seen", "").partition("\nThe machine was busy")
-    failure, lines = Failure(was_busy=bool(busy), **own), row.pop("lines", {})
-    for why, key in (("", "ran"), ("Earlier lines", "origins")) if lines else ():
-        for it in lines["functions"]:
-            span = range(it["first"], it["first"] + len(it["text"]))
-            ran = [line["number"] for line in lines[key] if line["file"] == it["file"]]
-            if numbers := [number for number in span if number in ran]:
-                function = it["file"], it["first"], it["text"]
-                failure.code.append(Excerpt(*function, why, lines=numbers, few=numbers))
+    failure = Failure(was_busy=bool(busy), **own)
+    lines = row.pop("lines", {})
+    if not lines:
+        return failure
+    for why, key in ("", "ran"), ("Earlier lines", "origins"):
+        for function in lines["functions"]:
+            file = function["file"]
+            first = function["first"]
+            text = function["text"]
+            ran = [line["number"] for line in lines[key] if line["file"] == file]
+            numbers = [number for number in range(first, first + len(text)) if number in ran]
+            if numbers:
+                failure.code.append(Excerpt(file, first, text, why, lines=numbers, few=numbers))
     return failure
 
 

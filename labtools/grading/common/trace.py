@@ -7,7 +7,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
 GRADER = "grader"  # the lane of the check itself
-FIRST, LAST = 500, 2500  # events that are kept of a long run
+FIRST = 500  # events that are kept from the beginning of a long run
+LAST = 2500  # and from its end
 MAX_TEXT = 300  # characters
 
 
@@ -39,7 +40,9 @@ class Trace:
     def clear(self) -> None:
         """Forget the events so far, and count the time from now."""
         with self._lock:
-            self._begun, self._first, self._count = time.perf_counter(), [], 0
+            self._begun = time.perf_counter()
+            self._first = []
+            self._count = 0
             self._last.clear()
 
     def message(self, sender: str, receiver: str, text: str, lost: bool = False) -> Event:
@@ -80,12 +83,17 @@ class Trace:
         """
         marked = {id(event): event for event in evidence}
         with self._lock:
-            first, last, count = list(self._first), list(self._last), self._count
+            first = list(self._first)
+            last = list(self._last)
+            count = self._count
         kept = set(map(id, first + last))
-        middle = sorted((e for key, e in marked.items() if key not in kept), key=lambda e: e.time)
+        middle = [event for event in marked.values() if id(event) not in kept]
+        middle.sort(key=lambda event: event.time)
+        left_out = count - len(kept) - len(middle)
         if count == len(kept):  # Nothing is left out, so that evidence is from before a `clear`.
-            first, middle = middle + first, []
-        elif (left_out := count - len(kept) - len(middle)) > 0:
+            first = middle + first
+            middle = []
+        elif left_out > 0:
             middle.insert(0, Event(first[-1].time, "gap", GRADER, f"{left_out} events left out"))
         if failure:
             last.append(Event(self._now(), "failure", failure[0], failure[1][:MAX_TEXT]))
@@ -106,4 +114,6 @@ def show_bytes(data: bytes) -> str:
     if isinstance(data, str):
         raise TypeError(f"a message is bytes, not text: write {data.encode()!r}")
     text = data[:80].decode("latin-1")
-    return repr(text)[1:-1] if data.isascii() and text.strip().isprintable() else data[:24].hex(" ")
+    if data.isascii() and text.strip().isprintable():
+        return repr(text)[1:-1]
+    return data[:24].hex(" ")
