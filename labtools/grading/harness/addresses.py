@@ -28,15 +28,18 @@ def _swap_in(message: Message, swap: _Swap) -> None:
         if isinstance(value, MutableMapping):
             for key in list(value):
                 _swap_at(value, key, swap)
-                if (new := _swapped(key, swap)) != key:
-                    _move(value, key, new)
+                new_key = _swapped(key, swap)
+                if new_key != key:
+                    _move(value, key, new_key)
         elif isinstance(value, MutableSequence):
             for index in range(len(value)):
                 _swap_at(value, index, swap)
         elif isinstance(value, Message):
             _swap_in(value, swap)
-        elif (new := _swapped(value, swap)) != value:
-            setattr(message, field.name, new)
+        else:
+            new_value = _swapped(value, swap)
+            if new_value != value:
+                setattr(message, field.name, new_value)
 
 
 def _swap_at(container: Any, place: object, swap: _Swap) -> None:

@@ -72,21 +72,27 @@ class Caller:
         self, address: str, scene: Stage | None = None, lane: str = "server", sender: str = GRADER
     ) -> None:
         # A shared connection could still be backing off from the time before the server listened.
-        own = ("grpc.use_local_subchannel_pool", 1)
-        self.channel = grpc.insecure_channel(address, options=[*CHANNEL_OPTIONS, own])
-        self.scene, self.lane, self.sender = scene, lane, sender
+        own_connection = ("grpc.use_local_subchannel_pool", 1)
+        self.channel = grpc.insecure_channel(address, options=[*CHANNEL_OPTIONS, own_connection])
+        self.scene = scene
+        self.lane = lane
+        self.sender = sender
         self._trace = scene.trace if scene else Trace()
 
     def call(self, method: MethodDescriptor, *values: object, timeout: float = 5.0) -> list[object]:
         """Make a unary call; return the reply's values. Raise grpc.RpcError if there is none."""
-        return unfold(self.send(method, fill(method.input_type, values), timeout))
+        request = fill(method.input_type, values)
+        reply = self.send(method, request, timeout)
+        return unfold(reply)
 
     def send(self, method: MethodDescriptor, request: Message, timeout: float = 5.0) -> Any:
         """Make a unary call with a message; return the reply's message."""
         call = self._begin(Call(method, requests=[request]))
         call.draw_request(self._trace)
         try:
-            return self._got(call, self._stub("unary_unary", method, timeout)(request))
+            stub = self._stub("unary_unary", method, timeout)
+            reply = stub(request)
+            return self._got(call, reply)
         except grpc.RpcError as error:
             self._failed(call, error)
             raise
@@ -97,20 +103,23 @@ class Caller:
         """Open a stream of requests, each a message or one value; return its replies."""
         call = self._begin(Call(method))
 
-        def sent(value: object) -> Message:
-            is_whole = isinstance(value, Message)
-            call.requests.append(value if is_whole else fill(method.input_type, [value]))  # type: ignore[arg-type]
+        def record_request(value: object) -> Message:
+            request = value if isinstance(value, Message) else fill(method.input_type, [value])
+            call.requests.append(request)
             call.draw_request(self._trace)
-            return call.requests[-1]
+            return request
 
-        replies = self._stub("stream_stream", method, timeout)(map(sent, requests))
+        stub = self._stub("stream_stream", method, timeout)
+        replies = stub(map(record_request, requests))
         return self._replies(call, replies)
 
     def close(self) -> None:
         self.channel.close()
 
     def _begin(self, call: Call) -> Call:
-        call.sender, call.receiver, call.delivered = self.sender, self.lane, call.began
+        call.sender = self.sender
+        call.receiver = self.lane
+        call.delivered = call.began
         return self.scene.history.add(call) if self.scene else call
 
     def _replies(self, call: Call, replies: Iterator[Message]) -> Iterator[Message]:
@@ -125,7 +134,8 @@ class Caller:
 
     def _got(self, call: Call, reply: Message) -> Message:
         call.replies.append(reply)
-        call.answered = call.returned = time.perf_counter()
+        call.answered = time.perf_counter()
+        call.returned = call.answered
         call.draw_reply(self._trace)
         return reply
 

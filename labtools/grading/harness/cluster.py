@@ -73,8 +73,12 @@ class Cluster:
         self._config_line = config_line
         self.lanes: list[str] = []  # by id
         self.ports: list[int] = []  # on which they listen, by id
-        self._scene, self._role, self._config = scene, role, config
-        self._protocol, self._kind, self._swaps_ports = protocol, _PROTOCOLS[protocol], swaps_ports
+        self._scene = scene
+        self._role = role
+        self._config = config
+        self._protocol = protocol
+        self._kind = _PROTOCOLS[protocol]
+        self._swaps_ports = swaps_ports
         self._start = start or Cluster._run
         self._programs: dict[int, Program] = {}
         self._folders: dict[int, Path] = {}
@@ -112,7 +116,7 @@ class Cluster:
     @replaceable
     def alive(self) -> list[int]:
         """A property: the ids of the programs that the check has started, and has not killed."""
-        return sorted(number for number, it in self._programs.items() if not it.stopped)
+        return sorted(number for number, program in self._programs.items() if not program.stopped)
 
     def kill_at(
         self,
@@ -129,7 +133,8 @@ class Cluster:
 
         def kill(message: Record) -> bool:
             lane = message.receiver if replies else message.sender
-            if is_due := lane in self.lanes and bool(when(message)):
+            is_due = lane in self.lanes and bool(when(message))
+            if is_due:
                 self[self.lanes.index(lane)].kill()
             return is_due
 
@@ -184,7 +189,8 @@ class Cluster:
     def relay(self, lane: str, number: int) -> Any:
         """Return the relay from a lane to a program. A client's lane gets a new one each time."""
         with self._lock:
-            if not (alias := self._aliases.get((lane, number))):
+            alias = self._aliases.get((lane, number))
+            if not alias:
                 return self._new_relay(self._scene.new_port(self._kind), lane, number)
             if alias not in self._relays:
                 self._relays[alias] = self._new_relay(alias, lane, number)
@@ -200,28 +206,34 @@ class Cluster:
             for old in range(new):
                 for sender, receiver in ((new, old), (old, new)):
                     alias = self._scene.new_port(self._kind)
-                    self._aliases[self.lanes[sender], receiver], self._ids[alias] = alias, receiver
+                    self._aliases[self.lanes[sender], receiver] = alias
+                    self._ids[alias] = receiver
             return new
 
     def _launch(self, number: int) -> Program:
         if number in self._programs:
             self._scene.tried.append(f"restart {self.lanes[number]}")
-        program = self._programs[number] = self._start(self, number)
+        program = self._start(self, number)
+        self._programs[number] = program
         program.port = self.ports[number]
         return program
 
     def _run(self, number: int) -> Program:
-        scene, ports = self._scene, self.ports_for(number)
+        scene = self._scene
+        ports = self.ports_for(number)
         if number not in self._folders:  # A program finds its files again after a restart.
             self._folders[number] = scene.copy_folder()
         folder = self._folders[number]
         if self._config:
             text = self.config_text(self._config_line, ports)
-            (folder / scene.scripts.get(self._role, "-")).with_name(self._config).write_text(text)
-            if (step := f"write {self._config} with the ports {self.ports}") not in scene.tried:
+            script = folder / scene.scripts.get(self._role, "-")
+            script.with_name(self._config).write_text(text)
+            step = f"write {self._config} with the ports {self.ports}"
+            if step not in scene.tried:
                 scene.note_step(step)
         values: dict[str, object] = {"ID": number, "PORT": ports[number]}
-        if "DATA" in commands.BLANK.findall(scene.command_lines.get(self._role, "")):
+        command_line = scene.command_lines.get(self._role, "")
+        if "DATA" in commands.BLANK.findall(command_line):
             values["DATA"] = self.data(number)
             scene.sandbox.environment["LABS_NO_SYNC"] = "1"  # See sandbox/startup.py.
         peers = ",".join(f"{HOST}:{port}" for port in ports)
@@ -233,14 +245,18 @@ class Cluster:
 
     def _port_for(self, lane: str, port: int) -> int:
         """Return the port by which a lane knows a program; any other number stays as it is."""
-        if (number := self._ids.get(port)) is None:
+        number = self._ids.get(port)
+        if number is None:
             return port
-        return (
-            self.relay(lane, number).port if (lane, number) in self._aliases else self.ports[number]
-        )
+        if (lane, number) not in self._aliases:
+            return self.ports[number]
+        relay_port: int = self.relay(lane, number).port
+        return relay_port
 
     def _new_relay(self, port: int, lane: str, number: int) -> Any:
-        scene, target, lanes = self._scene, self.ports[number], (lane, self.lanes[number])
+        scene = self._scene
+        target = self.ports[number]
+        lanes = (lane, self.lanes[number])
         if self._protocol == "tcp":
             recorder = Recorder(scene, target, port=port)
             recorder.lanes = lanes
@@ -254,7 +270,8 @@ class Cluster:
     def _udp_link(self, port: int, lane: str, number: int) -> UdpLink:
         if lane not in self.lanes:
             raise ValueError("a client reaches a UDP program through UdpPeer or UdpRelay")
-        sender, receiver = self.lanes.index(lane), self.lanes[number]
+        sender = self.lanes.index(lane)
+        receiver = self.lanes[number]
         link = UdpLink(self._scene, port, self.ports[number], lane, receiver)
         back_port = self._aliases[receiver, sender]
         back = UdpLink(self._scene, back_port, self.ports[sender], receiver, lane)

@@ -64,12 +64,21 @@ def _rightly(
         if operation.called == wrong.called:
             found.setdefault(state, writer)
         after = apply(operation, state)
-        return after if after is IMPOSSIBLE else (after, writer if after == state else operation)
+        if after is IMPOSSIBLE:
+            return IMPOSSIBLE
+        if after == state:
+            return after, writer
+        return after, operation
 
     can_be_ordered(operations, step)
-    states = [f"{it!r:.200}, left by: {by}" if by else "of the start" for it, by in found.items()]
-    told = "\nor from the state ".join(states[:3])
-    return told and f"\nThe right answer comes from the state {told}"
+    if not found:
+        return ""
+    states = [
+        f"{state!r:.200}, left by: {writer}" if writer else "of the start"
+        for state, writer in found.items()
+    ]
+    alternatives = "\nor from the state ".join(states[:3])
+    return f"\nThe right answer comes from the state {alternatives}"
 
 
 class ClusterClient:
@@ -91,8 +100,11 @@ class ClusterClient:
         lane: str = "client",
         timeout: float = 10.0,
     ) -> None:
-        self._scene, self._cluster = scene, cluster
-        self._accepts, self._lane, self._timeout = accepts, lane, timeout
+        self._scene = scene
+        self._cluster = cluster
+        self._accepts = accepts
+        self._lane = lane
+        self._timeout = timeout
 
     def call(self, name: str, ids: Sequence[int] = (), /, **fields: object) -> Any:
         """Send the same request to the nodes `ids` in turn; return the first accepted reply.
@@ -121,13 +133,15 @@ class ClusterClient:
         """
         if wrong := conflicting(self._cluster.operations, apply):
             seen = unexplained(wrong) + _rightly(self._cluster.operations, wrong[-1], apply)
-            steps, calls = self._scene.tried, [it.last_try for it in wrong if it.last_try]
+            steps = self._scene.tried
+            calls = [operation.last_try for operation in wrong if operation.last_try]
             raise Unsafe(expected, seen, wrong[-1].receiver, evidence=calls, steps=steps, harm=harm)
 
     def _perform(
         self, name: str, ids: Sequence[int], fields: dict[str, object], timeout: float
     ) -> Operation:
-        request = request_of(method_named(self._scene.services, name), (), fields)
+        method = method_named(self._scene.services, name)
+        request = request_of(method, (), fields)
         operation = Operation(name, request, sender=self._lane)
         operation.receiver = self._cluster.lanes[ids[0]]
         self._cluster.operations.append(operation)
@@ -160,7 +174,8 @@ class ClusterClient:
             caller.close()
         operation.answer = show(reply) or "an empty reply"
         if self._accepts(reply):
-            operation.returned, operation.reply = time.perf_counter(), reply
+            operation.returned = time.perf_counter()
+            operation.reply = reply
             calls = reversed(self._scene.history.of(Call))
             operation.last_try = next(call for call in calls if call.reply is reply)
 

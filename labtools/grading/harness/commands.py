@@ -24,7 +24,8 @@ def _without_python(words: list[str]) -> list[str]:
 
 def parse(text: str, only_python: bool = True) -> list[str]:
     """Return the words of an override; raise ValueError if the text is no such command line."""
-    words = _without_python(shlex.split(" ".join(text.split()).replace("\\", "/")))
+    line = " ".join(text.split()).replace("\\", "/")
+    words = _without_python(shlex.split(line))
     if not words or (only_python and not words[0].endswith(".py")):
         raise ValueError(f"expected a command such as `main.py --port {{port}}`, not {text!r}")
     for name in PLACEHOLDER.findall(text):
@@ -38,6 +39,12 @@ def arguments(words: Sequence[str], assigned: Sequence[object]) -> list[str]:
     given = [str(argument) for argument in assigned]
     addresses = [word for word in given if re.fullmatch(r".+:\d+", word)]
     addresses += [f"127.0.0.1:{word}" for word in given if word.isdigit()]
-    host, _, port = next(iter(addresses), "127.0.0.1:").rpartition(":")
-    values = {"host": host, "port": port} | {str(i): word for i, word in enumerate(given, 1)}
-    return [PLACEHOLDER.sub(lambda hit: values.get(hit[1]) or hit[0], word) for word in words]
+    address = addresses[0] if addresses else "127.0.0.1:"
+    host, _, port = address.rpartition(":")
+    values = {"host": host, "port": port}
+    values |= {str(position): word for position, word in enumerate(given, 1)}
+
+    def value_of(placeholder: re.Match[str]) -> str:
+        return values.get(placeholder[1]) or placeholder[0]
+
+    return [PLACEHOLDER.sub(value_of, word) for word in words]

@@ -23,7 +23,8 @@ class Delays:
     def restart(self, pids: Iterable[int] = ()) -> None:
         """Forget the delays so far, also those of these processes."""
         self._before = {pid: _waited(pid) for pid in pids}
-        self._begun = self._woke = time.monotonic()
+        self._begun = time.monotonic()
+        self._woke = self._begun
         self._latest = 0.0
 
     def forget_the_start(self, pids: Iterable[int]) -> None:
@@ -38,7 +39,8 @@ class Delays:
     def _tick(self) -> None:
         while not self._stopped:
             time.sleep(TICK)
-            self._latest, self._woke = self._lateness(), time.monotonic()
+            self._latest = self._lateness()
+            self._woke = time.monotonic()
 
     def _lateness(self) -> float:
         return max(self._latest, time.monotonic() - self._woke - TICK)
@@ -68,7 +70,8 @@ def _waited(pid: int) -> float:
     longest = 0
     with contextlib.suppress(OSError, IndexError):
         for path in Path(f"/proc/{pid}/task").glob("*/schedstat"):
-            longest = max(longest, int(path.read_text().split()[1]))
+            nanoseconds = int(path.read_text().split()[1])
+            longest = max(longest, nanoseconds)
     return longest / 1e9
 
 

@@ -30,9 +30,12 @@ class GrpcPeer:
         sender: str = "client",
         lane: str = "grader as server",
     ) -> None:
-        self.port, self.sender, self.lane = port, sender, lane
+        self.port = port
+        self.sender = sender
+        self.lane = lane
         self.calls: list[Call] = []
-        self._scene, self._answer = scene, answer
+        self._scene = scene
+        self._answer = answer
         handlers: dict[MethodDescriptor, grpc.RpcMethodHandler] = {
             method: grpc.unary_unary_rpc_method_handler(functools.partial(self._handle, method))
             for method in scene.services.methods
@@ -48,16 +51,20 @@ class GrpcPeer:
     ) -> bytes:
         request = decode(method.input_type, data)
         call = Call(method, requests=[request], sender=self.sender, receiver=self.lane)
-        call.delivered, call.deadline = call.began, call.began + context.time_remaining()
+        call.delivered = call.began
+        call.deadline = call.began + context.time_remaining()
         call.draw_request(self._scene.trace)
-        self.calls.append(self._scene.history.add(call))
+        self._scene.history.add(call)
+        self.calls.append(call)
         try:
-            if (reply := self._answer(call)) is None:
+            reply = self._answer(call)
+            if reply is None:
                 call.error = grpc.StatusCode.UNAVAILABLE.name
                 call.draw_reply(self._scene.trace, lost=True)
                 context.abort(grpc.StatusCode.UNAVAILABLE, "the grader does not answer this call")
             call.replies.append(reply)
-            call.answered = call.returned = time.perf_counter()
+            call.answered = time.perf_counter()
+            call.returned = call.answered
             call.draw_reply(self._scene.trace, lost=not context.is_active())
             return reply.SerializeToString()
         finally:

@@ -42,10 +42,10 @@ def serve(
     scene: Scene, port: int, handlers: dict[MethodDescriptor, grpc.RpcMethodHandler]
 ) -> grpc.Server:
     """Serve these methods on a port until the check ends. Unlike `GrpcPeer`, it allows streams."""
-    generic = [
-        grpc.method_handlers_generic_handler(method.containing_service.full_name, {method.name: it})
-        for method, it in handlers.items()
-    ]
+    generic = []
+    for method, handler in handlers.items():
+        service = method.containing_service.full_name
+        generic.append(grpc.method_handlers_generic_handler(service, {method.name: handler}))
     pool: Any = scene.executor or futures.ThreadPoolExecutor(WORKERS)
     options = [("grpc.so_reuseport", 0), ("grpc.http2.max_ping_strikes", 0), *NO_SIZE_LIMITS]
     server = grpc.server(pool, generic, options=options)
@@ -77,14 +77,18 @@ class Relay:
     """
 
     def __init__(self, scene: Scene, port: int, target: int, sender: str, receiver: str) -> None:
-        self.scene, self.port, self.target = scene, port, target
-        self.sender, self.receiver = sender, receiver
+        self.scene = scene
+        self.port = port
+        self.target = target
+        self.sender = sender
+        self.receiver = receiver
         self.calls: list[Call] = []
         self.loses_request: Callable[[Call], bool] = lambda call: False
         self.loses_reply: Callable[[Call], bool] = lambda call: False
         self._channel = grpc.insecure_channel(f"127.0.0.1:{target}", options=CHANNEL_OPTIONS)
         scene.callback(self._channel.close)
-        serve(scene, port, {method: self._handler(method) for method in scene.services.methods})
+        handlers = {method: self._handler(method) for method in scene.services.methods}
+        serve(scene, port, handlers)
 
     def translate(self, message: Message, lane: str) -> Message:
         """Return a message as it is to reach a lane, or the history if that is GRADER.
@@ -106,7 +110,8 @@ class Relay:
         return grpc.unary_unary_rpc_method_handler(functools.partial(self._unary, method))
 
     def _begin(self, call: Call) -> Call:
-        call.sender, call.receiver = self.sender, self.receiver
+        call.sender = self.sender
+        call.receiver = self.receiver
         if not call.is_copy:
             self.calls.append(call)
         return self.scene.history.add(call)
@@ -115,7 +120,8 @@ class Relay:
         call = Call(method)
         data = self._pass(method.input_type, data, call.requests, self.receiver)
         self._begin(call)
-        metadata, timeout = context.invocation_metadata(), _time_left(context)
+        metadata = context.invocation_metadata()
+        timeout = _time_left(context)
         try:
             fate = self.scene.network.fate(call)
             if self.loses_request(call) or fate.lost:
@@ -163,7 +169,8 @@ class Relay:
     def _repeat(self, first: Call, data: bytes, metadata: Any) -> None:
         copy = self._begin(Call(first.method, requests=first.requests, is_copy=True))
         with contextlib.suppress(grpc.RpcError, ValueError):  # ValueError: the check has ended
-            self._take_reply(copy, self._deliver(copy, data, metadata, _LATE_CALL))
+            onward = self._deliver(copy, data, metadata, _LATE_CALL)
+            self._take_reply(copy, onward)
             copy.draw_reply(self.scene.trace, lost=True)
         copy.done = True
 
@@ -185,12 +192,14 @@ class Relay:
         _cancel_with(context, onward)
         try:
             # The sender may wait for the headers, also for empty ones, before its first request.
-            if (headers := onward.initial_metadata()) or not onward.done():
+            headers = onward.initial_metadata()
+            if headers or not onward.done():
                 _send_headers(context, headers)
             for data in onward:
                 passed = self._pass(method.output_type, data, call.replies, self.sender)
                 self._disturb_stream(call, context, is_reply=True)
-                call.answered = call.returned = time.perf_counter()
+                call.answered = time.perf_counter()
+                call.returned = call.answered
                 call.draw_reply(self.scene.trace)
                 yield passed
             _set_trailers(context, onward)
@@ -206,7 +215,8 @@ class Relay:
         fate = self.scene.network.fate(call, is_reply)
         if fate.lost:
             ends = (call.receiver, call.sender) if is_reply else (call.sender, call.receiver)
-            call.events.append(self.scene.trace.message(*ends, call.method.name, lost=True))
+            event = self.scene.trace.message(*ends, call.method.name, lost=True)
+            call.events.append(event)
             call.done = True
             _cut(context)
         if not call.returned:
@@ -214,7 +224,8 @@ class Relay:
 
     def _fail(self, call: Call, onward: grpc.Call, context: grpc.ServicerContext) -> None:
         """End a call with the receiver's error. This raises."""
-        call.error, call.details = onward.code().name, onward.details() or ""
+        call.error = onward.code().name
+        call.details = onward.details() or ""
         call.draw_reply(self.scene.trace, lost=onward.code() in SILENCE or not context.is_active())
         _set_trailers(context, onward)
         context.abort(onward.code(), call.details)

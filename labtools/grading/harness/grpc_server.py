@@ -27,8 +27,11 @@ class GrpcServer:
     def __init__(
         self, scene: Stage, services: Services, program: Program, lane: str = GRADER
     ) -> None:
-        self.program, self.port = program, program.port
-        self._scene, self._services, self._lane = scene, services, lane
+        self.program = program
+        self.port = program.port
+        self._scene = scene
+        self._services = services
+        self._lane = lane
         self._caller = Caller(f"{HOST}:{program.port}", scene, program.lane, lane)
         scene.callback(self._caller.close)
 
@@ -61,13 +64,14 @@ class GrpcServer:
         """
         method = method_named(self._services, name)
         self._scene.note_step(f"{self._lane} calls {name}")
-        messages = [
-            request_of(method, (), each)
-            if isinstance(each, dict)
-            else request_of(method, [each], {})
-            for each in requests
-        ]
-        return self._replies(name, self._caller.stream(method, iter(messages), 2 * ANSWER_TIME))
+        messages = []
+        for request in requests:
+            if isinstance(request, dict):
+                messages.append(request_of(method, (), request))
+            else:
+                messages.append(request_of(method, [request], {}))
+        replies = self._caller.stream(method, iter(messages), 2 * ANSWER_TIME)
+        return self._replies(name, replies)
 
     def _replies(self, name: str, replies: Iterator[Message]) -> Iterator[Message]:
         try:

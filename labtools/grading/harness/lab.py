@@ -72,7 +72,9 @@ class Variation:
     ) -> None:
         if checks is not None and not isinstance(checks, Mapping):
             raise ValueError(f'checks has points by name, as in {{"a_check": 5}}, not {checks!r}')
-        self.lab, self.checks, self.settings = str(lab), checks, settings
+        self.lab = str(lab)
+        self.checks = checks
+        self.settings = settings
         self.task_edition = parse_edition(str(task_edition)) if task_edition else ""
 
 
@@ -222,7 +224,7 @@ def check(
             points=points,
             requirement=requirement,
             milestone=milestone,
-            excused_by=tuple(each if isinstance(each, str) else each.__name__ for each in causes),
+            excused_by=tuple(map(_name_of, causes)),
             invariants=tuple(invariants),
             outcome=outcome,
             batch=batch,
@@ -231,6 +233,11 @@ def check(
         return function
 
     return declare
+
+
+def _name_of(cause: _Steps | str) -> str:
+    """Return the name of a check, which is given as a function or by its name."""
+    return cause if isinstance(cause, str) else cause.__name__
 
 
 def scenario_of(owner: _Steps, milestone: int = 0) -> Callable[[_Function], _Function]:

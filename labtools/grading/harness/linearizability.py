@@ -25,16 +25,19 @@ def can_be_ordered(history: Iterable[Any], apply: Callable[[Any, Any], object]) 
             IMPOSSIBLE if the operation's result does not fit the state. The first state is None.
     """
     operations = sorted(history, key=lambda operation: operation.called)
-    certain = sum(1 << i for i, each in enumerate(operations) if each.returned < FOREVER)
-    start: tuple[int, object] = ((1 << len(operations)) - 1, None)
-    seen, todo = {start}, [start]
+    # A set of operations is an int, in which bit i stands for operations[i].
+    everything = (1 << len(operations)) - 1
+    answered = sum(1 << i for i, operation in enumerate(operations) if operation.returned < FOREVER)
+    start: tuple[int, object] = (everything, None)
+    seen = {start}
+    todo = [start]
     while todo:
         left, state = todo.pop()
-        if not left & certain:
+        if not left & answered:
             return True
         for i in _may_be_next(operations, left):
             after = apply(operations[i], state)
-            following = (left ^ 1 << i, after)
+            following = (left ^ (1 << i), after)
             if after is not IMPOSSIBLE and following not in seen:
                 seen.add(following)
                 todo.append(following)
@@ -59,12 +62,13 @@ def conflicting(history: Iterable[Any], apply: Callable[[Any, Any], object]) -> 
 
 def _may_be_next(history: list[Any], left: int) -> list[int]:
     """Return the operations left that were called before any operation left had returned."""
-    found, first_return = [], FOREVER
+    found = []
+    first_return = FOREVER
     while left:
-        i = (left & -left).bit_length() - 1
+        i = (left & -left).bit_length() - 1  # the lowest bit that is set
         if history[i].called > first_return:
             break
         first_return = min(first_return, history[i].returned)
         found.append(i)
-        left &= left - 1
+        left &= left - 1  # clears that bit
     return found

@@ -12,7 +12,9 @@ from typing import Any
 from labtools.grading.harness.history import Record
 
 _Match = Callable[[Any], object]  # of a Call or a Datagram
-_REQUESTS, _REPLIES, _BOTH = (False,), (True,), (False, True)
+_REQUESTS = (False,)
+_REPLIES = (True,)
+_BOTH = (False, True)
 
 
 @dataclass
@@ -42,7 +44,8 @@ class Fault:
     def __init__(self, what: str, tell: Callable[[str], None]) -> None:
         self.caught: list[Any] = []
         self.lifted = threading.Event()
-        self._what, self._tell = what, tell
+        self._what = what
+        self._tell = tell
 
     def lift(self) -> None:
         """End the fault, and release the messages that it holds."""
@@ -142,7 +145,7 @@ class Network:
     def delay(self, seconds: float, when: _Match = lambda message: True) -> Fault:
         """Delay the requests for which `when` holds, and their replies, each by so many seconds."""
 
-        def later(fault: Fault, fate: Fate, chance: random.Random) -> None:
+        def later(fault: Fault, fate: Fate, rng: random.Random) -> None:
             fate.delay += seconds
 
         return self._add(f"messages take {seconds * 1000:g} ms", when, _BOTH, math.inf, later)

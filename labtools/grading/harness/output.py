@@ -47,14 +47,17 @@ class Output:
         on_end: Callable[[], None],
         on_text: Callable[[str], None] = lambda line: None,
     ) -> None:
-        self.text = self.errors = ""
+        self.text = ""
+        self.errors = ""
         self.traceback: list[str] = []  # the lines of the last one
         self._tracebacks: list[Traceback] = []
         self._line_before = ""  # the last line of stderr outside a traceback that is not blank
         self.broke_at = 0.0  # by time.monotonic: when a thread has died, or a gap was reached
         self.cursor = 0  # expect() searches from here
         self.changed = threading.Condition()
-        self._on_line, self._on_end, self._on_text = on_line, on_end, on_text
+        self._on_line = on_line
+        self._on_end = on_end
+        self._on_text = on_text
         self._last: deque[str] = deque(maxlen=LAST_LINES)
         self._error = ""  # the last line of stderr that names one
         self._unfinished = {stdout: "", stderr: ""}  # the last line of each open stream
@@ -82,7 +85,8 @@ class Output:
     def renew(self, room: int) -> bool:
         """Forget the text, and take about so many more bytes; tell whether any were dropped."""
         with self.changed:
-            self.text = self.errors = ""
+            self.text = ""
+            self.errors = ""
             del self._tracebacks[:-1]
             self._room = dict.fromkeys(self._room, room)
             has_dropped, self._has_dropped = self._has_dropped, False
@@ -96,15 +100,19 @@ class Output:
     def last_lines(self) -> list[str]:
         """Return the last lines of both streams that are not blank, and the last error."""
         with self.changed:
-            cut_off = [self._error, "..."] if self._error and self._error not in self._last else []
-            return [*cut_off, *self._last, *filter(str.strip, self._unfinished.values())]
+            lines = list(self._last)
+            if self._error and self._error not in lines:
+                lines = [self._error, "...", *lines]
+            lines += filter(str.strip, self._unfinished.values())
+            return lines
 
     def expect(self, pattern: str, timeout: float) -> re.Match[str] | None:
         """Return the next match in the text, or None if it does not come."""
         regex = re.compile(pattern, re.MULTILINE)
         deadline = time.monotonic() + timeout
         while True:
-            closed, text = self.closed, self.text
+            closed = self.closed
+            text = self.text
             if match := regex.search(text, self.cursor):
                 self.cursor = match.end()
                 return match
@@ -154,15 +162,17 @@ class Output:
             self.text += piece
         *lines, rest = (self._unfinished[pipe] + piece).split("\n")
         if len(rest) > MAX_LINE:
-            lines, rest = [*lines, rest], ""
+            lines.append(rest)
+            rest = ""
         self._unfinished[pipe] = rest
         self._take(lines, is_stderr)
 
     def _take(self, lines: list[str], is_stderr: bool) -> None:
-        own = [line for line in lines if not is_stderr or self._is_answer(line)]
+        answers = lines
         if is_stderr:
-            self.text += "".join(f"{line}\n" for line in own)
-        for line in filter(str.strip, own):
+            answers = [line for line in lines if self._is_answer(line)]
+            self.text += "".join(f"{line}\n" for line in answers)
+        for line in filter(str.strip, answers):
             self._on_text(line)
         for line in filter(str.strip, lines):
             self._last.append(line)

@@ -65,27 +65,32 @@ def wait(  # type: ignore[misc]  # The overloads pass the limits on by name.
         every: the seconds between two polls (default: 0.5 ms at first, later 20 ms).
     """
     tested.add()
-    begun = looked = time.monotonic()
+    begun = time.monotonic()
     if timeout is not None:
-        idle, busy = math.inf, max(timeout, 1e-9)
+        idle = math.inf
+        busy = max(timeout, 1e-9)
     busy = busy or min(BUSY_TIME, 5 * idle)
     # Other waits may be meant to run out, so a debugger does not prolong them.
-    is_due = programs and (expected or IDLE_TIME <= idle < math.inf)
-    scene = programs[0].scene if is_due and programs[0].scene.is_attached else None
-    deadline, used = math.inf, None
+    must_succeed = programs and (expected or IDLE_TIME <= idle < math.inf)
+    attached_scene = programs[0].scene if must_succeed and programs[0].scene.is_attached else None
+    deadline = math.inf
+    measured_at = begun
+    used = None  # the programs' processor time at that moment
     while not (value := fact()):
         now = time.monotonic()
         is_late = now > begun + busy or idle <= 0
-        if now > deadline or (is_late and not (scene and scene._waits_on())):
+        if now > deadline or (is_late and not (attached_scene and attached_scene._waits_on())):
             if expected:
                 raise failure(expected, "", *programs)
             return None
         deadline = min(deadline, now + _time_left(programs, needs_all=timeout is None))
         if programs and all(program.has_broken(begun) for program in programs):
             idle = min(idle, 2 * WINDOW)  # The exception is the answer, unless it still computes.
-        if SEES_WORK and idle < math.inf and now > looked + WINDOW:
-            before, used, looked = used, processor_time(programs), now
-            if before is None or used - before < WORK:
+        if SEES_WORK and idle < math.inf and now > measured_at + WINDOW:
+            used_before = used
+            used = processor_time(programs)
+            measured_at = now
+            if used_before is None or used - used_before < WORK:
                 idle -= WINDOW
         time.sleep(every or min(0.0005 + (now - begun) / 10, 0.02))
     return value
@@ -103,8 +108,10 @@ def wait_for(
 
 
 def _time_left(programs: tuple[Program, ...], needs_all: bool) -> float:
+    """Return the seconds that a wait may still take, given which programs have ended."""
     if needs_all:
-        return math.inf if all(program.running for program in programs) else LAST_TIME
+        are_all_running = all(program.running for program in programs)
+        return math.inf if are_all_running else LAST_TIME
     is_over = programs and not any(program.running or program.stopped for program in programs)
     return GRACE_TIME if is_over else math.inf
 
@@ -114,7 +121,8 @@ def failure(expected: str, seen: str, *programs: Program) -> Failed:
     lines = [seen, *(program.tail() for program in programs)]
     certain = any(map(is_unfinished, programs)) or any(map(ends_as_in_the_gate, programs))
     lane = programs[0].lane if programs else ""
-    return Failed(expected, "\n".join(filter(None, lines)) or "it did not", lane, certain)
+    text = "\n".join(filter(None, lines))
+    return Failed(expected, text or "it did not", lane, certain)
 
 
 def ends_as_in_the_gate(program: Program) -> bool:

@@ -71,12 +71,17 @@ class Program:
         self, scene: Stage, role: str, title: str, lane: str, process: subprocess.Popen[bytes]
     ) -> None:
         assert process.stdin and process.stdout and process.stderr
-        self.scene, self.role, self.title, self.lane = scene, role, title, lane
-        self.process, self.pid = process, process.pid
+        self.scene = scene
+        self.role = role
+        self.title = title
+        self.lane = lane
+        self.process = process
+        self.pid = process.pid
         self.port = 0
         self.stopped = False  # by the check
         self.interrupted = False
-        self._stdin, self._started = process.stdin, time.perf_counter()
+        self._stdin = process.stdin
+        self._started = time.perf_counter()
         self._takes_input = True
         self._typist = ThreadPoolExecutor(1)  # a write blocks if the program does not read
         self._typing: Future[None] | None = None
@@ -154,7 +159,8 @@ class Program:
         """Tell whether it has handled all that was typed and waits for more; only Linux tells."""
         if self._typing and not self._typing.done():
             return False
-        if is_reading := self._system_call().startswith(READS_STDIN):
+        is_reading = self._system_call().startswith(READS_STDIN)
+        if is_reading:
             self.out_stream.catch_up()
         return is_reading
 
@@ -187,7 +193,8 @@ class Program:
     def _write(self, data: bytes) -> None:
         with contextlib.suppress(OSError):
             while data:
-                data = data[self._stdin.write(data) :]
+                written = self._stdin.write(data)
+                data = data[written:]
 
     def close_stdin(self) -> None:
         """End its input, as Ctrl-D does."""
@@ -210,7 +217,8 @@ class Program:
     ) -> re.Match[str]:
         """Wait for the next match in its output and return it, or fail the check."""
         tested.add()
-        deadline = (begun := time.monotonic()) + self.scene.allow(timeout)
+        begun = time.monotonic()
+        deadline = begun + self.scene.allow(timeout)
         peers = [other for other in self.scene.programs if other.role != "client"]
         peers = [peer for peer in peers if peer.running] or peers
         while not (match := self.out_stream.expect(pattern, min(0.3, timeout))):
@@ -230,10 +238,12 @@ class Program:
         begin = len(self.out)
         deadline = time.monotonic() + self.scene.allow(timeout)
         self.type(line)
-        changed, size = time.monotonic(), begin
+        changed = time.monotonic()
+        size = begin
         while time.monotonic() < deadline and not self.out_stream.closed:
             if self.out_stream.grows(size, 0.01):
-                changed, size = time.monotonic(), len(self.out)
+                changed = time.monotonic()
+                size = len(self.out)
             is_quiet = time.monotonic() - changed > QUIET_TIME and self.out[begin:].strip(" >\n")
             if is_quiet or self.awaits_input():
                 break
@@ -243,7 +253,10 @@ class Program:
         """Tell whether it ends within so many seconds; if so, all its output has been read."""
         tested.add()
         deadline = time.monotonic() + timeout
-        while self.running and (left := deadline - time.monotonic()) > 0:
+        while self.running:
+            left = deadline - time.monotonic()
+            if left <= 0:
+                break
             self._ended.wait(min(left, 0.1))
         if self.running:
             return False

@@ -22,8 +22,9 @@ class RowCount(Counter[str]):
     def with_verdict(self, status: str) -> dict[str, int]:
         """Return the counts. Without a table, or if it fails outside one, it is a row itself."""
         key = "failed" if status in LOST else status
-        own = ["all", key] if not self or (key == "failed" and not self[key]) else []
-        return dict(self + Counter(own))
+        is_a_row = not self or (key == "failed" and not self[key])
+        own_row = Counter(["all", key] if is_a_row else [])
+        return dict(self + own_row)
 
 
 @contextlib.contextmanager
@@ -43,7 +44,8 @@ def setting_up(*checks: Callable[..., object] | str) -> Iterator[None]:
         if cause._labtools_notes.set_up_by is not None:
             raise
         # The checks of a batch can share one failure, so this one is a copy.
-        failed = (Spoiled if isinstance(cause, Spoiled) else Failed)(cause.expected, cause.seen)
+        kind = Spoiled if isinstance(cause, Spoiled) else Failed
+        failed = kind(cause.expected, cause.seen)
         vars(failed).update(vars(cause), harm="")
         failed.expected = f"to set this check up, {cause.expected}"
         failed.certain |= isinstance(cause, Unsafe)
@@ -75,9 +77,9 @@ def relying_on(scene: Scene, *checks: Callable[..., object] | str) -> Iterator[N
 
 
 def _names(checks: Sequence[Callable[..., object] | str], taker: str) -> list[str]:
-    if not all(isinstance(it, str) or hasattr(it, "declared") for it in checks):
+    if not all(isinstance(check, str) or hasattr(check, "declared") for check in checks):
         raise TypeError(f"{taker} takes functions with @check(...), or their names")
-    return [it if isinstance(it, str) else it.__name__ for it in checks]
+    return [check if isinstance(check, str) else check.__name__ for check in checks]
 
 
 def each_row(
@@ -93,7 +95,9 @@ def each_row(
         most_failures: skip the remaining rows after so many failures, if each takes a long wait.
             Failures of `expect` and inside `relying_on` do not count, so they hide no worse one.
     """
-    table, count, before = list(rows), scene.known(RowCount), list(scene.tried)
+    table = list(rows)
+    count = scene.known(RowCount)
+    before = list(scene.tried)
     count["all"] += len(table)
     failures: list[Failed] = []
     for row in table:
@@ -104,7 +108,7 @@ def each_row(
         except LeftOut:
             count["all"] -= 1
         except Unobservable:
-            if not any(_is_own(each) or isinstance(each, Unsafe) for each in failures):
+            if not any(_is_own(failure) or isinstance(failure, Unsafe) for failure in failures):
                 raise
             break
         except Failed as failed:
@@ -113,9 +117,7 @@ def each_row(
             count["failed"] += 1
             failures.append(_with_its_report(scene, failed))
             failures += failed._labtools_notes.others  # Tables may nest.
-            own = [each for each in failures if _is_own(each)]
-            is_slow = 0 < most_failures <= sum(it.may_be_late for it in own)
-            if is_slow or any(isinstance(it, Unsafe) for it in own) or scene.is_attached:
+            if _ends_the_table(failures, most_failures) or scene.is_attached:
                 break
         scene.tried[:] = before
         scene.steps.end_last()
@@ -124,6 +126,15 @@ def each_row(
         notes = gravest._labtools_notes
         notes.others = others if notes.set_up_by else []
         raise gravest
+
+
+def _ends_the_table(failures: list[Failed], most_failures: int) -> bool:
+    """Tell whether the failures outside `relying_on` include an Unsafe, or too many slow ones."""
+    own = [failure for failure in failures if _is_own(failure)]
+    slow_count = sum(failure.may_be_late for failure in own)
+    if 0 < most_failures <= slow_count:
+        return True
+    return any(isinstance(failure, Unsafe) for failure in own)
 
 
 def _is_own(failed: Failed) -> bool:
@@ -145,7 +156,8 @@ def steps_of(scene: Scene, failed: Failed) -> tuple[list[str], dict[int, Span]]:
     steps = failed.steps or failed._labtools_notes.tried or list(scene.tried)
     # A teacher's subclass may be older than `spans`, and mean something else by it.
     given = failed.spans.items() if isinstance(failed.spans, dict) else ()
-    return steps, {k: it for k, it in given if isinstance(it, Span)} or scene.steps.spans(steps)
+    spans = {number: span for number, span in given if isinstance(span, Span)}
+    return steps, spans or scene.steps.spans(steps)
 
 
 def trace_of(scene: Scene, failed: Failed) -> list[Event]:

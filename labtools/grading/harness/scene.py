@@ -33,7 +33,8 @@ from labtools.grading.sandbox.plain import Sandbox, copy_work
 EPHEMERAL = 32768  # from this port on, a UDP socket is taken for a client's
 START_TIME = 10.0  # s for a program to listen, on a busy machine
 PROMPT_TIME = 2.0  # s for a client to show a prompt or a greeting; some show none
-_RECENT, _MOST_ALIKE = 30, 3  # steps of a report, and how many of those may be the same
+_RECENT = 30  # the last steps of a report, among which repeats are counted
+_MOST_ALIKE = 3  # of those steps may be the same
 _READ_TIME = 0.02  # s that a step waits at most until the lines of the step before are read
 _FLOOD = 50_000  # characters of output, after which no step waits for that program
 _T = TypeVar("_T")
@@ -113,11 +114,14 @@ class Scene(contextlib.ExitStack):
         self.trace = Trace()
         self.history = History()
         self.network = Network(f"{job.seed} {job.test}", self._tell_fault)
-        self._job, self._starting, self._most_servers = job, threading.Lock(), 0
+        self._job = job
+        self._starting = threading.Lock()
+        self._most_servers = 0
         self.command_lines = command_lines or {}
         self._launchers = launchers or {}  # by role, the words that start it; else Python does
         self._ports: dict[int, int] = {}
-        self._last_port, self._copies = 0, itertools.count(1)
+        self._last_port = 0
+        self._copies = itertools.count(1)
         self._shared: dict[Callable[[Scene], Any], Any] = {}
         # Only the gate's judge has written this, never a program under test.
         stored = base64.b64decode(job.findings.known)
@@ -155,7 +159,8 @@ class Scene(contextlib.ExitStack):
     def note_step(self, step: str, each_time: bool = False) -> None:
         """Add a step to the report. A repeat of the last step is added only with `each_time`."""
         if self.tried[-_RECENT:].count(step) >= _MOST_ALIKE:  # The check polls.
-            step, each_time = "and so on", False
+            step = "and so on"
+            each_time = False
         if each_time or not self.tried or self.tried[-1] != step:
             self.tried.append(step)
 
@@ -165,7 +170,10 @@ class Scene(contextlib.ExitStack):
     def _catch_up(self) -> None:
         """Read what is printed so far, since a reply can overtake the lines of its handler."""
         deadline = time.monotonic() + _READ_TIME
-        for output in (program.out_stream for program in self.programs if not program.stopped):
+        for program in self.programs:
+            if program.stopped:
+                continue
+            output = program.out_stream
             if len(output.text) + len(output.errors) < _FLOOD:
                 output.catch_up(deadline - time.monotonic())
 
@@ -303,7 +311,8 @@ class Scene(contextlib.ExitStack):
     ) -> Program:
         """Start a program like `run`, but with these arguments in place of the lab's."""
         cwd, launcher, words = self._command(role, args, folder or self.folder)
-        command, lane = " ".join([*launcher, *words]), lane or self._lane(role)
+        command = " ".join([*launcher, *words])
+        lane = lane or self._lane(role)
         self.trace.add("start", lane, command)
         is_script = launcher[0].endswith(".py") or role not in self._launchers
         with tested.uncounted():
@@ -317,8 +326,9 @@ class Scene(contextlib.ExitStack):
         name = launcher[-1]
         title = name if Path(name).stem.lower() == role else f"the {role} ({name})"
         self.programs.append(Program(self, role, title, lane, process))
-        servers = [it for it in self.programs if it.role != "client"]
-        lanes, roles = {it.lane for it in servers if not it.stopped}, {it.role for it in servers}
+        servers = [program for program in self.programs if program.role != "client"]
+        lanes = {server.lane for server in servers if not server.stopped}
+        roles = {server.role for server in servers}
         self._most_servers = max(self._most_servers, len(lanes), len(roles))
         return self.programs[-1]
 
@@ -327,7 +337,8 @@ class Scene(contextlib.ExitStack):
     ) -> tuple[Path, list[str], list[str]]:
         """Return where a program runs, the words that start it, and its arguments."""
         words = list(map(str, args))
-        if is_overridden := role in self._job.arguments:
+        is_overridden = role in self._job.arguments
+        if is_overridden:
             words = commands.arguments(self._job.arguments[role], args)
         if role in self._launchers:  # Here an override is the whole command line.
             if is_overridden:
@@ -335,7 +346,9 @@ class Scene(contextlib.ExitStack):
             return folder, self._launchers[role], words
         if role not in self.scripts:
             name = self.command_lines.get(role, "").partition(" ")[0]
-            expected = f"a program for the {role}" + (name and f": {name}")
+            expected = f"a program for the {role}"
+            if name:
+                expected += f": {name}"
             failed = Failed(expected, "there is none in the folder", certain=True)
             # No code of the other programs bears on it.
             failed._labtools_notes.examined = Failure()
@@ -356,7 +369,8 @@ class Scene(contextlib.ExitStack):
         """
         if role not in self.command_lines:
             raise ValueError(f"the lab has no program {role!r}: {', '.join(self.command_lines)}")
-        line, values = self.command_lines[role], {"HOST": HOST, **values}
+        line = self.command_lines[role]
+        values = {"HOST": HOST, **values}
 
         def filled(name: re.Match[str]) -> str:
             if name[0] not in values:
@@ -383,7 +397,8 @@ class Scene(contextlib.ExitStack):
         self, role: str, lane: str, values: dict[str, Any], kind: socket.SocketKind
     ) -> Program:
         is_fixed = self._job.ports and "PORT" not in self.command_lines.get(role, "")
-        values = {"PORT": self._job.ports[0] if is_fixed else self.new_port(kind), **values}
+        default_port = self._job.ports[0] if is_fixed else self.new_port(kind)
+        values = {"PORT": default_port, **values}
         program = self.run(role, lane=lane, **values)
         program.port = int(values["PORT"])
         expected = f"{program.title} listens on port {program.port}"
@@ -410,8 +425,8 @@ class Scene(contextlib.ExitStack):
     def _lane(self, name: str) -> str:
         """Return a name that no program has in the diagram: "client", then "client 2"."""
         taken = {program.lane for program in self.programs}
-        names = [name, *(f"{name} {k + 2}" for k in range(len(taken)))]
-        return next(name for name in names if name not in taken)
+        numbered = [f"{name} {number}" for number in range(2, len(taken) + 2)]
+        return next(lane for lane in [name, *numbered] if lane not in taken)
 
     # Waiting
 
@@ -442,13 +457,17 @@ class Scene(contextlib.ExitStack):
         kind: socket.SocketKind = socket.SOCK_STREAM,
     ) -> set[int]:
         """Wait until a program listens on this port. If it chooses others, return those."""
-        looks, is_tcp = itertools.count(1), kind == socket.SOCK_STREAM
+        polls = itertools.count(1)
+        is_tcp = kind == socket.SOCK_STREAM
 
         def listening() -> set[int]:
-            if ports.count(port, kind, ports.TCP_LISTEN if is_tcp else ports.UDP_BOUND):
+            state = ports.TCP_LISTEN if is_tcp else ports.UDP_BOUND
+            if ports.count(port, kind, state):
                 return {port}
             # This look costs far more, and a UDP socket on another port may be a client's.
-            return program.ports() if is_tcp and not next(looks) % 25 else set()
+            if is_tcp and next(polls) % 25 == 0:
+                return program.ports()
+            return set()
 
         return wait(
             listening, program, timeout=START_TIME, every=0.02, expected=expected or "a port"

@@ -32,7 +32,8 @@ class Span:
 
 def step_at(time: float, spans: dict[int, Span]) -> int:
     """Return the number of the step at a time; 0 if the spans lack that step."""
-    return max((number for number, it in spans.items() if it.began <= time < it.ended), default=0)
+    numbers = (number for number, span in spans.items() if span.began <= time < span.ended)
+    return max(numbers, default=0)
 
 
 class Steps(list[str]):
@@ -44,7 +45,8 @@ class Steps(list[str]):
     """
 
     def __init__(self, announce: Callable[[str], None], catch_up: Callable[[], None]) -> None:
-        self._announce, self._catch_up = announce, catch_up
+        self._announce = announce
+        self._catch_up = catch_up
         self._unlisted: Span | None = None
         self._ended: Span | None = None
         self._spans: dict[int, Span] = {}
@@ -60,9 +62,11 @@ class Steps(list[str]):
         self._catch_up()
         with self._lock:
             place = len(self)
-            if (before := self._spans.get(place - 1)) and before is not self._ended:
-                before.ended = time.perf_counter()
-            span = self._spans[place] = Span()
+            previous = self._spans.get(place - 1)
+            if previous and previous is not self._ended:
+                previous.ended = time.perf_counter()
+            span = Span()
+            self._spans[place] = span
             super().append(step)
 
         def reword(words: str) -> None:
@@ -74,12 +78,14 @@ class Steps(list[str]):
     @contextlib.contextmanager
     def unlisted(self) -> Iterator[Span]:
         """Yield the span of a step that gets its words only if it is shown, as in a walk."""
-        span = self._unlisted = Span()
+        span = Span()
+        self._unlisted = span
         try:
             yield span
         finally:
             self._catch_up()
-            span.ended, self._unlisted = time.perf_counter(), None
+            span.ended = time.perf_counter()
+            self._unlisted = None
 
     def hear(self, lane: str, line: str) -> None:
         """Add a printed line to the latest step."""
@@ -90,7 +96,8 @@ class Steps(list[str]):
     def end_last(self) -> None:
         """Let the time of the steps that were just removed not count for the one before them."""
         if span := self._spans.get(len(self) - 1):
-            self._ended, span.ended = span, min(span.ended, time.perf_counter())
+            self._ended = span
+            span.ended = min(span.ended, time.perf_counter())
 
     def duration(self) -> float:
         """Return the seconds since the latest step began."""
@@ -103,5 +110,10 @@ class Steps(list[str]):
     def spans(self, shown: list[str]) -> dict[int, Span]:
         """Return the spans of a failure's steps by their numbers, for those that this list has."""
         blocks = SequenceMatcher(None, shown, list(self)).get_matching_blocks()
-        pairs = ((there + k, here + k) for there, here, size in blocks for k in range(size))
-        return {there + 1: self._spans[here] for there, here in pairs if here in self._spans}
+        spans = {}
+        for shown_start, own_start, size in blocks:
+            for offset in range(size):
+                place = own_start + offset
+                if place in self._spans:
+                    spans[shown_start + offset + 1] = self._spans[place]
+        return spans

@@ -10,7 +10,8 @@ class replaceable(Generic[_T]):
     """A property that gives way to an attribute of the same name, since it has no `__set__`."""
 
     def __init__(self, fget: Callable[[Any], _T]) -> None:
-        self.fget, self.__doc__ = fget, fget.__doc__
+        self.fget = fget
+        self.__doc__ = fget.__doc__
 
     def __get__(self, instance: object, owner: type | None = None) -> _T:
         return cast(_T, self) if instance is None else self.fget(instance)

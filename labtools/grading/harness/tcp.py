@@ -15,8 +15,11 @@ class TcpPeer:
     """A fake TCP client. It connects to the `port` of a program, and exchanges bytes with it."""
 
     def __init__(self, scene: Stage, program: Program, lane: str = GRADER) -> None:
-        self.program, self.lane = program, lane
-        self._scene, self._unread, self._has_ended = scene, b"", False
+        self.program = program
+        self.lane = lane
+        self._scene = scene
+        self._unread = b""
+        self._has_ended = False
         self._step("connects", "connect")
         try:
             connection = socket.create_connection((HOST, program.port), ANSWER_TIME)
@@ -38,13 +41,21 @@ class TcpPeer:
                 return end if len(self._unread) >= end else 0
             return self._unread.find(end) + len(end) if end in self._unread else 0
 
+        def is_complete_or_closed() -> bool:
+            if length():
+                return True
+            has_ended = self._read()
+            return has_ended or bool(length())
+
         limit = {"idle": ANSWER_TIME} if self._scene.is_attached else {"timeout": timeout}
-        wait(lambda: length() or self._read() or length(), self.program, **limit)
-        if not (size := length()):
+        wait(is_complete_or_closed, self.program, **limit)
+        size = length()
+        if not size:
             wanted = f"{end} bytes" if isinstance(end, int) else f"a reply that ends in {end!r}"
             then = "the end of the connection" if self._has_ended else f"nothing for {timeout:g} s"
             raise failure(wanted, f"{self._unread[:200]!r}, then {then}", self.program)
-        data, self._unread = self._unread[:size], self._unread[size:]
+        data = self._unread[:size]
+        self._unread = self._unread[size:]
         return data
 
     def ask(self, data: bytes, end: bytes | int = b"\n", timeout: float = ANSWER_TIME) -> bytes:
@@ -64,10 +75,12 @@ class TcpPeer:
 
     def close(self, reset: bool = False) -> None:
         """End the connection; with `reset`, in the way that a crashed client does."""
-        self._step(*(("resets its connection", "reset") if reset else ("closes", "close")))
         if reset:
+            self._step("resets its connection", "reset")
             linger = struct.pack("HH" if sys.platform == "win32" else "ii", 1, 0)
             self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, linger)
+        else:
+            self._step("closes", "close")
         self._socket.close()
 
     def _step(self, step: str, message: str) -> None:
@@ -80,6 +93,7 @@ class TcpPeer:
             data = b""
             with contextlib.suppress(ConnectionError):
                 data = self._socket.recv(65536)
-            self._unread, self._has_ended = self._unread + data, not data
+            self._unread += data
+            self._has_ended = not data
             self._scene.trace.message(self.program.lane, self.lane, show_bytes(data) or "close")
         return self._has_ended

@@ -43,7 +43,8 @@ def _carry(scene: Stage, datagram: Datagram, deliver: Callable[[], object], show
     """Record a datagram, and deliver it as often and as late as `scene.network` says."""
 
     def draw(note: str = "") -> None:
-        lanes, text = (datagram.sender, datagram.receiver), show(datagram.data) + note
+        lanes = (datagram.sender, datagram.receiver)
+        text = show(datagram.data) + note
         datagram.events.append(scene.trace.message(*lanes, text, datagram.lost))
 
     def arrive(fate: Fate, note: str) -> None:
@@ -57,13 +58,16 @@ def _carry(scene: Stage, datagram: Datagram, deliver: Callable[[], object], show
     datagram.lost = fate.lost
     scene.history.add(datagram)
     if fate.lost:
-        return draw()
-    copies = [(Fate(delay=delay, gates=fate.gates), " (duplicate)") for delay in fate.copies]
-    for own, note in [(fate, " (late)" if fate.gates else ""), *copies]:
-        if own.is_late:
-            threading.Thread(target=arrive, args=(own, note), daemon=True).start()
+        draw()
+        return
+    arrivals = [(fate, " (late)" if fate.gates else "")]
+    for delay in fate.copies:
+        arrivals.append((Fate(delay=delay, gates=fate.gates), " (duplicate)"))
+    for arrival, note in arrivals:
+        if arrival.is_late:
+            threading.Thread(target=arrive, args=(arrival, note), daemon=True).start()
         else:
-            arrive(own, note)
+            arrive(arrival, note)
 
 
 class UdpPeer:
@@ -86,8 +90,11 @@ class UdpPeer:
         port: int = 0,
         show: _Show = show_bytes,
     ) -> None:
-        self.program, self.lane = program, lane
-        self._scene, self._socket, self._show = scene, _bound(scene, host, port), show
+        self.program = program
+        self.lane = lane
+        self._scene = scene
+        self._socket = _bound(scene, host, port)
+        self._show = show
         self._address = (HOST, program.port if program else 0)
         self._is_server = program is None
         self._arrived: deque[bytes] = deque()
@@ -108,7 +115,8 @@ class UdpPeer:
         deadline = time.monotonic() + seconds
         while not self._arrived:
             # A late datagram arrives from another thread, so no single wait is long.
-            self._read(min(max(deadline - time.monotonic(), 0), _LOOK))
+            left = max(deadline - time.monotonic(), 0)
+            self._read(min(left, _LOOK))
             if time.monotonic() >= deadline:
                 break
         return self._arrived.popleft() if self._arrived else None
@@ -116,7 +124,8 @@ class UdpPeer:
     def receive(self, timeout: float = ANSWER_TIME) -> bytes:
         """Return the next datagram; raise Failed if none comes."""
         timeout = self._scene.allow(timeout)
-        if found := wait(lambda: self._all_within(_LOOK, most=1), self._other, timeout=timeout):
+        found = wait(lambda: self._all_within(_LOOK, most=1), self._other, timeout=timeout)
+        if found:
             return found[0]
         raise failure(f"a datagram within {timeout:g} s", "none", self._other)
 
@@ -139,8 +148,12 @@ class UdpPeer:
     def _all_within(self, seconds: float, most: float = math.inf) -> list[bytes]:
         found: list[bytes] = []
         deadline = time.monotonic() + seconds
-        while len(found) < most and (left := deadline - time.monotonic()) > 0:
-            if (data := self.poll(left)) is not None:
+        while len(found) < most:
+            left = deadline - time.monotonic()
+            if left <= 0:
+                break
+            data = self.poll(left)
+            if data is not None:
                 found.append(data)
         return found
 
@@ -170,7 +183,9 @@ class UdpRelay:
     def __init__(
         self, scene: Stage, server: Program, lane: str = "client", *, show: _Show = show_bytes
     ) -> None:
-        self._scene, self._socket, self._show = scene, _bound(scene), show
+        self._scene = scene
+        self._socket = _bound(scene)
+        self._show = show
         self._lanes = lane, server.lane
         self._server = HOST, server.port
         self.port: int = self._socket.getsockname()[1]
@@ -202,8 +217,11 @@ class UdpLink:
 
     def __init__(self, scene: Stage, port: int, target: int, sender: str, receiver: str) -> None:
         self.port = port
-        self._scene, self._socket, self._target = scene, _bound(scene, port=port), (HOST, target)
-        self._sender, self._receiver = sender, receiver
+        self._scene = scene
+        self._socket = _bound(scene, port=port)
+        self._target = (HOST, target)
+        self._sender = sender
+        self._receiver = receiver
 
     def pair_with(self, back: "UdpLink") -> None:
         """Begin to relay in both directions."""

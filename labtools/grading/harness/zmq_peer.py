@@ -72,8 +72,12 @@ class ZmqPeer:
     ) -> None:
         if kind not in _TYPES:
             raise ValueError(f"a peer's kind is one of {', '.join(_TYPES)}, not {kind!r}")
-        self.program, self.lane, self.port = program, lane, port
-        self._scene, self._kind, self._show = scene, kind, show
+        self.program = program
+        self.lane = lane
+        self.port = port
+        self._scene = scene
+        self._kind = kind
+        self._show = show
         self._type = zmq.REP if strict and kind == "REP" else _TYPES[kind]
         self._binds = program is None if bind is None else bind
         if not self._binds:
@@ -111,7 +115,8 @@ class ZmqPeer:
         self._record(message)
         if not message.lost:
             self.sock.send_multipart(self._envelope + message.frames, zmq.NOBLOCK)
-        self._envelope, self._awaits_reply = [], self._kind == "REQ"
+        self._envelope = []
+        self._awaits_reply = self._kind == "REQ"
 
     def poll(self, seconds: float = _LOOK) -> bytes | None:
         """Return the next message, or None if there is none within this time."""
@@ -119,13 +124,17 @@ class ZmqPeer:
             raise ValueError("a PUB peer cannot receive")
         if not self.sock.poll(round(max(seconds, 0) * 1000)):
             return None
-        frames, self._awaits_reply = self.sock.recv_multipart(), False
+        frames = self.sock.recv_multipart()
+        self._awaits_reply = False
         if self._type == zmq.ROUTER:
             if b"" not in frames[:-1]:  # A REP socket also drops a request without an envelope.
                 return None
             body = frames.index(b"") + 1
-            self._envelope, frames = frames[:body], frames[body:]
-        return self._record(ZmqMessage(frames, sender=self._other.lane, receiver=self.lane)).data
+            self._envelope = frames[:body]
+            frames = frames[body:]
+        message = ZmqMessage(frames, sender=self._other.lane, receiver=self.lane)
+        self._record(message)
+        return message.data
 
     def receive(self, timeout: float = ANSWER_TIME) -> bytes:
         """Return the next message, its frames joined by spaces; raise Failed if none comes."""
@@ -195,16 +204,24 @@ class ZmqPeer:
 
     def _open(self) -> None:
         sock: zmq.Socket[bytes] = zmq.Context.instance().socket(self._type)
-        self.sock, self._monitor = sock, sock.get_monitor_socket(zmq.EVENT_HANDSHAKE_SUCCEEDED)
-        self._has_connected = self._awaits_reply = False
+        self.sock = sock
+        self._monitor = sock.get_monitor_socket(zmq.EVENT_HANDSHAKE_SUCCEEDED)
+        self._has_connected = False
+        self._awaits_reply = False
         self._scene.callback(self._close)
         sock.setsockopt(zmq.SNDHWM, 0)  # With a limit, it would drop messages to a slow program.
         if self._kind == "PUB":
             sock.setsockopt(zmq.XPUB_VERBOSER, 1)  # It then shows a topic for each subscriber.
         for topic in self._topics:
             sock.subscribe(topic)
-        (sock.bind if self._binds else sock.connect)(f"tcp://{HOST}:{self.port or '*'}")
-        self.port = self.port or int(sock.getsockopt_string(zmq.LAST_ENDPOINT).rpartition(":")[2])
+        address = f"tcp://{HOST}:{self.port or '*'}"
+        if self._binds:
+            sock.bind(address)
+        else:
+            sock.connect(address)
+        if not self.port:
+            endpoint = sock.getsockopt_string(zmq.LAST_ENDPOINT)
+            self.port = int(endpoint.rpartition(":")[2])
 
     def _close(self, linger: int = 0) -> None:
         if not self.sock.closed:
@@ -246,7 +263,8 @@ class ZmqPeer:
 
     def _next(self) -> list[bytes]:
         """Return a list with the next message, because an empty message is false."""
-        return [] if (data := self.poll()) is None else [data]
+        data = self.poll()
+        return [] if data is None else [data]
 
     def _record(self, message: ZmqMessage) -> ZmqMessage:
         text = self._show(message.data) + (" (not subscribed)" if message.lost else "")
