@@ -49,17 +49,16 @@ class KnownLab:
     @functools.cached_property
     def given_with_libraries(self) -> dict[str, Path]:
         """The files that students get, and that replace their copies, by relative name."""
-        top = self.folder / "given" if self.folder else None
-        return (
-            {p.relative_to(top).as_posix(): p for p in work_files(top, libraries=True)}
-            if top
-            else {}
-        )
+        if not self.folder:
+            return {}
+        top = self.folder / "given"
+        return {path.relative_to(top).as_posix(): path for path in work_files(top, libraries=True)}
 
     @functools.cached_property
     def given(self) -> dict[str, Path]:
         """Those of them that the teacher has written."""
-        return {name: p for name, p in self.given_with_libraries.items() if not is_library(name)}
+        files = self.given_with_libraries
+        return {name: path for name, path in files.items() if not is_library(name)}
 
     @functools.cached_property
     def recipe(self) -> recipes.Recipe | None:
@@ -84,28 +83,39 @@ class KnownLab:
     def signs(self) -> Signs:
         """What tells it in a submission, which need not have the programs that are given."""
         given = self.given
-        own = {role: name for role, name in self.scripts.items() if name not in given}
-        roles: dict[str, tuple[str, ...]] = {r: (Path(n).stem.lower(), r) for r, n in own.items()}
+        roles: dict[str, tuple[str, ...]] = {}
+        for role, script in self.scripts.items():
+            if script not in given:
+                roles[role] = (Path(script).stem.lower(), role)
         return self.lab.signs or Signs(roles, re.escape(self.lab.name), ())
 
     @functools.cached_property
     def packages(self) -> list[str]:
         """The packages that its programs may use beside the usual ones."""
-        path = self.folder / "requirements.txt" if self.folder else None
-        lines = path.read_text("utf-8-sig").splitlines() if path and path.is_file() else []
-        return [text for line in lines if (text := re.sub(r"(^|\s)#.*", "", line).strip())]
+        if not self.folder:
+            return []
+        path = self.folder / "requirements.txt"
+        if not path.is_file():
+            return []
+        lines = path.read_text("utf-8-sig").splitlines()
+        without_comments = (re.sub(r"(^|\s)#.*", "", line).strip() for line in lines)
+        return [package for package in without_comments if package]
 
     def bundle(self) -> dict[str, str]:
         """Return what another machine needs to run a teacher's checks. That is no solution."""
-        if not (top := self.folder):
+        top = self.folder
+        if not top:
             return {}
-        if leaked := [path for path in self.modules if path.is_relative_to(top / "solution")]:
+        leaked = [path for path in self.modules if path.is_relative_to(top / "solution")]
+        if leaked:
             raise Unusable(f"the checks import {leaked[0]}, but no kit may have the solution")
         paths = [*self.modules, *self.given_with_libraries.values()]
         paths += work_files(top / "data", libraries=True)
         paths += filter(Path.is_file, [top / "requirements.txt", top / "TASK.md"])
         files = {path.relative_to(top).as_posix(): verbatim(path) for path in paths}
-        return files | ({recipes.LISTING: "\n".join(self.recipe.files)} if self.recipe else {})
+        if self.recipe:
+            files[recipes.LISTING] = "\n".join(self.recipe.files)
+        return files
 
     def rubric(self) -> list[Test]:
         """Return the default rubric."""
@@ -142,7 +152,8 @@ def get(lab: LabId) -> KnownLab:
 
 def every() -> list[KnownLab]:
     """Return our labs, and then the teacher's."""
-    return [get(lab) for lab in sorted({*_ours(), *_bundled(), *_loaded}, key=catalog.order)]
+    labs = {*_ours(), *_bundled(), *_loaded}
+    return [get(lab) for lab in sorted(labs, key=catalog.order)]
 
 
 def about(lab: LabId) -> str:
@@ -167,8 +178,9 @@ def load(folder: Path) -> KnownLab:
     """Read a teacher's lab; raise Unusable for a mistake in it."""
     folder = folder.resolve()
     with _lock:
-        if same := [each for each in _loaded.values() if each.folder == folder]:
-            return same[0]
+        for lab in _loaded.values():
+            if lab.folder == folder:
+                return lab
         if not (folder / "checks.py").is_file():
             raise Unusable(f"{folder} has no checks.py: `labs author new DIR` writes an example")
         try:
@@ -228,21 +240,28 @@ def _bundled() -> dict[LabId, Path]:
 
 @functools.cache
 def _ours() -> dict[LabId, str]:
-    names = (each.name for each in pkgutil.iter_modules(checks.__path__) if each.ispkg)
-    return {catalog.parse_lab(n.removeprefix("lab")): f"{checks.__name__}.{n}" for n in names}
+    """Return the name of the package with the checks of each of our labs."""
+    packages: dict[LabId, str] = {}
+    for module in pkgutil.iter_modules(checks.__path__):
+        if module.ispkg:
+            lab = catalog.parse_lab(module.name.removeprefix("lab"))
+            packages[lab] = f"{checks.__name__}.{module.name}"
+    return packages
 
 
 def _imported(folder: Path) -> ModuleType:
     """Import a folder's checks.py as a package, so that it can import its neighbours with a dot."""
     # Each process names it alike, since what a gate has learned travels between them as a pickle.
     name = f"_lab_{zlib.crc32(bytes(folder)):x}"
-    for stale in [module for module in sys.modules if module.partition(".")[0] == name]:
-        del sys.modules[stale]
+    stale_names = [loaded for loaded in sys.modules if loaded.partition(".")[0] == name]
+    for stale_name in stale_names:
+        del sys.modules[stale_name]
     spec = importlib.util.spec_from_file_location(
         name, folder / "checks.py", submodule_search_locations=[str(folder)]
     )
     assert spec and spec.loader
-    module = sys.modules[name] = importlib.util.module_from_spec(spec)
+    module = importlib.util.module_from_spec(spec)
+    sys.modules[name] = module
     spec.loader.exec_module(module)
     return module
 
@@ -251,28 +270,35 @@ def _gathered(package: ModuleType, folder: Path | None = None) -> KnownLab:
     labs = [value for value in vars(package).values() if isinstance(value, Lab)]
     if len(labs) != 1:
         raise Unusable(f"expected one `lab = Lab(...)`, not {len(labs)}")
-    inside = [
-        m for n, m in sorted(sys.modules.items()) if f"{n}.".startswith(f"{package.__name__}.")
-    ]
+    modules = _modules_of(package)
     lab, found = _inherited(labs[0])
-    for module in inside:
+    for module in modules:
         for value in vars(module).values():
             check = getattr(value, "__dict__", {}).get("declared")
             if not isinstance(check, Check) or value.__module__ != module.__name__:
                 continue
             if found.setdefault(check.test, check) is not check:
                 raise Unusable(f"two checks are called {check.test}")
-    ordered = dict(sorted(found.items(), key=lambda pair: pair[1].milestone or float("inf")))
+    names = sorted(found, key=lambda name: found[name].milestone or float("inf"))
+    ordered = {name: found[name] for name in names}
     _validate(lab, ordered, is_ours=not folder)
     if not folder:
         return KnownLab(catalog.parse_lab(lab.name), lab, ordered)
-    files = tuple(Path(module.__file__) for module in inside if module.__file__)
+    files = tuple(Path(module.__file__) for module in modules if module.__file__)
     return KnownLab(lab.name, lab, ordered, folder, files)
+
+
+def _modules_of(package: ModuleType) -> list[ModuleType]:
+    """Return a package and those of its modules that are imported, in the order of their names."""
+    prefix = f"{package.__name__}."
+    imported = sorted(sys.modules.items())
+    return [module for name, module in imported if f"{name}.".startswith(prefix)]
 
 
 def _inherited(lab: Lab) -> tuple[Lab, dict[str, Check]]:
     """Return a lab with the gate and the checks that it takes from one of ours, if any."""
-    if not (variation := lab.varies):
+    variation = lab.varies
+    if not variation:
         return lab, {}
     try:
         base = get(catalog.parse_lab(variation.lab))
@@ -290,7 +316,8 @@ def _validate(lab: Lab, found: dict[str, Check], is_ours: bool) -> None:
     for check in found.values():
         if absent := set(check.excused_by) - set(found):
             raise Unusable(f"{check.test} is excused by {min(absent)}, which is no check")
+    excuses = {name: check.excused_by for name, check in found.items()}
     try:
-        graphlib.TopologicalSorter({name: it.excused_by for name, it in found.items()}).prepare()
+        graphlib.TopologicalSorter(excuses).prepare()
     except graphlib.CycleError as error:
         raise Unusable(f"checks excuse each other: {', '.join(error.args[1])}") from None

@@ -57,19 +57,27 @@ class Recipe:
 def read(folder: Path, programs: Mapping[str, str], build: str, given: Collection[str]) -> Recipe:
     """Return the recipe of a teacher's lab; raise Unusable if it has no solution."""
     files = _files(folder)
-    if not (own := [name for name in files if name not in given]):
+    own = [name for name in files if name not in given]
+    if not own:
         raise Unusable(f"{folder / 'solution'} has no source file")
     # Of server.c and server.h, the first is the program; of several, the one that the build names.
     named = set(build.split())
     own.sort(key=lambda name: (not _is_program(name), name not in named))
-    launchers, sources = {}, {}
+    launchers = {}
+    sources = {}
     for role, line in programs.items():
         launchers[role], source = _split(commands.words_of(line), [*own, *given])
         last = launchers[role][-1]
         is_misnamed = last.endswith(".py") or (not build and _FILE.fullmatch(last))
-        sources[role] = source or (PurePosixPath(last).as_posix() if is_misnamed else own[0])
+        if source:
+            sources[role] = source
+        elif is_misnamed:
+            sources[role] = PurePosixPath(last).as_posix()
+        else:
+            sources[role] = own[0]
     if all(source in given for source in sources.values()):  # Students write only a library.
-        sources[next(iter(sources))] = own[0]
+        first_role = next(iter(sources))
+        sources[first_role] = own[0]
     return Recipe(files, launchers, sources, build)
 
 
@@ -97,9 +105,15 @@ def _split(words: list[str], files: list[str]) -> tuple[list[str], str]:
     for count, word in enumerate(words[1:], 2):
         if source := _source(word, files):
             return words[:count], source
-    fixed = next((n for n, word in enumerate(words) if n and commands.BLANK.search(word)), None)
-    last = next((n for n, word in enumerate(words[:fixed], 1) if _FILE.fullmatch(word)), fixed)
-    return words[:last], ""
+    # The arguments begin after the first name of a file, or else at the first placeholder.
+    launcher = []
+    for i, word in enumerate(words):
+        if i > 0 and commands.BLANK.search(word):
+            break
+        launcher.append(word)
+        if _FILE.fullmatch(word):
+            break
+    return launcher, ""
 
 
 def _source(word: str, files: list[str]) -> str:
