@@ -70,18 +70,22 @@ def build(jail: Path) -> None:
     for name, folder in python.packages().items():
         patterns = name, f"{name}.py", *BESIDE_PACKAGES
         sources |= {path for pattern in patterns for path in folder.glob(pattern)}
-    copied = [file for source in sources for file in _copy(source, _inside(jail, source))]
-    for library in _libraries([*programs, *(file for file in copied if file.suffix == ".so")]):
+    copied = []
+    for source in sources:
+        copied += _copy(source, _inside(jail, source))
+    extensions = [file for file in copied if file.suffix == ".so"]
+    for library in _libraries([*programs, *extensions]):
         _copy(library, _inside(jail, library))
     for name in ("python", "python3"):
         _link(_inside(jail, python.executable().with_name(name)), python.executable())
     # The loader reads this link to find libraries that lie beside the interpreter.
     _link(jail / "proc/self/exe", python.executable())
     _link(_inside(jail, jail), Path("/"))  # so that the judge's paths hold inside as well
-    for shared in (jail / "tmp", jail / "dev/shm"):
+    shared_folders = jail / "tmp", jail / "dev/shm"
+    for shared in shared_folders:
         shared.mkdir(parents=True, exist_ok=True)
     for parent, _, _ in os.walk(jail):
-        os.chmod(parent, 0o1777 if Path(parent) in (jail / "tmp", jail / "dev/shm") else 0o755)
+        os.chmod(parent, 0o1777 if Path(parent) in shared_folders else 0o755)
     for device in map(Path, DEVICES):
         _make_device(device, _inside(jail, device))
 

@@ -40,9 +40,12 @@ def spare_uid() -> int | None:
     if os.geteuid() != 0:
         return None
     rows = [line.split() for line in Path("/proc/self/uid_map").read_text().splitlines()]
-    known = [range(int(first), int(first) + int(count)) for first, _, count in rows]
-    candidates = (spare[os.getpid() % len(spare)] for spare in SPARE_UIDS)
-    return next((uid for uid in candidates if any(uid in ids for ids in known)), None)
+    mapped = [range(int(first), int(first) + int(count)) for first, _, count in rows]
+    for spare in SPARE_UIDS:
+        uid = spare[os.getpid() % len(spare)]
+        if any(uid in uids for uids in mapped):
+            return uid
+    return None
 
 
 class Limited(Sandbox):
@@ -64,11 +67,11 @@ class Limited(Sandbox):
             powerless = ["--bounding-set=-all", "--inh-caps=-all"]
         else:
             powerless = [f"--reuid={self.uid}", f"--regid={self.uid}", "--clear-groups"]
-        return [
-            *(tool("setpriv"), "--no-new-privs", *powerless),
-            *(tool("prlimit"), *(f"--{name}={limit}" for name, limit in _limits().items())),
-            *(tool("env"), "-C", str(cwd)),
-        ]
+        limits = [f"--{name}={limit}" for name, limit in _limits().items()]
+        words = [tool("setpriv"), "--no-new-privs", *powerless]
+        words += [tool("prlimit"), *limits]
+        words += [tool("env"), "-C", str(cwd)]
+        return words
 
     def _watch(self) -> None:
         while True:

@@ -7,6 +7,7 @@ mount namespace. There they cannot see, signal or trace the judge, and the hidde
 import os
 import shutil
 import signal
+import stat
 import subprocess
 import sys
 import tempfile
@@ -19,8 +20,11 @@ from labtools.grading.sandbox.limited import Limited, spare_uid, tool
 from labtools.grading.sandbox.mounts import MS_BIND, MS_NODEV, MS_NOSUID, MS_REC, mount
 
 # <linux/sched.h>
-CLONE_NEWNS, CLONE_NEWIPC, CLONE_NEWUSER = 0x20000, 0x8000000, 0x10000000
-CLONE_NEWPID, CLONE_NEWNET = 0x20000000, 0x40000000
+CLONE_NEWNS = 0x20000
+CLONE_NEWIPC = 0x8000000
+CLONE_NEWUSER = 0x10000000
+CLONE_NEWPID = 0x20000000
+CLONE_NEWNET = 0x40000000
 WRITABLE = "/tmp", "/var/tmp", "/dev/shm"  # a private one each
 PRIVATE = "~", "/run"  # the teacher's own files, and the sockets of the machine's services
 _OF_A_TOOL = "bin", "lib", "lib64", "libexec", "include", "conf"  # folders of its installation
@@ -58,7 +62,8 @@ class Namespaces(Limited):
 
 def _enter_namespaces() -> None:
     """Go on as the first process of new namespaces; the kernel ends all others with it."""
-    uid, gid = os.geteuid(), os.getegid()
+    uid = os.geteuid()
+    gid = os.getegid()
     if uid != 0:
         libc("unshare", CLONE_NEWUSER)
         Path("/proc/self/setgroups").write_text("deny")
@@ -76,7 +81,8 @@ def _start_init(job: Job) -> int:
     """Start the first process of the programs' namespaces; return its id."""
     libc("unshare", CLONE_NEWPID)
     reading, writing = os.pipe()
-    if (init := os.fork()) == 0:
+    init = os.fork()
+    if init == 0:
         try:
             libc("unshare", CLONE_NEWNS)
             mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV)
@@ -91,7 +97,8 @@ def _start_init(job: Job) -> int:
         finally:
             os._exit(1)
     os.close(writing)
-    if (answer := os.read(reading, 1000)) != b"ready":
+    answer = os.read(reading, 1000)
+    if answer != b"ready":
         raise OSError(f"the inner namespace could not be made: {answer.decode()}")
     return init
 
@@ -104,11 +111,13 @@ def _arrange_view(job: Job) -> None:
     """
     libraries = os.environ.get("LD_LIBRARY_PATH", "").split(":")
     needed = [job.home, job.site, sys.base_prefix, python.executable().parent, *libraries]
-    shown = _real(*filter(os.path.isabs, map(str, needed)), *python.packages().values())
+    absolute = filter(os.path.isabs, map(str, needed))
+    shown = _real(*absolute, *python.packages().values())
     writable = _real(*WRITABLE)
     hidden = _real(*job.hidden, *map(os.path.expanduser, PRIVATE)) | writable
     shown |= _installations(job.tools, hidden)
-    closed = {above for path in shown for above in path.parents if not above.stat().st_mode & 1}
+    parents = {parent for path in shown for parent in path.parents}
+    closed = {parent for parent in parents if not parent.stat().st_mode & stat.S_IXOTH}
     covered = hidden | closed
     handles = {path: os.open(path, os.O_PATH) for path in shown}
     for path in sorted(shown | covered):
@@ -125,7 +134,8 @@ def _arrange_view(job: Job) -> None:
 def _installations(tools: list[str], hidden: set[Path]) -> set[Path]:
     """Return the folders of those tools that are installed below a hidden one, as by nvm."""
     found = [Path(path) for path in map(shutil.which, tools) if path]
-    folders = {each.parent.resolve() for path in found for each in (path, path.resolve())}
+    folders = {path.parent.resolve() for path in found}
+    folders |= {path.resolve().parent.resolve() for path in found}  # A tool may be a link.
     # A hidden folder's own bin/ and lib/, such as ~/lib, may hold anything.
     tops = {folder.parent for folder in folders if folder.name == "bin"} - hidden
     below = [top for top in tops if not hidden.isdisjoint(top.parents)]

@@ -60,9 +60,12 @@ class Sandbox:
             unbuffered: C's library holds back what a program prints into a pipe; ask it not to.
         """
         if sys.platform == "win32":  # It would look for ./server in the grader's own directory.
-            words = [str(cwd / words[0]) if "/" in words[0] else words[0], *words[1:]]
-        elif unbuffered and (stdbuf := shutil.which("stdbuf", path=os.defpath)):
-            words = [stdbuf, "-o0", *words]
+            if "/" in words[0]:
+                words = [str(cwd / words[0]), *words[1:]]
+        elif unbuffered:
+            stdbuf = shutil.which("stdbuf", path=os.defpath)
+            if stdbuf:
+                words = [stdbuf, "-o0", *words]
         return self._spawn([*self._confinement(cwd), *words], cwd)
 
     def _spawn(self, words: list[str], cwd: Path) -> subprocess.Popen[bytes]:
@@ -122,16 +125,19 @@ def copy_work(
 
     The student's own files come first, and of those the smallest.
     """
-    sizes, left_out = {}, lost_links(source) if libraries else []
+    left_out = lost_links(source) if libraries else []
+    sizes = {}
     for path in work_paths(source, libraries):
         if path.is_dir():
             (target / path.relative_to(source)).mkdir(exist_ok=True)
         else:
             sizes[path] = path.stat().st_size
-    left, copy = MAX_COPY, shutil.copy if with_modes else shutil.copyfile
-    for path in sorted(sizes, key=lambda path: (is_library(path.relative_to(source)), sizes[path])):
-        left -= sizes[path]
-        if left >= 0:
+    in_order = sorted(sizes, key=lambda path: (is_library(path.relative_to(source)), sizes[path]))
+    room = MAX_COPY
+    copy = shutil.copy if with_modes else shutil.copyfile
+    for path in in_order:
+        room -= sizes[path]
+        if room >= 0:
             with contextlib.suppress(PermissionError):
                 copy(path, target / path.relative_to(source))
         else:

@@ -63,5 +63,6 @@ def add_probe(name: str, variables: dict[str, str]) -> IO[bytes]:
     """Let the programs with these variables use stacks.py or tracer.py; return its open log."""
     module = Path(variables["HOME"], "startup", f"_labs_{name}.py")
     shutil.copyfile(Path(__file__).with_name(f"{name}.py"), module)
-    variables[f"LABS_{name.upper()}"] = str(log := module.with_suffix(".log"))
+    log = module.with_suffix(".log")
+    variables[f"LABS_{name.upper()}"] = str(log)
     return log.open("w+b", buffering=0)

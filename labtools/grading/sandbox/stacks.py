@@ -20,14 +20,15 @@ _WRAPPERS = "coroutine_wrapper", "async_generator_asend"
 def write(log: str, lane: str) -> None:
     threads = [list(_callers(frame)) for frame in sys._current_frames().values()]
     stacks = [("thread", frames) for frames in threads]
-    for frame in (frame for frames in threads for frame in frames):
-        if frame.f_code.co_name == "_run_once" and "asyncio" in frame.f_code.co_filename:
-            tasks = sys.modules["asyncio"].all_tasks(frame.f_locals["self"])
-            stacks += [("task", list(_awaiting(task.get_coro()))) for task in tasks]
-    rows = (
-        "\t".join([lane, kind, *(f"{it.f_code.co_filename}:{it.f_lineno}" for it in frames)])
-        for kind, frames in stacks
-    )
+    for frames in threads:
+        for frame in frames:
+            if frame.f_code.co_name == "_run_once" and "asyncio" in frame.f_code.co_filename:
+                tasks = sys.modules["asyncio"].all_tasks(frame.f_locals["self"])
+                stacks += [("task", list(_awaiting(task.get_coro()))) for task in tasks]
+    rows = []
+    for kind, frames in stacks:
+        places = [f"{frame.f_code.co_filename}:{frame.f_lineno}" for frame in frames]
+        rows.append("\t".join([lane, kind, *places]))
     descriptor = os.open(log, os.O_WRONLY | os.O_APPEND)
     os.write(descriptor, "\n".join([*rows, "\n"]).encode())
     os.close(descriptor)
@@ -46,4 +47,5 @@ def _awaiting(coroutine: object) -> Iterator[FrameType]:
     for kind in "cr", "ag":  # An asynchronous generator has its own names for the same.
         if awaited := getattr(coroutine, f"{kind}_await", None):
             yield from _awaiting(awaited)
-            yield from filter(None, [getattr(coroutine, f"{kind}_frame", None)])
+            if frame := getattr(coroutine, f"{kind}_frame", None):
+                yield frame

@@ -125,7 +125,8 @@ def listen_for_ctrl_c() -> None:
 
 def tell_stacks_on_request(log: str, lane: str) -> None:
     """Answer SIGURG, which programs ignore by default. A thread for this could be counted."""
-    pause, requests = signal.pause, []
+    pause = signal.pause
+    requests = []
 
     def tell(number: int, frame: object) -> None:
         requests.append(number)

@@ -16,12 +16,14 @@ from types import CodeType, FrameType, ModuleType
 from typing import Any
 
 _LIBRARIES = {"grpc", "google", "zmq", *sys.stdlib_module_names}
-_MOST, _PERIOD = 30, 0.02  # A busy loop logs each of its lines only so often in so many seconds.
+_PERIOD = 0.02  # s
+_MOST = 30  # A busy loop logs each of its lines only so often in a period.
 
 
 def install(log: str, home: str, lane: str) -> None:
     """Trace all threads. The copies of the submission are the folders in `home`."""
-    descriptor, serials = os.open(log, os.O_WRONLY | os.O_APPEND), itertools.count()
+    descriptor = os.open(log, os.O_WRONLY | os.O_APPEND)
+    serials = itertools.count()
     logged: dict[tuple[str, int], tuple[float, int]] = {}
 
     @functools.cache
@@ -31,17 +33,22 @@ def install(log: str, home: str, lane: str) -> None:
         return "/".join(os.path.relpath(path, home).split(os.sep)[1:]) if is_own else ""
 
     def on_call(frame: FrameType, event: str, argument: object) -> Any:
-        if not (file := own_name(frame.f_code.co_filename)) or _is_expression(frame.f_code):
+        file = own_name(frame.f_code.co_filename)
+        if not file or _is_expression(frame.f_code):
             return None
         if frame.f_trace:  # A generator or a coroutine goes on.
             return frame.f_trace
-        return functools.partial(on_line, file, f"{os.getpid()}.{next(serials)}", _caller(frame))
+        name = f"{os.getpid()}.{next(serials)}"
+        return functools.partial(on_line, file, name, _caller(frame))
 
     def on_line(file: str, name: str, caller: str, frame: FrameType, event: str, _: object) -> Any:
         if event == "line":
-            now, number = time.perf_counter(), frame.f_lineno
+            now = time.perf_counter()
+            number = frame.f_lineno
             since, count = logged.get((file, number), (0, 0))
-            since, count = (since, count) if now < since + _PERIOD else (now, 0)
+            if now >= since + _PERIOD:
+                since = now
+                count = 0
             if count < _MOST:
                 logged[file, number] = since, count + 1
                 # It is written at once, since the line may never end.
@@ -72,8 +79,9 @@ def _is_expression(code: CodeType) -> bool:
 
 def _caller(frame: FrameType) -> str:
     """Return the name of the nearest own frame that has called this one, in its thread or task."""
-    while (outer := frame.f_back) and outer.f_globals.get("__name__") != "asyncio.events":
+    outer = frame.f_back
+    while outer and outer.f_globals.get("__name__") != "asyncio.events":
         if isinstance(outer.f_trace, functools.partial):
             return str(outer.f_trace.args[1])
-        frame = outer
+        outer = outer.f_back
     return ""
