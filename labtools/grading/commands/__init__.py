@@ -1,4 +1,4 @@
-"""What a user starts: options in, exit status out.
+"""The grader's commands. Each reads its options and returns an exit status.
 
 check_lab      `labs check`; progress shows its run, and last_failures remembers it for `-x`
 lab_folders    lets `labs check` find a teacher's lab by the name that a report gives

@@ -27,8 +27,8 @@ from labtools.grading.submissions.rubrics import lost_caps
 
 EXPLAINED = 1  # failures of a plain run; the others get a row each
 _RAFT = 6, *OPTIONAL  # the labs that `labs simulate` takes
-_EARLY_TIME = 15.0  # s for a traced run beside the checks
-_LAST_TIME = second_run.LONG_TIME  # and for one after them
+_EARLY_TIME = 15.0  # s for a traced run while the checks still run
+_LAST_TIME = second_run.LONG_TIME  # s for a traced run after the checks
 
 
 def _say(text: str) -> None:
@@ -131,7 +131,7 @@ def check(args: argparse.Namespace) -> int:
     if left := len(chosen) - len(result.results):
         _say(f"{STOPPED.capitalize()}: {left} of {len(chosen)} checks have not run.")
     are_listed = not (lines.is_live or args.repeat)
-    report = reports.terminal(result, _most(args), _command(args), are_listed=are_listed)
+    report = reports.terminal(result, _max_explained(args), _command(args), are_listed=are_listed)
     _say(f"\n{report}" if are_listed else report)
     is_whole = len(result.results) == len(options.tests(args.lab))
     if is_whole and result.score == result.most and args.lab in _RAFT:
@@ -140,17 +140,18 @@ def check(args: argparse.Namespace) -> int:
     return _status(result, args)
 
 
-def _most(args: argparse.Namespace) -> int | None:
+def _max_explained(args: argparse.Namespace) -> int | None:
     """Return how many failures to explain briefly; None for all of them in full."""
     return None if args.verbose or args.only else EXPLAINED
 
 
 def _add_lines(args: argparse.Namespace, grader: Grader, lab: LabResult) -> None:
+    """Add the student's lines of code to the failures that will be shown, by a traced run."""
     if grader.machine.stopped == STOPPED and not args.deadline:
         grader.machine.stopped = ""  # All checks have ended, and the failure needs its second run.
     failures = [lab.gate] if lab.gate else words.by_urgency(lab)
     if not args.report:
-        failures = failures[: _most(args)]
+        failures = failures[: _max_explained(args)]
     grader.add_lines(failures, _LAST_TIME)
 
 
@@ -161,7 +162,7 @@ def _write_reports(args: argparse.Namespace, name: str, result: LabResult) -> No
     for path in paths:
         write_report(path, name, result)
     has_diagram = result.trace or any(row.trace for row in result.results)
-    if has_diagram and not (paths or _most(args)):
+    if has_diagram and not (paths or _max_explained(args)):
         _say("For a diagram of each failed run, add: --report report.html")
 
 
@@ -197,7 +198,7 @@ def write_report(path: Path, name: str, result: LabResult) -> None:
 
 
 def parse_report(text: str) -> Path:
-    """Refuse other endings: a slip must not overwrite the student's server.py."""
+    """Return a report's path. Check its ending, so that a typo cannot overwrite server.py."""
     if not text.lower().endswith((".html", ".htm", ".md")):
         raise argparse.ArgumentTypeError(f"expected a name that ends in .html or .md, not {text!r}")
     return cli.parse_path(text)

@@ -57,7 +57,7 @@ def add_task_edition(parser: argparse.ArgumentParser) -> None:
 
 
 def task_edition(args: argparse.Namespace) -> str:
-    """Return that option. An older program that builds `args` by itself does not have it."""
+    """Return --task-edition, or "": an older program that builds `args` by itself lacks it."""
     return getattr(args, "task_edition", None) or ""
 
 
@@ -178,7 +178,7 @@ def this_machine(args: argparse.Namespace) -> Iterator[Machine]:
     begun = time.monotonic()
     with Machine(args.jobs) as machine:
         if machine.warning:
-            _complain(machine.warning)
+            _print_to_stderr(machine.warning)
         if args.deadline:
             seconds_left = begun + args.deadline - time.monotonic()
             timer = threading.Timer(seconds_left, machine.stop, [LATE])
@@ -187,13 +187,13 @@ def this_machine(args: argparse.Namespace) -> Iterator[Machine]:
         yield machine
 
 
-def _complain(line: str) -> None:
-    """Print one line for a log, or as many as a terminal needs."""
+def _print_to_stderr(line: str) -> None:
+    """Print a message: as one line for a log, and wrapped for a terminal."""
     print(wrap(line) if sys.stderr.isatty() else line, file=sys.stderr)
 
 
 def run(name: str, work: Callable[[], int], interrupted: str = "interrupted") -> int:
-    """Do a command's work; return its exit status, after one line if it could not be done."""
+    """Do a command's work and return its exit status. If it cannot be done, print the reason."""
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="backslashreplace")  # programs print any character
     handlers = {number: signal.getsignal(number) for number in system.STOP_SIGNALS}
@@ -201,7 +201,7 @@ def run(name: str, work: Callable[[], int], interrupted: str = "interrupted") ->
     try:
         return work()
     except (Unusable, OSError) as error:
-        _complain(f"{name}: {error}")
+        _print_to_stderr(f"{name}: {error}")
         return 2
     except KeyboardInterrupt:
         print(f"\n{interrupted}", file=sys.stderr)

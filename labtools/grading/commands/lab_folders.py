@@ -1,4 +1,4 @@
-"""The folder in which this user last had each of a teacher's own labs. It is only a cache.
+"""A cache of the folder from which this user last loaded each of a teacher's own labs.
 
 A report names such a lab by its name, as a kit does, so that students do not learn where its
 solution is. With this cache the report's command also works where the class was graded.

@@ -10,7 +10,7 @@ from labtools.grading.common.results import LOST, PASSED, LabResult
 
 
 def failed(folder: Path, lab: LabId) -> list[str]:
-    """Return their names."""
+    """Return the names of the checks that failed last time."""
     try:
         return cache_path(folder, lab).read_text("utf-8").split()
     except (OSError, ValueError, RuntimeError):

@@ -15,7 +15,7 @@ from labtools.grading.reports import console
 from labtools.grading.runner.machine import Machine
 
 STOPPED = "stopped at the first failure"
-_INTERVAL = 0.2  # s between two looks at the results
+_INTERVAL = 0.2  # s between two polls of the results
 _ERASE_ROW_ABOVE = "\x1b[F\x1b[2K"
 _CUT_LONG_ROWS = "\x1b[?7l"
 _WRAP_LONG_ROWS = "\x1b[?7h"
@@ -24,8 +24,8 @@ _WRAP_LONG_ROWS = "\x1b[?7h"
 class Lines(Listener):
     """Follows a run. A pipe gets a row for each check, and a terminal a view that is overwritten.
 
-    That view has the first failure as soon as one try has shown it. It makes way for a simpler one,
-    and goes if a retry passes.
+    That view shows the first failure as soon as one try has failed. A simpler failure replaces it,
+    and it disappears if a retry passes.
     """
 
     def __init__(self, machine: Machine, stop_at_failure: bool) -> None:
@@ -34,14 +34,14 @@ class Lines(Listener):
         self.is_live = sys.stdout.isatty() and os.environ.get("TERM") != "dumb"
         self._ended = threading.Event()
         self._lab: LabResult | None = None  # once its gate has ended
-        self._suspects: dict[tuple[str, int], Result] = {}  # by check and scenario
+        self._failed_tries: dict[tuple[str, int], Result] = {}  # by check and scenario
         self._drawn: list[str] = []
 
     def tried(self, result: Result, scenario: int) -> None:
         if result.status in LOST:
-            self._suspects.setdefault((result.test.test, scenario), result)
+            self._failed_tries.setdefault((result.test.test, scenario), result)
         else:
-            self._suspects.pop((result.test.test, scenario), None)
+            self._failed_tries.pop((result.test.test, scenario), None)
 
     def judged(self, result: Result) -> None:
         if not self.is_live and (result.status != "unjudged" or not self._machine.stopped):
@@ -79,9 +79,9 @@ class Lines(Listener):
         else:
             final = []
             running = [GATE]
-        failed_tries = self._suspects.copy().values()
-        suspects = [result for result in failed_tries if result.test.test in running]
-        first = next(iter(simplest_first([*final, *suspects])), None)
+        failed_tries = self._failed_tries.copy().values()
+        provisional = [result for result in failed_tries if result.test.test in running]
+        first = next(iter(simplest_first([*final, *provisional])), None)
         is_final = any(first is result for result in final)
         return first, is_final
 

@@ -1,6 +1,6 @@
-"""The commands that give all marks of a lab by today's checks.
+"""Build the command lines that regrade a lab, so that all its marks come from today's checks.
 
-They have this run's options. Where the record shows that a mark needed another file, they have a
+They repeat this run's options. Where the record shows that a mark needed another file, they have a
 placeholder in capitals instead.
 """
 
@@ -20,24 +20,27 @@ from labtools.grading.term.upgrades import have_same_rows
 
 
 def commands(args: argparse.Namespace, options: Options, run: Run, works: list[Work]) -> list[str]:
-    """Return a command for each download with marks of other checks, among these of one lab."""
+    """Return a command for each download whose marks come from other checks than today's.
+
+    All `works` belong to one lab.
+    """
     lab = works[0].lab
     args = copy.copy(args)
     if lab in run.due:
         checks = basis.checks(lab, options)
-        behind = [work for work in works if work.checks != checks or basis.KEPT in work.basis]
+        outdated = [work for work in works if work.checks != checks or basis.KEPT in work.basis]
     else:  # This run's options may be those of another week.
-        behind = list(filter(_is_of_another_grader, works)) or works
+        outdated = list(filter(_is_of_another_grader, works)) or works
         args.task_edition = max(basis.task_edition_of(work.basis) for work in works)
         if not any(have_same_rows(work.tests, options.tests(lab)) for work in works):
             args.rubric = "ITS_RUBRIC"
         if run.class_list and run.class_list.lms == MOODLE:
             args.roster = "ITS_WORKSHEET"
-    here = {work for work, _ in run.handed_in}
+    in_this_run = {work for work, _ in run.handed_in}
     searched = args.subs.resolve() if lab in run.due else None
     downloads = defaultdict(list)
-    for work in behind:
-        download = str(args.subs) if work in here else _download_of(work, searched)
+    for work in outdated:
+        download = str(args.subs) if work in in_this_run else _download_of(work, searched)
         downloads[download].append(work)
     return [_command(args, lab, download, downloads[download]) for download in sorted(downloads)]
 
