@@ -6,15 +6,15 @@ from dataclasses import dataclass, field
 from labtools import __version__
 from labtools.catalog import REPLICATION, LabId
 
-_OF_ELECTIONS = (
+_ELECTION_RULES = (
     "a vote that it refuses does not",
     "also while other peers do not answer, and after a call has failed",
 )
 # By lab: the words by which a check asks `Scene.waives` about a rule, and its first edition.
 LATER_RULES: dict[LabId, dict[str, str]] = {
     1: {"A duplicate ends a silence too": "1.4.0", "wait only for the rest of the 0.5 s": "1.6.0"},
-    6: dict.fromkeys(_OF_ELECTIONS, "1.4.0"),
-    REPLICATION: dict.fromkeys(_OF_ELECTIONS, "1.5.0"),
+    6: dict.fromkeys(_ELECTION_RULES, "1.4.0"),
+    REPLICATION: dict.fromkeys(_ELECTION_RULES, "1.5.0"),
 }
 
 
@@ -28,7 +28,7 @@ class Task:
     source: str = ""  # of that text, such as "the rubric"
 
     def is_settled(self, rule: str) -> bool:
-        """Tell whether the teacher's setting decides on a rule, so that no wording does."""
+        """Tell whether the teacher's edition decides if a rule applies, and not the task's text."""
         return bool(self.edition) and rule in self.later_rules
 
     def lacks(self, rule: str) -> bool:
@@ -43,7 +43,7 @@ class Task:
 
 
 def parse_edition(text: str) -> str:
-    """Return an edition such as 1.4 in the form 1.4.0; raise ValueError if there is none such."""
+    """Return an edition such as 1.4 in the form 1.4.0; raise ValueError if it does not exist."""
     match = re.fullmatch(r"v?([1-9]\d*)[.,](\d+)(?:\.(\d\d?))?", text.strip())
     edition = ".".join(match.groups("0")) if match else ""
     if not edition or _numbers(edition) > _numbers(__version__):

@@ -12,7 +12,7 @@ _LAST_LINES = 4  # of a program's output, in a short account; a SyntaxError has 
 
 
 class Kind(str, Enum):
-    """How a check has failed, from the kind that is simplest to mend."""
+    """How a check has failed. The kinds that are simplest to fix come first."""
 
     GAP = "gap"  # a program has reached a TODO of the starter
     PROTO = "proto"  # a .proto does not compile
@@ -28,7 +28,7 @@ class Excerpt:
     file: str
     first: int  # the number of its first line
     text: list[str]
-    why: str = ""  # it is shown, in words; nothing if it has handled the wrong step
+    why: str = ""  # the reason to show it; empty if it has handled the step that went wrong
     step: int = 0  # in which it ran; 0 if that is not among the failure's steps
     lines: list[int] = field(default_factory=list)
     few: list[int] = field(default_factory=list)  # those that fit on one screen
@@ -40,7 +40,7 @@ class Failure:
 
     kind: str = ""  # a Kind; empty if nothing has failed
     gap: int = 0  # the earliest milestone of which a TODO was reached
-    harm: str = ""  # that a violation does, if it is not the check's `outcome`
+    harm: str = ""  # the harm that a violation does, if that is not the check's `outcome`
     was_busy: bool = False  # a busy machine can have caused it; see engine/load.py
     steps: list[str] = field(default_factory=list)
     wrong_step: int = 0  # its number, if the later steps only show its effect
@@ -55,7 +55,7 @@ class Failure:
     hung: str = ""  # the first RPC that has gone unanswered for long
     fault: str = ""  # see Failed
     faults: list[str] = field(default_factory=list)
-    has_held: bool = False
+    has_held: bool = False  # see Failed
 
     def with_gaps(self, output: str) -> "Failure":
         """Return it with the gaps that a program's output names, and with a kind."""

@@ -70,7 +70,7 @@ def work_files(top: Path, libraries: bool = False) -> list[Path]:
 
 
 def lost_links(top: Path) -> list[str]:
-    """Return the links among the installed packages that no copy has: it gets only files."""
+    """Return the symbolic links among the installed packages that a copy leaves out."""
     paths = set(work_paths(top, libraries=True))
     folders = (path for path in paths if is_library(path.relative_to(top)) and path.is_dir())
     links = (path for folder in folders for path in folder.iterdir() if path.is_symlink())
@@ -80,8 +80,8 @@ def lost_links(top: Path) -> list[str]:
 def _has_work(folder: Path) -> bool:
     is_the_grader = folder.name == "labtools" and (folder / "grading").is_dir()  # a kit's copy
     # The folder of a full solution, which has our cli/, also holds the plain ones.
-    is_second = _PLAIN.fullmatch(folder.name) and (folder.parent / "cli" / "startup.py").is_file()
-    return folder.name not in IGNORED and not is_the_grader and not is_second
+    is_plain = _PLAIN.fullmatch(folder.name) and (folder.parent / "cli" / "startup.py").is_file()
+    return folder.name not in IGNORED and not is_the_grader and not is_plain
 
 
 def digest(path: Path) -> str:

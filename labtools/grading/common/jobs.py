@@ -61,7 +61,8 @@ class Job:
     ports: list[int] = field(default_factory=list, kw_only=True)  # that the lab has fixed
     task: Task = field(default_factory=Task, kw_only=True)
     is_traced: bool = field(default=False, kw_only=True)  # see engine/second_run.py
-    sought: str = field(default="", kw_only=True)  # the outline of what a traced failure expects
+    # Of a traced run: the `outline` of `expected` in the failure that it is to reproduce.
+    sought: str = field(default="", kw_only=True)
 
 
 @dataclass

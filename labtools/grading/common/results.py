@@ -114,7 +114,8 @@ class LabResult:
         """The violation with the lowest cap; none for which the teacher has given points."""
         unsafe = [result for result in self.results if result.status == "unsafe"]
         capping = [result for result in unsafe if not result.score and result.test.cap is not None]
-        # Of two, the one without `tried` names its own steps, and the other is a late effect.
+        # With equal caps, prefer the one without `tried`: it names its own steps, and the other
+        # is a late effect.
         return min(
             capping, key=lambda result: (result.test.cap or 0, bool(result.tried)), default=None
         )

@@ -90,7 +90,7 @@ class Trace:
         middle = [event for event in marked.values() if id(event) not in kept]
         middle.sort(key=lambda event: event.time)
         left_out = count - len(kept) - len(middle)
-        if count == len(kept):  # Nothing is left out, so that evidence is from before a `clear`.
+        if count == len(kept):  # No event was dropped, so `middle` is from before a `clear`.
             first = middle + first
             middle = []
         elif left_out > 0:
