@@ -69,7 +69,7 @@ class Cluster:
     ) -> None:
         if protocol not in _PROTOCOLS:
             raise ValueError(f"the protocol is one of {', '.join(_PROTOCOLS)}, not {protocol!r}")
-        self.config_text(config_line, [0])  # It names a mistake before any program starts.
+        self.config_text(config_line, [0])  # This raises for a bad format before any start.
         self._config_line = config_line
         self.lanes: list[str] = []  # by id
         self.ports: list[int] = []  # on which they listen, by id
@@ -87,7 +87,7 @@ class Cluster:
         self.__operations: list[Any] = []
         self._aliases: dict[tuple[str, int], int] = {}  # by the sender's lane and the receiver's id
         self._ids: dict[int, int] = {}  # by port, real or alias
-        self._relays: dict[int, Any] = {}  # by alias; each starts when its port is first told
+        self._relays: dict[int, Any] = {}  # by alias; each starts when its port is first given out
         self._lock = threading.Lock()
         for number in range(count):
             self._add("", ports[number] if ports else 0)
@@ -197,7 +197,7 @@ class Cluster:
             return self._relays[alias]
 
     def _add(self, lane: str, port: int) -> int:
-        """Make a program known. Its ports are drawn now, so that a seed repeats them."""
+        """Register a program and return its id. Draw its ports now, so that a seed repeats them."""
         with self._lock:
             new = len(self.ports)
             self.lanes.append(lane or f"{self._role} {new}")

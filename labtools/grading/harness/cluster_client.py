@@ -40,7 +40,7 @@ class Operation:
     receiver: str = ""  # of the last try
     tries: int = 0
     answer: str = ""  # to the last try, in words
-    last_try: Call | None = None  # that has got the reply
+    last_try: Call | None = None  # the call that has got the accepted reply
 
     def __str__(self) -> str:
         retries = f" (try {self.tries})" if self.tries > 1 else ""
@@ -53,7 +53,7 @@ def unexplained(operations: list[Operation]) -> str:
     return f"no order of the operations explains: {'; and '.join(map(str, operations))}"
 
 
-def _rightly(
+def _describe_possible_states(
     operations: list[Operation], wrong: Operation, apply: Callable[[Any, Any], object]
 ) -> str:
     """Return the states that an operation could find, each with the operation that has left it."""
@@ -132,7 +132,8 @@ class ClusterClient:
         client's lane as `sender`. If its `reply` is None, `apply` must allow any result.
         """
         if wrong := conflicting(self._cluster.operations, apply):
-            seen = unexplained(wrong) + _rightly(self._cluster.operations, wrong[-1], apply)
+            seen = unexplained(wrong)
+            seen += _describe_possible_states(self._cluster.operations, wrong[-1], apply)
             steps = self._scene.tried
             calls = [operation.last_try for operation in wrong if operation.last_try]
             raise Unsafe(expected, seen, wrong[-1].receiver, evidence=calls, steps=steps, harm=harm)

@@ -28,7 +28,7 @@ class Delays:
         self._latest = 0.0
 
     def forget_the_start(self, pids: Iterable[int]) -> None:
-        """As `restart`, but keep a stall: these processes may have run unwatched during it."""
+        """Restart, but remember a stall: these processes may have run unobserved during it."""
         late = self._lateness()
         self.restart(pids)
         self._latest = late if late > STALL else 0.0
@@ -66,7 +66,7 @@ def too_much(late: float, waited: float, seconds: float) -> bool:
 
 
 def _waited(pid: int) -> float:
-    """Return the most seconds that a thread has waited for a processor; only Linux tells."""
+    """Return the most seconds that a thread has waited for a processor; 0 except on Linux."""
     longest = 0
     with contextlib.suppress(OSError, IndexError):
         for path in Path(f"/proc/{pid}/task").glob("*/schedstat"):
@@ -76,7 +76,7 @@ def _waited(pid: int) -> float:
 
 
 def _wants_a_processor(pid: int) -> bool:
-    """Tell whether a thread runs or waits for its turn; only Linux tells."""
+    """Tell whether a thread of this process is runnable. This works only on Linux."""
     for path in Path(f"/proc/{pid}/task").glob("*/stat"):
         with contextlib.suppress(OSError):  # The thread has ended.
             after_the_name = path.read_bytes().rpartition(b")")[2]

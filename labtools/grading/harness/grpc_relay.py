@@ -126,7 +126,7 @@ class Relay:
             fate = self.scene.network.fate(call)
             if self.loses_request(call) or fate.lost:
                 call.draw_request(self.scene.trace, lost=True)
-                _cut(context)
+                _abort_as_lost(context)
             fate.wait()
             for delay in fate.copies:
                 threading.Timer(delay, self._repeat, [call, data, metadata]).start()
@@ -144,7 +144,7 @@ class Relay:
             fate = self.scene.network.fate(call, is_reply=True)
             if self.loses_reply(call) or fate.lost:
                 call.draw_reply(self.scene.trace, lost=True)
-                _cut(context)
+                _abort_as_lost(context)
             fate.wait()
             call.returned = time.perf_counter()
             call.draw_reply(self.scene.trace, lost=not context.is_active())
@@ -154,7 +154,7 @@ class Relay:
             call.done = True
 
     def _deliver(self, call: Call, data: bytes, metadata: Any, timeout: float | None) -> Any:
-        """Pass a request on. Only as a stream does the call show its headers before its reply."""
+        """Forward a request. The call is a stream, so its headers can be read before its reply."""
         call.draw_request(self.scene.trace)
         call.delivered = time.perf_counter()
         stub: Any = self._channel.unary_stream(path_of(call.method))
@@ -218,7 +218,7 @@ class Relay:
             event = self.scene.trace.message(*ends, call.method.name, lost=True)
             call.events.append(event)
             call.done = True
-            _cut(context)
+            _abort_as_lost(context)
         if not call.returned:
             fate.wait()
 
@@ -258,5 +258,5 @@ def _set_trailers(context: grpc.ServicerContext, onward: grpc.Call) -> None:
     context.set_details(onward.details() or "")
 
 
-def _cut(context: grpc.ServicerContext) -> None:
+def _abort_as_lost(context: grpc.ServicerContext) -> None:
     context.abort(grpc.StatusCode.UNAVAILABLE, "the grader has cut this link")

@@ -82,7 +82,7 @@ class Network:
         self._rules: list[_Rule] = []
         self.lanes: set[str] = set()  # that faults have named
         self.reaches_streams = False  # In a check, only unary calls meet faults.
-        # Each direction of a link has its own random numbers, which no other traffic shifts.
+        # Each direction of a link has its own generator, so other traffic cannot change its draws.
         self._rng = functools.cache(lambda *link: random.Random(f"{seed} {link}"))
 
     def lose(
@@ -134,7 +134,7 @@ class Network:
 
         def by_chance(fault: Fault, fate: Fate, rng: random.Random) -> None:
             fate.lost |= rng.random() < loss
-            # Most delays are short, so that a run gets on, and a few let others overtake.
+            # Most delays are short, so that a run makes progress. A few long ones reorder messages.
             fate.delay += delay * rng.random() ** 4
             if rng.random() < duplicate:
                 fate.copies.append(rng.uniform(0, delay))

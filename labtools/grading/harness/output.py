@@ -14,14 +14,17 @@ from labtools.grading.harness.tracebacks import Traceback
 
 MAX_TEXT = 4_000_000  # bytes of a stream that are kept; the rest is read and dropped
 MAX_LINE = 100_000  # characters after which a line counts as complete
-CATCH_UP_TIME = 0.5  # s; some programs never pause
+CATCH_UP_TIME = 0.5  # s; the timeout of `catch_up`, since some programs print without a pause
 LAST_LINES = 15  # that a report shows
 TRACEBACK = "Traceback (most recent call last)"
 RPC_ERROR = "RPC that terminated with:"  # this exception goes on for some lines
 _THREAD_ENDS = "Exception in thread"
-_BREAKS = _THREAD_ENDS, "NotImplementedError"
+_FATAL_PREFIXES = _THREAD_ENDS, "NotImplementedError"
 # Python prints one of these between two tracebacks that belong to one exception.
-_CHAINS = "During handling of the above exception", "The above exception was the direct cause"
+_CHAIN_PREFIXES = (
+    "During handling of the above exception",
+    "The above exception was the direct cause",
+)
 # The line above a stack trace, which Node, Java, Go and Rust print first. A frame has "(" or ".".
 _ERROR = re.compile(r"(?i)(?!\s).*(error|exception|panic|panicked)\b(?![(.])")
 TERMINAL_CODE = re.compile(r"\x1b\[[\d;?]*[A-Za-z]")  # such as a colour; its digits are no answer
@@ -49,7 +52,7 @@ class Output:
     ) -> None:
         self.text = ""
         self.errors = ""
-        self.traceback: list[str] = []  # the lines of the last one
+        self.traceback: list[str] = []  # the lines of the last traceback
         self._tracebacks: list[Traceback] = []
         self._line_before = ""  # the last line of stderr outside a traceback that is not blank
         self.broke_at = 0.0  # by time.monotonic: when a thread has died, or a gap was reached
@@ -59,7 +62,7 @@ class Output:
         self._on_end = on_end
         self._on_text = on_text
         self._last: deque[str] = deque(maxlen=LAST_LINES)
-        self._error = ""  # the last line of stderr that names one
+        self._error = ""  # the last line of stderr that names an error
         self._unfinished = {stdout: "", stderr: ""}  # the last line of each open stream
         self._in_traceback = False
         self._room = dict.fromkeys((stdout, stderr), MAX_TEXT)  # bytes that each may still add
@@ -182,8 +185,8 @@ class Output:
         self.changed.notify_all()
 
     def _is_answer(self, line: str) -> bool:
-        """Tell whether the next line of stderr is the program's own."""
-        if line.startswith(_BREAKS):
+        """Take the next line of stderr; tell whether it is neither traceback nor library log."""
+        if line.startswith(_FATAL_PREFIXES):
             self.broke_at = time.monotonic()
         if TRACEBACK in line:
             self._begin_traceback(line)
@@ -198,7 +201,7 @@ class Output:
 
     def _begin_traceback(self, line: str) -> None:
         ends_a_thread = self._line_before.startswith(_THREAD_ENDS)
-        if self._tracebacks and self._line_before.startswith(_CHAINS):
+        if self._tracebacks and self._line_before.startswith(_CHAIN_PREFIXES):
             # The program has caught the exception before this one.
             ends_a_thread = self._tracebacks.pop().ends_a_thread
         self._line_before = ""

@@ -1,4 +1,4 @@
-"""The one way to wait: for a fact, and only as long as the programs can still bring it about.
+"""Wait for a condition, the `fact`, but only as long as the programs can still make it true.
 
 A slow program or a busy machine then costs no points, and a program that hangs costs little time.
 """
@@ -18,8 +18,8 @@ from labtools.grading.harness.verdicts import Failed
 
 IDLE_TIME = 2.0  # s in which the programs do nothing, after which a fact will not come
 BUSY_TIME = 10.0  # s for programs that keep computing or polling
-WINDOW = 0.5  # s between two looks at their processor time
-WORK = 0.015  # s of processor time in a window that is not idle
+WINDOW = 0.5  # s between two measurements of their processor time
+WORK = 0.015  # s of processor time; with less, a window counts as idle
 LAST_TIME = 0.2  # s for the last messages and lines of a program that has ended
 SEES_WORK = sys.platform != "win32"  # Wine does not tell the processor time of another process
 T = TypeVar("T")
@@ -85,7 +85,7 @@ def wait(  # type: ignore[misc]  # The overloads pass the limits on by name.
             return None
         deadline = min(deadline, now + _time_left(programs, needs_all=timeout is None))
         if programs and all(program.has_broken(begun) for program in programs):
-            idle = min(idle, 2 * WINDOW)  # The exception is the answer, unless it still computes.
+            idle = min(idle, 2 * WINDOW)  # After an exception, give up soon unless they compute.
         if SEES_WORK and idle < math.inf and now > measured_at + WINDOW:
             used_before = used
             used = processor_time(programs)
@@ -126,7 +126,7 @@ def failure(expected: str, seen: str, *programs: Program) -> Failed:
 
 
 def ends_as_in_the_gate(program: Program) -> bool:
-    """Tell whether it has ended by itself, and has worked with no command line in the gate."""
+    """Tell whether it has ended by itself, and no command line could start it in the gate."""
     has_ended = not program.running and not program.stopped
     return has_ended and program.role in program.scene.broken
 

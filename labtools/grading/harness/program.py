@@ -83,11 +83,13 @@ class Program:
         self._stdin = process.stdin
         self._started = time.perf_counter()
         self._takes_input = True
-        self._typist = ThreadPoolExecutor(1)  # a write blocks if the program does not read
-        self._typing: Future[None] | None = None
+        self._stdin_writer = ThreadPoolExecutor(1)  # a write blocks if the program does not read
+        self._last_write: Future[None] | None = None
         self._ended = threading.Event()
-        hear = functools.partial(scene.steps.hear, lane)
-        self.out_stream = Output(process.stdout, process.stderr, self._printed, self._closed, hear)
+        on_text = functools.partial(scene.steps.hear, lane)
+        self.out_stream = Output(
+            process.stdout, process.stderr, self._printed, self._closed, on_text
+        )
 
     def _printed(self, line: str) -> None:
         self.scene.trace.add("printed", self.lane, line)
@@ -140,9 +142,10 @@ class Program:
         return bool(lines) and not self.stopped and not OF_LOAD.search("\n".join(lines[-6:]))
 
     def has_broken(self, since: float) -> bool:
-        """Tell whether `has_own_error` has ended a thread, since about this `time.monotonic`.
+        """Tell whether an exception has ended a thread since about this `time.monotonic`.
 
-        It counts only where the lab says so, and not if the program has caught and printed it.
+        It must be one for which `has_own_error` holds. It counts only if the lab has
+        `exceptions_are_final`, and not if the program has caught and printed it.
         """
         is_recent = self.out_stream.broke_at > since - GRACE_TIME
         return is_recent and self.scene.exceptions_are_final and self.has_own_error
@@ -156,8 +159,8 @@ class Program:
         return set(ports.of_processes(self.processes(), kind)) if self.running else set()
 
     def awaits_input(self) -> bool:
-        """Tell whether it has handled all that was typed and waits for more; only Linux tells."""
-        if self._typing and not self._typing.done():
+        """Tell whether it has handled all typed input and waits for more. This needs Linux."""
+        if self._last_write and not self._last_write.done():
             return False
         is_reading = self._system_call().startswith(READS_STDIN)
         if is_reading:
@@ -188,7 +191,7 @@ class Program:
         """Type a line; if the program has ended, the next wait shows it."""
         self.scene.trace.add("typed", self.lane, line)
         if self._takes_input:
-            self._typing = self._typist.submit(self._write, f"{line}\n".encode())
+            self._last_write = self._stdin_writer.submit(self._write, f"{line}\n".encode())
 
     def _write(self, data: bytes) -> None:
         with contextlib.suppress(OSError):
@@ -200,8 +203,8 @@ class Program:
         """End its input, as Ctrl-D does."""
         if self._takes_input:
             self._takes_input = False
-            self._typist.submit(self._stdin.close)
-            self._typist.shutdown(wait=False)
+            self._stdin_writer.submit(self._stdin.close)
+            self._stdin_writer.shutdown(wait=False)
 
     def ask(
         self, line: str, pattern: str, expected: str, timeout: float = ANSWER_TIME
@@ -273,24 +276,24 @@ class Program:
 
     def pause(self) -> None:
         """Freeze it, as if its machine hung."""
-        self._tell_fault("freeze", "paused")
+        self._report_fault("freeze", "paused")
         for process in self.processes():
             with contextlib.suppress(psutil.Error):
                 process.suspend()
 
     def resume(self) -> None:
         """Let it go on after `pause`."""
-        self._tell_fault("resume", "goes on")
+        self._report_fault("resume", "goes on")
         for process in self.processes():
             with contextlib.suppress(psutil.Error):
                 process.resume()
 
     def kill(self) -> None:
         """End it with its children, as a crash that the diagram shows."""
-        self._tell_fault("kill", "killed")
+        self._report_fault("kill", "killed")
         self.stop()
 
-    def _tell_fault(self, step: str, event: str) -> None:
+    def _report_fault(self, step: str, event: str) -> None:
         self.scene.tried.append(f"{step} {self.lane}")
         self.scene.trace.fault(self.lane, event)
 

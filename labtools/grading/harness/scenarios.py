@@ -76,9 +76,9 @@ def relying_on(scene: Scene, *checks: Callable[..., object] | str) -> Iterator[N
         raise
 
 
-def _names(checks: Sequence[Callable[..., object] | str], taker: str) -> list[str]:
+def _names(checks: Sequence[Callable[..., object] | str], caller: str) -> list[str]:
     if not all(isinstance(check, str) or hasattr(check, "declared") for check in checks):
-        raise TypeError(f"{taker} takes functions with @check(...), or their names")
+        raise TypeError(f"{caller} takes functions with @check(...), or their names")
     return [check if isinstance(check, str) else check.__name__ for check in checks]
 
 
@@ -115,17 +115,17 @@ def each_row(
             if isinstance(failed, Spoiled) and not failures:
                 raise
             count["failed"] += 1
-            failures.append(_with_its_report(scene, failed))
+            failures.append(_freeze_report(scene, failed))
             failures += failed._labtools_notes.others  # Tables may nest.
             if _ends_the_table(failures, most_failures) or scene.is_attached:
                 break
         scene.tried[:] = before
         scene.steps.end_last()
     if failures:
-        gravest, *others = sorted(failures, key=_gravity, reverse=True)
-        notes = gravest._labtools_notes
+        worst, *others = sorted(failures, key=_severity, reverse=True)
+        notes = worst._labtools_notes
         notes.others = others if notes.set_up_by else []
-        raise gravest
+        raise worst
 
 
 def _ends_the_table(failures: list[Failed], most_failures: int) -> bool:
@@ -142,8 +142,8 @@ def _is_own(failed: Failed) -> bool:
     return not failed._labtools_notes.relies
 
 
-def _with_its_report(scene: Scene, failed: Failed) -> Failed:
-    """Give a failure the steps, the output and the diagram that the next row would change."""
+def _freeze_report(scene: Scene, failed: Failed) -> Failed:
+    """Store the steps, the output and the diagram in a failure before the next row changes them."""
     failed.trace = trace_of(scene, failed)
     failed.seen = scene.with_exceptions(failed.seen)
     failed.steps, failed.spans = steps_of(scene, failed)
@@ -169,5 +169,6 @@ def trace_of(scene: Scene, failed: Failed) -> list[Event]:
     return failed.trace or scene.trace.events(evidence, failure=last)
 
 
-def _gravity(failed: Failed) -> tuple[bool, bool, bool]:
+def _severity(failed: Failed) -> tuple[bool, bool, bool]:
+    """Return a key that sorts the most serious failure last."""
     return isinstance(failed, Unsafe), not failed._labtools_notes.set_up_by, failed.certain

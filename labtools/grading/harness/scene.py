@@ -34,8 +34,8 @@ EPHEMERAL = 32768  # from this port on, a UDP socket is taken for a client's
 START_TIME = 10.0  # s for a program to listen, on a busy machine
 PROMPT_TIME = 2.0  # s for a client to show a prompt or a greeting; some show none
 _RECENT = 30  # the last steps of a report, among which repeats are counted
-_MOST_ALIKE = 3  # of those steps may be the same
-_READ_TIME = 0.02  # s that a step waits at most until the lines of the step before are read
+_MAX_REPEATS = 3  # of those steps may be the same
+_READ_TIME = 0.02  # s that a step waits at most until the output of the step before is read
 _FLOOD = 50_000  # characters of output, after which no step waits for that program
 _T = TypeVar("_T")
 _Kind = TypeVar("_Kind", bound=Record)
@@ -113,7 +113,7 @@ class Scene(contextlib.ExitStack):
         self._goes_on_after: Callable[[Failed], None] = lambda failure: None
         self.trace = Trace()
         self.history = History()
-        self.network = Network(f"{job.seed} {job.test}", self._tell_fault)
+        self.network = Network(f"{job.seed} {job.test}", self._report_fault)
         self._job = job
         self._starting = threading.Lock()
         self._most_servers = 0
@@ -158,17 +158,17 @@ class Scene(contextlib.ExitStack):
 
     def note_step(self, step: str, each_time: bool = False) -> None:
         """Add a step to the report. A repeat of the last step is added only with `each_time`."""
-        if self.tried[-_RECENT:].count(step) >= _MOST_ALIKE:  # The check polls.
+        if self.tried[-_RECENT:].count(step) >= _MAX_REPEATS:  # The check polls.
             step = "and so on"
             each_time = False
         if each_time or not self.tried or self.tried[-1] != step:
             self.tried.append(step)
 
     def _begin_step(self, step: str) -> None:
-        """Do nothing: only with --attach is a step told at once."""
+        """Do nothing. With --attach, a subclass announces each step here."""
 
     def _catch_up(self) -> None:
-        """Read what is printed so far, since a reply can overtake the lines of its handler."""
+        """Read the output so far, since a reply can arrive before what its handler has printed."""
         deadline = time.monotonic() + _READ_TIME
         for program in self.programs:
             if program.stopped:
@@ -232,7 +232,7 @@ class Scene(contextlib.ExitStack):
                 seen += f"\n{program.title} had an exception:{shown}"
         return seen.strip("\n")
 
-    def _tell_fault(self, text: str) -> None:
+    def _report_fault(self, text: str) -> None:
         self.tried.append(f"network: {text}")
         self.trace.fault(GRADER, text)
 
@@ -350,7 +350,7 @@ class Scene(contextlib.ExitStack):
             if name:
                 expected += f": {name}"
             failed = Failed(expected, "there is none in the folder", certain=True)
-            # No code of the other programs bears on it.
+            # The other programs are not the cause, so the report is to show none of their code.
             failed._labtools_notes.examined = Failure()
             raise failed
         script = folder / self.scripts[role]
@@ -435,7 +435,7 @@ class Scene(contextlib.ExitStack):
         return 7 * 24 * 3600 if self.is_attached else seconds
 
     def _waits_on(self) -> bool:
-        """Tell whether a `wait` goes on although its time is over, as it may with --attach."""
+        """Tell whether a `wait` continues after its timeout, as it may with --attach."""
         return False
 
     def until(
@@ -464,7 +464,7 @@ class Scene(contextlib.ExitStack):
             state = ports.TCP_LISTEN if is_tcp else ports.UDP_BOUND
             if ports.count(port, kind, state):
                 return {port}
-            # This look costs far more, and a UDP socket on another port may be a client's.
+            # Listing its ports costs far more, and a UDP socket on another port may be a client's.
             if is_tcp and next(polls) % 25 == 0:
                 return program.ports()
             return set()

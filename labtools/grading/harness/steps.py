@@ -77,7 +77,7 @@ class Steps(list[str]):
 
     @contextlib.contextmanager
     def unlisted(self) -> Iterator[Span]:
-        """Yield the span of a step that gets its words only if it is shown, as in a walk."""
+        """Yield the span of a step whose text is written only if it is shown, as in a walk."""
         span = Span()
         self._unlisted = span
         try:
@@ -94,7 +94,7 @@ class Steps(list[str]):
             span.count += 1
 
     def end_last(self) -> None:
-        """Let the time of the steps that were just removed not count for the one before them."""
+        """End the last step's span, so that it excludes the time of steps that were removed."""
         if span := self._spans.get(len(self) - 1):
             self._ended = span
             span.ended = min(span.ended, time.perf_counter())
@@ -104,7 +104,7 @@ class Steps(list[str]):
         return time.perf_counter() - self._spans.get(len(self) - 1, Span()).began
 
     def forget_spans(self) -> None:
-        """Keep only the words of the steps so far."""
+        """Drop the times and printed lines of the steps so far, and keep their text."""
         self._spans = {}
 
     def spans(self, shown: list[str]) -> dict[int, Span]:

@@ -7,7 +7,7 @@ _T = TypeVar("_T")
 
 
 class replaceable(Generic[_T]):
-    """A property that gives way to an attribute of the same name, since it has no `__set__`."""
+    """A property without `__set__`, so an instance attribute of the same name overrides it."""
 
     def __init__(self, fget: Callable[[Any], _T]) -> None:
         self.fget = fget

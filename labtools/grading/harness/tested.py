@@ -1,8 +1,7 @@
 """Count what the checks have tested: each step, wait, comparison and passed row.
 
-This tells a test case that `relying_on` has left out as a whole from one that has lost only its
-last steps. The count is global, because `require` has no scene, and a judge runs only one test case
-at a time.
+The count shows whether `relying_on` has left out a whole test case, or only its last steps. It is
+global, because `require` has no scene, and a judge runs only one test case at a time.
 """
 
 import contextlib

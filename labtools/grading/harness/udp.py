@@ -18,7 +18,7 @@ from labtools.grading.harness.patience import failure, wait
 from labtools.grading.harness.program import ANSWER_TIME, HOST, Program, Stage
 
 _LONGEST = 65535  # bytes in a datagram
-_LOOK = 0.02  # s for one look at a socket
+_POLL_TIME = 0.02  # s for one poll of a socket
 _Show = Callable[[bytes], str]
 
 
@@ -39,7 +39,7 @@ def _bound(scene: Stage, host: str = HOST, port: int = 0) -> socket.socket:
     return sock
 
 
-def _carry(scene: Stage, datagram: Datagram, deliver: Callable[[], object], show: _Show) -> None:
+def _transmit(scene: Stage, datagram: Datagram, deliver: Callable[[], object], show: _Show) -> None:
     """Record a datagram, and deliver it as often and as late as `scene.network` says."""
 
     def draw(note: str = "") -> None:
@@ -108,15 +108,17 @@ class UdpPeer:
     def post(self, data: bytes, lost: bool = False) -> None:
         """Send one of many datagrams, which is no step of its own; or only show it as lost."""
         datagram = Datagram(data, lost=lost, sender=self.lane, receiver=self._other.lane)
-        _carry(self._scene, datagram, lambda: self._socket.sendto(data, self._address), self._show)
+        _transmit(
+            self._scene, datagram, lambda: self._socket.sendto(data, self._address), self._show
+        )
 
-    def poll(self, seconds: float = _LOOK) -> bytes | None:
+    def poll(self, seconds: float = _POLL_TIME) -> bytes | None:
         """Return the next datagram, or None if there is none within this time."""
         deadline = time.monotonic() + seconds
         while not self._arrived:
             # A late datagram arrives from another thread, so no single wait is long.
             left = max(deadline - time.monotonic(), 0)
-            self._read(min(left, _LOOK))
+            self._read(min(left, _POLL_TIME))
             if time.monotonic() >= deadline:
                 break
         return self._arrived.popleft() if self._arrived else None
@@ -124,7 +126,7 @@ class UdpPeer:
     def receive(self, timeout: float = ANSWER_TIME) -> bytes:
         """Return the next datagram; raise Failed if none comes."""
         timeout = self._scene.allow(timeout)
-        found = wait(lambda: self._all_within(_LOOK, most=1), self._other, timeout=timeout)
+        found = wait(lambda: self._all_within(_POLL_TIME, most=1), self._other, timeout=timeout)
         if found:
             return found[0]
         raise failure(f"a datagram within {timeout:g} s", "none", self._other)
@@ -164,7 +166,7 @@ class UdpPeer:
                 if self._is_server:
                     self._address = source
                 datagram = Datagram(data, sender=self._other.lane, receiver=self.lane)
-                _carry(self._scene, datagram, lambda: self._arrived.append(data), self._show)
+                _transmit(self._scene, datagram, lambda: self._arrived.append(data), self._show)
 
 
 class UdpRelay:
@@ -205,7 +207,7 @@ class UdpRelay:
 
     def _pass_on(self, data: bytes, *lanes: str, target: tuple[str, int]) -> None:
         datagram = Datagram(data, sender=lanes[0], receiver=lanes[1])
-        _carry(self._scene, datagram, lambda: self._socket.sendto(data, target), self._show)
+        _transmit(self._scene, datagram, lambda: self._socket.sendto(data, target), self._show)
 
 
 class UdpLink:
@@ -236,4 +238,4 @@ class UdpLink:
                     data = self._socket.recv(_LONGEST)
                     datagram = Datagram(data, sender=self._sender, receiver=self._receiver)
                     deliver = functools.partial(outlet.sendto, data, self._target)
-                    _carry(self._scene, datagram, deliver, show_bytes)
+                    _transmit(self._scene, datagram, deliver, show_bytes)

@@ -17,13 +17,13 @@ class Notes:
     """What the grader itself notes about a Failed."""
 
     set_up_by: list[str] | None = None  # see setting_up and relying_on; otherwise None
-    relies: bool = False  # on another requirement
+    relies: bool = False  # it was raised inside `relying_on`
     others: list["Failed"] = field(default_factory=list)  # as in an Outcome
     examined: Failure | None = None  # taken while its programs still ran; see runner/leads.py
     tried: list[str] | None = None  # the scene's steps at that time
     wrong_step: int = 0  # as in a Failure
     hung: str = ""  # as in a Failure
-    has_a_reply: bool = False  # The check has waited for a better one, so nothing hangs.
+    has_a_reply: bool = False  # A reply came, and the check waited for a better one: no hang.
 
 
 class Failed(Exception):
@@ -43,9 +43,9 @@ class Failed(Exception):
 
     excusable = True  # see Scene.essential
     causes: tuple[str, ...] = ()  # if any: only these checks of `excused_by` explain what was seen
-    fault = ""  # names its cause; of the checks that fail by the same one, only one pays
-    faults: tuple[str, ...] = ()  # all such names that the check has met, also beside this failure
-    has_held = False  # it fails by those alone, and its rules have held in other steps
+    fault = ""  # names its cause; of the checks that fail by the same cause, only one loses points
+    faults: tuple[str, ...] = ()  # all such causes that the check has met, also in other failures
+    has_held = False  # the check fails only by those causes, and its rules have held in other steps
     may_be_late = True  # a busy machine could be the cause
     trace: list[Event] | None = None  # of the run that showed it, if the scene has gone on since
     spans: dict[int, Span] | None = None  # of its steps by their numbers, if the check has them

@@ -23,7 +23,7 @@ from labtools.grading.harness.program import ANSWER_TIME, HOST, Program, Stage
 # A ROUTER socket stands in for REP, because it can leave a request unanswered and take the next.
 _TYPES = {"REQ": zmq.REQ, "REP": zmq.ROUTER, "PUB": zmq.XPUB, "SUB": zmq.SUB}
 _PARTNERS = {"REQ": "REP", "REP": "REQ", "PUB": "SUB", "SUB": "PUB"}
-_LOOK = 0.02  # s for one look at a socket
+_POLL_TIME = 0.02  # s for one poll of a socket
 _JOIN_TIME = 0.1  # s from a handshake until the grader's own subscription has arrived
 _TOPICS_TIME = 1.0  # s after a program's subscription in which another may follow
 _LINGER = 1000  # ms for a request to leave a socket that is replaced
@@ -118,7 +118,7 @@ class ZmqPeer:
         self._envelope = []
         self._awaits_reply = self._kind == "REQ"
 
-    def poll(self, seconds: float = _LOOK) -> bytes | None:
+    def poll(self, seconds: float = _POLL_TIME) -> bytes | None:
         """Return the next message, or None if there is none within this time."""
         if self._kind == "PUB":
             raise ValueError("a PUB peer cannot receive")
@@ -230,7 +230,7 @@ class ZmqPeer:
             self.sock.close(linger)
 
     def _prepare_request(self) -> None:
-        """Give up on a request without a reply, so that a late one cannot pass for the next."""
+        """Give up on an unanswered request, so that its late reply is not taken for the next."""
         if self._awaits_reply and self.poll(0) is None:
             if self._binds:
                 # A program that connects would send its late reply to a new socket too.
