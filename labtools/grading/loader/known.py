@@ -56,7 +56,7 @@ class KnownLab:
 
     @functools.cached_property
     def given(self) -> dict[str, Path]:
-        """Those of them that the teacher has written."""
+        """The given files that the teacher has written, without installed packages."""
         files = self.given_with_libraries
         return {name: path for name, path in files.items() if not is_library(name)}
 
@@ -81,7 +81,7 @@ class KnownLab:
 
     @functools.cached_property
     def signs(self) -> Signs:
-        """What tells it in a submission, which need not have the programs that are given."""
+        """How to recognise it in a submission, which need not have the programs that are given."""
         given = self.given
         roles: dict[str, tuple[str, ...]] = {}
         for role, script in self.scripts.items():
@@ -102,7 +102,7 @@ class KnownLab:
         return [package for package in without_comments if package]
 
     def bundle(self) -> dict[str, str]:
-        """Return what another machine needs to run a teacher's checks. That is no solution."""
+        """Return the files that another machine needs for a teacher's checks, but no solution."""
         top = self.folder
         if not top:
             return {}
@@ -142,7 +142,7 @@ def get(lab: LabId) -> KnownLab:
             package = importlib.import_module(_ours()[lab])
             for module in pkgutil.iter_modules(package.__path__, f"{package.__name__}."):
                 importlib.import_module(module.name)
-            _loaded[lab] = _gathered(package)
+            _loaded[lab] = _collect_lab(package)
         if lab not in _loaded and lab in _bundled():
             load(_bundled()[lab])
         if lab not in _loaded:
@@ -184,7 +184,7 @@ def load(folder: Path) -> KnownLab:
         if not (folder / "checks.py").is_file():
             raise Unusable(f"{folder} has no checks.py: `labs author new DIR` writes an example")
         try:
-            found = _gathered(_imported(folder), folder)
+            found = _collect_lab(_import_folder(folder), folder)
             _ = found.recipe  # A mistake in it shows now, and not while a submission is read.
         except Exception as error:
             raise Unusable(f"{folder / 'checks.py'}: {explain(error, folder)}") from error
@@ -249,9 +249,9 @@ def _ours() -> dict[LabId, str]:
     return packages
 
 
-def _imported(folder: Path) -> ModuleType:
+def _import_folder(folder: Path) -> ModuleType:
     """Import a folder's checks.py as a package, so that it can import its neighbours with a dot."""
-    # Each process names it alike, since what a gate has learned travels between them as a pickle.
+    # The name is the same in every process, since a gate's findings pass between them as a pickle.
     name = f"_lab_{zlib.crc32(bytes(folder)):x}"
     stale_names = [loaded for loaded in sys.modules if loaded.partition(".")[0] == name]
     for stale_name in stale_names:
@@ -266,7 +266,8 @@ def _imported(folder: Path) -> ModuleType:
     return module
 
 
-def _gathered(package: ModuleType, folder: Path | None = None) -> KnownLab:
+def _collect_lab(package: ModuleType, folder: Path | None = None) -> KnownLab:
+    """Return the lab that a package declares, with the checks of all its modules."""
     labs = [value for value in vars(package).values() if isinstance(value, Lab)]
     if len(labs) != 1:
         raise Unusable(f"expected one `lab = Lab(...)`, not {len(labs)}")

@@ -6,14 +6,16 @@ from pathlib import Path
 __all__ = ["C_FAMILY", "OPEN_GAP", "head", "is_compiled", "is_text", "is_untouched"]
 
 C_FAMILY = ".c", ".cc", ".cpp", ".cxx", ".h", ".hpp"
-_SAYS = '"NotImplementedError: milestone {}'  # as Python does, so that results.GAP finds each
+_GAP_MESSAGE = (
+    '"NotImplementedError: milestone {}'  # as Python does, so that results.GAP finds each
+)
 OPEN_GAP = {  # the statement that stands for a gap in a starter, by a file's ending
     ".py": 'raise NotImplementedError("milestone {}")',
-    **dict.fromkeys(C_FAMILY, f'fputs({_SAYS}\\n", stderr), exit(1);'),
-    **dict.fromkeys((".js", ".cjs", ".mjs", ".ts"), f'throw new Error({_SAYS}");'),
-    ".java": f'throw new Error({_SAYS}");',
-    ".go": f'panic({_SAYS}")',
-    ".rs": f'panic!({_SAYS}");',
+    **dict.fromkeys(C_FAMILY, f'fputs({_GAP_MESSAGE}\\n", stderr), exit(1);'),
+    **dict.fromkeys((".js", ".cjs", ".mjs", ".ts"), f'throw new Error({_GAP_MESSAGE}");'),
+    ".java": f'throw new Error({_GAP_MESSAGE}");',
+    ".go": f'panic({_GAP_MESSAGE}")',
+    ".rs": f'panic!({_GAP_MESSAGE}");',
 }
 _COMPILED = ".a", ".class", ".dll", ".exe", ".gch", ".jar", ".o", ".obj"
 _MAGIC = b"\x7fELF", b"\xcf\xfa\xed\xfe", b"\xca\xfe\xba\xbe"  # of Linux's and macOS's programs
@@ -21,7 +23,7 @@ _MAGIC = b"\x7fELF", b"\xcf\xfa\xed\xfe", b"\xca\xfe\xba\xbe"  # of Linux's and 
 
 def is_untouched(source: str) -> bool:
     """Tell whether a source still has a starter's gap of the first milestone."""
-    return OPEN_GAP[".py"].format(1) in source or _SAYS.format(1) in source
+    return OPEN_GAP[".py"].format(1) in source or _GAP_MESSAGE.format(1) in source
 
 
 def is_compiled(path: Path) -> bool:

@@ -60,7 +60,7 @@ def read(folder: Path, programs: Mapping[str, str], build: str, given: Collectio
     own = [name for name in files if name not in given]
     if not own:
         raise Unusable(f"{folder / 'solution'} has no source file")
-    # Of server.c and server.h, the first is the program; of several, the one that the build names.
+    # Prefer a source such as server.c to a header, and among sources one that the build names.
     named = set(build.split())
     own.sort(key=lambda name: (not _is_program(name), name not in named))
     launchers = {}
@@ -99,7 +99,7 @@ def _is_program(name: str) -> bool:
 
 
 def _split(words: list[str], files: list[str]) -> tuple[list[str], str]:
-    """Return the words that start a program, and its source if one of them tells that."""
+    """Return the words that start a program, and its source file if one of them names it."""
     if words[0].endswith(".py") or not _TOOL.fullmatch(words[0]):
         return words[:1], _source(words[0], files)
     for count, word in enumerate(words[1:], 2):
