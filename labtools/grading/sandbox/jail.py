@@ -39,7 +39,7 @@ class OtherUser(Limited):
             self.environment["PYTHONPATH"] += f":{self.home / 'site'}"
 
     def seal(self) -> None:
-        """Leave the judge only the programs' rights to files: they may plant links in its way."""
+        """Give the judge only the programs' file permissions, since they may plant symlinks."""
         if self.uid is None:
             raise OSError("there is no other user")
         super().seal()

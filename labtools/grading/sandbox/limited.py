@@ -64,11 +64,11 @@ class Limited(Sandbox):
 
     def _confinement(self, cwd: Path) -> list[str]:
         if self.uid is None:
-            powerless = ["--bounding-set=-all", "--inh-caps=-all"]
+            drop_privileges = ["--bounding-set=-all", "--inh-caps=-all"]
         else:
-            powerless = [f"--reuid={self.uid}", f"--regid={self.uid}", "--clear-groups"]
+            drop_privileges = [f"--reuid={self.uid}", f"--regid={self.uid}", "--clear-groups"]
         limits = [f"--{name}={limit}" for name, limit in _limits().items()]
-        words = [tool("setpriv"), "--no-new-privs", *powerless]
+        words = [tool("setpriv"), "--no-new-privs", *drop_privileges]
         words += [tool("prlimit"), *limits]
         words += [tool("env"), "-C", str(cwd)]
         return words

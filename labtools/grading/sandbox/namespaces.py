@@ -27,7 +27,7 @@ CLONE_NEWPID = 0x20000000
 CLONE_NEWNET = 0x40000000
 WRITABLE = "/tmp", "/var/tmp", "/dev/shm"  # a private one each
 PRIVATE = "~", "/run"  # the teacher's own files, and the sockets of the machine's services
-_OF_A_TOOL = "bin", "lib", "lib64", "libexec", "include", "conf"  # folders of its installation
+_TOOL_FOLDERS = "bin", "lib", "lib64", "libexec", "include", "conf"  # folders of its installation
 
 
 class Namespaces(Limited):
@@ -139,7 +139,7 @@ def _installations(tools: list[str], hidden: set[Path]) -> set[Path]:
     # A hidden folder's own bin/ and lib/, such as ~/lib, may hold anything.
     tops = {folder.parent for folder in folders if folder.name == "bin"} - hidden
     below = [top for top in tops if not hidden.isdisjoint(top.parents)]
-    return _real(*(top / name for top in below for name in _OF_A_TOOL)) - hidden
+    return _real(*(top / name for top in below for name in _TOOL_FOLDERS)) - hidden
 
 
 def _real(*paths: str | Path) -> set[Path]:

@@ -52,9 +52,9 @@ def show_errors_of_handlers() -> None:
 
 
 def keep_tracebacks_whole() -> None:
-    """Let no log record, and no other thread's traceback, come out inside that of a thread.
+    """Keep log records and other tracebacks from interleaving with a thread's traceback.
 
-    Python prints it piece by piece, just when the threads that waited for this one fail too.
+    Python prints a traceback piece by piece, just when threads that waited for this one fail too.
     """
     print_traceback = threading.excepthook
     printing = threading.Lock()
@@ -96,14 +96,14 @@ def skip_syncs() -> None:
     except ImportError:  # Python can be built without it.
         return
 
-    def keep_off(action: int, name: str | None, value: str | None, *_: object) -> int:
+    def keep_syncs_off(action: int, name: str | None, value: str | None, *_: object) -> int:
         is_switch = action == sqlite3.SQLITE_PRAGMA and str(name).lower() == "synchronous" and value
         return sqlite3.SQLITE_IGNORE if is_switch else sqlite3.SQLITE_OK
 
     def connect(*arguments: Any, **options: Any) -> sqlite3.Connection:
         database: sqlite3.Connection = sqlite3.dbapi2.connect(*arguments, **options)
         database.execute("PRAGMA synchronous = OFF")
-        database.set_authorizer(keep_off)
+        database.set_authorizer(keep_syncs_off)
         return database
 
     vars(sqlite3).update(connect=connect)
@@ -123,12 +123,15 @@ def listen_for_ctrl_c() -> None:
     _thread.start_new_thread(listen, (f"{os.environ['HOME']}/ctrl-c-{os.getpid()}",))
 
 
-def tell_stacks_on_request(log: str, lane: str) -> None:
-    """Answer SIGURG, which programs ignore by default. A thread for this could be counted."""
+def log_stacks_on_request(log: str, lane: str) -> None:
+    """Log the stacks at SIGURG, which programs ignore by default.
+
+    This starts no thread, since that could be counted among the program's own.
+    """
     pause = signal.pause
     requests = []
 
-    def tell(number: int, frame: object) -> None:
+    def log_stacks(number: int, frame: object) -> None:
         requests.append(number)
         try:  # noqa: SIM105  # To import contextlib would slow every start down.
             import_module("_labs_stacks").write(log, lane)
@@ -141,7 +144,7 @@ def tell_stacks_on_request(log: str, lane: str) -> None:
         if requests:
             keep_pausing()
 
-    signal.signal(signal.SIGURG, tell)
+    signal.signal(signal.SIGURG, log_stacks)
     signal.pause = keep_pausing  # Python resumes other waits after a signal by itself.
 
 
@@ -156,7 +159,7 @@ if __name__ == "sitecustomize":
         if sys.platform == "win32":
             listen_for_ctrl_c()
         elif log := os.environ.get("LABS_STACKS"):
-            tell_stacks_on_request(log, lane)
+            log_stacks_on_request(log, lane)
         if "LABS_NO_SYNC" in os.environ:
             skip_syncs()
         if log := os.environ.get("LABS_TRACER"):

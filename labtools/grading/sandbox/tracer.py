@@ -17,7 +17,7 @@ from typing import Any
 
 _LIBRARIES = {"grpc", "google", "zmq", *sys.stdlib_module_names}
 _PERIOD = 0.02  # s
-_MOST = 30  # A busy loop logs each of its lines only so often in a period.
+_MAX_ROWS = 30  # A busy loop logs each of its lines only so often in a period.
 
 
 def install(log: str, home: str, lane: str) -> None:
@@ -49,7 +49,7 @@ def install(log: str, home: str, lane: str) -> None:
             if now >= since + _PERIOD:
                 since = now
                 count = 0
-            if count < _MOST:
+            if count < _MAX_ROWS:
                 logged[file, number] = since, count + 1
                 # It is written at once, since the line may never end.
                 row = f"{now}\t{number}\t{file}\t{lane}\t{name}\t{caller}\n"
