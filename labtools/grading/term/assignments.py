@@ -19,19 +19,17 @@ class Assignment:
         self, rows: list[tuple[Line, Account]], handed_in: Container[tuple[Work, str]]
     ) -> None:
         self._handed_in = handed_in
-        # The points that each of its labs can bring.
-        self.most = {
-            work.lab: account.current[work.lab].result.most
-            for line, account in rows
-            for work in account.works
-            if self._came_in(work, line) and (work.content != NOTHING or work.override.points)
-        }
-        self._retaken = {
-            lab
-            for line, account in rows
-            for lab in account.current
-            if (ids := _ids(account, lab)) and ids[0] != line.student.id
-        }
+        self.most: dict[LabId, float] = {}  # the points that each of its labs can bring
+        for line, account in rows:
+            for work in account.works:
+                if self._came_in(work, line) and (work.content != NOTHING or work.override.points):
+                    self.most[work.lab] = account.current[work.lab].result.most
+        self._retaken: set[LabId] = set()
+        for line, account in rows:
+            for lab in account.current:
+                ids = _ids(account, lab)
+                if ids and ids[0] != line.student.id:
+                    self._retaken.add(lab)
 
     def has(self, line: Line, account: Account, lab: LabId) -> bool:
         """Tell whether a student's mark in a lab belongs here.
@@ -57,7 +55,9 @@ def labs_of_others(term: Term, sheet: ClassList | None) -> set[LabId]:
         return set()
     rows = [(line, term.accounts[line.account]) for line in sheet.lines]
     own = set(Assignment(rows, ()).most)
-    assigned = {lab for _, account in rows for lab in account.current if _ids(account, lab)}
+    assigned: set[LabId] = set()
+    for _, account in rows:
+        assigned.update(lab for lab in account.current if _ids(account, lab))
     return assigned - own if own else set()
 
 

@@ -12,7 +12,10 @@ from labtools.grading.engine.grade import Options
 from labtools.grading.loader import known
 from labtools.grading.submissions import digest
 
-NEW_WORK, RUBRIC, GRADER, OVERRIDE = "new work", "rubric", "grader", "override"
+NEW_WORK = "new work"
+RUBRIC = "rubric"
+GRADER = "grader"
+OVERRIDE = "override"
 TASK = "task edition"
 Basis = dict[str, str]  # a hash for each of these causes, by which a mark can change
 KEPT = "kept"  # a further key, while an earlier grader's mark counts: see upgrades.py
@@ -67,12 +70,12 @@ def _own_checks(lab: LabId) -> list[tuple[str, str]]:
     folder = known.get(lab).folder
     if not folder:
         return []
-    return [
-        (name, digest(path))
-        for path in work_files(folder, libraries=True)
-        if not (name := path.relative_to(folder).as_posix()).startswith("solution/")
-        if path.suffix != ".md" and "_pb2" not in path.name
-    ]
+    digests = []
+    for path in work_files(folder, libraries=True):
+        name = path.relative_to(folder).as_posix()
+        if not name.startswith("solution/") and path.suffix != ".md" and "_pb2" not in path.name:
+            digests.append((name, digest(path)))
+    return digests
 
 
 def hashed(*values: object) -> str:

@@ -97,7 +97,11 @@ def read_class_list(path: Path) -> ClassList:
 def number_in(cell: str) -> float | None:
     """Return the number in a cell of an LMS, which has a decimal point or comma; else None."""
     hit = re.fullmatch(r"(-?\d[\d.,]*?)(?:[.,](\d+))?", "".join(cell.split()))
-    return float(f"{re.sub('[.,]', '', hit[1])}.{hit[2] or 0}") if hit else None
+    if not hit:
+        return None
+    whole = re.sub("[.,]", "", hit[1])
+    fraction = hit[2] or 0
+    return float(f"{whole}.{fraction}")
 
 
 def _without_empty_columns(table: list[list[str]]) -> list[list[str]]:
@@ -107,21 +111,17 @@ def _without_empty_columns(table: list[list[str]]) -> list[list[str]]:
 
 def _canvas(path: Path, table: list[list[str]]) -> ClassList | None:
     header = [_word(cell) for cell in table[0]]
-    names = 2 if header[:2] == ["lastname", "firstname"] else 1
-    if header[: names + 1] not in (["student", "id"], ["lastname", "firstname", "id"]):
+    name_columns = 2 if header[:2] == ["lastname", "firstname"] else 1
+    if header[: name_columns + 1] not in (["student", "id"], ["lastname", "firstname", "id"]):
         return None
     if "section" not in header:
         return None
-    lines = [
-        Line(
-            Student(", ".join(map(_text, row[:names])), _id(row[names])),
-            row,
-            [],
-            _keys(header, row),
-        )
-        for row in table[1:]
-        if row[names].strip()
-    ]
+    lines = []
+    for row in table[1:]:
+        if row[name_columns].strip():
+            name = ", ".join(map(_text, row[:name_columns]))
+            student = Student(name, _id(row[name_columns]))
+            lines.append(Line(student, row, keys=_keys(header, row)))
     maxima = next((row for row in table if _word(row[0]) == "pointspossible"), [])
     return ClassList(path, CANVAS, table, lines, maxima=maxima)
 
@@ -138,22 +138,7 @@ def _moodle(path: Path, table: list[list[str]]) -> ClassList | None:
     if not dates or not hits or _PARTICIPANT.fullmatch(_text(header[0])):
         return None
     rows = [row for row in rows if _PARTICIPANT.fullmatch(_text(row[0]))]
-
-    def holds(column: int, test: Callable[[str], object]) -> bool:
-        return all(test(row[column].strip()) for row in rows)
-
-    # Only the maximum is the same number in each row, and has no number after it.
-    maxima = [
-        i
-        for i in range(3, dates[0])
-        if holds(i, number_in)
-        and len({number_in(row[i]) for row in rows}) == 1
-        and not holds(i + 1, number_in)
-        and holds(i - 1, lambda cell: not cell or number_in(cell) is not None)
-    ]
-    if not maxima:
-        raise ValueError("it has no maximum grade: let the assignment use points, not a scale")
-    grade = maxima[-1] - 1
+    grade = _grade_column(rows, dates[0])
     modified = max(dates, key=lambda i: (_word(header[grade]) in _word(header[i]), i))
     has_names = grade > 2 and _word(header[1]) not in _STATUS
     after_name = 2 if has_names else 1
@@ -176,6 +161,26 @@ def _moodle(path: Path, table: list[list[str]]) -> ClassList | None:
     return ClassList(path, MOODLE, table, lines, grade, modified, changeable=changeable)
 
 
+def _grade_column(rows: list[list[str]], first_date: int) -> int:
+    """Return the place of Moodle's column for the grade, which that of the maximum follows."""
+
+    def holds(column: int, test: Callable[[str], object]) -> bool:
+        return all(test(row[column].strip()) for row in rows)
+
+    # Only the maximum is the same number in each row, and has no number after it.
+    maxima = [
+        i
+        for i in range(3, first_date)
+        if holds(i, number_in)
+        and len({number_in(row[i]) for row in rows}) == 1
+        and not holds(i + 1, number_in)
+        and holds(i - 1, lambda cell: not cell or number_in(cell) is not None)
+    ]
+    if not maxima:
+        raise ValueError("it has no maximum grade: let the assignment use points, not a scale")
+    return maxima[-1] - 1
+
+
 def _classroom(path: Path, table: list[list[str]]) -> ClassList | None:
     header = list(map(_word, table[0]))
     columns = {key: header.index(key) for key in _CLASSROOM if key in header}
@@ -184,14 +189,17 @@ def _classroom(path: Path, table: list[list[str]]) -> ClassList | None:
     lines: dict[str, Line] = {}
     for row in table[1:]:
         cell = {key: _text(row[i]) for key, i in columns.items()}
-        login, team = cell["githubusername"], cell.get("groupname")
+        login = cell["githubusername"]
+        team = cell.get("groupname")
         # Students can put anything under `name`, so only the teacher's identifier tells who it is.
-        if not (name := _id(cell["identifier"]) or login):
+        name = _id(cell["identifier"]) or login
+        if not name:
             continue
         if name.casefold() in lines:
             raise ValueError(f"the identifier {name} is in two rows: give each student their own")
         email = name if _EMAIL.fullmatch(name) else ""
-        student = Student(name, name if re.fullmatch(r"[^@ ]*\d[^@ ]*", name) else "", email)
+        id_ = name if re.fullmatch(r"[^@ ]*\d[^@ ]*", name) else ""
+        student = Student(name, id_, email)
         groups = [team] if team else []
         github_id = cell.get("githubid", "")
         lines[name.casefold()] = Line(student, row, groups, login=login, github_id=github_id)
@@ -199,13 +207,18 @@ def _classroom(path: Path, table: list[list[str]]) -> ClassList | None:
     return ClassList(path, "", table, [*lines.values()], identifying=identifying, has_logins=True)
 
 
+def _columns_by_heading(header: list[str]) -> dict[str, int]:
+    """Return the place of the first column that fits each of `_HEADINGS`."""
+    columns = {}
+    for place, cell in reversed(list(enumerate(header))):
+        for key, pattern in _HEADINGS.items():
+            if re.fullmatch(pattern, _word(cell)):
+                columns[key] = place
+    return columns
+
+
 def _plain(path: Path, table: list[list[str]]) -> ClassList | None:
-    columns = {
-        key: place
-        for place, cell in reversed(list(enumerate(table[0])))
-        for key, pattern in _HEADINGS.items()
-        if re.fullmatch(pattern, _word(cell))
-    }
+    columns = _columns_by_heading(table[0])
     if not columns.keys() - {"group"}:
         return None
     header = list(map(_word, table[0]))
@@ -216,8 +229,10 @@ def _plain(path: Path, table: list[list[str]]) -> ClassList | None:
         cell = dict.fromkeys(_HEADINGS, "") | {key: _text(row[i]) for key, i in columns.items()}
         name = cell["name"] or f"{cell['first']} {cell['last']}".strip()
         name = re.sub(r"^'(?=[-+=@])", "", name)  # Our own gradebook escapes a formula like this.
-        keys = cell["id"], cell["email"], cell["login"]
-        if name := name or next(filter(None, sorted(keys, key=is_placeholder)), ""):
+        if not name:
+            keys = sorted([cell["id"], cell["email"], cell["login"]], key=is_placeholder)
+            name = next(filter(None, keys), "")
+        if name:
             student = Student(name, _id(cell["id"]), cell["email"])
             groups = [cell["group"]] if cell["group"] else []
             line = Line(student, row, groups, [student.id], login=cell["login"])
@@ -232,7 +247,8 @@ def _check(lines: list[Line]) -> None:
     if not lines:
         raise ValueError("it has no student")
     seen: set[str] = set()
-    for student in (line.student for line in lines):
+    for line in lines:
+        student = line.student
         if student.id in seen:
             raise ValueError(f"the id {student.id} is in two rows: keep one of them")
         if not is_placeholder(student.id):
@@ -242,8 +258,10 @@ def _check(lines: list[Line]) -> None:
 def _id(cell: str) -> str:
     if re.fullmatch(r"\d([.,]\d+)?E\+\d+", _text(cell), re.I):
         raise ValueError(f"Excel has shortened an id to {cell}: give the file as it was downloaded")
-    grouped = re.fullmatch(r"\d{1,3}([ ,.']\d{3})+", _text(cell))
-    return re.sub(r"\D", "", cell) if grouped else re.sub(r"(?<=\d)[.,]0+$", "", _text(cell))
+    has_thousands_separators = re.fullmatch(r"\d{1,3}([ ,.']\d{3})+", _text(cell))
+    if has_thousands_separators:
+        return re.sub(r"\D", "", cell)
+    return re.sub(r"(?<=\d)[.,]0+$", "", _text(cell))
 
 
 def _text(cell: str) -> str:

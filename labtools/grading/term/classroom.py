@@ -47,10 +47,10 @@ class ClassroomDirectory(Directory):
             tag = f"@{line.login.lower()}"
             holders = [account for account in self._term if tag in account.aliases]
             for account in holders:
-                its = self._row_of(account)
-                if its and its.login.lower() == line.login.lower():
+                own_row = self._row_of(account)
+                if own_row and own_row.login.lower() == line.login.lower():
                     continue
-                if not its and not line.account:
+                if not own_row and not line.account:
                     if len(holders) == 1 and self._is_renamed(account, line):
                         self._enrol(account, line)
                 elif account.works and _is_login(line, account):
@@ -107,15 +107,18 @@ class ClassroomDirectory(Directory):
             return [owner for owner in owners if owner.team]
         # A teacher's own folder may have one student's login, and another's name.
         others = [Owner([line]) for line in self._lines_called(name)]
-        return owners and owners + ([] if any(it in others for it in owners) else others)
+        if not owners or any(owner in others for owner in owners):
+            return owners
+        return owners + others
 
     def _members(
-        self, one: Submission, labs: Collection[LabId], namesakes: set[str], has_groups: bool
+        self, submission: Submission, labs: Collection[LabId], namesakes: set[str], has_groups: bool
     ) -> Members:
-        if one.lms:
-            return super()._members(one, labs, namesakes, has_groups)
-        parent, name = _folder_of(one)
-        owners, repeaters = self._owners(parent, name), self._clones.repeaters(parent, name)
+        if submission.lms:
+            return super()._members(submission, labs, namesakes, has_groups)
+        parent, name = _folder_of(submission)
+        owners = self._owners(parent, name)
+        repeaters = self._clones.repeaters(parent, name)
         whose = " or ".join(map(str, owners + repeaters))
         if len(owners) == 1:
             if repeaters and name.lower().rpartition("-")[0] not in self._names:
@@ -123,10 +126,10 @@ class ClassroomDirectory(Directory):
                     f"{name} counts for {owners[0]}: make sure that it is not a second "
                     f"repository of {repeaters[0]}"
                 )
-            return self._of_owner(one, owners[0])
+            return self._of_owner(submission, owners[0])
         if owners and self._lines_called(name):
             raise Unusable(f"{name} may belong to {whose}: rename it to {_FORM}")
-        members = super()._members(one, labs, namesakes, has_groups)
+        members = super()._members(submission, labs, namesakes, has_groups)
         if not any(self._row_of(account) for account, _ in members):
             why = f"may belong to {whose}" if whose else f"fits nobody in the roster as {_FORM}"
             self._notices.append(
@@ -136,15 +139,16 @@ class ClassroomDirectory(Directory):
             )
         return members
 
-    def _of_owner(self, one: Submission, owner: Owner) -> Members:
-        accounts, name = list(map(self.of_line, owner.lines)), one.receipt.name
+    def _of_owner(self, submission: Submission, owner: Owner) -> Members:
+        accounts = list(map(self.of_line, owner.lines))
+        name = submission.receipt.name
         if owner.team:
             team = owner.team, slug(owner.team)
-            return self._group(one, name, [(account, "") for account in accounts], team)
+            return self._group(submission, name, [(account, "") for account in accounts], team)
         [account] = accounts
         add_aliases(account, {name})
         id_ = "" if account.lms == MOODLE else account.student.id
-        return [(account, replace(one.receipt, lms=account.lms, id=id_))]
+        return [(account, replace(submission.receipt, lms=account.lms, id=id_))]
 
     def _join_its_owner(self, folder: Account) -> None:
         """Move all that a folder's account has to its student's.
@@ -161,7 +165,8 @@ class ClassroomDirectory(Directory):
             self._term.to_regrade.discard(account.name)
         for lab, work in folder.current.items():
             own = account.works_on(lab)
-            if any((it.receipt.name, it.upload) == (work.receipt.name, work.upload) for it in own):
+            uploads = [(known.receipt.name, known.upload) for known in own]
+            if (work.receipt.name, work.upload) in uploads:
                 continue  # A run that was killed has moved it.
             _merge(account, folder, lab)
             if own and NOTHING not in (own[-1].content, work.content):
@@ -182,22 +187,24 @@ def lacks_roster(term: Term, run: Run) -> bool:
 
 def _merge(account: Account, other: Account, lab: LabId) -> None:
     """Give an account the submissions and marks that both have in a lab, the later ones last."""
-    both = [one for one in (account, other) if lab in one.current]
-    both.sort(key=lambda one: (one.current[lab].progress, one.current[lab].receipt.date))
+    both = [holder for holder in (account, other) if lab in holder.current]
+    both.sort(key=lambda holder: (holder.current[lab].progress, holder.current[lab].receipt.date))
     works: list[Work] = []
     history = [entry for entry in account.history if entry.lab != lab]
-    for one in both:
-        marks = [replace(it, work=it.work + len(works)) for it in one.history if it.lab == lab]
-        if marks and works and (last := both[0].last_mark(lab)):
+    for holder in both:
+        entries = [entry for entry in holder.history if entry.lab == lab]
+        marks = [replace(entry, work=entry.work + len(works)) for entry in entries]
+        last = both[0].last_mark(lab)
+        if marks and works and last:
             marks[0] = replace(marks[0], before=last.points, reasons=[NEW_WORK], listed=False)
         history += marks
-        works += one.works_on(lab)
+        works += holder.works_on(lab)
     account.works = [work for work in account.works if work.lab != lab] + works
     account.history = history
 
 
-def _folder_of(one: Submission) -> tuple[str, str]:
-    return one.path.parent.resolve().name, one.receipt.name
+def _folder_of(submission: Submission) -> tuple[str, str]:
+    return submission.path.parent.resolve().name, submission.receipt.name
 
 
 def _recorded_folder(work: Work) -> tuple[str, str]:

@@ -33,12 +33,18 @@ class Clones:
     def __init__(self, lines: list[Line], folders: Iterable[tuple[str, str]]) -> None:
         self._users: dict[str, list[Owner]] = defaultdict(list)
         self._teams: dict[str, list[Owner]] = defaultdict(list)
-        for line in (line for line in lines if line.login):
-            self._users[line.login.lower()].append(Owner([line]))
+        for line in lines:
+            if line.login:
+                self._users[line.login.lower()].append(Owner([line]))
         for team in dict.fromkeys(team for line in lines for team in line.groups):
-            self._teams[slug(team)].append(Owner([it for it in lines if team in it.groups], team))
+            members = [line for line in lines if team in line.groups]
+            self._teams[slug(team)].append(Owner(members, team))
         self._listed: dict[str, set[str]] = defaultdict(set)  # the owners after each prefix
         self._assignments: set[str] = set()
+        self._find_assignments(folders)
+
+    def _find_assignments(self, folders: Iterable[tuple[str, str]]) -> None:
+        """Find the prefixes that name an assignment, and the owners that follow each prefix."""
         fitting: Counter[tuple[str, str]] = Counter()  # the folders, by their parent and prefix
         for parent, name in set(folders):
             self._assignments.add(_assignment(parent))
@@ -54,15 +60,22 @@ class Clones:
 
     def owners(self, parent: str, name: str) -> list[Owner]:
         """Return all whom a folder's name fits. It may also be a bare username."""
-        splits, named = _splits(name), _assignment(parent)
-        found = [] if named in splits else list(self._users.get(name.lower(), ()))
-        for prefix in [named] if named in splits else sorted(splits.keys() & self._assignments):
+        splits = _splits(name)
+        named = _assignment(parent)
+        found: list[Owner] = []
+        if named in splits:
+            prefixes = [named]
+        else:
+            prefixes = sorted(splits.keys() & self._assignments)
+            found += self._users.get(name.lower(), [])
+        for prefix in prefixes:
             # A team can be called like a user, but an assignment is for only one of the two.
-            users, teams = (
-                len(self._listed[prefix] & it.keys()) for it in (self._users, self._teams)
-            )
-            found += self._users.get(splits[prefix], []) if users >= teams else []
-            found += self._teams.get(splits[prefix], []) if teams >= users else []
+            users = len(self._listed[prefix] & self._users.keys())
+            teams = len(self._listed[prefix] & self._teams.keys())
+            if users >= teams:
+                found += self._users.get(splits[prefix], [])
+            if teams >= users:
+                found += self._teams.get(splits[prefix], [])
         return found
 
     def repeaters(self, parent: str, name: str) -> list[Owner]:
@@ -73,8 +86,9 @@ class Clones:
 
 def slug(team: str) -> str:
     """Return a team's name as it is in the name of a repository."""
-    letters = (it for it in unicodedata.normalize("NFKD", team) if not unicodedata.combining(it))
-    return re.sub(r"[^a-z0-9_]+", "-", "".join(letters).casefold()).strip("-")
+    letters = unicodedata.normalize("NFKD", team)
+    plain = "".join(letter for letter in letters if not unicodedata.combining(letter))
+    return re.sub(r"[^a-z0-9_]+", "-", plain.casefold()).strip("-")
 
 
 def _assignment(parent: str) -> str:

@@ -33,12 +33,15 @@ def choose(sheet: ClassList | None, wishes: list[str], out: Path) -> None:
             word, _, name = map(str.strip, wish.partition("="))
             if not name:
                 raise ValueError("expected LAB=COLUMN, such as 2=70 or 2=Sockets")
-            lab, title = tables.parse_lab(word.lower().replace(" ", "")), _title(sheet, name)
-            if others := [other for other in named if named[other] == title and other != lab]:
+            lab = tables.parse_lab(word.lower().replace(" ", ""))
+            title = _title(sheet, name)
+            others = [other for other in named if named[other] == title and other != lab]
+            if others:
                 raise ValueError(f"that is the column of lab {label(others[0])}")
             named[lab] = title
     taken = {_key(sheet, title) for title in named.values()}
-    sheet.named = {lab: old for lab, old in _stored(out) if _key(sheet, old) not in taken} | named
+    earlier = {lab: title for lab, title in _stored(out) if _key(sheet, title) not in taken}
+    sheet.named = earlier | named
 
 
 def remember(sheet: ClassList, out: Path) -> None:
@@ -50,7 +53,7 @@ def remember(sheet: ClassList, out: Path) -> None:
 def of_lab(sheet: ClassList, lab: LabId) -> int | None:
     """Return the place of a lab's column, if exactly one fits."""
     titles = _titles(sheet)
-    named = {each: _key(sheet, title) for each, title in sheet.named.items()}
+    named = {named_lab: _key(sheet, title) for named_lab, title in sheet.named.items()}
     # A class list without the named column gets one by the lab's name, which must be found again.
     if lab in named and (sheet.lms == CANVAS or named[lab] in map(_folded, titles.values())):
         fitting = [i for i in titles if _key(sheet, titles[i]) == named[lab]]
@@ -61,7 +64,8 @@ def of_lab(sheet: ClassList, lab: LabId) -> int | None:
 
 
 def _stored(out: Path) -> list[tuple[LabId, str]]:
-    if not (path := out / _FILE).exists():
+    path = out / _FILE
+    if not path.exists():
         return []
     try:
         return [(lab, str(title)) for lab, title in json.loads(path.read_bytes())]
@@ -80,20 +84,24 @@ def _titles(sheet: ClassList) -> dict[int, str]:
 def _title(sheet: ClassList, name: str) -> str:
     """Return the title that a teacher means by all of it, by its words, or by its number."""
     titles = _titles(sheet).values()
-    fitting = [t for t in titles if _folded(name) in (_folded(t), _bare(t), _key(sheet, t))]
-    if len(fitting) != 1:
-        advice = f"choose from {', '.join(fitting or titles)}" if titles else "add one for marks"
-        raise ValueError(
-            f"{sheet.path.name} has {len(fitting) or 'no'} such column{'s' if fitting else ''}: "
-            f"{advice}"
-        )
-    return fitting[0]
+    fitting = [
+        title
+        for title in titles
+        if _folded(name) in (_folded(title), _bare(title), _key(sheet, title))
+    ]
+    if len(fitting) == 1:
+        return fitting[0]
+    found = f"{len(fitting)} such columns" if fitting else "no such column"
+    advice = f"choose from {', '.join(fitting or titles)}" if titles else "add one for marks"
+    raise ValueError(f"{sheet.path.name} has {found}: {advice}")
 
 
 def _is_for_marks(sheet: ClassList, column: int) -> bool:
     """Tell whether a column is an assignment's, or else holds numbers and not only notes."""
-    cells = [cell for line in sheet.lines if (cell := line.cells[column].strip())]
-    return sheet.lms == CANVAS or not cells or any(number_in(cell) is not None for cell in cells)
+    cells = [line.cells[column].strip() for line in sheet.lines]
+    if sheet.lms == CANVAS or not any(cells):
+        return True
+    return any(number_in(cell) is not None for cell in cells)
 
 
 def _is_title_of(lab: LabId, title: str) -> bool:

@@ -23,7 +23,11 @@ def source_files(
         places = (folder / parent for parent in name.parents[:-1])
         return foreign.isdisjoint(places) and not any(map(is_litter, name.parts))
 
-    return [p for p in paths if p.suffix in suffixes and "_pb2" not in p.name and is_own(p)]
+    return [
+        path
+        for path in paths
+        if path.suffix in suffixes and "_pb2" not in path.name and is_own(path)
+    ]
 
 
 def lines_of(source: str) -> list[str]:
@@ -52,7 +56,8 @@ def bare_code(source: str) -> str:
             tree = ast.parse(text)
     except (SyntaxError, ValueError, RecursionError, MemoryError):
         return text
-    code, starts = bytearray(text.encode()), [0]  # The columns of `ast` count bytes.
+    code = bytearray(text.encode())  # The columns of `ast` count bytes.
+    starts = [0]  # of the lines
     for line in lines:
         starts.append(starts[-1] + len(line.encode()) + 1)
     for node in _without_effect(tree):

@@ -55,23 +55,29 @@ def tie(
                 current.override = _override(tied[-1], lab, current.tests)
             if current.like and current.override.findings - findings:
                 current.is_explained = True
-            if is_edited and tied[-1] and (last := account.last_mark(lab)):
+            last = account.last_mark(lab)
+            if is_edited and tied[-1] and last:
                 last.answered = True
             for work, of_work in zip(works, tied, strict=True):
-                work.rows, work.rows_file = [row.cells for row in of_work], source
+                work.rows = [row.cells for row in of_work]
+                work.rows_file = source
 
 
 def lapsed(account: Account, lab: LabId) -> list[str]:
     """Return a line for each undecided override that a new submission has put out of force."""
-    *before, _ = works = account.works_on(lab)
-    return [
-        f"your override ({', '.join(f'{key} {row[key]}' for key in said)}) was for submission "
-        f"{count} and does not apply to submission {len(works)}: delete its row, or write under "
-        "`work` the number of the submission that it is for"
-        for count, work in enumerate(before, 1)
-        for row in work.rows
-        if "work" not in row and (said := [k for k in ("points", "adjust", "command") if k in row])
-    ]
+    works = account.works_on(lab)
+    *replaced, _current = works
+    lines = []
+    for count, work in enumerate(replaced, 1):
+        for row in work.rows:
+            said = [f"{key} {row[key]}" for key in ("points", "adjust", "command") if key in row]
+            if said and "work" not in row:
+                lines.append(
+                    f"your override ({', '.join(said)}) was for submission {count} and does not "
+                    f"apply to submission {len(works)}: delete its row, or write under `work` the "
+                    "number of the submission that it is for"
+                )
+    return lines
 
 
 def split_groups(term: Term, due: list[LabId]) -> list[str]:
@@ -82,7 +88,8 @@ def split_groups(term: Term, due: list[LabId]) -> list[str]:
     groups = defaultdict(list)
     for account in term:
         for lab, work in account.current.items():
-            if work.receipt.group and (mark := account.last_mark(lab)):
+            mark = account.last_mark(lab)
+            if work.receipt.group and mark:
                 groups[lab, work.receipt.group[0], work.digest].append((account, mark))
     lines = []
     for (lab, group, _), members in groups.items():
@@ -98,11 +105,13 @@ def split_groups(term: Term, due: list[LabId]) -> list[str]:
 
 
 def _read(term: Term, path: Path, options: Options) -> dict[tuple[str, LabId], list[_Row]]:
-    roster, rows = term.roster(), defaultdict(list)
+    roster = term.roster()
+    rows = defaultdict(list)
     graded = {work.lab: work.tests for account in term for work in account.works}
     for place, cells in tables.read_table(path, REQUIRED, OPTIONAL):
         with tables.located(place):
-            word, lab = cells.pop("submission"), tables.parse_lab(cells.pop("lab"))
+            word = cells.pop("submission")
+            lab = tables.parse_lab(cells.pop("lab"))
             cells = {column: cell for column, cell in cells.items() if column in OPTIONAL}
             accounts = _concerned(term, roster, word, lab, "command" in cells)
             if lab not in accounts[0].current:
@@ -127,7 +136,8 @@ def absent(lab: LabId, options: Options, why: str) -> LabResult:
 def _not_handed_in(account: Account, lab: LabId, options: Options) -> None:
     """Add an empty submission, to which the teacher can give points."""
     result = absent(lab, options, "it was not handed in")
-    receipt = Receipt(account.lms, id=account.student.id if account.lms != MOODLE else "")
+    id_ = account.student.id if account.lms != MOODLE else ""
+    receipt = Receipt(account.lms, id=id_)
     account.works.append(Work(receipt, result, upload="nothing"))
 
 
@@ -146,7 +156,8 @@ def _concerned(
 def _back(cells: tables.Row, account: Account, lab: LabId) -> int | None:
     if "work" not in cells:
         return None
-    named, count = tables.parse_number(cells["work"], "work"), len(account.works_on(lab))
+    named = tables.parse_number(cells["work"], "work")
+    count = len(account.works_on(lab))
     if named not in range(1, count + 1):
         raise ValueError(f"'work' takes 1 to {count} for lab {label(lab)} here, not {named}")
     return count - int(named)
@@ -155,7 +166,9 @@ def _back(cells: tables.Row, account: Account, lab: LabId) -> int | None:
 def _assign(rows: list[_Row], works: list[Work], seen: Container[Work]) -> list[list[_Row]]:
     """Return the rows of each submission."""
     tied: list[list[_Row]] = [[] for _ in works]
-    left = [[_essence(cells) for cells in work.rows if "work" not in cells] for work in works]
+    left = []  # for each submission, its recorded rows that no row of the file has matched yet
+    for work in works:
+        left.append([_essence(cells) for cells in work.rows if "work" not in cells])
     visible = max((i for i, work in enumerate(works) if work in seen), default=-1)
     for row in rows:
         essence = _essence(row.cells)

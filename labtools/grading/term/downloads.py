@@ -78,16 +78,18 @@ class HandIn:
         self, term: Term, options: Options, packages: list[str], new_marks: bool = False
     ) -> list[LabId]:
         """Return the labs that have no result by today's rubric, grader and overrides."""
-        labs = {
-            work.lab
-            for account, work in self.works
-            if not work.result.judged
-            or basis.basis(work.lab, options, packages).items() - work.basis.items()
-            or (new_marks and basis.KEPT in work.basis)
-            or account.name in term.to_regrade
-        }
-        # The engine would grade the files that are left, and so give a wrong mark.
-        return [] if self.submission.fault else [lab for lab in self.labs if lab in labs]
+        labs = set()
+        for account, work in self.works:
+            if (
+                not work.result.judged
+                or basis.basis(work.lab, options, packages).items() - work.basis.items()
+                or (new_marks and basis.KEPT in work.basis)
+                or account.name in term.to_regrade
+            ):
+                labs.add(work.lab)
+        if self.submission.fault:
+            return []  # The engine would grade the files that are left, and so give a wrong mark.
+        return [lab for lab in self.labs if lab in labs]
 
     def record(
         self,
@@ -100,11 +102,13 @@ class HandIn:
         """Give its labs their results, unless old marks are to stay; return their accounts."""
         by_lab = {result.lab: result for result in results}
         for account, work in self.works:
-            if not (result := by_lab.get(work.lab)):
+            result = by_lab.get(work.lab)
+            if not result:
                 continue
             if _is_skipped(work, result):
                 result = absent(work.lab, options, "there is only a starter with open gaps")
-            new, today = Mark(result, work.override), basis.basis(work.lab, options, packages)
+            new = Mark(result, work.override)
+            today = basis.basis(work.lab, options, packages)
             is_worse = work.result.judged and not result.judged
             if is_worse or (account.mark(work.lab).judged and not new.judged):
                 why = next((row.seen for row in result.results if row.status == "unjudged"), "")
@@ -115,9 +119,12 @@ class HandIn:
             else:
                 if account.mark(work.lab).is_given and not new.is_given:
                     result = replace(result, notes=[*result.notes, _WITHDRAWN])
-                work.result, work.sandbox, work.basis = result, sandbox, today
+                work.result = result
+                work.sandbox = sandbox
+                work.basis = today
                 work.checks = basis.checks(work.lab, options)
-        return list({account.name: account for account, _ in self.works}.values())
+        accounts = {account.name: account for account, _ in self.works}
+        return list(accounts.values())
 
 
 def _is_skipped(work: Work, result: LabResult) -> bool:
@@ -141,7 +148,9 @@ def receive(roster: Roster, directory: Directory, labs: list[LabId]) -> list[Han
         _look_into(hand_in, labs)
         downloads[submission.receipt.place].append(hand_in)
     everything = [hand_in for download in downloads.values() for hand_in in download]
-    otherwise = _labs_in(everything, labs) or (labs if labs != list(REQUIRED) else [])
+    otherwise = _labs_in(everything, labs)
+    if not otherwise and labs != list(REQUIRED):
+        otherwise = labs
     for download in downloads.values():
         due = _labs_in(download, labs) or otherwise
         members = directory.of_download([hand_in.submission for hand_in in download], due)
@@ -159,15 +168,20 @@ def follow_map(term: Term, hand_ins: list[HandIn], path: Path, labs: list[LabId]
             for account, receipt in hand_in.members_in(lab):
                 roster.submissions[account.name].receipts[lab] = receipt
     for (name, lab), folder in submissions.read_map(path, roster).items():
-        own = [one for one in hand_ins if term.accounts[name] in dict(one.members_in(lab))]
-        for hand_in in own if lab in labs else ():
+        account = term.accounts[name]
+        own = [hand_in for hand_in in hand_ins if account in dict(hand_in.members_in(lab))]
+        if lab not in labs:
+            continue
+        for hand_in in own:
             is_due = lab in hand_in.labs
             tried = replace(hand_in, mapped=hand_in.mapped | {lab: folder})
             _look_into(tried, labs)
             # The row may be about another week's download.
             if is_due or lab in tried.files:
-                hand_in.mapped, hand_in.files = tried.mapped, tried.files
-                hand_in.labs = [each for each in labs if each in (*hand_in.labs, *tried.mapped)]
+                hand_in.mapped = tried.mapped
+                hand_in.files = tried.files
+                due = {*hand_in.labs, *tried.mapped}
+                hand_in.labs = [allowed for allowed in labs if allowed in due]
 
 
 def _labs_in(hand_ins: list[HandIn], labs: list[LabId]) -> list[LabId]:
@@ -176,13 +190,16 @@ def _labs_in(hand_ins: list[HandIn], labs: list[LabId]) -> list[LabId]:
     def content(files: Files) -> int:
         return PROGRAMS if files.is_begun else files.content
 
-    most = {lab: max(content(hand_in.of(lab)) for hand_in in hand_ins) for lab in labs}
+    most = {}
+    for lab in labs:
+        most[lab] = max(content(hand_in.of(lab)) for hand_in in hand_ins)
     best = max(most.values(), default=NOTHING)
     return [lab for lab in labs if most[lab] == best and best != NOTHING]
 
 
 def _look_into(hand_in: HandIn, labs: list[LabId]) -> None:
-    hand_in.fault, hand_in.files = hand_in.submission.fault, {}
+    hand_in.fault = hand_in.submission.fault
+    hand_in.files = {}
     if hand_in.fault:
         return
     with tempfile.TemporaryDirectory(prefix="unpacked-") as scratch:
@@ -190,7 +207,7 @@ def _look_into(hand_in: HandIn, labs: list[LabId]) -> None:
             top = submissions.unpack(hand_in.submission.path, Path(scratch)).folder.resolve()
             mapped = {lab: path for lab, path in hand_in.mapped.items() if (top / path).is_dir()}
             found = submissions.find(top, mapped)
-            places = [each.folder for each in found.values()]
+            places = [found_lab.folder for found_lab in found.values()]
             hand_in.files = {lab: _read(found[lab], places) for lab in labs if lab in found}
             hand_in.others = [lab for lab in found if lab not in labs]
         except (Unusable, OSError) as error:
@@ -198,7 +215,8 @@ def _look_into(hand_in: HandIn, labs: list[LabId]) -> None:
 
 
 def _read(found: Found, lab_folders: list[Path]) -> Files:
-    digest, littered = hashlib.sha256(), hashlib.sha256()
+    digest = hashlib.sha256()
+    littered = hashlib.sha256()
     is_built = bool(known.get(found.lab).lab.build)
     for path in work_files(found.folder):
         # No check gets a compiled file, so it does not make a submission new.
@@ -215,7 +233,8 @@ def _read(found: Found, lab_folders: list[Path]) -> Files:
     sources = _sources(found, lab_folders)
     content = STARTER if starters.is_starter(found, sources) else PROGRAMS
     is_begun = starters.has_only_copied_lab_6(sources)
-    seed, has_rival = seed_of(found), bool(found.others)
+    seed = seed_of(found)
+    has_rival = bool(found.others)
     whole = digest.hexdigest() + _of_libraries(found)
     return Files(content, whole, sources, seed, has_rival, littered.hexdigest(), is_begun)
 
@@ -224,12 +243,12 @@ def _of_libraries(found: Found) -> str:
     """Return the end of a lab's digest, which stands for the installed packages if it gets any."""
     if not known.get(found.lab).recipe:
         return ""
-    paths = {
-        p.relative_to(found.folder).as_posix(): p for p in work_files(found.folder, libraries=True)
-    }
-    return "+" + basis.hashed(
-        [(n, submissions.digest(p)) for n, p in paths.items() if is_library(n)]
-    )
+    digests = []
+    for path in work_files(found.folder, libraries=True):
+        name = path.relative_to(found.folder).as_posix()
+        if is_library(name):
+            digests.append((name, submissions.digest(path)))
+    return "+" + basis.hashed(digests)
 
 
 def _sources(found: Found, lab_folders: list[Path]) -> dict[str, str]:
@@ -238,7 +257,9 @@ def _sources(found: Found, lab_folders: list[Path]) -> dict[str, str]:
     paths = source_files(found.folder, known.get(found.lab).suffixes, set(lab_folders) - homes)
     paths = [path for path in paths if path.stat().st_size <= MAX_SOURCE]
     paths.sort(key=lambda path: path.parent not in homes)
-    return {p.relative_to(found.folder).as_posix(): source_of(p) for p in paths[:_MAX_SOURCES]}
+    return {
+        path.relative_to(found.folder).as_posix(): source_of(path) for path in paths[:_MAX_SOURCES]
+    }
 
 
 def source_of(path: Path) -> str:

@@ -37,13 +37,12 @@ def feedback_zip(sheets: list[Sheet], labs: list[LabId]) -> bytes | None:
 
 def left_out(sheets: list[Sheet], labs: list[LabId]) -> list[str]:
     """Return the students of Canvas who have a final report, but no upload whose name suits it."""
-    names = (
-        sheet.submission.name
-        for sheet in sheets
-        for lab, receipt in sheet.submission.receipts.items()
-        if lab in labs and sheet.marks[lab].judged and receipt.lms == CANVAS
-        if not TAKES_REPORT.search(receipt.file) and receipt.name
-    )
+    names = []
+    for sheet in sheets:
+        for lab, receipt in sheet.submission.receipts.items():
+            is_final_in_canvas = lab in labs and sheet.marks[lab].judged and receipt.lms == CANVAS
+            if is_final_in_canvas and not TAKES_REPORT.search(receipt.file) and receipt.name:
+                names.append(sheet.submission.name)
     return list(dict.fromkeys(names))
 
 
@@ -59,10 +58,12 @@ def _for_canvas(sheet: Sheet, name: str) -> bytes:
     if not packed:
         is_page = name.lower().endswith((".html", ".htm"))
         return render("report.html" if is_page else "report.md", sheet=sheet).encode()
-    page, ending = render("report.html", sheet=sheet).encode(), packed[1].lower()
+    page = render("report.html", sheet=sheet).encode()
+    ending = packed[1].lower()
     if ending == "zip":
         return _zipped({"report.html": page})
-    buffer, item = io.BytesIO(), tarfile.TarInfo("report.html")
+    buffer = io.BytesIO()
+    item = tarfile.TarInfo("report.html")
     item.size = len(page)
     compression = {"tgz": "gz", "tar": ""}.get(ending, ending)
     with tarfile.open(None, f"w:{compression}", buffer) as archive:  # type: ignore[call-overload]

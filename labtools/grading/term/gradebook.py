@@ -83,18 +83,25 @@ def _export_new(term: Term, due: list[LabId], overview: Overview) -> dict[LabId,
             "gradebook.csv: give Moodle's grading worksheet with --roster. Without it, the grader "
             "knows neither the maximum nor whether the ids are of students or of groups"
         )
-    elif CANVAS in systems and (partial := with_gaps(accounts)):
-        of_labs = {lab: as_csv(new_table(accounts, [lab])) for lab in term.labs}
-        overview.notices.append(
-            f"gradebook.csv leaves out {some(partial)}: they lack a mark in some lab, and an "
-            "empty cell erases a mark in Canvas. Import the lab's own file in gradebooks/, or "
-            "give Canvas's gradebook export with --roster"
-        )
+    elif CANVAS in systems:
+        partial = with_gaps(accounts)
+        if partial:
+            of_labs = {lab: as_csv(new_table(accounts, [lab])) for lab in term.labs}
+            overview.notices.append(
+                f"gradebook.csv leaves out {some(partial)}: they lack a mark in some lab, and an "
+                "empty cell erases a mark in Canvas. Import the lab's own file in gradebooks/, or "
+                "give Canvas's gradebook export with --roster"
+            )
     if systems & {MOODLE, CANVAS}:
-        works = ((one, one.current[lab]) for one in accounts for lab in due if lab in one.current)
-        if unknown := sorted({one.name for one, work in works if not work.receipt.id}):
+        unknown = sorted({account.name for account in accounts if _lacks_id(account, due)})
+        if unknown:
             overview.notices.append(f"gradebook.csv leaves out {some(unknown)}: no id is known")
     return of_labs
+
+
+def _lacks_id(account: Account, labs: list[LabId]) -> bool:
+    """Tell whether a student's submission of one of these labs has no id of the LMS."""
+    return any(lab in labs and not work.receipt.id for lab, work in account.current.items())
 
 
 def new_table(accounts: list[Account], labs: list[LabId]) -> Table:
@@ -108,13 +115,15 @@ def new_table(accounts: list[Account], labs: list[LabId]) -> Table:
     elif systems == {CANVAS}:
         yield ["Student", "ID", "SIS User ID", "SIS Login ID", "Section", *titles]
         for account in accounts:
-            student, cells = account.student, [_cell(account, [lab]) for lab in labs]
+            student = account.student
+            cells = [_cell(account, [lab]) for lab in labs]
             if all(cells) and student.id.isdigit():  # An empty cell would erase a mark.
                 yield [student.name, student.id, "", "", "", *cells]
     else:
         yield ["Name", "SID", "Email", *titles, "Total"]
         for account in accounts:
-            student, cells = account.student, [_cell(account, [lab]) for lab in labs]
+            student = account.student
+            cells = [_cell(account, [lab]) for lab in labs]
             yield [student.name, student.id, student.email, *cells, _cell(account, account.current)]
 
 
@@ -136,13 +145,16 @@ def _cell(account: Account, labs: Iterable[LabId]) -> str:
 
 def labs_with_marks(accounts: list[Account]) -> list[LabId]:
     """Return the labs in which some student has a mark that can be released."""
-    return labs_in_order(lab for one in accounts for lab in one.current if _marks(one, [lab]))
+    labs: list[LabId] = []
+    for account in accounts:
+        labs += [lab for lab in account.current if _marks(account, [lab])]
+    return labs_in_order(labs)
 
 
 def with_gaps(accounts: list[Account]) -> list[str]:
     """Return the students who have a mark in some of the class's labs, but not in all."""
     labs = labs_with_marks(accounts)
-    return [one.name for one in accounts if 0 < len(labs_with_marks([one])) < len(labs)]
+    return [account.name for account in accounts if 0 < len(labs_with_marks([account])) < len(labs)]
 
 
 def fill(
@@ -169,9 +181,9 @@ def fill(
         _plain(class_list, rows, term.labs, due, filled)
         filled.table = [list(map(_without_formula, row)) for row in filled.table]
     listed = {account.name for _, account in rows}
-    absent = [one for one in term if one.name not in listed and _marks(one, due)]
+    absent = [account for account in term if account.name not in listed and _marks(account, due)]
     if absent:
-        names = some([one.name for one in absent])
+        names = some([account.name for account in absent])
         filled.doubts.append(f"{class_list.path.name} has no row for the marks of: {names}")
         filled.is_complete = False
     return filled
@@ -195,7 +207,8 @@ def _moodle(
     maximum = number_in(rows[0][0].cells[sheet.grade + 1]) or 0
     total = sum(most[lab] for lab in labs)
     fact = f"the grade is {_named(labs)}{_scaling(total, maximum)}"
-    if left_out := [lab for lab in most if lab not in labs]:
+    left_out = [lab for lab in most if lab not in labs]
+    if left_out:
         filled.doubts.append(f"{fact}; --labs leaves out {_named(left_out)} of this assignment")
     elif len(labs) > 1 and total != maximum:
         filled.doubts.append(f"{fact}; if the assignment has fewer labs, name them with --labs")
@@ -226,13 +239,14 @@ def _put_grade(
     sheet: ClassList, line: Line, account: Account, most: dict[LabId, float], filled: Filled
 ) -> None:
     """Fill in a row of Moodle's worksheet with the sum of the labs in `most`."""
-    labs, maximum = list(most), number_in(line.cells[sheet.grade + 1]) or 0
+    labs = list(most)
+    maximum = number_in(line.cells[sheet.grade + 1]) or 0
     marks = _marks(account, labs)
     own = most | {mark.lab.lab: mark.lab.most for mark in marks}
     # Moodle skips a grade above the maximum, and one that is older than its own.
     points = min(maximum, _scaled(_sum(marks), sum(own.values()), maximum))
     if _changeable(sheet, line) not in _NO:
-        ours = {min(maximum, each) for each in _ever_given(account, labs, own, maximum)}
+        ours = {min(maximum, given) for given in _ever_given(account, labs, own, maximum)}
         _put(line, sheet.grade, points, ours, _named(labs), filled)
         dates = [entry.date for entry in account.history if entry.lab in labs]
         line.cells[sheet.modified] = _moodle_date(max([sheet.path.stat().st_mtime, *dates]))
@@ -262,14 +276,16 @@ def _canvas(
 ) -> None:
     column = columns.of_lab(sheet, lab)
     if column is None:
-        (filled.doubts if is_due else filled.facts).append(
+        remarks = filled.doubts if is_due else filled.facts
+        remarks.append(
             f"lab {label(lab)} is not filled in, as its column in {sheet.path.name} is unclear: "
             f"add --column {label(lab)}=NUMBER, with the number after that column's title"
         )
         if is_due:
             filled.is_complete = False
         return
-    header, scaling = sheet.table[0], ""
+    header = sheet.table[0]
+    scaling = ""
     possible = number_in(sheet.maxima[column]) if sheet.maxima else None
     if is_due and not possible:
         filled.doubts.append(f'"{header[column]}" has no Points Possible, so nothing is scaled')
@@ -288,26 +304,40 @@ def _plain(
     due: list[LabId],
     filled: Filled,
 ) -> None:
-    header = filled.table[0]
-
-    def append(title: str) -> int:
-        for row in filled.table:
-            row.append(title if row is header else "")
-        return len(header) - 1
-
     for lab in labs:
-        if (column := columns.of_lab(sheet, lab)) is None:
-            column = append(f"Lab {label(lab)}")
+        column = columns.of_lab(sheet, lab)
+        if column is None:
+            column = _append_column(filled.table, f"Lab {label(lab)}")
         for line, account in rows:
             if _marks(account, [lab]):
                 _put_lab(line, column, account, lab, None, lab in due, filled)
-    late = [[lab for lab, work in one.current.items() if work.receipt.late] for _, one in rows]
-    if any(late):
-        column = header.index("Late") if "Late" in header else append("Late")
-        if {word for line, _ in rows for word in line.cells[column].split()} - {*map(slug, labs)}:
-            column = append("Late labs")  # the other has the teacher's own notes
-        for (line, _), own in zip(rows, late, strict=True):
-            line.cells[column] = " ".join(map(slug, own))
+    _put_late_labs(rows, labs, filled.table)
+
+
+def _put_late_labs(
+    rows: list[tuple[Line, Account]], labs: list[LabId], table: list[list[str]]
+) -> None:
+    """Fill in a column with the labs that each student has handed in late, if there are any."""
+    late = []
+    for _, account in rows:
+        late.append([lab for lab, work in account.current.items() if work.receipt.late])
+    if not any(late):
+        return
+    header = table[0]
+    column = header.index("Late") if "Late" in header else _append_column(table, "Late")
+    words = {word for line, _ in rows for word in line.cells[column].split()}
+    if words - {slug(lab) for lab in labs}:
+        column = _append_column(table, "Late labs")  # the other has the teacher's own notes
+    for (line, _), own in zip(rows, late, strict=True):
+        line.cells[column] = " ".join(map(slug, own))
+
+
+def _append_column(table: list[list[str]], title: str) -> int:
+    """Add an empty column to a table, and return its place."""
+    header = table[0]
+    for row in table:
+        row.append(title if row is header else "")
+    return len(header) - 1
 
 
 def _without_formula(cell: str) -> str:
@@ -326,7 +356,8 @@ def _put_lab(
     filled: Filled,
 ) -> None:
     """Fill in the cell of one lab, scaled to the column's maximum if it has one."""
-    mark, cell = account.mark(lab), line.cells[column].strip()
+    mark = account.mark(lab)
+    cell = line.cells[column].strip()
     points = _scaled(mark.score, mark.lab.most, maximum or mark.lab.most)
     entries = [entry for entry in account.history if entry.lab == lab]
     ours = {_scaled(entry.points, entry.most, maximum or entry.most) for entry in entries}
@@ -342,12 +373,14 @@ def _put_lab(
     _put(line, column, points, ours, _named([lab]), filled)
 
 
-def _put(line: Line, column: int, points: float, ours: set[float], of: str, filled: Filled) -> None:
+def _put(
+    line: Line, column: int, points: float, ours: set[float], lab_names: str, filled: Filled
+) -> None:
     """Fill in a cell, and name its mark if that is none of those that this grader has given."""
     cell = line.cells[column].strip()
     if cell and number_in(cell) not in {points, *ours}:
         filled.doubts.append(
-            f"{line.student.name} has {cell} in {of}, which is not from this grader: "
+            f"{line.student.name} has {cell} in {lab_names}, which is not from this grader: "
             f"the import replaces it by {number(points)}"
         )
     line.cells[column] = number(points)
@@ -358,9 +391,11 @@ def _ever_given(
 ) -> Iterator[float]:
     """Yield each sum of some labs that a student has had, scaled to an assignment's maximum."""
     points = dict.fromkeys(labs, 0.0)
-    for entry in (entry for entry in account.history if entry.lab in labs):
-        points[entry.lab], most = entry.points, most | {entry.lab: entry.most}
-        yield _scaled(sum(points.values()), sum(most[lab] for lab in labs), maximum)
+    for entry in account.history:
+        if entry.lab in labs:
+            points[entry.lab] = entry.points
+            most = most | {entry.lab: entry.most}
+            yield _scaled(sum(points.values()), sum(most[lab] for lab in labs), maximum)
 
 
 def _scaled(points: float, most: float, maximum: float) -> float:

@@ -17,8 +17,11 @@ def keep_members(term: Term, run: Run, hand_in: HandIn) -> None:
     _, receipt = hand_in.members[0]
     if not receipt.group or len(hand_in.submission.students) > 1:  # Gradescope names the members.
         return
-    sheet, today = run.class_list, [account for account, _ in hand_in.members]
-    ids = {line.account: line.student.id for line in sheet.lines} if sheet and sheet.lms else {}
+    sheet = run.class_list
+    today = [account for account, _ in hand_in.members]
+    ids = {}
+    if sheet and sheet.lms:
+        ids = {line.account: line.student.id for line in sheet.lines}
     for lab in run.labs:
         members = _members(term, hand_in, lab, today)
         if set(members) == set(today):
@@ -44,17 +47,19 @@ def _members(term: Term, hand_in: HandIn, lab: LabId, today: list[Account]) -> l
     works = {account: own for account in term if (own := account.works_on(lab))}
     last = {account: own[-1] for account, own in works.items()}
     # A submission of a student's own ends the membership, unless the class list keeps it.
-    recorded = [
-        account
-        for account, own in works.items()
-        if any(map(is_this_group_s, own if account in today else own[-1:]))
+    recorded = []
+    for account, own in works.items():
+        relevant = own if account in today else own[-1:]
+        if any(map(is_this_group_s, relevant)):
+            recorded.append(account)
+    in_groups = [
+        account for account, work in last.items() if work.receipt.group and work.content == PROGRAMS
     ]
-    in_groups = [a for a, work in last.items() if work.receipt.group and work.content == PROGRAMS]
     without_mark = [account for account in today if account not in in_groups]
-    marks = (entry for one in recorded for entry in one.history if entry.lab == lab)
-    if recorded and not any(entry.listed for entry in marks):
+    history = (entry for account in recorded for entry in account.history)
+    if recorded and not any(entry.lab == lab and entry.listed for entry in history):
         # No run has given the mark yet. One that was killed may have saved only some members.
-        recorded += [one for one in without_mark if one not in recorded]
+        recorded += [account for account in without_mark if account not in recorded]
     renamed = [account for account in in_groups if last[account].digest == hand_in.of(lab).digest]
     # A new group of students who all have a mark from other groups was formed for a retake.
     return recorded or without_mark or renamed or today

@@ -50,7 +50,7 @@ def names_agree(one: str, other: str) -> bool:
         return False
     if shorter[0] == longer[0]:
         return True
-    return all(any(_are_similar(word, its) for its in longer) for word in shorter)
+    return all(_has_similar(longer, word) for word in shorter)
 
 
 def names_overlap(one: str, other: str) -> bool:
@@ -74,6 +74,10 @@ def _words(name: str) -> list[str]:
     plain = "".join(letter for letter in letters if not unicodedata.combining(letter))
     surname, _comma, given_name = plain.partition(",")
     return re.findall(r"[^\s,-]+", f"{given_name} {surname}")
+
+
+def _has_similar(words: list[str], word: str) -> bool:
+    return any(_are_similar(word, other) for other in words)
 
 
 def _are_similar(word: str, other: str) -> bool:

@@ -27,7 +27,8 @@ def take_in(
     seen = {work for account in term for work in account.works}
     lines = run.class_list.lines if run.class_list else []
     names_before = students.listed_names(term)
-    ids = {one.student.id for one in term} | {line.student.id for line in lines}
+    ids = {account.student.id for account in term}
+    ids |= {line.student.id for line in lines}
     has_logins = bool(run.class_list and run.class_list.has_logins)
     roster = submissions.collect(subs, scratch, term.out, ids, has_logins)
     directory = (
@@ -46,22 +47,35 @@ def take_in(
         _enter_lateness(term, run, lines)
     due = {work for hand_in in hand_ins for _, work in hand_in.works}
     decisions.tie(term, run.overrides, options, seen, due)
-    run.due = [lab for lab in run.labs if any(lab in hand_in.labs for hand_in in hand_ins)]
-    has_commands = any(work.override.commands for one in hand_ins for _, work in one.works)
-    has_labs = any(one.files or one.fault or any(map(one.has_lost, run.due)) for one in hand_ins)
-    if not run.due or not (has_commands or has_labs):
-        why = next((f" ({one.fault})" for one in hand_ins if one.fault), "")
-        if others := labs_in_order(lab for one in hand_ins for lab in one.others):
-            why += f" to grade: --labs or the rubric leaves out lab {', '.join(map(label, others))}"
-        elif run.left_out:
-            why += f"; {run.left_out}"
-        raise Unusable(f"no submission in {subs} holds a lab{why}")
+    covered = {lab for hand_in in hand_ins for lab in hand_in.labs}
+    run.due = [lab for lab in run.labs if lab in covered]
+    _require_a_lab(run, hand_ins, subs)
     _add_notices(term, run, hand_ins, options)
     paths = run.overrides, map_file, run.class_list and run.class_list.path
     own = [path.name for path in paths if path]
-    own += ["scores.csv"] if has_logins else []  # Classroom 50 puts it beside the repositories.
+    if has_logins:
+        own.append("scores.csv")  # Classroom 50 puts it beside the repositories.
     run.strays = [name for name in roster.strays if name not in own]
     return hand_ins
+
+
+def _require_a_lab(run: Run, hand_ins: list[HandIn], subs: Path) -> None:
+    """Raise Unusable if SUBS has nothing to grade, with the reason if one is known."""
+    works = (work for hand_in in hand_ins for _, work in hand_in.works)
+    has_commands = any(work.override.commands for work in works)
+    has_labs = any(
+        hand_in.files or hand_in.fault or any(map(hand_in.has_lost, run.due))
+        for hand_in in hand_ins
+    )
+    if run.due and (has_commands or has_labs):
+        return
+    why = next((f" ({hand_in.fault})" for hand_in in hand_ins if hand_in.fault), "")
+    others = labs_in_order(lab for hand_in in hand_ins for lab in hand_in.others)
+    if others:
+        why += f" to grade: --labs or the rubric leaves out lab {', '.join(map(label, others))}"
+    elif run.left_out:
+        why += f"; {run.left_out}"
+    raise Unusable(f"no submission in {subs} holds a lab{why}")
 
 
 def _enter_lateness(term: Term, run: Run, lines: list[Line]) -> None:
@@ -90,15 +104,16 @@ def _enter_lateness(term: Term, run: Run, lines: list[Line]) -> None:
 
 
 def _add_notices(term: Term, run: Run, hand_ins: list[HandIn], options: Options) -> None:
-    for lab in (lab for lab in options.labs if lab not in run.labs):
-        if any(lab in hand_in.others for hand_in in hand_ins):
+    for lab in options.labs:
+        if lab not in run.labs and any(lab in hand_in.others for hand_in in hand_ins):
             run.notices.append(f"Lab {label(lab)} is not graded: the rubric has no check of it")
     if lacks_roster(term, run):
         run.notices.append("Repeat this with the --roster of logins, or students may get two rows")
     for path in term.damaged:
         run.notices.append(f"{path} was damaged, so that student's history starts again")
     first, *others = hand_ins
-    if not others and not first.submission.lms and any(f.has_rival for f in first.files.values()):
+    has_rival = any(files.has_rival for files in first.files.values())
+    if not others and not first.submission.lms and has_rival:
         name = first.submission.name
         run.notices.append(
             f"{name} was graded as one student. If it is the class, give it as SUBS, and delete "
@@ -117,23 +132,27 @@ def _enter(run: Run, hand_ins: list[HandIn], options: Options, elsewhere: set[La
         why = hand_in.fault or "it is not graded yet"
         for lab in hand_in.labs:
             for account, receipt in hand_in.members_in(lab):
-                [pending], files = unjudged(replace(options, labs=[lab]), why), hand_in.of(lab)
-                content = files.content, files.digest, hand_in.upload, files.sources
-                work = Work(receipt, pending, *content)
+                [pending] = unjudged(replace(options, labs=[lab]), why)
+                files = hand_in.of(lab)
+                work = Work(
+                    receipt, pending, files.content, files.digest, hand_in.upload, files.sources
+                )
                 if lab in elsewhere and not hand_in.submission.lms:
                     work.receipt = replace(receipt, id="")
                 offers[account, lab].append((hand_in, work))
     for (account, lab), own in offers.items():
         *others, (hand_in, work) = _in_order(own, account.works_on(lab))
         _offer(run, hand_in, account, work)
-        for other, its in others:
-            if its.digest in ("", work.digest):
+        for other, other_work in others:
+            if other_work.digest in ("", work.digest):
                 continue
-            if its.receipt.place == work.receipt.place:
+            if other_work.receipt.place == work.receipt.place:
                 both = f"{other.submission.name} and {hand_in.submission.name}"
                 hand_in.doubt(account, lab, f"{both} are both this student's; the second counts")
-            elif is_later(its, account.works_on(lab), other.of(lab)):
-                _pass_over(run, other, account, its)  # It has lost only to a repeated download.
+            elif is_later(other_work, account.works_on(lab), other.of(lab)):
+                _pass_over(
+                    run, other, account, other_work
+                )  # It has lost only to a repeated download.
 
 
 def _in_order(offers: list[_Offer], works: list[Work]) -> list[_Offer]:
@@ -146,14 +165,15 @@ def _in_order(offers: list[_Offer], works: list[Work]) -> list[_Offer]:
             return *new.progress, new.receipt.serial, new.receipt.date
         repeats = [is_repeat(work, new, hand_in.of(new.lab)) for work in works]
         is_replaced = any(repeats) and not repeats[-1]
-        first_date = min(its.receipt.date for _, its in offers if its.digest == new.digest)
+        first_date = min(work.receipt.date for _, work in offers if work.digest == new.digest)
         return *new.progress, not is_replaced, first_date, new.receipt.date
 
     return sorted(offers, key=rank)
 
 
 def _offer(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
-    works, files = account.works_on(new.lab), hand_in.of(new.lab)
+    works = account.works_on(new.lab)
+    files = hand_in.of(new.lab)
     if works and _is_same(works[-1], new, files):
         _refresh(works[-1], new, is_alone=len(hand_in.files) == 1)
     elif not works or (
@@ -172,8 +192,9 @@ def is_repeat(old: Work, new: Work, files: Files) -> bool:
     """Tell whether the record shows that two submissions have the same files."""
     if old.upload:
         # Releases up to 1.3.0 stored no digest of the installed packages.
-        (own, _, libraries), (new_own, _, others) = (w.digest.partition("+") for w in (old, new))
-        if libraries and others and libraries != others:
+        own, _, libraries = old.digest.partition("+")
+        new_own, _, new_libraries = new.digest.partition("+")
+        if libraries and new_libraries and libraries != new_libraries:
             return False
         return old.upload == new.upload or own in {new_own, files.littered} - {""}
     # An older grader stored no digest. Its seed is a hash of the programs, unless it was given one.
@@ -193,7 +214,8 @@ def _is_same(old: Work, new: Work, files: Files) -> bool:
 
 def is_later(new: Work, works: list[Work], files: Files) -> bool:
     """Tell whether a submission replaces the last of these. A starter never replaces programs."""
-    old, serial = works[-1], max(work.receipt.serial for work in works)
+    old = works[-1]
+    serial = max(work.receipt.serial for work in works)
     if new.progress != old.progress:
         return new.progress > old.progress
     if 0 < new.receipt.serial < serial:
@@ -208,7 +230,8 @@ def is_later(new: Work, works: list[Work], files: Files) -> bool:
 
 def _refresh(old: Work, new: Work, is_alone: bool) -> None:
     """Keep what is now known of a submission that was there before."""
-    before, now = old.receipt, new.receipt
+    before = old.receipt
+    now = new.receipt
     if now.lms == MOODLE:  # This run may lack the worksheet.
         now = replace(now, late=before.late)
     # A later week's submission may have this lab too, but its receipt is of another assignment.
@@ -216,13 +239,16 @@ def _refresh(old: Work, new: Work, is_alone: bool) -> None:
     if is_same_assignment and before.id in ("", now.id) and now.serial >= before.serial:
         is_dated = old.upload and old.content != NOTHING
         old.receipt = replace(now, date=before.date, place=before.place) if is_dated else now
-    old.content, old.digest, old.upload = new.content, new.digest, new.upload
+    old.content = new.content
+    old.digest = new.digest
+    old.upload = new.upload
     old.sources = new.sources
 
 
 def _pass_over(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
     """Tell why a submission does not count, unless that is to be expected."""
-    works, name = account.works_on(new.lab), hand_in.submission.name
+    works = account.works_on(new.lab)
+    name = hand_in.submission.name
     repeated = [work for work in works if is_repeat(work, new, hand_in.of(new.lab))]
     for work in repeated:
         # Release 1.2.0 erased the sources of replaced submissions.
@@ -235,8 +261,10 @@ def _pass_over(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
             f"{works.index(repeated[-1]) + 1} again, so submission {len(works)} still counts; "
             "to let it count instead, add a file to its lab"
         )
-    elif not repeated and (why := _surprise(hand_in, new)):
-        hand_in.doubt(account, new.lab, f"{why}, so the submission before it counts")
+    elif not repeated:
+        why = _surprise(hand_in, new)
+        if why:
+            hand_in.doubt(account, new.lab, f"{why}, so the submission before it counts")
 
 
 def _surprise(hand_in: HandIn, new: Work) -> str:

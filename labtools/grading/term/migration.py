@@ -53,8 +53,10 @@ def read(
             earlier = Earlier(from_json(stored), stored["fingerprint"])
         except (OSError, ValueError, LookupError, TypeError, AttributeError):
             continue  # damaged, so it is graded again
-        if labs and (graded := [lab.lab for lab in earlier.results]) != labs:
-            there, wanted = (", ".join(map(label, numbers)) for numbers in (graded, labs))
+        graded = [result.lab for result in earlier.results]
+        if labs and graded != labs:
+            there = ", ".join(map(label, graded))
+            wanted = ", ".join(map(label, labs))
             raise Unusable(
                 f"{out} has results of the labs {there}: give another folder for the labs {wanted}"
             )
@@ -81,12 +83,13 @@ def adopt(term: Term) -> dict[str, Earlier]:
     known = {word for account in term for word in account.aliases}
     known |= {word for account in term for work in account.works for word in work.receipt.group}
     download = _as_download(term.out, [name for name in stored if name not in known])
-    labs = {lab.lab for old in stored.values() for lab in old.results if _is_there(lab)}
-    members = Directory(term).of_download([one for _, one in download], ())
+    results = (result for old in stored.values() for result in old.results)
+    labs = {result.lab for result in results if _is_there(result)}
+    members = Directory(term).of_download([submission for _, submission in download], ())
     for (name, _), [(account, receipt)] in zip(download, members, strict=True):
         account.aliases.append(name)
-        for result in (result for result in stored[name].results if result.lab in labs):
-            if _is_there(result) or result.lab not in account.current:
+        for result in stored[name].results:
+            if result.lab in labs and (_is_there(result) or result.lab not in account.current):
                 _enter(account, receipt, result, term.out / name / "results.json")
     for name in stored.keys() - term.accounts.keys():
         term.drop(name)
@@ -105,16 +108,24 @@ def _as_download(out: Path, folders: list[str]) -> list[tuple[str, Submission]]:
     summary, lms = _summary(out)
     download = []
     for name, entry in entries.items():
-        one, serial, late = Submission(name, Path(name)), 0, False
+        submission = Submission(name, Path(name))
+        serial = 0
+        late = False
         if upload := uploads.get(entry):
-            one.name = upload.owner if upload.lms == exports.CANVAS else entry
-            one.students, one.lms = upload.students, upload.lms
-            serial, late = upload.serial, upload.late
+            submission.name = upload.owner if upload.lms == exports.CANVAS else entry
+            submission.students = upload.students
+            submission.lms = upload.lms
+            serial = upload.serial
+            late = upload.late
         elif name in summary:
-            one.name, one.students, one.lms = entry, (summary[name],), lms
+            submission.name = entry
+            submission.students = (summary[name],)
+            submission.lms = lms
         date = (out / name / "results.json").stat().st_mtime
-        one.receipt = Receipt(one.lms, one.name, serial=serial, late=late, date=date)
-        download.append((name, one))
+        submission.receipt = Receipt(
+            submission.lms, submission.name, serial=serial, late=late, date=date
+        )
+        download.append((name, submission))
     return sorted(download, key=lambda pair: pair[1].receipt.serial)
 
 
@@ -124,7 +135,8 @@ def _summary(out: Path) -> tuple[dict[str, Student], str]:
         first = (out / "gradebook.csv").read_text("utf-8-sig").partition(",")[0]
         lms = {"Identifier": exports.MOODLE, "Student": exports.CANVAS}.get(first, GRADESCOPE)
         rows = csv.DictReader((out / "summary.csv").read_text("utf-8-sig").splitlines())
-        return {r["submission"]: Student(r["name"], r["id"]) for r in rows if r["id"]}, lms
+        students = {row["submission"]: Student(row["name"], row["id"]) for row in rows if row["id"]}
+        return students, lms
     return {}, ""
 
 
@@ -137,8 +149,11 @@ def _enter(account: Account, receipt: Receipt, result: LabResult, path: Path) ->
         return
     rows = json.loads(path.read_bytes()).get("tests", [])
     own = [row for row in rows if row["name"].partition(":")[0] == f"Lab {label(result.lab)}"]
-    points = rounded(sum(row["score"] for row in own)) if own else result.score
+    scores = [row["score"] for row in own]
+    points = rounded(sum(scores)) if scores else result.score
     count = len(account.works_on(result.lab))
     basis = {NEW_WORK: str(count), OVERRIDE: "unknown", **basis}
-    figures = points, result.most, receipt.date
-    account.history.append(Entry(result.lab, count, *figures, basis, release=result.release))
+    entry = Entry(
+        result.lab, count, points, result.most, receipt.date, basis, release=result.release
+    )
+    account.history.append(entry)

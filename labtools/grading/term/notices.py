@@ -19,7 +19,11 @@ _Works = dict[str, Work]  # by student
 
 
 def of_lab(term: Term, run: Run, lab: LabId) -> Iterator[str]:
-    works = {one.name: work for one in term if (work := one.current.get(lab)) and _is_graded(work)}
+    works = {}
+    for account in term:
+        work = account.current.get(lab)
+        if work and _is_graded(work):
+            works[account.name] = work
     by_rubric = {work.basis[RUBRIC]: work.tests for work in works.values() if RUBRIC in work.basis}
     if not all(have_same_rows(*pair) for pair in pairwise(by_rubric.values())):
         yield (
@@ -27,7 +31,8 @@ def of_lab(term: Term, run: Run, lab: LabId) -> Iterator[str]:
             "grade each of its downloads with the same one"
         )
     yield from _waivers(lab, works)
-    if lines := [*_different_checks(lab, works), *_kept(lab, works)]:
+    lines = [*_different_checks(lab, works), *_kept(lab, works)]
+    if lines:
         text = ". ".join([*lines, "To regrade with today's checks, run:"])
         yield "\n    ".join([text, *run.to_regrade([*works.values()])])
 
@@ -43,16 +48,18 @@ def _is_graded(work: Work) -> bool:
 def _waivers(lab: LabId, works: _Works) -> Iterator[str]:
     """Yield a line for each rule that wording has waived, also in an earlier release."""
     for rule in dict.fromkeys(rule for rules in LATER_RULES.values() for rule in rules):
-        if names := [
-            name
-            for name, work in works.items()
-            if not task_edition_of(work.basis)
-            and any(remark.endswith(f'"{rule}".') for remark in words.remarks(work.result))
-        ]:
+        names = [name for name, work in works.items() if _was_waived(rule, work)]
+        if names:
             yield (
                 f'Lab {label(lab)}: the rule "{rule}" was waived for {some(names)}, since the '
                 f"grader did not find these words in their task. {tasks.how_to_settle(lab)}"
             )
+
+
+def _was_waived(rule: str, work: Work) -> bool:
+    if task_edition_of(work.basis):
+        return False
+    return any(remark.endswith(f'"{rule}".') for remark in words.remarks(work.result))
 
 
 def _different_checks(lab: LabId, works: _Works) -> Iterator[str]:
@@ -61,13 +68,17 @@ def _different_checks(lab: LabId, works: _Works) -> Iterator[str]:
     is_one_release = len({work.result.release for work in works.values()}) == 1
     groups = defaultdict(list)
     for name, work in sorted(works.items()):
-        groups[work.result.release, work.checks if is_one_release else ""].append(name)
-    given = "; ".join(f"{key[0]} for {some(groups[key])}" for key in sorted(groups))
+        checks = work.checks if is_one_release else ""
+        groups[work.result.release, checks].append(name)
+    given = "; ".join(
+        f"{release} for {some(names)}" for (release, _), names in sorted(groups.items())
+    )
     settings = " or settings" if is_one_release else ""
     yield f"Lab {label(lab)} was graded with different versions of the checks{settings} ({given})"
 
 
 def _kept(lab: LabId, works: _Works) -> Iterator[str]:
-    if count := sum(KEPT in work.basis for work in works.values()):
+    count = sum(KEPT in work.basis for work in works.values())
+    if count:
         marks = words.counted(count, "mark")
         yield f"Kept {marks} of lab {label(lab)} that the new grader would change"

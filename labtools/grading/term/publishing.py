@@ -2,7 +2,7 @@
 
 import copy
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from itertools import product
 from pathlib import Path
 from urllib.parse import quote
@@ -27,20 +27,20 @@ def write_reports_of(term: Term, account: Account, most: Mapping[LabId, float] =
     works = account.current.values()
     if works:
         fingerprint = hashed([(work.digest, work.basis) for work in works])
-        results, submission = [work.result for work in works], account.as_submission()
+        results = [work.result for work in works]
+        submission = account.as_submission()
         overrides = Overrides(None, {(account.name, work.lab): work.override for work in works})
         reports.write_one(term.out, submission, results, fingerprint, overrides, most)
 
 
 def publish(term: Term, run: Run) -> Overview:
     """Write the files of the class; return what its page says."""
-    roster, graded, overrides = term.roster(), term.graded(), term.overrides(run.overrides)
+    roster = term.roster()
+    graded = term.graded()
+    overrides = term.overrides(run.overrides)
     roster.strays = run.strays
     sheets = [Sheet.of(roster.submissions[name], graded[name], overrides) for name in graded]
-    facts = [*run.facts, *decisions.split_groups(term, run.due)]
-    for sheet, lab in product(sheets, run.due):
-        if lab in sheet.marks and (cap := remaining_cap(sheet.marks[lab])):
-            facts.append(f"{sheet.submission.name}: Lab {label(lab)}: {cap}")
+    facts = [*run.facts, *decisions.split_groups(term, run.due), *_remaining_caps(sheets, run.due)]
     overview = Overview(facts, notices=[*run.notices, *_notices(term, run)])
     overview.is_complete = not run.doubts
     _export(term, run, overview)
@@ -66,6 +66,14 @@ def publish(term: Term, run: Run) -> Overview:
     return overview
 
 
+def _remaining_caps(sheets: list[Sheet], labs: list[LabId]) -> Iterator[str]:
+    for sheet, lab in product(sheets, labs):
+        if lab not in sheet.marks:
+            continue
+        if cap := remaining_cap(sheet.marks[lab]):
+            yield f"{sheet.submission.name}: Lab {label(lab)}: {cap}"
+
+
 def _export(term: Term, run: Run, overview: Overview) -> None:
     if run.class_list:
         columns.remember(run.class_list, term.out)
@@ -88,10 +96,11 @@ def _notices(term: Term, run: Run) -> list[str]:
     """Return what concerns many students."""
     works = [work for account in term for work in account.current.values()]
     sandboxes = Counter(work.sandbox for work in works if work.sandbox)
-    notices = [f"{counted(n, 'lab')} ran with {lacks}" for lacks, n in sandboxes.items()]
+    notices = [f"{counted(count, 'lab')} ran with {lacks}" for lacks, count in sandboxes.items()]
     for lab in term.labs:
         notices += of_lab(term, run, lab)
-    if older := labs_in_order(work.lab for work in works if work.result.version < RECORDED):
+    older = labs_in_order(work.lab for work in works if work.result.version < RECORDED)
+    if older:
         notices.append(
             f"Lab {', '.join(map(label, older))} has marks of an older version of the grader: "
             "they count until you give their download again with --new-marks"
@@ -136,11 +145,14 @@ def _compare(term: Term, run: Run, overview: Overview) -> None:
         matches = similarity.compare(term, lab, lab in run.due)
         for match in matches:
             account = term.accounts.get(match.name)
-            if not account or not (work := account.current.get(lab)):
+            work = account.current.get(lab) if account else None
+            if not account or not work:
                 continue  # the teacher has removed the student since the comparison
-            like = " and ".join(sorted(each.other for each in matches if each.name == match.name))
+            resembled = [pair.other for pair in matches if pair.name == match.name]
+            like = " and ".join(sorted(resembled))
             if work.like != like:
-                work.like, work.is_explained = like, False
+                work.like = like
+                work.is_explained = False
                 term.save(account)
             if not work.is_explained:
                 text = f"Lab {label(lab)}: {match.percent} % like {match.other}"

@@ -108,16 +108,20 @@ class Account:
     def enter_marks(self) -> None:
         """Add each mark to the history that is new."""
         for lab, work in self.current.items():
-            mark, count = self.mark(lab), len(self.works_on(lab))
+            mark = self.mark(lab)
+            count = len(self.works_on(lab))
             if mark.judged:
                 decided = hashed(work.basis.get(OVERRIDE, ""), work.override)
                 basis = {NEW_WORK: str(count), **work.basis, OVERRIDE: decided}
-                figures = mark.score, mark.lab.most, time.time()
-                self.enter(Entry(lab, count, *figures, basis, release=work.result.release))
+                date = time.time()
+                release = work.result.release
+                entry = Entry(lab, count, mark.score, mark.lab.most, date, basis, release=release)
+                self.enter(entry)
 
     def enter(self, entry: Entry) -> None:
         """Add a mark of the submission that counts, if new, with the causes that have changed."""
-        last, basis = self.last_mark(entry.lab), entry.basis
+        last = self.last_mark(entry.lab)
+        basis = entry.basis
         if last and (last.work, last.points, last.most) == (entry.work, entry.points, entry.most):
             last.basis = basis
             return
@@ -130,7 +134,8 @@ class Account:
                 causes.append(GRADER)
             if self.mark(entry.lab).state == "absent":
                 causes.append("now absent")
-            entry.before, entry.reasons = last.points, causes or ["graded again"]
+            entry.before = last.points
+            entry.reasons = causes or ["graded again"]
         self.history.append(entry)
 
     def as_submission(self) -> Submission:
@@ -166,7 +171,8 @@ class Term(contextlib.ExitStack):
 
     def __init__(self, out: Path) -> None:
         super().__init__()
-        self.out, self.folder = out, out / FOLDER
+        self.out = out
+        self.folder = out / FOLDER
         self.accounts: dict[str, Account] = {}
         self.damaged: list[Path] = []
         self.to_regrade: set[str] = set()  # the students whose folders the teacher has deleted
@@ -194,7 +200,8 @@ class Term(contextlib.ExitStack):
     def open_account(self, wanted: str, student: Student, lms: str) -> Account:
         """Add an account, under another name if this one is taken."""
         taken = {name.casefold() for name in (*self.accounts, *self._dropped, *CLASS_FILES)}
-        name, count = wanted, 1
+        name = wanted
+        count = 1
         while name.casefold() in taken:
             count += 1
             name = f"{wanted} ({count})"
@@ -218,12 +225,14 @@ class Term(contextlib.ExitStack):
         return Roster({name: self.accounts[name].as_submission() for name in sorted(self.accounts)})
 
     def graded(self) -> dict[str, list[LabResult]]:
-        current = {name: self.accounts[name].current for name in sorted(self.accounts)}
-        return {name: [work.result for work in current[name].values()] for name in current}
+        results = {}
+        for name, account in sorted(self.accounts.items()):
+            results[name] = [work.result for work in account.current.values()]
+        return results
 
     def overrides(self, path: Path | None = None) -> Overrides:
         """Return the overrides of the submissions that count."""
-        works = ((one.name, work) for one in self for work in one.current.values())
+        works = ((account.name, work) for account in self for work in account.current.values())
         return Overrides(path, {(name, work.lab): work.override for name, work in works})
 
     def claim(self) -> None:
@@ -247,14 +256,16 @@ class Term(contextlib.ExitStack):
             account.enter_marks()
             self._write(account)
         while self._dropped and not accounts:
-            self._remove(self._dropped.popitem()[0])
+            name, _ = self._dropped.popitem()
+            self._remove(name)
         while self._restored and not accounts:
             self._restored.pop(0).unlink()
 
     def _remove(self, name: str) -> None:
         path = self.folder / f"{name}.json"
         # On Windows and macOS, Ann's file is also that of ann, who may have taken her over.
-        alike = (self.folder / f"{it}.json" for it in self.accounts if it.lower() == name.lower())
+        namesakes = [other for other in self.accounts if other.lower() == name.lower()]
+        alike = (self.folder / f"{namesake}.json" for namesake in namesakes)
         if path.exists() and any(map(path.samefile, alike)):
             return
         for file in "report.html", "report.md", "results.json":
@@ -277,7 +288,8 @@ class Term(contextlib.ExitStack):
         self._is_locked = True
 
     def _read(self, path: Path) -> None:
-        if not (account := read_account(path)):
+        account = read_account(path)
+        if not account:
             self.damaged.append(path)
             return
         self.accounts[account.name] = account
@@ -289,10 +301,11 @@ def read_account(path: Path) -> Account | None:
     """Return the account in a file, or None if that is damaged; raise Unusable if it is too new."""
     try:
         stored = json.loads(path.read_bytes())
-        if (number := stored.pop("format")) > FORMAT:
+        format_number = stored.pop("format")
+        if format_number > FORMAT:
             raise Unusable(f"{path} is from a newer grader: update, or give another folder")
         account = _from_json(stored)
-        if number == 3:
+        if format_number == 3:
             _from_format_3(account)
     except (ValueError, LookupError, TypeError, AttributeError):
         return None
@@ -327,7 +340,8 @@ def _from_json(stored: dict[str, Any]) -> Account:
 
 def _work_from_json(stored: dict[str, Any]) -> Work:
     [result] = from_json({"labs": [stored.pop("result")]})
-    receipt, override = stored.pop("receipt"), Override(**stored.pop("override"))
+    receipt = stored.pop("receipt")
+    override = Override(**stored.pop("override"))
     override.comments = [(test, text) for test, text in override.comments]
     receipt["group"] = tuple(receipt["group"])
     return Work(Receipt(**receipt), result, override=override, **stored)

@@ -30,7 +30,9 @@ def take_back(term: Term, run: Run) -> None:
     oldest = {account.name: account for account in whole.values()}
     uploads = {work.upload for account in oldest.values() for work in account.works}
     for path, old in whole.items():
-        beside = [whole[it] for it in whole if abs(_time_of(it) - _time_of(path)) < _ONE_RUN]
+        beside = [
+            whole[other] for other in whole if abs(_time_of(other) - _time_of(path)) < _ONE_RUN
+        ]
         for later in _successors(old, list(term), beside):
             _continue(old, later, uploads)
             term.drop(later.name)
@@ -54,24 +56,27 @@ def _successors(old: Account, accounts: list[Account], beside: list[Account]) ->
     Args:
         beside: those that were set aside in the same run. They stay apart, even with one name.
     """
-    verdicts = {one: _is_same_student(old, one) for one in accounts}
-    found = [one for one in accounts if verdicts[one]]
-    taken = {one.name for one in beside}
-    unclear = (one for one in accounts if verdicts[one] is None and one.name not in taken)
-    match [one for one in unclear if _share_a_name(old, one)]:
-        case [only] if sum(_share_a_name(one, only) for one in beside) == 1:
+    verdicts = {account: _is_same_student(old, account) for account in accounts}
+    found = [account for account in accounts if verdicts[account]]
+    taken = {account.name for account in beside}
+    unclear = (
+        account for account in accounts if verdicts[account] is None and account.name not in taken
+    )
+    match [account for account in unclear if _share_a_name(old, account)]:
+        case [only] if sum(_share_a_name(account, only) for account in beside) == 1:
             found.append(only)
     return found
 
 
 def _is_same_student(old: Account, new: Account) -> bool | None:
     """Tell whether two accounts are one student's; return None if only their names could tell."""
-    a, b = old.student, new.student
-    has_ids = not any(map(identity.is_placeholder, (a.id, b.id)))
+    before = old.student
+    now = new.student
+    has_ids = not any(map(identity.is_placeholder, (before.id, now.id)))
     if has_ids and old.lms == new.lms != MOODLE:
-        return a.id == b.id
-    if not any(map(identity.is_placeholder, (a.email, b.email))):
-        return a.email.casefold() == b.email.casefold()
+        return before.id == now.id
+    if not any(map(identity.is_placeholder, (before.email, now.email))):
+        return before.email.casefold() == now.email.casefold()
     if old.name == new.name:
         return True
     return False if _are_classmates(old, new) else None
@@ -85,8 +90,13 @@ def _share_a_name(one: Account, other: Account) -> bool:
 def _are_classmates(one: Account, other: Account) -> bool:
     """Tell whether two accounts have handed in one lab under different ids."""
     # What was adopted from results.json has one week's id for all its labs.
-    pairs = product(*([work for work in it.works if not work.adopted] for it in (one, other)))
-    return any(a.lab == b.lab and len({a.receipt.id, b.receipt.id} - {""}) == 2 for a, b in pairs)
+    works = [work for work in one.works if not work.adopted]
+    other_works = [work for work in other.works if not work.adopted]
+    for work, other_work in product(works, other_works):
+        ids = {work.receipt.id, other_work.receipt.id} - {""}
+        if work.lab == other_work.lab and len(ids) == 2:
+            return True
+    return False
 
 
 def _continue(account: Account, later: Account, uploads: set[str]) -> None:
@@ -97,18 +107,29 @@ def _continue(account: Account, later: Account, uploads: set[str]) -> None:
     """
     add_aliases(account, {*later.aliases, later.name})
     if later.student.email or not account.student.id:
-        account.student, account.lms = later.student, later.lms
+        account.student = later.student
+        account.lms = later.lms
     for lab in later.current:
         for number, work in enumerate(later.works_on(lab), 1):
             marks = [entry for entry in later.history if (entry.lab, entry.work) == (lab, number)]
             is_foreign = work.upload in uploads and _is_of_another_group(account, work)
             if not is_foreign and _add_work(account, work, marks):
                 _add_marks(account, marks)
-        mark, shown = account.mark(lab), later.mark(lab)
+        mark = account.mark(lab)
+        shown = later.mark(lab)
         if mark.is_given and shown.is_given and mark.score != shown.score:
-            figures = len(account.works_on(lab)), mark.score, mark.lab.most, time.time()
-            entry = Entry(lab, *figures, {}, shown.score, ["restored record"])
-            account.history.append(replace(entry, release=mark.lab.release))
+            entry = Entry(
+                lab,
+                len(account.works_on(lab)),
+                mark.score,
+                mark.lab.most,
+                time.time(),
+                basis={},
+                before=shown.score,
+                reasons=["restored record"],
+                release=mark.lab.release,
+            )
+            account.history.append(entry)
 
 
 def _is_of_another_group(account: Account, new: Work) -> bool:
@@ -119,23 +140,31 @@ def _is_of_another_group(account: Account, new: Work) -> bool:
 
 def _add_work(account: Account, new: Work, marks: list[Entry]) -> bool:
     """Enter a submission, unless the account has it or a later one; tell whether it counts."""
-    works, files = account.works_on(new.lab), Files(seed=new.result.seed)
+    works = account.works_on(new.lab)
+    files = Files(seed=new.result.seed)
     # A submission that was adopted from results.json has no digest, but the very same results.
     if not new.upload and any(work.result.results == new.result.results for work in works):
         return works[-1].result.results == new.result.results
-    if works and intake.is_repeat(old := works[-1], new, files):
+    if works and intake.is_repeat(works[-1], new, files):
+        old = works[-1]
         if RUBRIC in new.basis and _is_wanted(old, new, marks):
-            old.result, old.basis = new.result, new.basis
-            old.checks, old.sandbox = new.checks, new.sandbox
+            old.result = new.result
+            old.basis = new.basis
+            old.checks = new.checks
+            old.sandbox = new.sandbox
         if new.rows:
-            old.rows, old.rows_file, old.override = new.rows, new.rows_file, new.override
+            old.rows = new.rows
+            old.rows_file = new.rows_file
+            old.override = new.override
         return True
     if works and not intake.is_later(new, works, files):
         return False
     # The older grader could not know which overrides were written for an earlier submission.
-    own = [row for row in new.rows if all(row not in work.rows for work in works)]
+    earlier_rows = [row for work in works for row in work.rows]
+    own = [row for row in new.rows if row not in earlier_rows]
     if own != new.rows:
-        new.rows, new.override = own, Override()
+        new.rows = own
+        new.override = Override()
         for row in own:
             apply_row(row, new.override, new.lab, new.tests)
     account.works.append(new)
@@ -156,7 +185,8 @@ def _is_wanted(old: Work, new: Work, marks: list[Entry]) -> bool:
 def _add_marks(account: Account, marks: list[Entry]) -> None:
     """Enter the marks that a later account has for the submission that counts."""
     for entry in marks:
-        last, count = account.last_mark(entry.lab), len(account.works_on(entry.lab))
+        last = account.last_mark(entry.lab)
+        count = len(account.works_on(entry.lab))
         if last and entry.date <= last.date:  # A run that was killed has joined the two already.
             continue
         entry = replace(entry, work=count, basis=entry.basis | {NEW_WORK: str(count)})

@@ -66,10 +66,15 @@ def compare(term: Term, lab: LabId, is_due: bool) -> list[Match]:
     A lab that is not due in this run keeps its last comparison.
     """
     page = term.out / FOLDER / f"{catalog.slug(lab)}.html"
-    works = {one.name: (one, one.current[lab]) for one in term if lab in one.current}
+    works = {
+        account.name: (account, account.current[lab]) for account in term if lab in account.current
+    }
     may_compare = is_due and is_available() and any(work.sources for _, work in works.values())
     state = sorted((name, work.sources, work.receipt.group) for name, (_, work) in works.items())
-    ours, starter = _solutions(lab, page.with_suffix("")) if may_compare else ({}, {})
+    ours: dict[str, Sources] = {}
+    starter: Sources = {}
+    if may_compare:
+        ours, starter = _solutions(lab, page.with_suffix(""))
     key = hashed(state, ours, starter, _RUN, _SHARE, _LEAST, _METHOD)
     try:
         stored = json.loads(page.with_suffix(".json").read_bytes())
@@ -85,17 +90,20 @@ def compare(term: Term, lab: LabId, is_due: bool) -> list[Match]:
     scripts = {name: reformatted(text) for name, text in starter.items() if name.endswith(".py")}
     given |= _read("", "", scripts, "", set()).runs
     texts = [
-        _read(name, one.student.name, work.sources, work.receipt.name + work.upload, given)
-        for name, (one, work) in sorted(works.items())
+        _read(name, account.student.name, work.sources, work.receipt.name + work.upload, given)
+        for name, (account, work) in sorted(works.items())
     ]
-    pairs = _pairs(texts, [_read(title, title, ours[title], title, given) for title in ours])
+    solutions = [_read(title, title, ours[title], title, given) for title in ours]
+    pairs = _pairs(texts, solutions)
     lines = {line.strip() for text in starter.values() for line in text.splitlines()}
     matches = []
     shown: dict[frozenset[str], tuple[str, int, list[object]]] = {}
     for text, other, shared, percent in pairs:
         both = frozenset((text.upload, other.upload))
         if both not in shown:
-            sides: list[object] = [(s.title, _marked(s, shared, lines)) for s in (text, other)]
+            sides: list[object] = [
+                (side.title, _marked(side, shared, lines)) for side in (text, other)
+            ]
             shown[both] = f"pair{len(shown) + 1}", percent, sides
         matches.append(Match(text.name, other.title, percent, shown[both][0]))
     reports.write(page, render("similarity.html", lab=lab, pairs=list(shown.values())))
@@ -119,7 +127,9 @@ def _solutions(lab: LabId, others: Path) -> tuple[dict[str, Sources], Sources]:
     for folder in sorted(others.glob("*")):
         ours[f"the solution {folder.name}"] = _sources_in(folder, lab)
     starter = {file: gaps.solved(text, 0, file) for file, text in marked.items()}
-    return ours, starter | (_sources_in(own / "given", lab) if own else {})
+    if own:
+        starter |= _sources_in(own / "given", lab)
+    return ours, starter
 
 
 def _sources_in(folder: Path, lab: LabId) -> Sources:
@@ -129,7 +139,7 @@ def _sources_in(folder: Path, lab: LabId) -> Sources:
 
 def _read(name: str, title: str, sources: Sources, upload: str, given: set[int]) -> _Text:
     prints = {file: _fingerprint(file, text) for file, text in sources.items()}
-    runs = {run for each in prints.values() for run in each.hashes} - given
+    runs = {run for fingerprint in prints.values() for run in fingerprint.hashes} - given
     return _Text(name, title, upload, sources, prints, runs)
 
 
@@ -152,8 +162,8 @@ def _pairs(texts: list[_Text], ours: list[_Text]) -> list[tuple[_Text, _Text, se
     rare = {text.upload: text.runs - common for text in texts}
     pairs = []
     for text in texts:
-        others = [(one, rare[one.upload]) for one in distinct if one.upload != text.upload]
-        solution = _closest(text.runs, [(one, one.runs) for one in ours])
+        others = [(other, rare[other.upload]) for other in distinct if other.upload != text.upload]
+        solution = _closest(text.runs, [(other, other.runs) for other in ours])
         classmate = _closest(rare[text.upload], others)
         pairs += [(text, *match) for match in (solution, classmate) if match]
     return sorted(pairs, key=lambda pair: -pair[3])
@@ -162,14 +172,18 @@ def _pairs(texts: list[_Text], ours: list[_Text]) -> list[tuple[_Text, _Text, se
 def _closest(
     runs: set[int], others: list[tuple[_Text, set[int]]]
 ) -> tuple[_Text, set[int], int] | None:
-    best, most = None, 0.0
-    for other, its in others:
-        shared, smaller = runs & its, min(len(runs), len(its))
+    best = None
+    most = 0.0
+    for other, other_runs in others:
+        shared = runs & other_runs
+        smaller = min(len(runs), len(other_runs))
         if len(shared) < max(_LEAST, _SHARE * smaller):
             continue
         # By the share of the smaller one, a fragment would be as close as a whole copy.
-        if (overlap := len(shared) / len(runs | its)) > most:
-            best, most = (other, shared, 100 * len(shared) // smaller), overlap
+        overlap = len(shared) / len(runs | other_runs)
+        if overlap > most:
+            best = (other, shared, 100 * len(shared) // smaller)
+            most = overlap
     return best
 
 
@@ -191,7 +205,9 @@ def _lines_at(prints: Any, places: set[int]) -> set[int]:
     """Return the lines of a source that have these places of its reduced form."""
     source = prints.raw_code.lstrip("\n")  # as the tokenizer does
     skipped = len(prints.raw_code) - len(source)
-    line_of = [number for number, line in enumerate(source.split("\n")) for _ in f"{line}\n"]
+    line_of: list[int] = []  # for each character, also the line breaks
+    for number, line in enumerate(source.split("\n")):
+        line_of += [number] * (len(line) + 1)
     # Each pair says how many characters were removed before a token that was reduced.
     offsets = prints.offsets
     after = offsets[:, 0].searchsorted(sorted(places)).clip(0, len(offsets) - 1)

@@ -31,7 +31,8 @@ class Directory:
     """Finds accounts, and opens those that are missing."""
 
     def __init__(self, term: Term, class_list: ClassList | None = None) -> None:
-        self._term, self._list = term, class_list
+        self._term = term
+        self._list = class_list
         self._lines = class_list.lines if class_list else []
         self._listed = Counter(line.student.name for line in self._lines)
         self._called = defaultdict(list)
@@ -43,20 +44,21 @@ class Directory:
 
     def of_download(self, download: list[Submission], labs: Collection[LabId]) -> list[Members]:
         """Return the students of each submission, each with a receipt of their own."""
-        students = [student for one in download for student in one.students if one.lms == MOODLE]
+        students = _students_from(MOODLE, download)
         has_groups = any(_GROUP.search(student.name) for student in students)
         names = Counter(student.name for student in set(students))
         namesakes = {name for name in names if names[name] > 1}
         # Only Gradescope's downloads have values that a person has typed.
-        submitters = [each for one in download for each in one.students if one.lms == GRADESCOPE]
-        self._shared |= identity.shared_values(submitters)
-        return [self._members(one, labs, namesakes, has_groups) for one in download]
+        self._shared |= identity.shared_values(_students_from(GRADESCOPE, download))
+        return [self._members(submission, labs, namesakes, has_groups) for submission in download]
 
     def of_line(self, line: Line) -> Account:
         """Return the account of a row in the class list."""
         assert self._list
         if line.account not in self._term.accounts:
-            student, lms, account = line.student, self._list.lms, self._known(line, self._list.lms)
+            student = line.student
+            lms = self._list.lms
+            account = self._known(line, self._list.lms)
             account = account or self._term.open_account(portable(student.name), student, lms)
             self._enrol(account, line)
         return self._term.accounts[line.account]
@@ -82,20 +84,29 @@ class Directory:
         return self._has_other_id(account, student, self._list.lms)
 
     def _members(
-        self, one: Submission, labs: Collection[LabId], namesakes: set[str], has_groups: bool
+        self, submission: Submission, labs: Collection[LabId], namesakes: set[str], has_groups: bool
     ) -> Members:
-        name = one.receipt.name if one.lms else one.name  # the same in a repeated download
-        if len(one.students) > 1:
-            members = [self._individual(each, one.lms, "", labs) for each in one.students]
-            return self._group(one, name, members)
-        student = next(iter(one.students), Student(name))
-        is_listed = self._line_of(student, one.lms)
-        if not is_listed and (members := self._listed_group(one) or self._known_group(name, labs)):
-            return self._group(one, name, members)
-        has_no_id = not is_listed and (has_groups if one.lms == MOODLE else student.name == "anon")
-        account, id_ = self._individual(student, one.lms, name, labs, student.name in namesakes)
-        add_aliases(account, one.aliases() - {one.path.name} | {name})
-        return [(account, replace(one.receipt, lms=account.lms, id="" if has_no_id else id_))]
+        name = (
+            submission.receipt.name if submission.lms else submission.name
+        )  # the same in a repeated download
+        if len(submission.students) > 1:
+            members = [
+                self._individual(student, submission.lms, "", labs)
+                for student in submission.students
+            ]
+            return self._group(submission, name, members)
+        lms = submission.lms
+        student = next(iter(submission.students), Student(name))
+        has_no_id = False
+        if not self._line_of(student, lms):
+            members = self._listed_group(submission) or self._known_group(name, labs)
+            if members:
+                return self._group(submission, name, members)
+            has_no_id = has_groups if lms == MOODLE else student.name == "anon"
+        account, id_ = self._individual(student, lms, name, labs, student.name in namesakes)
+        add_aliases(account, (submission.aliases() - {submission.path.name}) | {name})
+        receipt = replace(submission.receipt, lms=account.lms, id="" if has_no_id else id_)
+        return [(account, receipt)]
 
     def _individual(
         self,
@@ -119,9 +130,8 @@ class Directory:
         if not account:
             account = self._by_submission(name, email)
             if not (account or is_common or lms == CANVAS or student.name in self._namesakes):
-                account = self._by_name(
-                    replace(student, email=email), lms, labs if lms == MOODLE else ()
-                )
+                new_labs = labs if lms == MOODLE else ()
+                account = self._by_name(replace(student, email=email), lms, new_labs)
             # A newcomer's folder may have the name of one that another student has handed in.
             if account and line and not lms and self._is_another(account, line):
                 account = None
@@ -147,7 +157,7 @@ class Directory:
 
     def _group(
         self,
-        one: Submission,
+        submission: Submission,
         name: str,
         members: list[tuple[Account, str]],
         team: tuple[str, ...] = (),
@@ -158,32 +168,40 @@ class Directory:
             team: the group's names, if the folder is called otherwise. They outlast the roster.
         """
         accounts = [account for account, _ in members]
-        words: tuple[str, ...] = (
-            (name, one.title, one.ids) if len(one.students) < 2 else (name, one.title)
-        )
-        if not one.lms:
-            known = (work.receipt.group for account in accounts for work in account.works)
-            words = (name, *team) if team else next((it for it in known if name in it[:1]), words)
+        words: tuple[str, ...] = (name, submission.title)
+        if len(submission.students) < 2:
+            words += (submission.ids,)
+        if not submission.lms:
+            if team:
+                words = (name, *team)
+            else:
+                known = (work.receipt.group for account in accounts for work in account.works)
+                words = next((group for group in known if name in group[:1]), words)
         stand_in = self._term.accounts.get(name)
         if stand_in and stand_in not in accounts and not stand_in.student.email:
             for account in accounts:
                 _take_over(account, stand_in, words)
             self._term.drop(stand_in.name)
-        return [(account, replace(one.receipt, id=id_, group=words)) for account, id_ in members]
+        return [
+            (account, replace(submission.receipt, id=id_, group=words)) for account, id_ in members
+        ]
 
-    def _listed_group(self, one: Submission) -> list[tuple[Account, str]]:
-        if not self._list or self._list.lms not in ("", one.lms):
+    def _listed_group(self, submission: Submission) -> list[tuple[Account, str]]:
+        if not self._list or self._list.lms not in ("", submission.lms):
             return []
-        name = _letters(one.title)
+        name = _letters(submission.title)
         lines = [line for line in self._lines if name and name in map(_letters, line.groups)]
-        return [(self.of_line(line), line.student.id if self._list.lms else "") for line in lines]
+        has_ids = bool(self._list.lms)
+        return [(self.of_line(line), line.student.id if has_ids else "") for line in lines]
 
     def _known_group(self, name: str, labs: Collection[LabId]) -> list[tuple[Account, str]]:
         """Return the members that a group had last. Their ids in this assignment are not known."""
-        members, former = [], []
+        members = []
+        former = []
         for account in self._term:
             works = [work for work in account.works if work.lab in labs]
-            if any(name in work.receipt.group for work in (works or account.works)[-1:]):
+            latest = (works or account.works)[-1:]
+            if any(name in work.receipt.group for work in latest):
                 members.append((account, ""))
             elif any(name in work.receipt.group for work in works):
                 former.append((account, ""))
@@ -196,8 +214,9 @@ class Directory:
             if lms == MOODLE:  # a group can have the id of a participant
                 fitting = [line for line in fitting if _is_named(line, student.name)]
         else:
-            keys = student.email, student.id if lms == GRADESCOPE else ""
-            words = *filter(self._names_one, keys), student.name
+            id_ = student.id if lms == GRADESCOPE else ""
+            keys = filter(self._names_one, (student.email, id_))
+            words = *keys, student.name
             found = map(self._lines_called, words)
             fitting = next(filter(None, found), [])
         return fitting[0] if len(fitting) == 1 else None
@@ -280,6 +299,15 @@ class Directory:
         return None if labs and done.issuperset(labs) else known
 
 
+def _students_from(lms: str, download: list[Submission]) -> list[Student]:
+    """Return the students of those submissions that came through an LMS."""
+    students: list[Student] = []
+    for submission in download:
+        if submission.lms == lms:
+            students += submission.students
+    return students
+
+
 def is_of_group(receipt: Receipt, title: str) -> bool:
     """Tell whether a submission came from the group that a download or a folder calls so."""
     return _letters(title) in map(_letters, receipt.group[:2])  # The third word is an id.
@@ -287,7 +315,8 @@ def is_of_group(receipt: Receipt, title: str) -> bool:
 
 def doubles(term: Term, class_list: ClassList | None) -> list[tuple[Account, ...]]:
     """Return the sets of accounts that share a name, login or id, and may be one student's."""
-    listed = {line.account for line in class_list.lines} if class_list else set()
+    lines = class_list.lines if class_list else []
+    listed = {line.account for line in lines}
     called = defaultdict(list)
     for account in term:
         ids = [account.student.id] if account.lms != MOODLE else []
@@ -302,11 +331,15 @@ def doubles(term: Term, class_list: ClassList | None) -> list[tuple[Account, ...
     def may_be_one(one: Account, other: Account) -> bool:
         return one is not other and not ({one.name, other.name} <= listed or _are_two(one, other))
 
-    found = (
-        tuple(one for one in alike if any(may_be_one(one, other) for other in alike))
-        for alike in called.values()
-    )
-    return list(dict.fromkeys(filter(None, found)))
+    def has_double(account: Account, alike: list[Account]) -> bool:
+        return any(may_be_one(account, other) for other in alike)
+
+    found = []
+    for alike in called.values():
+        suspects = tuple(account for account in alike if has_double(account, alike))
+        if suspects:
+            found.append(suspects)
+    return list(dict.fromkeys(found))
 
 
 def listed_names(term: Term) -> dict[Account, str]:
@@ -341,11 +374,14 @@ def _are_two(one: Account, other: Account) -> bool:
     has_lasting_ids = one.lms == other.lms and one.lms in (CANVAS, GRADESCOPE)
     if has_lasting_ids and identity.differ(one.student.id, other.student.id):
         return True
-    return any(
-        a.receipt.date == b.receipt.date or len({a.receipt.id, b.receipt.id} - {""}) == 2
-        for a, b in product(one.works, other.works)
-        if a.lab == b.lab and a.receipt.place == b.receipt.place != ""
-    )
+    for work, other_work in product(one.works, other.works):
+        first = work.receipt
+        second = other_work.receipt
+        if work.lab == other_work.lab and first.place == second.place != "":
+            has_two_ids = len({first.id, second.id} - {""}) == 2
+            if first.date == second.date or has_two_ids:
+                return True
+    return False
 
 
 def _update(account: Account, student: Student, lms: str) -> None:
@@ -368,7 +404,7 @@ def _take_over(account: Account, stand_in: Account, words: tuple[str, ...]) -> N
         for work in works:
             work.receipt = replace(work.receipt, id="", group=words)
         account.works += works
-        account.history += [copy.deepcopy(each) for each in stand_in.history if each.lab == lab]
+        account.history += [copy.deepcopy(entry) for entry in stand_in.history if entry.lab == lab]
 
 
 def _has_had(account: Account, key: str) -> bool:
@@ -393,7 +429,7 @@ def _is_named(line: Line, name: str) -> bool:
     """Tell whether a name in Moodle's download is that of a row in its worksheet."""
     listed = line.student.name
     # Excel's plain "CSV" has "?" for a letter outside its code page, which we can only guess.
-    shapes = {re.sub(r"[^ -~]", "?", each) for each in (listed, name)}
+    shapes = {re.sub(r"[^ -~]", "?", spelling) for spelling in (listed, name)}
     is_garbled = len(shapes) == 1 and bool(re.search(r"[?A-Za-z]", listed))
     return is_garbled or (_letters(listed) != "" and _letters(listed) in _letters(name))
 

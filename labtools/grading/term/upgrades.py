@@ -17,14 +17,15 @@ from labtools.grading.term.record import Work
 
 def is_to_keep(work: Work, result: LabResult, basis: Basis) -> bool:
     """Tell whether a new result has another mark, though the teacher has changed no points."""
-    old, new = Mark(work.result, work.override), Mark(result, work.override)
+    old = Mark(work.result, work.override)
+    new = Mark(result, work.override)
     if not old.is_given or _figures(old) == _figures(new):
         return False
     if not work.result.judged and old.score == new.score:  # The teacher has given that mark.
         return False
     if work.basis.get(OVERRIDE, basis[OVERRIDE]) != basis[OVERRIDE]:
         return False
-    tests = [each.test for each in result.results]
+    tests = [row.test for row in result.results]
     is_same = work.basis.get(SCORING) == basis[SCORING] or have_same_rows(work.tests, tests)
     if edition_of(work.basis) == edition_of(basis):
         return is_same and KEPT in work.basis
@@ -36,7 +37,7 @@ def is_to_keep(work: Work, result: LabResult, basis: Basis) -> bool:
 def keep(work: Work, result: LabResult, basis: Basis) -> None:
     """Let the old result stay, but show it as the rubric of the new one says."""
     work.basis = basis | {KEPT: _difference(work.result, result)}
-    rows = {each.test.test: each.test for each in result.results}
+    rows = {new.test.test: new.test for new in result.results}
     for old in work.result.results:
         row = rows.get(old.test.test, old.test)
         old.test = replace(old.test, sentence=row.sentence, visibility=row.visibility)
@@ -48,14 +49,17 @@ def _figures(mark: Mark) -> tuple[float, ...]:
 
 def have_same_rows(one: list[Test], other: list[Test]) -> bool:
     """Compare two rubrics of a lab, but not the words that each release fills in."""
-    these, those = ({test.test: test for test in tests} for tests in (one, other))
-    return these.keys() == those.keys() and all(_is_same_row(these[n], those[n]) for n in these)
+    rows = {test.test: test for test in one}
+    other_rows = {test.test: test for test in other}
+    if rows.keys() != other_rows.keys():
+        return False
+    return all(_is_same_row(rows[name], other_rows[name]) for name in rows)
 
 
-def _is_same_row(a: Test, b: Test) -> bool:
+def _is_same_row(one: Test, other: Test) -> bool:
     # A check that has learned to detect a harm gets a cap that its row does not state.
-    has_same_cap = a.cap == b.cap or a.outcome != b.outcome
-    return has_same_cap and (a.points, a.part) == (b.points, b.part)
+    has_same_cap = one.cap == other.cap or one.outcome != other.outcome
+    return has_same_cap and (one.points, one.part) == (other.points, other.part)
 
 
 def _difference(old: LabResult, new: LabResult) -> str:
@@ -64,11 +68,11 @@ def _difference(old: LabResult, new: LabResult) -> str:
     if new.found.startswith(NOT_FOUND):
         return f"{kept}; the new grader does not find this lab, and gives no mark"
     before = {result.test.test: result.score for result in old.results}
-    causes = [
-        f"{name} from {number(before[name])} to {number(result.score)}"
-        for result in new.results
-        if before.get(name := result.test.test, result.score) != result.score
-    ]
+    causes = []
+    for result in new.results:
+        name = result.test.test
+        if before.get(name, result.score) != result.score:
+            causes.append(f"{name} from {number(before[name])} to {number(result.score)}")
     if new.score < new.uncapped:
         causes.insert(0, "capped")
     why = some(causes) or "other checks or caps"
