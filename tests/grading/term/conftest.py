@@ -43,18 +43,25 @@ class Killed(BaseException):
 
 class Teacher:
     def __init__(self, folder, machine, capsys):
-        self.folder, self.out, self.machine, self._capsys = folder, folder / "out", machine, capsys
+        self.folder = folder
+        self.out = folder / "out"
+        self.machine = machine
+        self._capsys = capsys
         self._days = itertools.count(20_000)
         self.write("rubric.csv", RUBRIC)
 
     def write(self, name, content):
         """Save a file, a day after the one before."""
         path = put(self.folder, {name: content}) / name
-        os.utime(path, (date := next(self._days) * 86400, date))
+        date = next(self._days) * 86400
+        os.utime(path, (date, date))
         return path
 
     def download(self, name, *works):
-        return self.write(name, zipped({name: text for w in works for name, text in w.items()}))
+        files = {}
+        for work in works:
+            files |= work
+        return self.write(name, zipped(files))
 
     def decide(self, *rows, columns="points,adjust,comment,work"):
         self.write("out/overrides.csv", "\n".join([f"submission,lab,{columns}", *rows]))
@@ -63,7 +70,8 @@ class Teacher:
         """Run `labs grade`; return what it says."""
         self.machine.jobs.clear()
         words = self.folder / subs, self.out, "--rubric", self.folder / "rubric.csv", *more
-        ended, said = grading.main(list(map(str, words))), self._capsys.readouterr().err
+        ended = grading.main(list(map(str, words)))
+        said = self._capsys.readouterr().err
         assert ended == status, said
         return said
 

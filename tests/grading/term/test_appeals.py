@@ -28,7 +28,10 @@ def marks(teacher):
 
 def sources(teacher):
     works = json.loads((teacher.out / "record/bob.json").read_bytes())["works"]
-    return [{f"bob/{name}": text for name, text in one["sources"].items()} for one in works]
+    result = []
+    for stored in works:
+        result.append({f"bob/{name}": text for name, text in stored["sources"].items()})
+    return result
 
 
 @each_form

@@ -9,7 +9,10 @@ from tests.grading.samples import put
 from tests.grading.term.works import canvas, work
 
 HEADER = "identifier,github_username,github_id,name"
-ANN, MARY, BOB, CY = "ann@example.org", "0042", "Bob Ray", "Cy"
+ANN = "ann@example.org"
+MARY = "0042"
+BOB = "Bob Ray"
+CY = "Cy"
 # Bob's profile has the name of Cy, who has not linked an account.
 CLASS = f"{ANN},ann,1,", f"{MARY},Mary-Ann,2,Mary", f"{BOB},bob,3,Cy", f"{CY},,,"
 
@@ -24,8 +27,8 @@ def roster(teacher, rows=CLASS, teams=()):
 
 def clone(teacher, assignment, points, lab=1, into=""):
     into = into or f"{assignment}-submissions"
-    for owner, own in points.items():
-        for name, text in work(f"{into}/{assignment}-{owner}/", lab, own).items():
+    for owner, worth in points.items():
+        for name, text in work(f"{into}/{assignment}-{owner}/", lab, worth).items():
             teacher.write(name, text)
     return into
 
@@ -64,7 +67,9 @@ def test_a_student_has_one_row_through_weeks_a_late_submission_and_a_pull(teache
 def test_the_clones_may_be_inside_subs_or_zipped(teacher, archive, folder, subs, others):
     points = {"mary-ann": 60, **others}
     if archive:
-        teacher.download(archive, *(work(f"{folder}a-b-{who}/", 1, points[who]) for who in points))
+        teacher.download(
+            archive, *(work(f"{folder}a-b-{login}/", 1, points[login]) for login in points)
+        )
     else:
         clone(teacher, "a-b", points, into=folder)
     teacher.grade(subs, *roster(teacher))
@@ -116,12 +121,14 @@ def test_overrides_and_own_folders_take_a_username_or_an_identifier(teacher):
 def test_a_forgotten_roster_is_pointed_out_and_the_joined_mark_is_a_change(teacher):
     teacher.decide("bob,1,0")
     teacher.grade(clone(teacher, "udp", {"ann": 100}), *roster(teacher))
-    assert "--roster of logins" in teacher.grade(subs := clone(teacher, "udp", {"bob": 60}))
+    subs = clone(teacher, "udp", {"bob": 60})
+    assert "--roster of logins" in teacher.grade(subs)
     assert f"{BOB}: Lab 1: changed from 0 to 60" in teacher.grade(subs, *roster(teacher))
 
 
 def test_a_new_username_or_identifier_keeps_the_row(teacher):
-    teacher.grade(first := clone(teacher, "udp", {"ann": 60, "bob": 40}), *roster(teacher))
+    first = clone(teacher, "udp", {"ann": 60, "bob": 40})
+    teacher.grade(first, *roster(teacher))
     listed = roster(teacher, [f"{ANN},anna,1,", "Robert,bob,3,"])
     teacher.grade(clone(teacher, "tcp", {"anna": 100, "bob": 0}, 2), *listed)
     teacher.grade(first, *listed)
@@ -129,7 +136,8 @@ def test_a_new_username_or_identifier_keeps_the_row(teacher):
 
 
 def test_a_student_who_had_picked_the_wrong_identifier_is_pointed_out(teacher):
-    teacher.grade(subs := clone(teacher, "udp", {"bob": 40}), *roster(teacher))
+    subs = clone(teacher, "udp", {"bob": 40})
+    teacher.grade(subs, *roster(teacher))
     listed = roster(teacher, [f"{BOB},,,", f"{CY},bob,3,"])
     assert f"{BOB} may have another student's marks" in teacher.grade(subs, *listed)
     shutil.rmtree(teacher.out / BOB)
@@ -157,11 +165,12 @@ def test_rows_that_were_graded_without_a_roster_join_with_all_their_marks(teache
     teacher.grade(clone(teacher, "udp", {"ann": 40, "bob": 60}))
     teacher.grade(clone(teacher, "retake", {"ann": 100}))
     teacher.decide("udp-bob,1,,-5")
-    teacher.grade(last := clone(teacher, "tcp", {"ann": 60}, 2))
+    last = clone(teacher, "tcp", {"ann": 60}, 2)
+    teacher.grade(last)
     for _ in teacher.killed_at_each_write(last, *roster(teacher)):
         assert filled(teacher) == {ANN: "100,60", BOB: "55,"} and len(teacher.marks()) == 4
         with Term(teacher.out) as term:
-            marks = [(it.lab, it.work, it.points) for it in term.accounts[ANN].history]
+            marks = [(entry.lab, entry.work, entry.points) for entry in term.accounts[ANN].history]
         assert sorted(marks) == [(1, 1, 40), (1, 2, 100), (2, 1, 60)]
     assert not teacher.graded
 

@@ -12,7 +12,8 @@ from tests.grading.term.works import RUBRIC, canvas, moodle, work
 from tests.support.releases import LATEST, unpacked
 from tests.tools.commands import python
 
-V1_4, V1_5 = "16cfb94", "8452a99"
+V1_4 = "16cfb94"
+V1_5 = "8452a99"
 # It prints the format's number, and then all that the record and results.json store.
 STORED = """
 import dataclasses, typing
@@ -38,8 +39,8 @@ def stored_by(tree):
 def test_the_stored_fields_change_only_with_the_format_s_number():
     number, digest = stored_by(ROOT)
     assert DIGESTS[number] == digest
-    released, its_digest = stored_by(unpacked(LATEST))
-    assert number > released or digest == its_digest
+    released, released_digest = stored_by(unpacked(LATEST))
+    assert number > released or digest == released_digest
 
 
 @pytest.mark.slow
@@ -53,8 +54,9 @@ def test_a_record_of_an_earlier_format_is_continued(teacher, commit):
 
 @pytest.mark.slow
 def test_that_comparison_tells_the_two_kinds_of_format_3_apart():
-    (one, its), (other, theirs) = (stored_by(unpacked(release)) for release in (V1_4, V1_5))
-    assert one == other == 3 and its != theirs
+    number_1_4, digest_1_4 = stored_by(unpacked(V1_4))
+    number_1_5, digest_1_5 = stored_by(unpacked(V1_5))
+    assert number_1_4 == number_1_5 == 3 and digest_1_4 != digest_1_5
 
 
 @pytest.mark.slow

@@ -67,7 +67,8 @@ def test_canvas_s_export_comes_back_with_only_our_cells_changed(teacher, form):
     roster = teacher.write("canvas.csv", as_excel_saves(CANVAS, *form))
     assert "is lab 1, scaled from 100 to 10" in teacher.grade("week1.zip", "--roster", roster)
     expected = cells(CANVAS)
-    expected[3][6], expected[4][6] = "10", "6"
+    expected[3][6] = "10"
+    expected[4][6] = "6"
     assert teacher.table() == expected
     assert teacher.marks() == {"leeann_1": ["100"], "roebob_2": ["60"], "Wu, Cy": [""]}
 
@@ -98,10 +99,12 @@ def test_moodle_s_worksheet_gets_a_scaled_grade_and_a_date_in_any_language(teach
     teacher.grade(
         "week1.zip", "--roster", teacher.write("w.csv", as_excel_saves(worksheet(11), *form))
     )
-    table, expected = teacher.table(), cells(worksheet(11))
+    table = teacher.table()
+    expected = cells(worksheet(11))
     for row, wanted, grade in zip(table[1:], expected[1:], ["20", "12"], strict=False):
         assert re.fullmatch(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC", row[9])
-        wanted[5], wanted[9] = grade, row[9]
+        wanted[5] = grade
+        wanted[9] = row[9]
     assert table == expected
 
 
@@ -218,11 +221,8 @@ def test_a_worksheet_of_blind_marking_has_participants_without_names(tmp_path):
         "Last modified (grade)\nParticipant 5,Submitted,100.00,100.00,Yes,-,-"
     )
     sheet = read_class_list(put(tmp_path, {"r.csv": text}) / "r.csv")
-    assert (sheet.grade, sheet.modified, sheet.lines[0].student) == (
-        2,
-        6,
-        Student("Participant", "5"),
-    )
+    assert (sheet.grade, sheet.modified) == (2, 6)
+    assert sheet.lines[0].student == Student("Participant", "5")
 
 
 def test_moodle_s_feedback_has_this_week_s_report_under_this_week_s_id(teacher):
@@ -239,11 +239,15 @@ def test_canvas_s_feedback_has_the_names_of_the_uploads_and_content_that_suits_t
     packed = {"bob_LATE_2_11_a.zip": zipped(work("")), "cy_3_12_a.tgz": tarred(work(""))}
     teacher.download("week1.zip", canvas("ann_1", 10), packed, {"di_4_13_a.rar": "unjudged"})
     teacher.grade("week1.zip", status=2)
-    [(name, ann), (_, bob), (_, cy)] = (files := feedback(teacher)).items()
+    files = feedback(teacher)
+    [(name, ann), (_, bob), (_, cy)] = files.items()
     assert name in canvas("ann_1", 10) and list(files)[1:] == list(packed)
     assert ann.startswith(b"# ann: 100 of 100")
-    with zipfile.ZipFile(io.BytesIO(bob)) as one, tarfile.open(None, "r:gz", io.BytesIO(cy)) as two:
-        assert one.namelist() == two.getnames() == ["report.html"]
+    with (
+        zipfile.ZipFile(io.BytesIO(bob)) as zip_file,
+        tarfile.open(None, "r:gz", io.BytesIO(cy)) as tar_file,
+    ):
+        assert zip_file.namelist() == tar_file.getnames() == ["report.html"]
 
 
 def test_canvas_s_feedback_never_has_the_name_of_a_document(teacher):
@@ -276,7 +280,7 @@ def test_a_class_list_comes_back_without_formulas_and_can_be_given_again(teacher
 
 
 def test_an_override_for_one_member_of_a_team_says_so(teacher):
-    people = "".join(f"  - :name: {name}\n    :sid: {n}\n" for n, name in enumerate("AB", 1))
+    people = "".join(f"  - :name: {name}\n    :sid: {sid}\n" for sid, name in enumerate("AB", 1))
     metadata = {"submission_metadata.yml": f"submission_7:\n  :submitters:\n{people}"}
     teacher.download("week1.zip", metadata, work("submission_7/"))
     teacher.decide("A,1,,-5")

@@ -12,7 +12,9 @@ from tests.support import releases
 from tests.tools import commands
 
 pytestmark = [pytest.mark.slow, pytest.mark.ci]
-FORMAT_2, FORMAT_3 = "fd99408", "6aaaec8"  # releases that write them
+# Releases that write these formats.
+FORMAT_2 = "fd99408"
+FORMAT_3 = "6aaaec8"
 # A release with the machine of its own tests, on which every check passes.
 SCRIPTED = """
 import contextlib, sys
@@ -59,7 +61,7 @@ def test_an_override_of_format_2_stays_only_if_the_work_is_the_same(teacher):
 
 
 def test_a_gradescope_group_of_format_2_becomes_its_members_also_if_the_run_is_killed(teacher):
-    people = "".join(f"  - :name: {name}\n    :sid: {n}\n" for n, name in enumerate("AB", 1))
+    people = "".join(f"  - :name: {name}\n    :sid: {sid}\n" for sid, name in enumerate("AB", 1))
     metadata = {"submission_metadata.yml": f"submission_7:\n  :submitters:\n{people}"}
     teacher.download("week1.zip", metadata, work("submission_7/", 1, 40))
     teacher.decide("A,1,,-5", columns="points,adjust")
@@ -88,7 +90,7 @@ def test_format_3_keeps_its_appeal_and_gets_back_the_sources_that_it_erased(teac
     assert "feedback.zip leaves out ann_1, bob_2" in teacher.grade("again.zip")
     assert teacher.marks() == {"ann_1": ["100"], "bob_2": ["90"], "cy_3": ["100"]}
     works = json.loads((teacher.out / "record/ann_1.json").read_bytes())["works"]
-    assert [one["sources"] for one in works] == [work("", 1, 0), work("")]
+    assert [stored["sources"] for stored in works] == [work("", 1, 0), work("")]
 
 
 @pytest.mark.linux

@@ -8,7 +8,8 @@ from tests.grading.samples import put
 from tests.grading.term.test_gradebooks import worksheet
 from tests.grading.term.works import moodle, work
 
-BEFORE, SWAPPED = "red red blue blue", "red blue red blue"
+BEFORE = "red red blue blue"
+SWAPPED = "red blue red blue"
 MARKS = {"Ann": ["100"], "Bob": ["100"], "Cy": ["0"], "Di": ["0"]}
 
 
@@ -104,7 +105,8 @@ def test_the_map_means_the_group_that_has_handed_the_lab_in(week1):
 def test_a_run_that_is_killed_between_two_members_leaves_none_out(week1, monkeypatch):
     put(week1.folder, work("next/red/", 2))
     roster = teams(week1, SWAPPED)
-    monkeypatch.setattr(week1, "grade", lambda subs, grade=week1.grade: grade(subs, *roster))
+    grade = week1.grade
+    monkeypatch.setattr(week1, "grade", lambda subs: grade(subs, *roster))
     for _ in week1.killed_at_each_write("next"):
         assert [marks[1] for marks in week1.marks().values()] == ["100", "", "100", ""]
 

@@ -32,10 +32,11 @@ def teacher(teacher, monkeypatch):
 
 def disguised(files):
     """Return sources without their comments, and with other names."""
-    return {
-        name: re.sub(r"\b(sock|data|args|reply)\b", r"my_\1", re.sub(r"  +# .*", "", text))
-        for name, text in files.items()
-    }
+    copies = {}
+    for name, text in files.items():
+        without_comments = re.sub(r"  +# .*", "", text)
+        copies[name] = re.sub(r"\b(sock|data|args|reply)\b", r"my_\1", without_comments)
+    return copies
 
 
 def own_work(student, lab):
@@ -57,10 +58,8 @@ def likenesses(teacher):
 def test_a_disguised_copy_of_our_solution_is_shown_beside_it_and_keeps_its_points(teacher):
     put(teacher.folder / "subs", disguised(lab_files(1, "ann/")))
     teacher.grade("subs")
-    assert (likenesses(teacher), teacher.marks()) == (
-        {"ann": "the plain solution"},
-        {"ann": ["100"]},
-    )
+    assert likenesses(teacher) == {"ann": "the plain solution"}
+    assert teacher.marks() == {"ann": ["100"]}
     marked = re.findall("<mark>(.*)</mark>", (teacher.out / "similarity/lab1.html").read_text())
     assert any("my_" in line for line in marked) and "import socket" not in marked
     assert "like" not in (teacher.out / "ann/report.md").read_text()
@@ -95,13 +94,13 @@ def renamed(source):
 
 @pytest.mark.parametrize("lab", [*REQUIRED, *OPTIONAL])
 def test_a_renamed_copy_of_each_solution_is_found_but_no_renamed_starter(teacher, lab):
-    plain, full = plain_folder(lab), full_folder(lab)
+    plain = plain_folder(lab)
+    full = full_folder(lab)
     works = {"ann": (plain, 9), "bob": (full, 9), "cy": (plain, 0)}
     sources = {}
     for name, (folder, upto) in works.items():
-        texts = {
-            it.name: it.read_text("utf-8") for it in files.sources(folder) if it.parent == folder
-        }
+        paths = [path for path in files.sources(folder) if path.parent == folder]
+        texts = {path.name: path.read_text("utf-8") for path in paths}
         sources[name] = {file: renamed(gaps.solved(texts[file], upto)) for file in texts}
     found = compared(teacher, lab, **sources)
     assert found.keys() == {("ann", "the plain solution"), ("bob", "the full solution")}
@@ -118,7 +117,8 @@ def compared(teacher, lab, **works):
     for name, sources in works.items():
         work = Work(Receipt(), LabResult(lab, ""), upload=name, sources=sources)
         term.open_account(name, Student(name), "").works.append(work)
-    return {(each.name, each.other): each.percent for each in similarity.compare(term, lab, True)}
+    matches = similarity.compare(term, lab, True)
+    return {(match.name, match.other): match.percent for match in matches}
 
 
 def test_two_copies_of_our_solution_are_also_paired_until_the_teacher_comments(teacher):
@@ -132,7 +132,8 @@ def test_two_copies_of_our_solution_are_also_paired_until_the_teacher_comments(t
 
 
 def test_equal_submissions_are_paired_though_a_third_has_a_part_of_them(teacher):
-    part, rest = ((ROOT / "lab06_raft" / name).read_text("utf-8") for name in ("log.py", "raft.py"))
+    part = (ROOT / "lab06_raft/log.py").read_text("utf-8")
+    rest = (ROOT / "lab06_raft/raft.py").read_text("utf-8")
     whole = {"a.py": part, "b.py": rest}
     found = compared(teacher, 1, ann={"a.py": part}, bob=whole, cy=whole)
     assert {("bob", "cy"), ("cy", "bob")} <= found.keys()
@@ -158,7 +159,8 @@ class WithoutNotes(ast.NodeTransformer):
         if isinstance(node, ast.AnnAssign) and node.value:
             return ast.Assign([node.target], node.value, lineno=0)
         if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef):
-            node.body = node.body[bool(ast.get_docstring(node)) :] or [ast.Pass()]
+            body = node.body[1:] if ast.get_docstring(node) else node.body
+            node.body = body or [ast.Pass()]
         node.returns = None
         if isinstance(node, ast.arg):
             node.annotation = None
@@ -167,8 +169,11 @@ class WithoutNotes(ast.NodeTransformer):
 
 @pytest.mark.parametrize("lab", [*REQUIRED, *OPTIONAL])
 def test_annotations_and_docstrings_make_no_difference(teacher, lab):
-    bare = {n: ast.unparse(WithoutNotes().visit(ast.parse(text))) for n, text in plain(lab).items()}
-    rewritten = {name: ast.unparse(ast.parse(text)) for name, text in plain(lab).items()}
+    bare = {}
+    rewritten = {}
+    for name, text in plain(lab).items():
+        bare[name] = ast.unparse(WithoutNotes().visit(ast.parse(text)))
+        rewritten[name] = ast.unparse(ast.parse(text))
     found = compared(teacher, lab, ann=bare, bob=rewritten)
     assert found["ann", "bob"] == 100
     assert found["ann", "the plain solution"] == found["bob", "the plain solution"]

@@ -20,8 +20,10 @@ SOLVED = 9  # a milestone after the last
 def hand_in(teacher, lab, files, counts=True):
     """Grade a new download with Ann's folder, and check whether that becomes her submission."""
     own = known.get(lab)
-    teacher.write("rubric.csv", f"lab,test,points\n{label(lab)},{next(iter(own.checks))},5\n")
-    name = f"{len(list(teacher.folder.glob('*.zip')))}.zip"
+    check = next(iter(own.checks))
+    teacher.write("rubric.csv", f"lab,test,points\n{label(lab)},{check},5\n")
+    earlier_downloads = list(teacher.folder.glob("*.zip"))
+    name = f"{len(earlier_downloads)}.zip"
     subs = teacher.download(name, {f"ann/{file}": files[file] for file in files})
     teacher.grade(subs, "--labs", own.folder or label(lab), status=0 if counts else 2)
     with Term(teacher.out) as term:
@@ -83,7 +85,8 @@ def test_a_teacher_s_starter_needs_no_gap_that_raises(teacher, monkeypatch, file
     gap = "def move():\n    # Milestone 1: move.\n    return 1\n    # End. Starter: pass\n"
     put(folder / "solution", {"server.py": "import rules\n"} | {file: gap})
     lab = known.load(folder).id
-    solved, untouched = starter(lab, SOLVED), starter(lab)
+    solved = starter(lab, SOLVED)
+    untouched = starter(lab)
     begun = untouched | {file: untouched[file] + "    return 2\n"}
     hand_in(teacher, lab, solved)
     hand_in(teacher, lab, saved(untouched), counts=False)
@@ -96,6 +99,6 @@ def test_the_starter_of_each_release_is_known(tmp_path, lab, release):
     python("-m", "labtools", "new", lab, tmp_path / f"lab{lab}", cwd=unpacked(release))
     found = find(tmp_path)
     assert parse_lab(lab) in found
-    for each in found.values():
-        sources = {path.name: path.read_text("utf-8") for path in each.folder.glob("*.py")}
-        assert starters.is_starter(each, sources)
+    for found_lab in found.values():
+        sources = {path.name: path.read_text("utf-8") for path in found_lab.folder.glob("*.py")}
+        assert starters.is_starter(found_lab, sources)

@@ -157,7 +157,8 @@ def test_a_change_by_the_student_or_the_teacher_gets_the_new_mark(upgraded, chan
 @pytest.mark.parametrize("release", since("1.1.0"))
 def test_an_out_of_an_earlier_release_keeps_its_marks(teacher, release, rubric):
     subs = teacher.download("week1.zip", canvas("ann_1", 10, 1, 60), canvas("bob_2", 11))
-    old, own = unpacked(release), ["--rubric", teacher.folder / rubric] if rubric else []
+    old = unpacked(release)
+    own = ["--rubric", teacher.folder / rubric] if rubric else []
     if rubric == "rubric.json":
         labs("rubric", teacher.folder / rubric, cwd=old)
     done = python("-c", SCRIPTED, subs, teacher.out, "--labs", 1, *own, cwd=old)
@@ -170,5 +171,6 @@ def test_an_out_of_an_earlier_release_keeps_its_marks(teacher, release, rubric):
     report = (teacher.out / "ann_1/report.md").read_text("utf-8")
     name = "1.4.0 or earlier" if "1.2.0" <= RELEASES[release] <= "1.4.0" else RELEASES[release]
     assert "100 of 100" in report and f"Grader: {name}\n" in report
-    said, new = teacher.grade(*same, "--new-marks"), scores(teacher.out)["ann_1"]
+    said = teacher.grade(*same, "--new-marks")
+    new = scores(teacher.out)["ann_1"]
     assert f"ann_1: Lab 1: changed from 100 to {new:g} (grader)" in said and teacher.graded == 1

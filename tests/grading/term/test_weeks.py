@@ -79,10 +79,8 @@ def test_an_earlier_download_does_not_undo_a_resubmission(teacher):
         teacher.grade(name)
     assert (list(teacher.marks().values()), teacher.graded) == ([["100"], ["100"]], 0)
     history = teacher.section("marks")
-    assert (
-        "40 points for submission 1" in history
-        and "100 points for submission 2 (new submission)" in history
-    )
+    assert "40 points for submission 1" in history
+    assert "100 points for submission 2 (new submission)" in history
 
 
 def test_older_work_that_was_never_seen_is_named_and_does_not_count(week1):
@@ -130,9 +128,8 @@ def test_each_change_is_listed_with_both_values_and_its_reason(week1, monkeypatc
     assert "changed from 70 to 65 (override)" in week1.grade("week1.zip")
     monkeypatch.setattr(basis, "edition", lambda: "next")
     week1.machine.outcomes["start_is_acked"] = [Outcome("failed", certain=True)] * 2
-    assert "ann_1: Lab 1: changed from 100 to 30 (grader)" in week1.grade(
-        "week1.zip", "--new-marks"
-    )
+    said = week1.grade("week1.zip", "--new-marks")
+    assert "ann_1: Lab 1: changed from 100 to 30 (grader)" in said
     assert "changed" not in week1.grade("week1.zip")
     assert "Changed marks: 4" in week1.section("changes")
 
@@ -285,7 +282,8 @@ def test_a_rubric_that_drops_the_caps_of_a_graded_lab_says_so(teacher):
 
 def test_a_teacher_s_own_lab_stays_in_the_term_beside_ours(teacher):
     counter = lab(result("adds", "passed"))
-    counter.lab = counter.results[0].test.lab = "counter"
+    counter.lab = "counter"
+    counter.results[0].test.lab = "counter"
     write_reports(teacher.out, {"ann": [counter]})
     teacher.decide("ann,counter,,-3")
     put(teacher.folder, work("subs/ann/"))

@@ -29,10 +29,8 @@ def week1(teacher):
 def test_a_retake_has_marks_only_for_those_who_took_it(week1, points, grade):
     week1.download("retake.zip", moodle("Bob Roe_22", 1, points))
     said = week1.grade("retake.zip", *sheet(week1, 21))
-    assert (
-        grades(week1) == ["", grade, ""]
-        and "no submission to this assignment: Ann Lee, Cy Wu" in said
-    )
+    assert grades(week1) == ["", grade, ""]
+    assert "no submission to this assignment: Ann Lee, Cy Wu" in said
 
 
 def test_a_retake_s_mark_does_not_go_into_the_first_worksheet(week1):
