@@ -30,7 +30,8 @@ class Surrounded:
     """Server 0 of three. `peers` are the fake servers 1 and 2, which refuse their votes."""
 
     def __init__(self, spawn, folder, stack: contextlib.ExitStack):
-        self.peers, ports = [FakePeer(), FakePeer()], [free_port()]
+        self.peers = [FakePeer(), FakePeer()]
+        ports = [free_port()]
         pool = stack.enter_context(ThreadPoolExecutor(4))
         for peer in self.peers:
             server = rpc.grpc.server(pool)
@@ -38,13 +39,12 @@ class Surrounded:
             ports.append(server.add_insecure_port("127.0.0.1:0"))
             server.start()
             stack.callback(lambda server=server: server.stop(None).wait())
-        lines = [f"{n} 127.0.0.1 {port}\n" for n, port in enumerate(ports)]
+        lines = [f"{member} 127.0.0.1 {port}\n" for member, port in enumerate(ports)]
         (folder / "config.conf").write_text("".join(lines))
         self.script = spawn(SERVER, 0, cwd=folder)
         self.script.expect("I am a candidate. Term: 3$")
-        self._stub = services.RaftStub(
-            stack.enter_context(rpc.open_channel(f"127.0.0.1:{ports[0]}"))
-        )
+        channel = stack.enter_context(rpc.open_channel(f"127.0.0.1:{ports[0]}"))
+        self._stub = services.RaftStub(channel)
 
     def later_term(self) -> int:
         """Return a term that the server's own elections do not reach during a test."""
@@ -77,6 +77,13 @@ class Surrounded:
 
     def time_to_election(self) -> float:
         """Return the seconds from a heartbeat to the server's next request for a vote."""
-        begun, term, asked = time.monotonic(), self.follow(), self.peers[0].asked
-        later = wait_until(lambda: [each for each in list(asked) if each > term], "an election")
-        return asked[later[0]][0] - begun
+        begun = time.monotonic()
+        term = self.follow()
+        asked = self.peers[0].asked
+
+        def later_terms():
+            return [asked_term for asked_term in list(asked) if asked_term > term]
+
+        later = wait_until(later_terms, "an election")
+        arrival, _candidate = asked[later[0]]
+        return arrival - begun

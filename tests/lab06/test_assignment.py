@@ -131,7 +131,8 @@ def test_a_candidate_without_a_majority_is_a_follower_again(server):
 
 def test_a_candidate_that_gets_a_reply_with_a_higher_term_follows_in_that_term(server):
     server.follow()
-    term = server.peers[1].term = server.later_term()
+    term = server.later_term()
+    server.peers[1].term = term
     server.script.expect(f"^I am a follower. Term: {term}$")
 
 
@@ -142,7 +143,7 @@ def test_a_leader_sends_each_server_a_heartbeat_every_50_ms(server):
     term = server.lead()
 
     def is_regular(peer):
-        times = [time for time, its_term in peer.heartbeats if its_term == term][-11:]
+        times = [arrival for arrival, sent_term in peer.heartbeats if sent_term == term][-11:]
         return len(times) == 11 and 0.45 < times[-1] - times[0] < 0.75
 
     wait_until(lambda: all(map(is_regular, server.peers)), "ten heartbeats in half a second")
@@ -157,7 +158,8 @@ def test_a_leader_follows_the_sender_of_a_heartbeat_with_a_higher_term(server):
 def test_a_leader_that_hangs_is_replaced_and_then_follows_the_new_one(three):
     old, _ = three.roles()
     three.servers[old].pause()
-    term, printed = three.states()[old][1], len(three.servers[old].out)
+    term = three.states()[old][1]
+    printed = len(three.servers[old].out)
     three.leader(other_than=old)
     three.servers[old].resume()
     three.roles()
@@ -195,6 +197,7 @@ def test_a_suspended_leader_is_silent_and_is_replaced(start):
 def test_a_suspended_leader_takes_part_again_when_its_time_is_over(three):
     old, _ = three.roles()
     begun = time.monotonic()
-    three.break_down(old, "suspend")()
+    recover = three.break_down(old, "suspend")
+    recover()
     assert time.monotonic() - begun >= 2
     three.roles()

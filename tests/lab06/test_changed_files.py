@@ -173,7 +173,8 @@ def test_a_migration_makes_no_temporary_file(tmp_path):
     """SQLite removes such a file at once, so only the time of its folder tells."""
     path = unpack("format1", tmp_path / "data") / "raft-0.sqlite3"
     execute(path, "UPDATE log SET value = hex(zeroblob(20000))")
-    (folder := tmp_path / "tmp").mkdir()
+    folder = tmp_path / "tmp"
+    folder.mkdir()
     before = folder.stat().st_mtime_ns
     code = "import pathlib, storage, sys; storage.Disk(pathlib.Path(sys.argv[1]), 0, range(3))"
     command = [sys.executable, "-c", code, path.parent]

@@ -34,7 +34,8 @@ def test_the_ordered_values_follow_sets_and_deletes():
             delete = protocol.SwapEntry(1, key, "", deletes=True)
             machine.apply(index, delete if chance.random() < deletes else Entry(1, key, f"{index}"))
         for prefix in "", "c", *keys[:40], *machine.ordered._borders:
-            expected = sorted(it for it in machine.values.items() if it[0].startswith(prefix))
+            pairs = machine.values.items()
+            expected = sorted((key, value) for key, value in pairs if key.startswith(prefix))
             assert list(zip(*machine.ordered.copy(prefix), strict=True)) == expected
 
 
@@ -42,7 +43,7 @@ def test_a_small_listing_of_many_keys_takes_one_turn_of_the_server(play):
     async def scene(node):
         node.raft.replica.machine.restore({f"{n:05}": "x" for n in range(20_000)}, {})
         (page,) = service.RaftServicer(node, {}, None)._pages("1234")
-        assert [it.key for it in page.values] == [f"1234{n}" for n in range(10)]
+        assert [pair.key for pair in page.values] == [f"1234{n}" for n in range(10)]
 
     play(scene)
 
@@ -83,15 +84,15 @@ def test_a_new_client_after_10_000_others_gets_its_first_write_through_a_failove
     with client_of(cluster) as store, ThreadPoolExecutor(1) as thread:
         leader, followers = cluster.roles()
         store.get("k")
-        for n in followers:
-            cluster.servers[n].pause()
+        for follower in followers:
+            cluster.servers[follower].pause()
         state = partial(cluster.call, leader, "Status", messages.StatusRequest())
         before = state().state.last_index
         first = thread.submit(store.compare_and_set, "new", None, "1")
         wait_until(lambda: state().state.last_index > before)
         cluster.servers[leader].kill()
-        for n in followers:
-            cluster.servers[n].resume()
+        for follower in followers:
+            cluster.servers[follower].resume()
         assert first.result() is True
 
 
@@ -116,20 +117,21 @@ def test_deleting_gives_the_space_back_without_further_writes(start):
 
 
 def test_a_follower_that_is_away_does_not_keep_deleted_values_in_the_leaders_log():
-    it, calls = leader(snapshot_after_size=100)
+    core, calls = leader(snapshot_after_size=100)
     for call in calls:
-        answer(it, call)
-    it.call_lost(calls[1])
+        answer(core, call)
+    core.call_lost(calls[1])
     for value, compacted in ("x" * 200, 0), ("", 3):
-        answer(it, *propose(it, "k", value=value))
-        for _ in it.log.entries[:]:
-            it.compact()
-            save(it)
-        assert it.log.snapshot_index == compacted
+        answer(core, *propose(core, "k", value=value))
+        for _ in core.log.entries[:]:
+            core.compact()
+            save(core)
+        assert core.log.snapshot_index == compacted
 
 
 def test_a_delete_needs_little_space_and_the_manual_shrinks_an_older_file(tmp_path):
-    data, values = unpack("format4/0", tmp_path / "data"), dict.fromkeys("abcdefgh", "x" * 900_000)
+    data = unpack("format4/0", tmp_path / "data")
+    values = dict.fromkeys("abcdefgh", "x" * 900_000)
     with closing(Disk(data, 0, MEMBERS)) as disk:
         disk.save(unsaved(first=10, installed=Snapshot(9, 1, values)))
         disk.checkpoint()
@@ -138,8 +140,10 @@ def test_a_delete_needs_little_space_and_the_manual_shrinks_an_older_file(tmp_pa
         assert size(data) - before < 200_000
     manual = (ROOT / "docs/raft.md").read_text(encoding="utf-8")
     (command,) = re.findall(r'python3 -c "(.*VACUUM.*)"', manual)
-    (temporary := tmp_path / "tmp").mkdir()
-    before, env = temporary.stat().st_mtime_ns, os.environ | {"TMPDIR": str(temporary)}
+    temporary = tmp_path / "tmp"
+    temporary.mkdir()
+    before = temporary.stat().st_mtime_ns
+    env = os.environ | {"TMPDIR": str(temporary)}
     subprocess.run([sys.executable, "-c", command], cwd=data, env=env, check=True)
     assert temporary.stat().st_mtime_ns == before  # SQLite removes a temporary file at once.
     with closing(Disk(data, 0, MEMBERS)) as disk:

@@ -20,7 +20,8 @@ service = load(ROOT / "lab06_raft/service.py")
 
 
 def addresses(cluster, *numbers):
-    return [f"127.0.0.1:{cluster.ports[n]}" for n in numbers or range(len(cluster.ports))]
+    members = numbers or range(len(cluster.ports))
+    return [f"127.0.0.1:{cluster.ports[member]}" for member in members]
 
 
 def set_all(node, keys, sequence=1, client_id=7, **more):
@@ -115,7 +116,8 @@ def test_a_leader_without_a_majority_leaves_a_write_unknown_and_answers_no_read(
 
 def test_only_a_server_that_has_timed_out_gets_more_time_for_the_next_attempt(three):
     async def scene():
-        attempts, (slow, other) = raft_client._calls.Attempts(), addresses(three, 0, 1)
+        attempts = raft_client._calls.Attempts()
+        slow, other = addresses(three, 0, 1)
         error = raft_client._batches.failure(rpc.grpc.StatusCode.DEADLINE_EXCEEDED, "")
         attempts.note(slow, error)
         async with raft_client.AsyncClient(slow) as client:
@@ -129,10 +131,11 @@ def test_only_a_server_that_has_timed_out_gets_more_time_for_the_next_attempt(th
 
 def applied(cluster):
     """Kill the leader; return the keys of its log, without the entries that its sessions skip."""
-    n = cluster.leader()
-    cluster.servers[n].kill()
-    with contextlib.closing(Disk(cluster.folders[n] / "data", n, MEMBERS)) as disk:
-        keys, last = [], {}
+    leader = cluster.leader()
+    cluster.servers[leader].kill()
+    with contextlib.closing(Disk(cluster.folders[leader] / "data", leader, MEMBERS)) as disk:
+        keys = []
+        last = {}
         for _, key, _, client_id, sequence in disk.load().log:
             if key and sequence > last.get(client_id, 0):
                 keys.append(key)
@@ -143,7 +146,8 @@ def applied(cluster):
 @pytest.mark.slow
 @pytest.mark.parametrize("fault", ["kill", "stop", "suspend"])
 def test_writes_are_applied_once_and_in_order_although_the_leader_fails(start, fault):
-    cluster, keys = start(3, "--data-dir", "data"), [f"key {n}" for n in range(4000)]
+    cluster = start(3, "--data-dir", "data")
+    keys = [f"key {n}" for n in range(4000)]
 
     async def scene():
         async with raft_client.AsyncClient(*addresses(cluster), timeout=30) as client:
@@ -173,7 +177,8 @@ def test_servers_of_1_3_0_get_the_writes_one_by_one_and_in_order(start):
 
 
 def test_with_pipeline_a_read_sees_the_writes_before_it_and_answers_keep_their_order(spawn, one):
-    lines, answers = [f"connect {addresses(one)[0]}", "getval p0"], ["None"]
+    lines = [f"connect {addresses(one)[0]}", "getval p0"]
+    answers = ["None"]
     for n in range(100):
         lines += [f"setval p{n % 3} old", f"setval p{n % 3} {n}"]
         answers += ["True", "True"]
@@ -186,7 +191,8 @@ def test_with_pipeline_a_read_sees_the_writes_before_it_and_answers_keep_their_o
 
 
 def test_the_client_keeps_its_connection_from_command_to_command(one, relay, capsys):
-    client, between = load(ROOT / CLIENT).Client(terminal=False), relay(one.ports[0])
+    client = load(ROOT / CLIENT).Client(terminal=False)
+    between = relay(one.ports[0])
     with contextlib.closing(client):
         client.run([f"connect 127.0.0.1 {between.port}", "setval kept 1"])
         first = set(between._carriers)
@@ -202,6 +208,8 @@ def test_the_client_keeps_its_connection_from_command_to_command(one, relay, cap
 def test_readers_that_give_up_early_leave_a_stopped_leader(three, timeout, wait):
     three.write("stopped", "x")
     client = raft_client.AsyncClient(*addresses(three), timeout=timeout)
-    assert (
-        read_across(lambda: three.servers[three.leader()].pause(), client, "stopped", wait) == "x"
-    )
+
+    def stop_leader():
+        three.servers[three.leader()].pause()
+
+    assert read_across(stop_leader, client, "stopped", wait) == "x"

@@ -24,7 +24,10 @@ class Three(Cluster):
 
     def run_only(self, *members):
         for member in self.addresses:
-            (self.start if member in members else self.kill)(member)
+            if member in members:
+                self.start(member)
+            else:
+                self.kill(member)
         self.advance(3.0)
 
     def leading(self):
@@ -92,7 +95,7 @@ def test_an_emptied_server_does_not_help_a_leader_that_it_has_deposed(cluster):
     cluster.run_only(0, 1, 2)
     (old,) = cluster.leading()
     lines = itertools.permutations(cluster.addresses.values(), 2)
-    cluster.network.cut = {it for it in lines if cluster.addresses[old] in it}
+    cluster.network.cut = {line for line in lines if cluster.addresses[old] in line}
     cluster.processes[old].loop.pause()
     cluster.advance(3.0)
     assert cluster.write("a")
@@ -113,7 +116,8 @@ def test_servers_that_all_wait_for_their_data_say_how_to_start_over(cluster):
     for emptied in (1, 2), (0,), (0, 1, 2):
         for member in emptied:
             cluster.lose_disk(member)
-        cluster.properties, cluster.leaders = Properties(), {}
+        cluster.properties = Properties()
+        cluster.leaders = {}
         cluster.run_only(0, 1, 2)
         assert bool(cluster.leading()) == (len(emptied) == 3)
     assert "start over: stop all servers" in cluster.complaints[-1] and cluster.write("a")
@@ -135,7 +139,9 @@ def test_after_an_unnoticed_loss_the_last_copy_is_kept(cluster, first, emptied, 
     cluster.run_only(0, 1)
     assert cluster.write("a")
     cluster.run_only()
-    before, cluster.properties, cluster.leaders = cluster.stored(0), Properties(), {}
+    before = cluster.stored(0)
+    cluster.properties = Properties()
+    cluster.leaders = {}
     cluster.properties.check = lambda *ignored: None  # Figure 3 does not hold for two histories.
     del cluster.clients[0]
     for member in emptied:
@@ -149,9 +155,9 @@ def test_after_an_unnoticed_loss_the_last_copy_is_kept(cluster, first, emptied, 
 
 
 def test_a_snapshot_does_not_pass_for_the_entries_of_another_leader_of_its_term():
-    it = raft.Raft(0, range(3), lambda: 0.2, 0.0, raft.Saved(1, None, protocol.Snapshot(50, 1)))
-    guard = Guard(it, protocol.Record({}), 7)
-    admitted = [guard.admits_request(append(1, (2, 1), commit=it), "") for it in (2, 50)]
+    core = raft.Raft(0, range(3), lambda: 0.2, 0.0, raft.Saved(1, None, protocol.Snapshot(50, 1)))
+    guard = Guard(core, protocol.Record({}), 7)
+    admitted = [guard.admits_request(append(1, (2, 1), commit=index), "") for index in (2, 50)]
     assert admitted == [False, True]
 
 
@@ -165,16 +171,16 @@ def test_the_leader_of_another_cluster_ends_no_server_of_a_working_one(cluster):
 
 
 def test_a_leader_no_longer_counts_the_entries_that_a_follower_has_lost():
-    it, (call, *_) = leader(members=5)
-    answer(it, call)
-    answer(it, call, success=False, conflict=1)
-    assert match_index(it, call.peer) == 0
+    core, (call, *_) = leader(members=5)
+    answer(core, call)
+    answer(core, call, success=False, conflict=1)
+    assert match_index(core, call.peer) == 0
 
 
 @pytest.mark.parametrize("entry", [Entry(2), Entry(1, "a", "other")])
 def test_a_file_of_an_earlier_format_keeps_its_first_write_but_not_its_last(entry):
-    it = server(log=[Entry(1), Entry(1, "a", "1"), Entry(1, "b", "2")], term=1)
-    guard = Guard(it, protocol.Record({}), 7)
+    core = server(log=[Entry(1), Entry(1, "a", "1"), Entry(1, "b", "2")], term=1)
+    guard = Guard(core, protocol.Record({}), 7)
     assert guard.admits_request(append(2, (2, 1), [Entry(2)]), "")
     assert guard._contradicts(append(2, (1, 1), [entry]))
 
@@ -190,10 +196,10 @@ def test_the_first_write_of_an_earlier_format_is_not_applied_on_that_assumption(
 
 
 def test_a_snapshot_may_lack_a_session_that_has_made_room():
-    it = server(log=[Entry(1, "a", "1", 7, 1)], term=1)
+    core = server(log=[Entry(1, "a", "1", 7, 1)], term=1)
     sessions = tuple((client, 1) for client in range(100, 10_100))
     piece = raft.InstallSnapshotRequest(1, 1, 20_000, 1, 0, (), sessions, True)
-    assert Guard(it, protocol.Record({0: 7}, committed=1), 7).admits_request(piece, "")
+    assert Guard(core, protocol.Record({0: 7}, committed=1), 7).admits_request(piece, "")
 
 
 @pytest.mark.slow
@@ -208,9 +214,10 @@ def test_a_leader_learns_from_its_follower_that_a_server_it_never_met_is_upgrade
     cluster.run_only(0, 1, 2)
     cluster.run_only()
     cluster.disks[1]._saved.upgraded = frozenset()
-    cluster.start(0), cluster.start(1)
+    cluster.start(0)
+    cluster.start(1)
     cluster.advance(0.01)
     cluster.processes[1].raft.deadline = cluster.world.now
     cluster.advance(1.0)
     assert cluster.leading() == [1]
-    assert [cluster.disks[n].load().upgraded for n in (0, 1)] == [{1, 2}, {0, 2}]
+    assert [cluster.disks[member].load().upgraded for member in (0, 1)] == [{1, 2}, {0, 2}]

@@ -22,15 +22,17 @@ RECOVER = "lab06_raft/recover.py"
 VALUES = {f"key{n}": f"{n}" for n in range(50)}
 
 
-def status(cluster, n, cwd=None):
-    """Return the exit status and the lines of `status` at server n."""
-    connect = f"connect 127.0.0.1:{cluster.ports[n]}"
-    client = cluster.spawn(CLIENT, "-c", connect, "-c", "status", cwd=cwd or cluster.folders[n])
+def status(cluster, member, cwd=None):
+    """Return the exit status and the lines of `status` at one server."""
+    connect = f"connect 127.0.0.1:{cluster.ports[member]}"
+    client = cluster.spawn(
+        CLIENT, "-c", connect, "-c", "status", cwd=cwd or cluster.folders[member]
+    )
     return client.wait(), client.lines[1:-1]
 
 
-def await_catch_up(cluster, n=0):
-    wait_until(lambda: status(cluster, n)[0] == 0, "all servers to catch up")
+def await_catch_up(cluster, member=0):
+    wait_until(lambda: status(cluster, member)[0] == 0, "all servers to catch up")
 
 
 def fill(cluster, values=VALUES):
@@ -45,17 +47,17 @@ def has(cluster, values=VALUES):
 
 
 def stop(cluster, *numbers, empty=False):
-    for n in numbers:
-        cluster.servers[n].kill()
+    for member in numbers:
+        cluster.servers[member].kill()
         if empty:
-            shutil.rmtree(cluster.folders[n] / "data")
+            shutil.rmtree(cluster.folders[member] / "data")
 
 
-def move(cluster, n, port):
-    """Give server n another port in every config.conf."""
-    cluster.ports[n] = port
-    for each, folder in enumerate(cluster.folders):
-        (folder / "config.conf").write_text(cluster._config(each, None))
+def move(cluster, member, port):
+    """Give a server another port in every config.conf."""
+    cluster.ports[member] = port
+    for owner, folder in enumerate(cluster.folders):
+        (folder / "config.conf").write_text(cluster._config(owner, None))
 
 
 @pytest.fixture
@@ -68,12 +70,13 @@ def cluster(start):
 def test_status_names_all_servers_to_a_client_that_knows_one(three):
     def scene():
         lines = [
-            f"{n} 127.0.0.1:{three.ports[n]} {role}, term {term}, 0 behind"
-            for n, (role, term) in enumerate(three.states())
+            f"{member} 127.0.0.1:{three.ports[member]} {role}, term {term}, 0 behind"
+            for member, (role, term) in enumerate(three.states())
         ]
         assert status(three, 1) == (0, lines)
         with raft_client.Client(f"localhost:{three.ports[2]}") as store:
-            assert [(it.id, it.is_level) for it in store.status()] == [(n, True) for n in range(3)]
+            states = [(server.id, server.is_level) for server in store.status()]
+            assert states == [(member, True) for member in range(3)]
 
     three.settled(scene)
     with raft_client.Client(f"127.0.0.1:{free_port()}") as store, pytest.raises(ConnectionError):
@@ -85,14 +88,16 @@ def test_status_fails_if_another_cluster_s_server_has_one_of_our_addresses(
     start, spawn, tmp_path, size, options
 ):
     (tmp_path / "other").mkdir()
-    ours, other = start(3, *options), Cluster(spawn, tmp_path / "other", size, *options)
+    ours = start(3, *options)
+    other = Cluster(spawn, tmp_path / "other", size, *options)
     await_catch_up(other)
     stop(ours, 0, 1, 2)
     move(ours, 0, other.ports[0])
-    ours.start(1), ours.start(2)
+    ours.start(1)
+    ours.start(2)
     wait_until(lambda: ours.answers(1) and ours.answers(2))
     code, lines = status(ours, 1)
-    assert code == 1 and ["another cluster" in it for it in lines] == [True, False, False]
+    assert code == 1 and ["another cluster" in line for line in lines] == [True, False, False]
 
 
 def test_status_knows_a_peer_under_two_addresses(start, relay):
@@ -100,10 +105,12 @@ def test_status_knows_a_peer_under_two_addresses(start, relay):
 
 
 def test_status_fails_for_two_leaders_of_one_term():
-    one, other = (messages.State(role="leader", term=3, leader_id=n) for n in (0, 1))
-    judge, member = raft_client._status._judge, raft_client._status.ServerStatus(0, "")
-    replies = [messages.StatusReply(state=it) for it in (one, other)]
-    assert [judge(member, reply, one).is_level for reply in replies] == [True, False]
+    first = messages.State(role="leader", term=3, leader_id=0)
+    second = messages.State(role="leader", term=3, leader_id=1)
+    judge = raft_client._status._judge
+    member = raft_client._status.ServerStatus(0, "")
+    replies = [messages.StatusReply(state=state) for state in (first, second)]
+    assert [judge(member, reply, first).is_level for reply in replies] == [True, False]
 
 
 def test_a_new_disk_loses_no_write_although_a_stale_server_starts_first(cluster):
@@ -111,7 +118,8 @@ def test_a_new_disk_loses_no_write_although_a_stale_server_starts_first(cluster)
     fill(cluster)
     stop(cluster, 0)
     stop(cluster, 1, empty=True)
-    cluster.start(1), cluster.start(2)
+    cluster.start(1)
+    cluster.start(2)
     wait_until(lambda: "has lost its data" in cluster.servers[1].err)
     code, (dead, emptied, stale) = status(cluster, 2)
     assert code == 1 and dead.endswith("does not answer") and " recovering, " in emptied
@@ -137,17 +145,19 @@ def test_one_good_directory_is_kept_and_makes_a_cluster_again(start, spawn, rele
     stop(cluster, 0, 1)
     stop(cluster, *emptied, empty=True)
     cluster.script = others
-    cluster.start(1), cluster.start(2)
+    cluster.start(1)
+    cluster.start(2)
     cluster.write("new", "1")
     cluster.script = SERVER
     cluster.start(0)
     # With a later term it may win an election among older servers, and then these end.
-    wait_until(lambda: any("a majority has forgotten" in it.err for it in cluster.servers))
+    wait_until(lambda: any("a majority has forgotten" in server.err for server in cluster.servers))
 
     stop(cluster, 0, 1, 2)
     assert spawn(RECOVER, 0, "data", "recovered", cwd=cluster.folders[0]).wait() == 0
     cluster.options = "--data-dir", cluster.folders[0] / "recovered"
-    cluster.start(2), cluster.start(1)
+    cluster.start(2)
+    cluster.start(1)
     assert has(cluster)
     cluster.start(0)
     await_catch_up(cluster)
@@ -173,16 +183,16 @@ def test_recover_copies_snapshot_and_log_and_refuses_what_would_lose_data(spawn,
     assert "server 1 has lost its data" in recover(1, "old", "new")[1]
     assert "old exists already" in recover(0, "old", "old")[1]
     assert recover(0, "old", "new") == (0, "")
-    assert [opened(tmp_path / "new", n)[1] for n in MEMBERS] == [LATER_VALUES] * 3
+    assert [opened(tmp_path / "new", member)[1] for member in MEMBERS] == [LATER_VALUES] * 3
 
 
 def test_servers_with_the_files_of_separate_recoveries_say_so(cluster, spawn):
     stop(cluster, 0, 1, 2)
     cluster.options = "--data-dir", "recovered"
-    for n in range(3):
-        assert spawn(RECOVER, n, "data", "recovered", cwd=cluster.folders[n]).wait() == 0
-        cluster.start(n)
-    wait_until(lambda: all("files of another cluster" in it.err for it in cluster.servers))
+    for member in range(3):
+        assert spawn(RECOVER, member, "data", "recovered", cwd=cluster.folders[member]).wait() == 0
+        cluster.start(member)
+    wait_until(lambda: all("files of another cluster" in server.err for server in cluster.servers))
 
 
 @pytest.mark.slow
@@ -190,13 +200,15 @@ def test_a_trial_copy_that_names_a_server_of_the_original_does_it_no_harm(cluste
     fill(cluster, {"first": "1"})
     (tmp_path / "trial").mkdir()
     trial = Cluster(spawn, tmp_path / "trial", 3)
-    stop(trial, 0, 1, 2), stop(cluster, 0)
+    stop(trial, 0, 1, 2)
+    stop(cluster, 0)
     assert spawn(RECOVER, 0, "data", tmp_path / "copy", cwd=cluster.folders[0]).wait() == 0
     cluster.start(0)
     fill(cluster)
     move(trial, 2, cluster.ports[2])
     trial.options = "--data-dir", tmp_path / "copy"
-    trial.start(0), trial.start(1)
+    trial.start(0)
+    trial.start(1)
     trial.write("first", "trial", through=[0, 1])
     wait_until(lambda: "another cluster" in cluster.servers[2].err)
     await_catch_up(cluster)
@@ -214,8 +226,8 @@ def test_a_server_moves_to_a_new_address(cluster):
     fill(cluster)
     stop(cluster, 2)
     move(cluster, 2, free_port())
-    for n in 0, 1:
-        cluster.break_down(n, "kill")()
+    for member in 0, 1:
+        cluster.break_down(member, "kill")()
         wait_until(lambda: sum(", 0 behind" in line for line in status(cluster, 0)[1]) == 2)
     cluster.start(2)
     await_catch_up(cluster)
@@ -230,9 +242,9 @@ def test_a_rollback_of_each_server_and_a_new_upgrade_lose_nothing(cluster, relea
     fill(cluster, values)
     for script in unpacked(release) / SERVER, SERVER:
         cluster.script = script
-        for n in range(3):
-            stop(cluster, n, empty=script != SERVER)
-            cluster.start(n)
+        for member in range(3):
+            stop(cluster, member, empty=script != SERVER)
+            cluster.start(member)
             await_catch_up(cluster)
         assert has(cluster, values)
         if script != SERVER and release not in since("1.6.0"):

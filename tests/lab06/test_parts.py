@@ -62,8 +62,14 @@ def propose(cluster, leader, count, size):
 
 
 def calls_of(cluster):
-    calls, carry = [], cluster.network.carry
-    cluster.network.carry = lambda call: (calls.append(call), carry(call))
+    calls = []
+    carry = cluster.network.carry
+
+    def note_and_carry(call):
+        calls.append(call)
+        carry(call)
+
+    cluster.network.carry = note_and_carry
     return calls
 
 
@@ -125,7 +131,8 @@ def test_a_slow_processor_passes_neither_for_a_slow_link_nor_for_a_dead_leader(s
 
 def test_an_overloaded_leader_sends_an_idle_follower_no_larger_parts_than_its_link_allows():
     with led(1) as (cluster, leader):
-        cluster.network.line.bandwidth, cluster.processes[leader].loop.lag = 12_500, 0.012
+        cluster.network.line.bandwidth = 12_500
+        cluster.processes[leader].loop.lag = 0.012
         cluster.advance(2.0)
         calls = calls_of(cluster)
         propose(cluster, leader, 1, 30_000)
@@ -137,7 +144,8 @@ def test_an_overloaded_leader_sends_an_idle_follower_no_larger_parts_than_its_li
 def test_a_suspended_leader_sends_no_further_part():
     with led(1) as (cluster, leader):
         cluster.network.line.bandwidth = 12_500
-        process, calls = cluster.processes[leader], calls_of(cluster)
+        process = cluster.processes[leader]
+        calls = calls_of(cluster)
         propose(cluster, leader, 1, 60_000)
         cluster.wait(lambda: calls and calls[-1].path.endswith("SendPart"), 1.0, "no part")
         process.loop.call_soon(process.node.suspend, 2)
@@ -162,7 +170,7 @@ def test_a_follower_that_knows_no_parts_gets_the_whole_request(monkeypatch):
 @pytest.mark.slow
 def test_all_properties_hold_when_parts_are_lost_doubled_and_overtaken(monkeypatch):
     monkeypatch.setattr(parts, "SMALLEST_PART", 12)
-    assert [found for seed in range(15) if (found := violation(seed))] == []
+    assert list(filter(None, map(violation, range(15)))) == []
 
 
 # Real servers
@@ -191,6 +199,7 @@ def test_a_snapshot_crosses_a_link_of_one_megabit(start, relay):
     for n in range(48):  # more than the log holds
         cluster.write(f"key{n % 6}", f"{n:0100000}", through=[0, 1])
     for leader in (0, 1):
-        cluster.relays[leader, 2].piece, cluster.relays[leader, 2].rate = 1500, 125_000
+        cluster.relays[leader, 2].piece = 1500
+        cluster.relays[leader, 2].rate = 125_000
     cluster.start(2)
     wait_until(lambda: cluster.value(2, "key5") == f"{47:0100000}", "the snapshot", timeout=60)

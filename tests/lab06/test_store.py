@@ -2,6 +2,7 @@
 
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 import pytest
 
@@ -20,8 +21,13 @@ def client_of(cluster, kind=raft_client.Client, timeout=30):
 def await_upgrade(cluster):
     """Wait until every server has passed a delete on, and so knows that all are upgraded."""
     request = messages.DeleteRequest(key="never set")
-    for n in range(len(cluster.ports)):
-        wait_until(lambda n=n: (reply := cluster.call(n, "Delete", request)) and reply.success)
+
+    def deletes(member):
+        reply = cluster.call(member, "Delete", request)
+        return reply and reply.success
+
+    for member in range(len(cluster.ports)):
+        wait_until(partial(deletes, member))
 
 
 def test_the_library_tells_an_empty_value_from_none_and_lists_by_prefix(one):
@@ -65,7 +71,8 @@ def test_the_prompt_tells_a_swap_that_may_have_taken_effect_from_one_never_sent(
     def last_index():
         return cluster.call(leader, "Status", messages.StatusRequest()).state.last_index
 
-    address, before = f"127.0.0.1:{cluster.ports[leader]}", last_index()
+    address = f"127.0.0.1:{cluster.ports[leader]}"
+    before = last_index()
     client = spawn(CLIENT, f"-cconnect {address}", "-ccas k None 1", "-cdelete k")
     wait_until(lambda: last_index() > before)
     cluster.servers[leader].kill()
@@ -77,8 +84,8 @@ def test_a_new_cluster_lists_at_once_and_names_the_server_that_a_swap_waits_for(
     cluster = start(3)
     cluster.servers[2].kill()  # It is still starting.
     cluster.write("k", "1")
-    for n in 0, 1:
-        listed, refused = cluster.ask(n, "list", "delete k")
+    for member in 0, 1:
+        listed, refused = cluster.ask(member, "list", "delete k")
         assert listed == "k 1" and "start server 2 once" in refused and "release" not in refused
     cluster.start(2)
     await_upgrade(cluster)
@@ -100,12 +107,16 @@ def test_a_counter_of_eight_threads_reaches_200_while_leaders_are_killed(start):
     await_upgrade(cluster)
 
     def increment(_):
-        while not store.compare_and_set("n", old := store.get("n"), str(int(old or 0) + 1)):
-            pass
+        while True:
+            old = store.get("n")
+            new = str(int(old or 0) + 1)
+            if store.compare_and_set("n", old, new):
+                return
 
     with client_of(cluster) as store, ThreadPoolExecutor(8) as threads:
         for _ in range(4):  # in rounds, or the threads could finish during the first restart
-            leader, increments = cluster.leader(), threads.map(increment, range(50))
+            leader = cluster.leader()
+            increments = threads.map(increment, range(50))
             next(increments)
             restart = cluster.break_down(leader, "kill")
             list(increments)
@@ -128,7 +139,9 @@ def test_a_retry_of_a_batch_gets_its_first_results_from_a_snapshot_after_a_resta
         reply = cluster.call(cluster.leader(), "Execute", request)
         return reply and list(reply.swapped)
 
-    cluster.start(0), cluster.start(1)  # They know from their disks that server 2 is upgraded.
+    # These two know from their disks that server 2 is upgraded.
+    cluster.start(0)
+    cluster.start(1)
     assert wait_until(results) == [True, False, True, False] * 100
     for n in range(60):
         cluster.write("k", f"later {n}", through=[0, 1])
@@ -137,14 +150,16 @@ def test_a_retry_of_a_batch_gets_its_first_results_from_a_snapshot_after_a_resta
     cluster.write("k", "last", through=[1])  # So server 2 has the snapshot on its disk.
     for server in cluster.servers:
         server.kill()
-    cluster.start(0), cluster.start(2)  # Server 0 is behind, so server 2 must lead.
+    cluster.start(0)
+    cluster.start(2)  # Server 0 is behind, so server 2 must lead.
     assert wait_until(results) == [True, False, True, False] * 100
     assert cluster.value(2, "k") == "last"
 
 
 @pytest.mark.slow
 def test_a_listing_larger_than_a_message_shows_one_instant(start):
-    cluster, large = start(1), {f"large {n}": "x" * 999_000 for n in range(6)}
+    cluster = start(1)
+    large = {f"large {n}": "x" * 999_000 for n in range(6)}
 
     async def count(store):
         for n in range(10**9):
@@ -170,9 +185,9 @@ class Mixed(Cluster):
 
     is_old = True
 
-    def start(self, n):
-        self.script = unpacked("16cfb94") / SERVER if n == 2 and self.is_old else SERVER
-        return super().start(n)
+    def start(self, member):
+        self.script = unpacked("16cfb94") / SERVER if member == 2 and self.is_old else SERVER
+        return super().start(member)
 
 
 def check_refusals(cluster, reason="need release 1.5.0"):
@@ -180,8 +195,12 @@ def check_refusals(cluster, reason="need release 1.5.0"):
 
     async def scene():
         async with client_of(cluster, raft_client.AsyncClient) as store:
-            calls = store.set("plain", "1"), store.delete("plain"), store.set("plain", "2")
-            calls += (store.compare_and_set("plain", "2", "3"),)
+            calls = [
+                store.set("plain", "1"),
+                store.delete("plain"),
+                store.set("plain", "2"),
+                store.compare_and_set("plain", "2", "3"),
+            ]
             first, delete, second, swap = await asyncio.gather(*calls, return_exceptions=True)
             assert (first, second, await store.get("plain")) == (None, None, "2")
             for error in delete, swap:
@@ -195,7 +214,8 @@ def check_refusals(cluster, reason="need release 1.5.0"):
 @pytest.mark.slow
 @pytest.mark.parametrize("release", ["4223893", "16cfb94"])
 def test_an_old_cluster_refuses_the_new_commands_with_the_reason(start, release):
-    check_refusals(cluster := start(1, script=unpacked(release) / SERVER))
+    cluster = start(1, script=unpacked(release) / SERVER)
+    check_refusals(cluster)
     assert "need release 1.5.0" in cluster.ask(0, "list")[0]
 
 
@@ -225,10 +245,10 @@ def test_swaps_go_on_while_a_cluster_is_upgraded_server_by_server(start, release
     cluster.script = SERVER
     with client_of(cluster) as store:
         store.set("upgraded", "0")
-        for n in range(3):
-            cluster.break_down(n, "kill")()
-            assert store.compare_and_set("upgraded", str(n), str(n + 1))
-            wait_until(lambda n=n: cluster.value(n, "upgraded") == str(n + 1))
+        for member in range(3):
+            cluster.break_down(member, "kill")()
+            assert store.compare_and_set("upgraded", str(member), str(member + 1))
+            wait_until(lambda member=member: cluster.value(member, "upgraded") == str(member + 1))
 
 
 @pytest.mark.slow

@@ -7,7 +7,8 @@ from tests.lab06.core import Entry, answer, leader, propose, protocol, raft
 from tests.lab06.disks import MEMBERS, Disk
 from tests.lab06.test_state_machine import state_machine
 
-Swap, SwapEntry = protocol.Swap, protocol.SwapEntry
+Swap = protocol.Swap
+SwapEntry = protocol.SwapEntry
 
 
 def test_a_session_keeps_the_results_of_its_last_500_numbers():
@@ -31,43 +32,44 @@ def test_the_results_go_with_a_forgotten_session(monkeypatch):
 
 
 def test_after_each_compaction_the_disk_gives_the_same_values_and_results(tmp_path):
-    pick, texts = random.Random(0).choice, ["", "x"]
-    it = raft.Raft(0, [0], lambda: 0.2, 0.0, limits=raft.Limits(snapshot_after=10))
-    it.tick(it.deadline)
-    it.replica.upgraded = frozenset({2})
+    pick = random.Random(0).choice
+    texts = ["", "x"]
+    core = raft.Raft(0, [0], lambda: 0.2, 0.0, limits=raft.Limits(snapshot_after=10))
+    core.tick(core.deadline)
+    core.replica.upgraded = frozenset({2})
     with closing(Disk(tmp_path, 0, MEMBERS)) as disk:
         for n in range(2, 150):
             write = pick(["a", "b", "long" * 60]), pick(texts), pick([7, 8]), pick([n, n, n - 1])
             compare = Swap(*write, True, pick([None, *texts]), pick([False, True]))
-            it.leadership.propose(
-                pick([protocol.Command(*write), compare, Swap(*write, deletes=True)])
-            )
+            commands = [protocol.Command(*write), compare, Swap(*write, deletes=True)]
+            core.leadership.propose(pick(commands))
             if n % 7 == 0:
-                it.compact()
-                disk.save(unsaved := it.take_unsaved())
-                it.mark_saved(unsaved)
+                core.compact()
+                unsaved = core.take_unsaved()
+                disk.save(unsaved)
+                core.mark_saved(unsaved)
                 restarted = raft.Replica(disk.load(), raft.Limits())
-                restarted.commit(it.commit_index)
-                assert (restarted.snapshot(), restarted.upgraded) == (it.replica.snapshot(), {2})
+                restarted.commit(core.commit_index)
+                assert (restarted.snapshot(), restarted.upgraded) == (core.replica.snapshot(), {2})
     assert restarted.log.snapshot_index > 100
 
 
 def test_an_older_follower_gets_a_snapshot_in_place_of_a_swap_once_that_is_committed():
-    it, (to_new, to_old) = leader()
-    it.replica.upgraded = frozenset({to_new.peer})
-    it.leadership.propose(Swap("k", "1", 7, 1, compares=True))
-    propose(it, "later")
-    assert answer(it, to_old) == []
-    answer(it, *answer(it, to_new))
-    (call,) = propose(it)
+    core, (to_new, to_old) = leader()
+    core.replica.upgraded = frozenset({to_new.peer})
+    core.leadership.propose(Swap("k", "1", 7, 1, compares=True))
+    propose(core, "later")
+    assert answer(core, to_old) == []
+    answer(core, *answer(core, to_new))
+    (call,) = propose(core)
     assert (call.peer, call.request.values) == (to_old.peer, (("k", "1"), ("later", "1")))
 
 
 def test_a_request_that_an_empty_server_would_take_has_no_swap():
-    it, (call, _) = leader(log=[(1,)], term=1)
-    it.replica.upgraded = frozenset({1, 2})
-    it.leadership.propose(Swap("k", "", 7, 1, deletes=True))
-    propose(it)
-    (first,) = answer(it, call, success=False, conflict=1)
-    (second,) = answer(it, first)
+    core, (call, _) = leader(log=[(1,)], term=1)
+    core.replica.upgraded = frozenset({1, 2})
+    core.leadership.propose(Swap("k", "", 7, 1, deletes=True))
+    propose(core)
+    (first,) = answer(core, call, success=False, conflict=1)
+    (second,) = answer(core, first)
     assert first.request.entries == (Entry(1), Entry(2)) and second.request.entries[0].deletes

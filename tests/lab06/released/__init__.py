@@ -45,7 +45,7 @@ def swap(cluster: Cluster, client: int) -> None:
 
         def committed(request=request):
             reply = cluster.call(cluster.leader(), "CompareAndSet", request)
-            return reply and reply.success and reply
+            return reply if reply and reply.success else None
 
         assert wait_until(committed).swapped == swaps
 
@@ -53,5 +53,7 @@ def swap(cluster: Cluster, client: int) -> None:
 def printed(name: str, server: int) -> tuple[int, int | None]:
     """Return the last term of a server, and its vote in that term."""
     with zipfile.ZipFile(ARCHIVE) as archive:
-        tables = [json.loads(archive.read(it)) for it in archive.namelist() if it.endswith(".json")]
-    return tuple(ChainMap(*tables)[name.partition("/")[0]][server])
+        files = [file for file in archive.namelist() if file.endswith(".json")]
+        tables = [json.loads(archive.read(file)) for file in files]
+    run = name.partition("/")[0]
+    return tuple(ChainMap(*tables)[run][server])

@@ -4,6 +4,7 @@ import json
 import re
 import tempfile
 import zipfile
+from functools import partial
 from pathlib import Path
 
 from labtools.common.processes import spawning
@@ -16,10 +17,13 @@ FILLERS = [("filler", "x" * 20_000)] * 210  # more than 4 MB, so the log is comp
 
 
 def term_and_vote(lines: list[str]) -> tuple[int, int | None]:
-    term, vote = 0, None
+    term = 0
+    vote = None
     for line in lines:
-        if (said := re.search(r"Term: (\d+)", line)) and int(said[1]) != term:
-            term, vote = int(said[1]), None
+        said = re.search(r"Term: (\d+)", line)
+        if said and int(said[1]) != term:
+            term = int(said[1])
+            vote = None
         elif line.startswith("Voted for"):
             vote = int(line.split()[-1])
     return term, vote
@@ -31,19 +35,23 @@ def record(archive, name: str, release: str, data_dir: str, commands: list) -> l
         script = unpacked(release) / SERVER
         cluster = Cluster(spawn, Path(folder), 3, "--data-dir", data_dir, script=script)
         cluster.roles()
-        if can_swap := release in since("1.5.0"):
+
+        def set_at_leader(key: str, value: str, sequence: int):
+            return cluster.setval(cluster.leader(), key, value, client_id=7, sequence=sequence)
+
+        can_swap = release in since("1.5.0")
+        if can_swap:
             swap(cluster, client=8)
-        for number, command in enumerate(commands, 1):
-            session = {"client_id": 7, "sequence": number}
-            wait_until(lambda c=command, s=session: cluster.setval(cluster.leader(), *c, **s))
+        for sequence, (key, value) in enumerate(commands, 1):
+            wait_until(partial(set_at_leader, key, value, sequence))
         if can_swap:
             swap(cluster, client=9)
         if commands:
             key, value = commands[-1]
-            wait_until(lambda: all(cluster.value(n, key) == value for n in range(3)))
+            wait_until(lambda: all(cluster.value(member, key) == value for member in range(3)))
         leader, followers = cluster.roles()
-        for n in (*followers, leader):
-            cluster.servers[n].kill()
+        for member in (*followers, leader):
+            cluster.servers[member].kill()
         for file in sorted(Path(folder).rglob("raft*")):
             archive.write(file, name / file.relative_to(folder))
         return [term_and_vote(server.lines) for server in cluster.servers]
@@ -62,8 +70,10 @@ def main() -> None:
         "idle2": ("cab5e79", ".", []),
     }
     with zipfile.ZipFile(ARCHIVE, "a", zipfile.ZIP_DEFLATED, compresslevel=9) as archive:
-        for name in sorted(runs.keys() - {it.partition("/")[0] for it in archive.namelist()}):
-            archive.writestr(f"{name}.json", json.dumps({name: record(archive, name, *runs[name])}))
+        present = {file.partition("/")[0] for file in archive.namelist()}
+        for name in sorted(runs.keys() - present):
+            terms_and_votes = record(archive, name, *runs[name])
+            archive.writestr(f"{name}.json", json.dumps({name: terms_and_votes}))
 
 
 if __name__ == "__main__":

@@ -6,6 +6,7 @@ follow one leader, and everything ever acknowledged must be in every log.
 
 import copy
 from collections.abc import Callable
+from functools import partial
 from typing import NamedTuple
 
 from tests.lab06.core import protocol, raft
@@ -81,7 +82,7 @@ class Cluster:
         if self.amnesia:
             self.disks[member] = raft.Saved()
         saved = copy.deepcopy(self.disks[member])
-        new_timeout = lambda: self.random.uniform(*raft.ELECTION_TIMEOUT_RANGE)  # noqa: E731
+        new_timeout = partial(self.random.uniform, *raft.ELECTION_TIMEOUT_RANGE)
         server = self.server_class(
             member, self.members, new_timeout, self.sim.now, saved, self.limits
         )
@@ -111,9 +112,10 @@ class Cluster:
         if server.leadership and not before.leads:
             self._elected(server)
         for call in server.take_outbox():
-            send = lambda call=call: self._call(server, call)  # noqa: E731
-            is_vote = isinstance(call.request, raft.RequestVoteRequest)
-            self._when_saved(server, send) if is_vote else send()
+            if isinstance(call.request, raft.RequestVoteRequest):
+                self._when_saved(server, partial(self._call, server, call))
+            else:
+                self._call(server, call)
         self._when_saved(server, lambda: reply(result))
         self._settle(server)
         server.compact()
@@ -145,8 +147,10 @@ class Cluster:
         saving = self.saving.get(server)
         if not saving:
             effect()
+        elif server.is_unsaved:
+            saving.next.append(effect)
         else:
-            (saving.next if server.is_unsaved else saving.now).append(effect)
+            saving.now.append(effect)
 
     def _call(self, server, call) -> None:
         self.net.send(server.node_id, call.peer, (call, None))
@@ -159,8 +163,7 @@ class Cluster:
                 self.acknowledged[place.index] = entry
                 other = self.servers.get(self.pick(*self.members))
                 if other and other is not server and other.node_id not in self.held:
-                    learn = lambda it=other, at=place: self._learn(it, at)  # noqa: E731
-                    self.sim.after(0.001, learn)
+                    self.sim.after(0.001, partial(self._learn, other, place))
         self.waiting[server] = [
             (place, entry)
             for place, entry in self.waiting[server]
@@ -188,11 +191,15 @@ class Cluster:
         if member in self.held:
             self.held[member].append((source, message))
             return
-        server, now = self.servers[member], self.sim.now
+        server = self.servers[member]
+        now = self.sim.now
         call, reply = message
         if reply is None:
             answer = getattr(server, METHODS[type(call.request)])
-            send = lambda reply: self.net.send(member, source, (call, reply))  # noqa: E731
+
+            def send(reply):
+                self.net.send(member, source, (call, reply))
+
             self.step(server, lambda: answer(call.request, now), send)
         else:
             take = getattr(server, METHODS[type(call.request)] + "_reply")
@@ -233,12 +240,15 @@ class Cluster:
             if leader.commit_index < acknowledged:
                 raise Violation(f"Linearizability: a read missed index {acknowledged}")
         elif tries:
-            again = lambda: self._await_read(leader, read, acknowledged, tries - 1)  # noqa: E731
+            again = partial(self._await_read, leader, read, acknowledged, tries - 1)
             self.sim.after(0.01, again)
 
     def leaders(self) -> list:
-        leads = raft.Role.LEADER
-        return [s for s in self.servers.values() if s.role is leads and s.node_id not in self.held]
+        return [
+            server
+            for server in self.servers.values()
+            if server.role is raft.Role.LEADER and server.node_id not in self.held
+        ]
 
     # The whole run
 
@@ -258,7 +268,8 @@ class Cluster:
         if self.amnesia:
             return
         applied = self.properties.applied
-        if lost := [i for i, entry in self.acknowledged.items() if applied[i] != entry]:
+        lost = [index for index, entry in self.acknowledged.items() if applied[index] != entry]
+        if lost:
             raise Violation(f"Acknowledged entries are lost: {lost}")
 
     def _again(self, action: Callable[[], None], pause: float) -> None:

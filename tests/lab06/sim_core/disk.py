@@ -7,18 +7,26 @@ from tests.lab06.core import protocol
 
 def write(disk, unsaved) -> None:
     """Write a change to the disk."""
-    disk.current_term, disk.voted_for = unsaved.current_term, unsaved.voted_for
+    disk.current_term = unsaved.current_term
+    disk.voted_for = unsaved.voted_for
     disk.upgraded = unsaved.upgraded
     if isinstance(unsaved, protocol.UnsavedRecord):
         disk.record = unsaved.record
     if unsaved.installed:
-        disk.snapshot, disk.log = copy.deepcopy(unsaved.installed), []
+        disk.snapshot = copy.deepcopy(unsaved.installed)
+        disk.log = []
     if unsaved.entries:
         disk.log[unsaved.first_index - disk.snapshot.index - 1 :] = unsaved.entries
     if changes := unsaved.compacted:
         kept = disk.log[changes.index - disk.snapshot.index :]
-        sessions = {c: s for c, s in disk.snapshot.sessions.items() if c not in changes.sessions}
-        results = {c: r for c, r in disk.snapshot.results.items() if c in sessions}
+        sessions = {
+            client: sequence
+            for client, sequence in disk.snapshot.sessions.items()
+            if client not in changes.sessions
+        }
+        results = {
+            client: result for client, result in disk.snapshot.results.items() if client in sessions
+        }
         values = disk.snapshot.values | changes.values
         disk.snapshot = protocol.Snapshot(
             changes.index,

@@ -8,15 +8,18 @@ class Faults:
 
     def __init__(self, cluster):
         self.cluster = cluster
-        self.random, self.pick = cluster.random, cluster.pick
+        self.random = cluster.random
+        self.pick = cluster.pick
 
     def begin_one(self) -> None:
         """Begin a random fault, half the time at a leader."""
         member = self.pick(*self.cluster.members)
-        if (leaders := self.cluster.leaders()) and self.random.random() < 0.5:
+        leaders = self.cluster.leaders()
+        if leaders and self.random.random() < 0.5:
             member = self.pick(*leaders).node_id
         faults = [self.crash_or_restart] * 3 + [self._stop, self._suspend, self._part, self._cut]
-        self.pick(*faults)(member)
+        fault = self.pick(*faults)
+        fault(member)
 
     def _later(self, action: Callable[[], object], latest: float = 1.0) -> None:
         self.cluster.sim.after(self.random.uniform(0, latest), action)

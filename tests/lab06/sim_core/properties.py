@@ -80,7 +80,9 @@ def _after(values: dict, sessions: dict, entry) -> tuple[dict, dict]:
         return values, sessions
     if getattr(entry, "deletes", False):
         return {key: value for key, value in values.items() if key != entry.key}, sessions
-    return (values | {entry.key: entry.value} if entry.key else values), sessions
+    if entry.key:
+        values = values | {entry.key: entry.value}
+    return values, sessions
 
 
 def state(server) -> tuple:

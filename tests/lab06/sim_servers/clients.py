@@ -61,11 +61,12 @@ class Client:
             value += "x" * self.chance.choice((20_000, 100_000))
         session = {"client_id": self.client_id, "sequence": self._count} if self.client_id else {}
         request = messages.SetValRequest(key=key, value=value, **session)
-        called, place = self.world.now, len(self.history)
+        called = self.world.now
+        place = len(self.history)
         self.history.append(Operation("write", key, value, called))
         for _ in range(TRIES if self.client_id else 1):
-            at = stub or self.chance.choice(self.stubs)
-            reply = await self.call(at, "SetVal", request, timeout)
+            target = stub or self.chance.choice(self.stubs)
+            reply = await self.call(target, "SetVal", request, timeout)
             if reply and reply.success:
                 self.history[place] = Operation("write", key, value, called, self.world.now)
                 return value
@@ -91,32 +92,39 @@ class Swapper(Client):
         self._seen: dict[str, str | None] = {}
         while self.world.now < until:
             await asyncio.sleep(self.chance.uniform(0, 0.2))
-            await self.chance.choice((self.swap, self.swap, self.swap_all, self.read_all))()
+            action = self.chance.choice((self.swap, self.swap, self.swap_all, self.read_all))
+            await action()
 
     def _plan(self) -> Operation:
         self._count += 1
         key = self.chance.choice(SWAPPED_KEYS)
         if self.chance.random() < 0.15:
             return Operation("delete", key, None, self.world.now)
-        value = self.chance.choice((None, "", *[f"{self.number}-{self._count}"] * 4))
-        expected, self._seen[key] = self.chance.choice((None, self._seen.get(key))), value
+        new_value = f"{self.number}-{self._count}"
+        value = self.chance.choice([None, ""] + [new_value] * 4)
+        expected = self.chance.choice((None, self._seen.get(key)))
+        self._seen[key] = value
         return Operation("cas", key, value, self.world.now, expected=expected)
 
     async def swap(self) -> None:
-        it = self._plan()
-        fields = {"key": it.key, "client_id": self.client_id, "sequence": self._count}
-        if it.kind == "cas":
-            request = messages.CompareAndSetRequest(expected=it.expected, value=it.value, **fields)
-            await self._retry("CompareAndSet", request, [it])
+        operation = self._plan()
+        fields = {"key": operation.key, "client_id": self.client_id, "sequence": self._count}
+        if operation.kind == "cas":
+            request = messages.CompareAndSetRequest(
+                expected=operation.expected, value=operation.value, **fields
+            )
+            await self._retry("CompareAndSet", request, [operation])
         else:
-            await self._retry("Delete", messages.DeleteRequest(**fields), [it])
+            await self._retry("Delete", messages.DeleteRequest(**fields), [operation])
 
     async def swap_all(self) -> None:
         request = messages.ExecuteRequest(client_id=self.client_id, sequence=self._count + 1)
         planned = [self._plan(), self._plan()]
-        for it in planned:
-            kind = {"compares": it.kind == "cas", "deletes": it.value is None}
-            request.values.add(key=it.key, value=it.value, expected=it.expected, **kind)
+        for operation in planned:
+            kind = {"compares": operation.kind == "cas", "deletes": operation.value is None}
+            request.values.add(
+                key=operation.key, value=operation.value, expected=operation.expected, **kind
+            )
         await self._retry("Execute", request, planned)
 
     async def _retry(self, method: str, request, planned: list[Operation]) -> None:
@@ -127,8 +135,8 @@ class Swapper(Client):
             if reply and reply.success and self.chance.random() < 0.7:
                 results = reply.swapped if method == "Execute" else [reply.swapped]
                 self.history[-len(planned) :] = [
-                    it._replace(returned=self.world.now, swapped=result)
-                    for it, result in zip(planned, results, strict=True)
+                    operation._replace(returned=self.world.now, swapped=result)
+                    for operation, result in zip(planned, results, strict=True)
                 ]
                 return
             await asyncio.sleep(self.chance.uniform(0, 0.05))
@@ -136,8 +144,9 @@ class Swapper(Client):
     async def read_all(self) -> None:
         for stub in self.stubs:
             called = self.world.now
-            if pages := await self.call(stub, "List", messages.ListRequest(prefix="s"), 0.3):
-                self._seen = {it.key: it.value for page in pages for it in page.values}
+            pages = await self.call(stub, "List", messages.ListRequest(prefix="s"), 0.3)
+            if pages:
+                self._seen = {pair.key: pair.value for page in pages for pair in page.values}
                 times = called, self.world.now
                 self.history += [
                     Operation("read", key, self._seen.get(key), *times) for key in SWAPPED_KEYS

@@ -140,7 +140,8 @@ class Cluster:
         self.network.line = Line()
         self.network.cut.clear()
         for member, disk in self.disks.items():
-            disk.slowest, disk.fails = SYNC_TIME, False
+            disk.slowest = SYNC_TIME
+            disk.fails = False
             if member in self.processes:
                 self.processes[member].loop.go_on()
             self.start(member)
@@ -150,6 +151,7 @@ class Cluster:
         processes = list(self.processes.values())
         if not all(process.is_started for process in processes):
             return False
+        nodes = [process.node for process in processes]
         rafts = [process.raft for process in processes]
         states = {
             (raft.current_term, raft.log.last_index, raft.log.last_term, raft.commit_index)
@@ -158,7 +160,7 @@ class Cluster:
         first = rafts[0]
         return (
             len(processes) == len(self.addresses)
-            and not any(it.node.suspended or it.node.is_recovering for it in processes)
+            and not any(node.suspended or node.is_recovering for node in nodes)
             and sum(process.leads for process in processes) == 1
             and len(states) == 1
             and first.commit_index == first.log.last_index

@@ -17,7 +17,8 @@ class Disk:
     def __init__(self, chance: random.Random, slowest: float):
         self.chance = chance
         self.slowest = slowest
-        self.fails = self.has_failed = False
+        self.fails = False
+        self.has_failed = False
         self._saved = protocol.Saved()
 
     def load(self) -> protocol.Saved:

@@ -26,8 +26,11 @@ class Faults:
 
     def __init__(self, cluster: Cluster):
         self.cluster = cluster
-        self.world, self.random, self.pick = cluster.world, cluster.random, cluster.pick
-        self.network, self.addresses = cluster.network, cluster.addresses
+        self.world = cluster.world
+        self.random = cluster.random
+        self.pick = cluster.pick
+        self.network = cluster.network
+        self.addresses = cluster.addresses
         self.network.line = Line(
             loss=self.pick(0, 0, 0.05, 0.2),
             doubled=self.pick(0, 0.3),
@@ -51,12 +54,13 @@ class Faults:
         if self.world.now >= FAULTY:
             return
         member = self.pick(*self.addresses)
-        leading = [m for m, process in self.cluster.processes.items() if process.leads]
+        leading = [node_id for node_id, process in self.cluster.processes.items() if process.leads]
         if leading and self.random.random() < 0.5:
             member = self.pick(*leading)
         kinds = [self._crash] * 3 + [self._stop, self._isolate, self._lose_disk] * 2
         kinds += [self._suspend, self._part, self._cut, self._slow_down, self._break_disk]
-        self.pick(*kinds, self._intrude)(member)
+        fault = self.pick(*kinds, self._intrude)
+        fault(member)
         self._again()
 
     def _elected(self, member: int) -> None:
@@ -80,7 +84,10 @@ class Faults:
     def _lose_disk(self, member: int) -> None:
         """Empty a disk, if all servers have saved its id and none has lost its own disk."""
         records = [disk.load().record for disk in self.cluster.disks.values()]
-        if all(len(it.directories) == len(records) and not it.is_recovering for it in records):
+        if all(
+            len(record.directories) == len(records) and not record.is_recovering
+            for record in records
+        ):
             self.cluster.lose_disk(member)
             self.world.after(self.random.uniform(0, 0.5), self.cluster.start, member)
 
@@ -97,7 +104,11 @@ class Faults:
     def _part(self, member: int) -> None:
         addresses = list(self.addresses.values())
         group = set(self.random.sample(addresses, self.random.randrange(1, len(addresses))))
-        pairs = [(a, b) for a in addresses for b in addresses if (a in group) != (b in group)]
+        pairs = [
+            (source, target)
+            for source, target in itertools.product(addresses, repeat=2)
+            if (source in group) != (target in group)
+        ]
         self._lose(pairs)
 
     def _isolate(self, member: int) -> None:
@@ -108,7 +119,8 @@ class Faults:
 
     def _cut(self, member: int) -> None:
         """Cut one direction only."""
-        self._lose([(self.addresses[member], self.addresses[self.pick(*self.addresses)])])
+        other = self.pick(*self.addresses)
+        self._lose([(self.addresses[member], self.addresses[other])])
 
     def _lose(self, pairs: list) -> None:
         self.network.cut.update(pairs)
@@ -124,21 +136,26 @@ class Faults:
         disk.slowest = min(disk.slowest, self.slowest)  # if the faults have ended, it is fast again
 
     def _break_disk(self, member: int) -> None:
-        if self.cluster.saves_apart and (process := self.cluster.processes.get(member)):
+        process = self.cluster.processes.get(member)
+        if self.cluster.saves_apart and process:
             process.disk.fails = True
             self.world.after(0.5, self._mend_disk, process)
 
     def _mend_disk(self, process: Process) -> None:
-        disk, loop = process.disk, process.loop
+        disk = process.disk
+        loop = process.loop
         if disk.has_failed and not (loop.is_dead or loop.is_paused):
             self.world.errors.append(f"server {process.member} goes on after a save that failed")
-        disk.fails = disk.has_failed = False
+        disk.fails = False
+        disk.has_failed = False
 
     def _intrude(self, member: int) -> None:
         """Ask for a vote as a server that is not in config.conf, or with an absurd term."""
         process = self.cluster.processes.get(member)
         term = process.raft.current_term + 5 if process and process.is_started else 5
-        sender, term = self.pick((77, term), (self.pick(*self.addresses), BEYOND_REASON))
+        from_stranger = 77, term
+        with_absurd_term = self.pick(*self.addresses), BEYOND_REASON
+        sender, term = self.pick(from_stranger, with_absurd_term)
         request = messages.RequestVoteRequest(
             term=term, candidate_id=sender, last_log_index=BEYOND_REASON, last_log_term=term
         )

@@ -68,13 +68,15 @@ class Loop(asyncio.AbstractEventLoop):
             asyncio._set_running_loop(None)
 
     def pause(self) -> None:
-        self.is_paused, self.paused_at = True, self.world.now
+        self.is_paused = True
+        self.paused_at = self.world.now
 
     def go_on(self) -> None:
         """Continue: timers run at once, but the thread that reads messages may be a little late."""
         if not self.is_paused:
             return
-        self.is_paused, self.went_on = False, self.world.now
+        self.is_paused = False
+        self.went_on = self.world.now
         held, self._held = self._held, []
         reading = self.world.random.choice((0.0, 0.002, 0.01))
         for handle in held:
@@ -123,7 +125,8 @@ class Loop(asyncio.AbstractEventLoop):
 
     def run_in_executor(self, executor, function, *args) -> asyncio.Future:
         """Give a disk a job; `executor.duration()` is how long it takes (disk.py)."""
-        future, job = self.create_future(), partial(function, *args)
+        future = self.create_future()
+        job = partial(function, *args)
         self._jobs.append(job)
         self._disk_free = max(self.world.now, self._disk_free) + executor.duration()
         self.world.outside.call_at(self._disk_free, self._end_job, job, future)

@@ -17,7 +17,8 @@ from tests.lab06.sim_servers.loop import Loop, World
 from tests.support.harness import load
 
 server = load(ROOT / "lab06_raft/server.py")
-grpc, messages = server.grpc, load(ROOT / "lab06_raft/peers.py").messages
+grpc = server.grpc
+messages = load(ROOT / "lab06_raft/peers.py").messages
 
 UNAVAILABLE = grpc.StatusCode.UNAVAILABLE
 DEADLINE_EXCEEDED = grpc.StatusCode.DEADLINE_EXCEEDED
@@ -62,17 +63,25 @@ class Network:
     def listen(self, address: str, loop: Loop, servicer) -> None:
         """Let a process answer at an address."""
         registered = []
-        to = SimpleNamespace(
+        registrar = SimpleNamespace(
             add_generic_rpc_handlers=registered.extend,
             add_registered_method_handlers=lambda *ignored: None,
         )
-        server.services.add_RaftServicer_to_server(servicer, to)
-        find = lambda path: registered[0].service(SimpleNamespace(method=path))  # noqa: E731
+        server.services.add_RaftServicer_to_server(servicer, registrar)
+        node = servicer.node
+        suspend = node.suspend
+
+        def find(path: str):
+            return registered[0].service(SimpleNamespace(method=path))
+
+        def note_and_suspend(period):
+            self._note_suspension(address)
+            suspend(period)
+
         self.names[loop] = address
         self._listening[address] = (loop, find)
-        self._nodes[address] = node = servicer.node
-        suspend = node.suspend
-        node.suspend = lambda period: (self._note_suspension(address), suspend(period))
+        self._nodes[address] = node
+        node.suspend = note_and_suspend
 
     def leave(self, address: str) -> None:
         """End the listening process's connections, as the system does when it has died."""
@@ -112,7 +121,8 @@ class Network:
             return
         begun = self.world.now
         if line:  # messages of one connection follow each other
-            begun = line.free = max(begun, line.free) + size / self.line.bandwidth
+            line.free = max(begun, line.free) + size / self.line.bandwidth
+            begun = line.free
         delay = chance.uniform(*self.line.delay)
         self.world.outside.call_at(begun + delay, self._deliver, source, target, deliver, *args)
 
@@ -136,7 +146,8 @@ class Network:
 
     def _begin(self, loop: Loop, call: "Call", method) -> None:
         serve = method.unary_unary or partial(_collect, method.unary_stream)
-        task = loop.create_task(serve(method.request_deserializer(call.data), Context()))
+        request = method.request_deserializer(call.data)
+        task = loop.create_task(serve(request, Context()))
         timer = loop.call_later(call.timeout, task.cancel)
         call.served.append((loop, task))
         task.add_done_callback(partial(self._reply, call, method, timer, loop, self.world.now))
@@ -152,7 +163,8 @@ class Network:
         if error is None:
             if self._is_suspended(call.target):
                 self.world.errors.append(f"{call.target}, which is suspended, answers {call.path}")
-            result, serialize = task.result(), method.response_serializer
+            result = task.result()
+            serialize = method.response_serializer
             data = serialize(result) if method.unary_unary else [*map(serialize, result)]
             self._send(call.target, call.source, len(data), call.answer, data)
         elif isinstance(error, grpc.aio.AbortError):
@@ -165,7 +177,8 @@ class Network:
 
     def _is_suspended(self, address: str) -> bool:
         """Tell whether a server is suspended, and not only just now."""
-        now, since = self.world.now, self._suspended.get(address, 0.0)
+        now = self.world.now
+        since = self._suspended.get(address, 0.0)
         return address in self._nodes and self._nodes[address].suspended and now > since
 
     def cancel(self, call: "Call") -> None:
@@ -185,7 +198,9 @@ class Channel:
     """Replaces a `grpc.aio.Channel`."""
 
     def __init__(self, network: Network, loop: Loop, target: str):
-        self.network, self.loop, self.target = network, loop, target
+        self.network = network
+        self.loop = loop
+        self.target = target
         self.free = 0.0  # when the last message will have gone out
 
     def unary_unary(self, path, request_serializer, response_deserializer, *_, **__) -> Callable:
@@ -206,10 +221,15 @@ class Call:
     """One call, from the side of the caller."""
 
     def __init__(self, channel: Channel, path: str, data: bytes, to_reply, timeout: float):
-        self.channel, self.path, self.data, self.to_reply = channel, path, data, to_reply
+        self.channel = channel
+        self.path = path
+        self.data = data
+        self.to_reply = to_reply
         self.timeout = timeout
-        self.network, self.loop = channel.network, channel.loop
-        self.source, self.target = self.network.names[self.loop], channel.target
+        self.network = channel.network
+        self.loop = channel.loop
+        self.source = self.network.names[self.loop]
+        self.target = channel.target
         self.may_be_doubled = not path.endswith("Val")
         self.served: list[tuple[Loop, asyncio.Task]] = []  # where a method was called for it
         self.future = self.loop.create_future()

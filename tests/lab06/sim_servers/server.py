@@ -1,5 +1,7 @@
 """One server in virtual time: the parts that `serve` in server.py connects, on a simulated loop."""
 
+from functools import partial
+
 from tests.lab06.sim_core.properties import History, Properties, Violation, state
 from tests.lab06.sim_servers.loop import Loop
 from tests.lab06.sim_servers.network import server
@@ -9,7 +11,8 @@ class Watched(server.Raft):
     """The core, whose state is checked in `compact`: a node calls that once in each step."""
 
     def observe_with(self, properties: Properties, errors: list[str]) -> None:
-        self._properties, self._errors = properties, errors
+        self._properties = properties
+        self._errors = errors
         self._before = History(self)
 
     def compact(self) -> None:
@@ -27,16 +30,19 @@ class Process:
     """One running server."""
 
     def __init__(self, cluster, member: int):
-        self.cluster, self.member = cluster, member
+        self.cluster = cluster
+        self.member = member
         self.disk = cluster.disks[member]
         self.loop = Loop(cluster.world)
         self.loop.call_soon(self._serve)
 
     def _serve(self) -> None:
-        cluster, addresses = self.cluster, self.cluster.addresses
+        cluster = self.cluster
+        addresses = self.cluster.addresses
         chance = cluster.world.random
-        new_timeout = lambda: chance.uniform(*server.ELECTION_TIMEOUT_RANGE)  # noqa: E731
-        saved, limits = self.disk.load(), cluster.limits
+        new_timeout = partial(chance.uniform, *server.ELECTION_TIMEOUT_RANGE)
+        saved = self.disk.load()
+        limits = cluster.limits
         now = self.loop.time()
         self.raft = Watched(self.member, addresses, new_timeout, now, saved, limits)
         self.raft.observe_with(cluster.properties, cluster.world.errors)
