@@ -83,7 +83,7 @@ class ClassroomDirectory(Directory):
         rows = [other for other in self._lines if other.login.lower() == line.login.lower()]
         if len(rows) > 1:
             return False
-        # GitHub Classroom's identifier is the name, and at once the id or the email address.
+        # GitHub Classroom's identifier serves both as the name and as the id or email address.
         has_other_id = student.id != student.name and self._has_other_id(account, student, "")
         has_other_email = student.email != student.name and self._has_other_email(
             account, student.email
@@ -151,9 +151,10 @@ class ClassroomDirectory(Directory):
         return [(account, replace(submission.receipt, lms=account.lms, id=id_))]
 
     def _join_its_owner(self, folder: Account) -> None:
-        """Move all that a folder's account has to its student's.
+        """Merge the account of a folder whose owner was unclear into that of its student.
 
-        That of a team waits until SUBS has its folder, since this roster may have other teams.
+        A team's account is merged only once SUBS has its folder again, since this roster may
+        have other teams.
         """
         owners = self._owners(*_recorded_folder(folder.works[0]))
         if len(owners) != 1 or owners[0].team or self._row_of(folder):
@@ -167,7 +168,7 @@ class ClassroomDirectory(Directory):
             own = account.works_on(lab)
             uploads = [(known.receipt.name, known.upload) for known in own]
             if (work.receipt.name, work.upload) in uploads:
-                continue  # A run that was killed has moved it.
+                continue  # An earlier run has merged this lab, and was then killed.
             _merge(account, folder, lab)
             if own and NOTHING not in (own[-1].content, work.content):
                 self._notices.append(

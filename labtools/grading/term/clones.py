@@ -1,4 +1,4 @@
-"""Tell whose a folder is, if it is called LOGIN or ASSIGNMENT-OWNER.
+"""Find the owner of a folder, if it is called LOGIN or ASSIGNMENT-OWNER.
 
 OWNER is a login or a team's slug. Both parts may have hyphens, and `lab-mary-ann` need not be
 Ann's. So the assignment is found first, and all the rest must be the owner. Classroom 50 and
@@ -59,7 +59,7 @@ class Clones:
                 self._assignments.add(prefix)
 
     def owners(self, parent: str, name: str) -> list[Owner]:
-        """Return all whom a folder's name fits. It may also be a bare username."""
+        """Return all owners that a folder's name fits. It may also be a bare username."""
         splits = _splits(name)
         named = _assignment(parent)
         found: list[Owner] = []
@@ -79,7 +79,7 @@ class Clones:
         return found
 
     def repeaters(self, parent: str, name: str) -> list[Owner]:
-        """Return whose second repository it may be: GitHub adds -1 to a name that is taken."""
+        """Return the owners whose second repository it may be: GitHub adds -1 to a taken name."""
         hit = re.fullmatch(r"(.+)-[1-9]\d?", name)
         return self.owners(parent, hit[1]) if hit else []
 

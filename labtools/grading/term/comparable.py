@@ -52,7 +52,7 @@ def bare_code(source: str) -> str:
     text = "\n".join(lines)
     try:
         with warnings.catch_warnings():
-            warnings.simplefilter("ignore")  # A student's wrong escapes are not the teacher's.
+            warnings.simplefilter("ignore")  # such as for a student's invalid escape sequences
             tree = ast.parse(text)
     except (SyntaxError, ValueError, RecursionError, MemoryError):
         return text

@@ -64,7 +64,7 @@ def tie(
 
 
 def lapsed(account: Account, lab: LabId) -> list[str]:
-    """Return a line for each undecided override that a new submission has put out of force."""
+    """Return a line for each override of a replaced submission that has nothing under `work`."""
     works = account.works_on(lab)
     *replaced, _current = works
     lines = []
@@ -113,15 +113,15 @@ def _read(term: Term, path: Path, options: Options) -> dict[tuple[str, LabId], l
             word = cells.pop("submission")
             lab = tables.parse_lab(cells.pop("lab"))
             cells = {column: cell for column, cell in cells.items() if column in OPTIONAL}
-            accounts = _concerned(term, roster, word, lab, "command" in cells)
+            accounts = _accounts_of_row(term, roster, word, lab, "command" in cells)
             if lab not in accounts[0].current:
                 tests = graded.get(lab) or options.tests(lab)
                 if tests:
                     apply_row(cells, Override(), lab, tests)
                 if lab not in graded or "points" not in cells:
-                    continue  # it waits for the submission
+                    continue  # The row applies once the lab is handed in.
                 _not_handed_in(accounts[0], lab, replace(options, rubric=tests))
-            back = _back(cells, accounts[0], lab)
+            back = _steps_back(cells, accounts[0], lab)
         for account in accounts:
             rows[account.name, lab].append(_Row(place, cells, back))
     return rows
@@ -141,7 +141,7 @@ def _not_handed_in(account: Account, lab: LabId, options: Options) -> None:
     account.works.append(Work(receipt, result, upload="nothing"))
 
 
-def _concerned(
+def _accounts_of_row(
     term: Term, roster: Roster, word: str, lab: LabId, is_command: bool
 ) -> list[Account]:
     """Return the students of a row: one, or all members of a group."""
@@ -153,7 +153,7 @@ def _concerned(
     return [term.accounts[name] for name in names]
 
 
-def _back(cells: tables.Row, account: Account, lab: LabId) -> int | None:
+def _steps_back(cells: tables.Row, account: Account, lab: LabId) -> int | None:
     if "work" not in cells:
         return None
     named = tables.parse_number(cells["work"], "work")
@@ -168,16 +168,16 @@ def _assign(rows: list[_Row], works: list[Work], seen: Container[Work]) -> list[
     tied: list[list[_Row]] = [[] for _ in works]
     left = []  # for each submission, its recorded rows that no row of the file has matched yet
     for work in works:
-        left.append([_essence(cells) for cells in work.rows if "work" not in cells])
+        left.append([_normalized(cells) for cells in work.rows if "work" not in cells])
     visible = max((i for i, work in enumerate(works) if work in seen), default=-1)
     for row in rows:
-        essence = _essence(row.cells)
-        known = [i for i in range(len(works)) if essence in left[i]]
+        normalized = _normalized(row.cells)
+        known = [i for i in range(len(works)) if normalized in left[i]]
         if row.back is not None:
             place = max(0, len(works) - 1 - row.back)
         elif known:
             place = known[-1]
-            left[place].remove(essence)
+            left[place].remove(normalized)
         else:
             is_for_late_work = works[visible].content == NOTHING and "points" not in row.cells
             place = -1 if is_for_late_work else visible
@@ -185,8 +185,8 @@ def _assign(rows: list[_Row], works: list[Work], seen: Container[Work]) -> list[
     return tied
 
 
-def _essence(cells: tables.Row) -> dict[str, object]:
-    """Return what a row says, whatever Excel makes of its numbers or the teacher of its comment."""
+def _normalized(cells: tables.Row) -> dict[str, object]:
+    """Return a row in a form that stays equal if Excel reformats a number or a comment changes."""
     said: dict[str, object] = {key: cell for key, cell in cells.items() if key != "comment"}
     for column in cells.keys() & {"points", "adjust"}:
         with contextlib.suppress(ValueError):  # `_override` reports it, with the place

@@ -51,8 +51,8 @@ class HandIn:
     labs: list[LabId] = field(default_factory=list)  # that its download is for
     members: Members = field(default_factory=list)
     mapped: dict[LabId, str] = field(default_factory=dict)
-    works: list[tuple[Account, Work]] = field(default_factory=list)  # those of it that count
-    doubts: list[tuple[str, str]] = field(default_factory=list)  # as a run has them
+    works: list[tuple[Account, Work]] = field(default_factory=list)  # its labs that count
+    doubts: list[tuple[str, str]] = field(default_factory=list)  # see Run.doubts
     members_by_lab: dict[LabId, Members] = field(default_factory=dict)  # if a group has changed
 
     def of(self, lab: LabId) -> Files:
@@ -145,7 +145,7 @@ def receive(roster: Roster, directory: Directory, labs: list[LabId]) -> list[Han
     downloads = defaultdict(list)
     for submission in roster.submissions.values():
         hand_in = HandIn(submission, submissions.digest(submission.path))
-        _look_into(hand_in, labs)
+        _scan(hand_in, labs)
         downloads[submission.receipt.place].append(hand_in)
     everything = [hand_in for download in downloads.values() for hand_in in download]
     otherwise = _labs_in(everything, labs)
@@ -161,21 +161,21 @@ def receive(roster: Roster, directory: Directory, labs: list[LabId]) -> list[Han
 
 
 def follow_map(term: Term, hand_ins: list[HandIn], path: Path, labs: list[LabId]) -> None:
-    """Look again into the submissions that the map names."""
+    """Scan the submissions that the map names again, with the folders that it gives."""
     roster = term.roster()
     for hand_in in hand_ins:
         for lab in hand_in.labs:
             for account, receipt in hand_in.members_in(lab):
                 roster.submissions[account.name].receipts[lab] = receipt
     for (name, lab), folder in submissions.read_map(path, roster).items():
-        account = term.accounts[name]
-        own = [hand_in for hand_in in hand_ins if account in dict(hand_in.members_in(lab))]
         if lab not in labs:
             continue
+        account = term.accounts[name]
+        own = [hand_in for hand_in in hand_ins if account in dict(hand_in.members_in(lab))]
         for hand_in in own:
             is_due = lab in hand_in.labs
             tried = replace(hand_in, mapped=hand_in.mapped | {lab: folder})
-            _look_into(tried, labs)
+            _scan(tried, labs)
             # The row may be about another week's download.
             if is_due or lab in tried.files:
                 hand_in.mapped = tried.mapped
@@ -197,7 +197,7 @@ def _labs_in(hand_ins: list[HandIn], labs: list[LabId]) -> list[LabId]:
     return [lab for lab in labs if most[lab] == best and best != NOTHING]
 
 
-def _look_into(hand_in: HandIn, labs: list[LabId]) -> None:
+def _scan(hand_in: HandIn, labs: list[LabId]) -> None:
     hand_in.fault = hand_in.submission.fault
     hand_in.files = {}
     if hand_in.fault:
@@ -240,7 +240,7 @@ def _read(found: Found, lab_folders: list[Path]) -> Files:
 
 
 def _of_libraries(found: Found) -> str:
-    """Return the end of a lab's digest, which stands for the installed packages if it gets any."""
+    """Return the suffix of a lab's digest: a hash of its installed packages, if it may have any."""
     if not known.get(found.lab).recipe:
         return ""
     digests = []

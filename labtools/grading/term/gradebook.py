@@ -3,7 +3,7 @@
 An import replaces the marks that are there, so a cell gets only what `_marks` releases.
 
 With --roster, the marks are filled into that file, and every other cell stays as it is. Without
-it, the rows are made from what the downloads have told. They tell no maximum, so nothing is scaled.
+it, the rows are made from the downloads. Those give no maximum, so nothing is scaled.
 """
 
 import time
@@ -246,7 +246,7 @@ def _put_grade(
     # Moodle skips a grade above the maximum, and one that is older than its own.
     points = min(maximum, _scaled(_sum(marks), sum(own.values()), maximum))
     if _changeable(sheet, line) not in _NO:
-        ours = {min(maximum, given) for given in _ever_given(account, labs, own, maximum)}
+        ours = {min(maximum, given) for given in _past_sums(account, labs, own, maximum)}
         _put(line, sheet.grade, points, ours, _named(labs), filled)
         dates = [entry.date for entry in account.history if entry.lab in labs]
         line.cells[sheet.modified] = _moodle_date(max([sheet.path.stat().st_mtime, *dates]))
@@ -264,7 +264,7 @@ def _changeable(sheet: ClassList, line: Line) -> str:
 
 
 def _check_language(sheet: ClassList, filled: Filled) -> None:
-    """Point out that some grades are locked, if the word that says which is not known."""
+    """Warn that some grades are locked, if the worksheet's word for "no" is not known."""
     answers = {_changeable(sheet, line) for line in sheet.lines} - {""}
     if len(answers) > 1 and answers.isdisjoint(_NO):
         title = sheet.table[0][sheet.changeable]
@@ -376,7 +376,7 @@ def _put_lab(
 def _put(
     line: Line, column: int, points: float, ours: set[float], lab_names: str, filled: Filled
 ) -> None:
-    """Fill in a cell, and name its mark if that is none of those that this grader has given."""
+    """Fill in a cell, and warn if that replaces a mark that this grader has never given."""
     cell = line.cells[column].strip()
     if cell and number_in(cell) not in {points, *ours}:
         filled.doubts.append(
@@ -386,7 +386,7 @@ def _put(
     line.cells[column] = number(points)
 
 
-def _ever_given(
+def _past_sums(
     account: Account, labs: list[LabId], most: dict[LabId, float], maximum: float
 ) -> Iterator[float]:
     """Yield each sum of some labs that a student has had, scaled to an assignment's maximum."""

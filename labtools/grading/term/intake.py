@@ -79,7 +79,7 @@ def _require_a_lab(run: Run, hand_ins: list[HandIn], subs: Path) -> None:
 
 
 def _enter_lateness(term: Term, run: Run, lines: list[Line]) -> None:
-    """Take from Moodle's worksheet what Canvas tells in the names of files."""
+    """Read from Moodle's worksheet which submissions were late. Canvas has that in file names."""
     late = []
     unclear = []
     for line in lines:
@@ -150,9 +150,7 @@ def _enter(run: Run, hand_ins: list[HandIn], options: Options, elsewhere: set[La
                 both = f"{other.submission.name} and {hand_in.submission.name}"
                 hand_in.doubt(account, lab, f"{both} are both this student's; the second counts")
             elif is_later(other_work, account.works_on(lab), other.of(lab)):
-                _pass_over(
-                    run, other, account, other_work
-                )  # It has lost only to a repeated download.
+                _skip(run, other, account, other_work)  # Only a repeated download ranks above it.
 
 
 def _in_order(offers: list[_Offer], works: list[Work]) -> list[_Offer]:
@@ -181,7 +179,7 @@ def _offer(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
     ):
         account.works.append(new)
     else:
-        _pass_over(run, hand_in, account, new)
+        _skip(run, hand_in, account, new)
         return
     counting = account.current[new.lab]
     hand_in.works.append((account, counting))
@@ -204,7 +202,7 @@ def is_repeat(old: Work, new: Work, files: Files) -> bool:
 
 
 def _is_same(old: Work, new: Work, files: Files) -> bool:
-    """Tell whether a submission counts. One from an older grader does, unless it must differ."""
+    """Tell whether `new` repeats `old`. If an older grader stored `old`, assume so in doubt."""
     if old.upload or (old.receipt.serial and new.receipt.serial):
         return is_repeat(old, new, files)
     if (old.content == NOTHING) != (new.content == NOTHING):
@@ -229,7 +227,7 @@ def is_later(new: Work, works: list[Work], files: Files) -> bool:
 
 
 def _refresh(old: Work, new: Work, is_alone: bool) -> None:
-    """Keep what is now known of a submission that was there before."""
+    """Update a recorded submission from a new download of the same files."""
     before = old.receipt
     now = new.receipt
     if now.lms == MOODLE:  # This run may lack the worksheet.
@@ -245,7 +243,7 @@ def _refresh(old: Work, new: Work, is_alone: bool) -> None:
     old.sources = new.sources
 
 
-def _pass_over(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
+def _skip(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
     """Tell why a submission does not count, unless that is to be expected."""
     works = account.works_on(new.lab)
     name = hand_in.submission.name
@@ -262,12 +260,12 @@ def _pass_over(run: Run, hand_in: HandIn, account: Account, new: Work) -> None:
             "to let it count instead, add a file to its lab"
         )
     elif not repeated:
-        why = _surprise(hand_in, new)
+        why = _why_not_counted(hand_in, new)
         if why:
             hand_in.doubt(account, new.lab, f"{why}, so the submission before it counts")
 
 
-def _surprise(hand_in: HandIn, new: Work) -> str:
+def _why_not_counted(hand_in: HandIn, new: Work) -> str:
     """Return why a new submission does not count, unless that is to be expected."""
     name = hand_in.submission.name
     if hand_in.fault:

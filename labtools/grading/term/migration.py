@@ -84,19 +84,19 @@ def adopt(term: Term) -> dict[str, Earlier]:
     known |= {word for account in term for work in account.works for word in work.receipt.group}
     download = _as_download(term.out, [name for name in stored if name not in known])
     results = (result for old in stored.values() for result in old.results)
-    labs = {result.lab for result in results if _is_there(result)}
+    labs = {result.lab for result in results if _was_found(result)}
     members = Directory(term).of_download([submission for _, submission in download], ())
     for (name, _), [(account, receipt)] in zip(download, members, strict=True):
         account.aliases.append(name)
         for result in stored[name].results:
-            if result.lab in labs and (_is_there(result) or result.lab not in account.current):
+            if result.lab in labs and (_was_found(result) or result.lab not in account.current):
                 _enter(account, receipt, result, term.out / name / "results.json")
     for name in stored.keys() - term.accounts.keys():
         term.drop(name)
     return {name: old for name, old in stored.items() if old.version < RECORDED}
 
 
-def _is_there(result: LabResult) -> bool:
+def _was_found(result: LabResult) -> bool:
     return result.found != result.fault and not result.found.startswith(NOT_FOUND)
 
 
@@ -143,7 +143,7 @@ def _summary(out: Path) -> tuple[dict[str, Student], str]:
 def _enter(account: Account, receipt: Receipt, result: LabResult, path: Path) -> None:
     """Enter a result with the mark that was given for it, which includes the overrides."""
     basis = {GRADER: f"version {result.version}"}
-    content = PROGRAMS if _is_there(result) else NOTHING
+    content = PROGRAMS if _was_found(result) else NOTHING
     account.works.append(Work(receipt, result, content, basis=basis, adopted=True))
     if not result.judged:
         return

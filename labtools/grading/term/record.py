@@ -129,7 +129,7 @@ class Account:
             keys = (key for key in basis if key not in (KEPT, SCORING))
             causes = [key for key in keys if last.basis.get(key, basis[key]) != basis[key]]
             if NEW_WORK in causes and OVERRIDE in causes and not self.current[entry.lab].rows:
-                causes.remove(OVERRIDE)  # it has only stayed with the submission before
+                causes.remove(OVERRIDE)  # The override is unchanged, but was for earlier work.
             if KEPT in last.basis and KEPT not in basis and GRADER not in causes:
                 causes.append(GRADER)
             if self.mark(entry.lab).state == "absent":
@@ -209,7 +209,7 @@ class Term(contextlib.ExitStack):
         return self.accounts[name]
 
     def drop(self, name: str) -> None:
-        """Let the next save remove a folder and its account, whose content others have taken."""
+        """Let the next save remove a folder and its account, which was merged into others."""
         self._dropped[name] = self.accounts.pop(name, None)
 
     def restore(self, account: Account, path: Path) -> None:
@@ -249,7 +249,7 @@ class Term(contextlib.ExitStack):
         while self.damaged and not accounts:
             path = self.damaged.pop()
             path.replace(path.with_name(f"{path.stem}.{time.time_ns()}.damaged"))
-        # A dropped account must be on the disk until all that take it over are there.
+        # A dropped account must stay on the disk until all that it was merged into are saved.
         for account in filter(None, self._dropped.values()):
             self._write(account)
         for account in accounts or self:
@@ -263,7 +263,7 @@ class Term(contextlib.ExitStack):
 
     def _remove(self, name: str) -> None:
         path = self.folder / f"{name}.json"
-        # On Windows and macOS, Ann's file is also that of ann, who may have taken her over.
+        # On Windows and macOS, Ann.json is also ann.json, and ann may be the merged account.
         namesakes = [other for other in self.accounts if other.lower() == name.lower()]
         alike = (self.folder / f"{namesake}.json" for namesake in namesakes)
         if path.exists() and any(map(path.samefile, alike)):

@@ -1,4 +1,4 @@
-"""Take back the records that an older grader has set aside as damaged, though they are whole.
+"""Restore the records that an older grader has set aside as damaged, though they are intact.
 
 That grader has begun each student's record again. So what it has entered since is added to the
 old record, by the rules that would have applied if it had been able to read it.
@@ -24,7 +24,7 @@ _ONE_RUN = 1.0  # s within which a run has renamed all its files
 
 
 def take_back(term: Term, run: Run) -> None:
-    """Enter each whole record among the *.damaged files. The next save removes those files."""
+    """Enter each intact record among the *.damaged files. The next save removes those files."""
     paths = sorted(term.folder.glob("*.damaged"), key=_time_of, reverse=True)
     whole = {path: account for path in paths if (account := read_account(path))}
     oldest = {account.name: account for account in whole.values()}
@@ -34,7 +34,7 @@ def take_back(term: Term, run: Run) -> None:
             whole[other] for other in whole if abs(_time_of(other) - _time_of(path)) < _ONE_RUN
         ]
         for later in _successors(old, list(term), beside):
-            _continue(old, later, uploads)
+            _merge(old, later, uploads)
             term.drop(later.name)
         term.restore(old, path)
     if names := sorted(oldest):
@@ -99,7 +99,7 @@ def _are_classmates(one: Account, other: Account) -> bool:
     return False
 
 
-def _continue(account: Account, later: Account, uploads: set[str]) -> None:
+def _merge(account: Account, later: Account, uploads: set[str]) -> None:
     """Add the submissions and marks of a student's later account to the earlier one.
 
     Args:
@@ -147,7 +147,7 @@ def _add_work(account: Account, new: Work, marks: list[Entry]) -> bool:
         return works[-1].result.results == new.result.results
     if works and intake.is_repeat(works[-1], new, files):
         old = works[-1]
-        if RUBRIC in new.basis and _is_wanted(old, new, marks):
+        if RUBRIC in new.basis and _is_requested_regrade(old, new, marks):
             old.result = new.result
             old.basis = new.basis
             old.checks = new.checks
@@ -171,7 +171,7 @@ def _add_work(account: Account, new: Work, marks: list[Entry]) -> bool:
     return True
 
 
-def _is_wanted(old: Work, new: Work, marks: list[Entry]) -> bool:
+def _is_requested_regrade(old: Work, new: Work, marks: list[Entry]) -> bool:
     """Tell whether the teacher has asked for a second result of the same files."""
     if not Mark(old.result, old.override).is_given:
         return True
@@ -187,7 +187,7 @@ def _add_marks(account: Account, marks: list[Entry]) -> None:
     for entry in marks:
         last = account.last_mark(entry.lab)
         count = len(account.works_on(entry.lab))
-        if last and entry.date <= last.date:  # A run that was killed has joined the two already.
+        if last and entry.date <= last.date:  # A run has merged it already, and was then killed.
             continue
         entry = replace(entry, work=count, basis=entry.basis | {NEW_WORK: str(count)})
         if entry.reasons:

@@ -86,16 +86,11 @@ class Directory:
     def _members(
         self, submission: Submission, labs: Collection[LabId], namesakes: set[str], has_groups: bool
     ) -> Members:
-        name = (
-            submission.receipt.name if submission.lms else submission.name
-        )  # the same in a repeated download
-        if len(submission.students) > 1:
-            members = [
-                self._individual(student, submission.lms, "", labs)
-                for student in submission.students
-            ]
-            return self._group(submission, name, members)
         lms = submission.lms
+        name = submission.receipt.name if lms else submission.name  # the same in each download
+        if len(submission.students) > 1:
+            members = [self._individual(student, lms, "", labs) for student in submission.students]
+            return self._group(submission, name, members)
         student = next(iter(submission.students), Student(name))
         has_no_id = False
         if not self._line_of(student, lms):
@@ -162,7 +157,7 @@ class Directory:
         members: list[tuple[Account, str]],
         team: tuple[str, ...] = (),
     ) -> Members:
-        """Return a group's members, who take over the account that it had as if it were one.
+        """Return a group's members. If it was recorded as one student, they inherit that account.
 
         Args:
             team: the group's names, if the folder is called otherwise. They outlast the roster.
@@ -215,7 +210,7 @@ class Directory:
                 fitting = [line for line in fitting if _is_named(line, student.name)]
         else:
             id_ = student.id if lms == GRADESCOPE else ""
-            keys = filter(self._names_one, (student.email, id_))
+            keys = filter(self._is_unique_key, (student.email, id_))
             words = *keys, student.name
             found = map(self._lines_called, words)
             fitting = next(filter(None, found), [])
@@ -230,16 +225,17 @@ class Directory:
         for account in self._term:
             known = account.student
             has_email = student.email and student.email.casefold() == known.email.casefold()
-            if has_email and self._may_join(student.email, account, student, lms):
+            if has_email and self._shows_same_person(student.email, account, student, lms):
                 return account
             if student.id and account.lms == lms and lms != MOODLE:
-                if student.id == known.id and self._may_join(student.id, account, student, lms):
+                has_same_id = student.id == known.id
+                if has_same_id and self._shows_same_person(student.id, account, student, lms):
                     return account
             elif has_id and student.id in account.aliases and student.name in account.aliases:
                 return account
         return None
 
-    def _may_join(self, key: str, account: Account, student: Student, lms: str) -> bool:
+    def _shows_same_person(self, key: str, account: Account, student: Student, lms: str) -> bool:
         """Tell whether an id or email address that both have shows that they are one person."""
         known = account.student
         if lms == CANVAS:  # Canvas makes its ids itself.
@@ -247,7 +243,7 @@ class Directory:
         has_other_email = self._has_other_email(account, student.email)
         has_other_id = self._has_other_id(account, student, lms)
         is_same_name = _letters(known.name) == _letters(student.name)
-        if not self._names_one(key):
+        if not self._is_unique_key(key):
             is_only_one = student.name not in self._namesakes
             return is_same_name and is_only_one and not (has_other_id or has_other_email)
         if is_same_name:
@@ -261,7 +257,7 @@ class Directory:
             return identity.names_overlap(known.name, student.name)
         return True
 
-    def _names_one(self, key: str) -> bool:
+    def _is_unique_key(self, key: str) -> bool:
         """Tell whether an id or email address is no placeholder, and only one person has had it."""
         folded = key.casefold()
         if identity.is_placeholder(key) or folded in self._shared:
@@ -271,13 +267,17 @@ class Directory:
 
     def _has_other_email(self, account: Account, email: str) -> bool:
         known = account.student.email
-        return identity.differ(known, email) and self._names_one(known) and self._names_one(email)
+        return (
+            identity.differ(known, email)
+            and self._is_unique_key(known)
+            and self._is_unique_key(email)
+        )
 
     def _has_other_id(self, account: Account, student: Student, lms: str) -> bool:
         known = account.student.id
         if account.lms != lms or lms == MOODLE or not identity.differ(known, student.id):
             return False
-        return lms == CANVAS or (self._names_one(known) and self._names_one(student.id))
+        return lms == CANVAS or (self._is_unique_key(known) and self._is_unique_key(student.id))
 
     def _by_submission(self, name: str, email: str) -> Account | None:
         """Return the account that has had a submission of this name."""
@@ -329,7 +329,9 @@ def doubles(term: Term, class_list: ClassList | None) -> list[tuple[Account, ...
             called[word].append(account)
 
     def may_be_one(one: Account, other: Account) -> bool:
-        return one is not other and not ({one.name, other.name} <= listed or _are_two(one, other))
+        if one is other or {one.name, other.name} <= listed:
+            return False
+        return not _are_different_students(one, other)
 
     def has_double(account: Account, alike: list[Account]) -> bool:
         return any(may_be_one(account, other) for other in alike)
@@ -354,7 +356,7 @@ def listed_names(term: Term) -> dict[Account, str]:
 
 
 def renamings(names_before: dict[Account, str]) -> list[str]:
-    """Return a line for each record that has passed to a name that is no mere correction."""
+    """Return a line for each student whose name has changed by more than a correction."""
     return [
         f"{account.student.name} has the id, email address or login that {before} had, and so "
         f"gets the marks in {account.name}. If they are two students, {removal(account)}, and "
@@ -368,7 +370,7 @@ def removal(account: Account) -> str:
     return f"delete {account.name} and record/{account.name}.json in OUT"
 
 
-def _are_two(one: Account, other: Account) -> bool:
+def _are_different_students(one: Account, other: Account) -> bool:
     """Tell whether an LMS has given two accounts different ids, or one download had both."""
     # An id in a teacher's own list may have been corrected.
     has_lasting_ids = one.lms == other.lms and one.lms in (CANVAS, GRADESCOPE)

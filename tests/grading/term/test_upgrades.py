@@ -40,7 +40,7 @@ def regrade(said):
 
 
 @pytest.mark.parametrize("lab", [1, 2], ids=["this week's lab", "an earlier lab"])
-def test_marks_of_different_checks_are_named_with_the_command_that_levels_them(upgraded, lab):
+def test_marks_of_different_checks_are_named_with_the_command_that_regrades_them(upgraded, lab):
     upgraded.grade(upgraded.download("late work.zip", work("bob/")))
     said = upgraded.grade(upgraded.download("more.zip", work("cy/", lab)))
     assert "Lab 1 was graded with different" in said and "Lab 2 was graded" not in said
