@@ -46,7 +46,7 @@ class Three(Cluster):
         return True
 
     def all_have(self, keys):
-        self.calm()
+        self.end_faults()
         self.wait(self.agreed, 10.0, "no agreement")
         return set(keys) <= set(self.processes[0].raft.values)
 

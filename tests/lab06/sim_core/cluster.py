@@ -22,11 +22,11 @@ METHODS = {
 }
 
 FAULTY = 4.0  # s of virtual time with faults
-CALM = 10.0  # s after the faults until all must agree, with slow disks and batches of one entry
+RECOVERY = 10.0  # s after the faults until all must agree, with slow disks and batches of one entry
 
 
 class Saving(NamedTuple):
-    """The effects that wait for the save under way, and for the one after it."""
+    """The effects that wait for the save in progress, and for the one after it."""
 
     now: list
     next: list
@@ -184,8 +184,8 @@ class Cluster:
         now = self.sim.now
         if now >= server.deadline:
             self.step(server, lambda: server.tick(now))
-        next_look = min(max(server.deadline, now + 0.001), now + raft.HEARTBEAT_INTERVAL)
-        self.sim.at(next_look, lambda: self.wake(server))
+        next_check = min(max(server.deadline, now + 0.001), now + raft.HEARTBEAT_INTERVAL)
+        self.sim.at(next_check, lambda: self.wake(server))
 
     def receive(self, member: int, source: int, message) -> None:
         if member in self.held:
@@ -263,7 +263,7 @@ class Cluster:
         for member in self.members:
             self.faults.restart(member)
             self.faults.resume(member)
-        if not self.sim.run_until(self.agreed, FAULTY + CALM):
+        if not self.sim.run_until(self.agreed, FAULTY + RECOVERY):
             raise Violation("Liveness: no leader, or no agreement, after the faults have ended")
         if self.amnesia:
             return

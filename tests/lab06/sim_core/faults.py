@@ -17,7 +17,12 @@ class Faults:
         leaders = self.cluster.leaders()
         if leaders and self.random.random() < 0.5:
             member = self.pick(*leaders).node_id
-        faults = [self.crash_or_restart] * 3 + [self._stop, self._suspend, self._part, self._cut]
+        faults = [self.crash_or_restart] * 3 + [
+            self._stop,
+            self._suspend,
+            self._partition,
+            self._cut,
+        ]
         fault = self.pick(*faults)
         fault(member)
 
@@ -67,7 +72,7 @@ class Faults:
             self.cluster.sim.after(0.001, lambda: self.cluster.wake(server))
         return self.cluster.held.pop(member, [])
 
-    def _part(self, member: int) -> None:
+    def _partition(self, member: int) -> None:
         members = self.cluster.members
         group = set(self.random.sample(members, self.random.randrange(1, len(members))))
         self.cluster.net.partition(group, set(members) - group)

@@ -48,7 +48,7 @@ class Cluster:
             waiting_entries=self.pick(3, 100),
             snapshot_after=self.pick(1, 3, 10, 100),
         )
-        self.saves_apart = True  # in a thread of their own, as with --data-dir
+        self.saves_in_thread = True  # in a thread of their own, as with --data-dir
         self.disks = {member: Disk(self.random, SYNC_TIME) for member in self.addresses}
         self.properties = Properties()
         self.leaders: dict[int, int] = {}  # by term, as announced
@@ -135,7 +135,7 @@ class Cluster:
         if otherwise and not fact():
             raise Violation(f"Liveness: {otherwise}")
 
-    def calm(self) -> None:
+    def end_faults(self) -> None:
         """End every fault."""
         self.network.line = Line()
         self.network.cut.clear()

@@ -8,7 +8,7 @@ from tests.lab06.sim_core.disk import protocol, write
 
 
 class Disk:
-    """What has been saved. After a crash, a save that was under way is there whole or not at all.
+    """What has been saved. After a crash, a save that was in progress is there whole or not at all.
 
     Args:
         chance: the source of randomness. slowest: s that a save takes at most.

@@ -15,10 +15,10 @@ from tests.lab06.sim_servers.network import Line, grpc, messages
 from tests.lab06.sim_servers.server import Process
 
 FAULTY = 4.0  # s of virtual time with faults
-LATE = 0.5  # s after the faults in which messages under way may still arrive
-CALM = 5.0  # s after that until all must agree
+LATE = 0.5  # s after the faults in which messages in flight may still arrive
+RECOVERY = 5.0  # s after that until all must agree
 QUIET = 1.0  # s after that in which there may be no election
-BEYOND_REASON = 2**62  # a term
+ABSURD_TERM = 2**62
 
 
 class Faults:
@@ -37,7 +37,7 @@ class Faults:
             delay=(0.0005, self.pick(0.001, 0.03, 0.3)),
             bandwidth=self.pick(1e9, 1e9, 1e6, 2e5),
         )
-        cluster.saves_apart = self.pick(True, True, True, False)
+        cluster.saves_in_thread = self.pick(True, True, True, False)
         self.slowest = self.pick(0.0, 0.002, 0.02, 0.1, 0.25)  # s that a save takes at most
         for disk in cluster.disks.values():
             disk.slowest = self.slowest
@@ -58,8 +58,8 @@ class Faults:
         if leading and self.random.random() < 0.5:
             member = self.pick(*leading)
         kinds = [self._crash] * 3 + [self._stop, self._isolate, self._lose_disk] * 2
-        kinds += [self._suspend, self._part, self._cut, self._slow_down, self._break_disk]
-        fault = self.pick(*kinds, self._intrude)
+        kinds += [self._suspend, self._partition, self._cut, self._slow_down, self._break_disk]
+        fault = self.pick(*kinds, self._send_invalid_vote_request)
         fault(member)
         self._again()
 
@@ -101,7 +101,7 @@ class Faults:
         request = messages.SuspendRequest(period=self.pick(0, 1))
         self.world.outside.create_task(self.cluster.clients[0].ask(member, "Suspend", request))
 
-    def _part(self, member: int) -> None:
+    def _partition(self, member: int) -> None:
         addresses = list(self.addresses.values())
         group = set(self.random.sample(addresses, self.random.randrange(1, len(addresses))))
         pairs = [
@@ -137,11 +137,11 @@ class Faults:
 
     def _break_disk(self, member: int) -> None:
         process = self.cluster.processes.get(member)
-        if self.cluster.saves_apart and process:
+        if self.cluster.saves_in_thread and process:
             process.disk.fails = True
-            self.world.after(0.5, self._mend_disk, process)
+            self.world.after(0.5, self._repair_disk, process)
 
-    def _mend_disk(self, process: Process) -> None:
+    def _repair_disk(self, process: Process) -> None:
         disk = process.disk
         loop = process.loop
         if disk.has_failed and not (loop.is_dead or loop.is_paused):
@@ -149,15 +149,15 @@ class Faults:
         disk.fails = False
         disk.has_failed = False
 
-    def _intrude(self, member: int) -> None:
+    def _send_invalid_vote_request(self, member: int) -> None:
         """Ask for a vote as a server that is not in config.conf, or with an absurd term."""
         process = self.cluster.processes.get(member)
         term = process.raft.current_term + 5 if process and process.is_started else 5
         from_stranger = 77, term
-        with_absurd_term = self.pick(*self.addresses), BEYOND_REASON
+        with_absurd_term = self.pick(*self.addresses), ABSURD_TERM
         sender, term = self.pick(from_stranger, with_absurd_term)
         request = messages.RequestVoteRequest(
-            term=term, candidate_id=sender, last_log_index=BEYOND_REASON, last_log_term=term
+            term=term, candidate_id=sender, last_log_index=ABSURD_TERM, last_log_term=term
         )
         self.world.outside.create_task(self._refused(member, request))
 
@@ -180,11 +180,11 @@ def run(seed: int, look: Callable[[Cluster], None] = lambda cluster: None) -> Cl
         cluster.begin(cluster.pick(2, 4, 6), FAULTY, swappers=2)
         Faults(cluster)
         cluster.advance(FAULTY)
-        cluster.calm()
+        cluster.end_faults()
         cluster.advance(LATE)
         _end_large_calls(cluster)
         cluster.wait(
-            cluster.agreed, CALM, "no leader, or no agreement, after the faults have ended"
+            cluster.agreed, RECOVERY, "no leader, or no agreement, after the faults have ended"
         )
         finished = cluster.world.outside.create_task(_use_all_servers(cluster))
         leaders = dict(cluster.leaders)
@@ -193,16 +193,17 @@ def run(seed: int, look: Callable[[Cluster], None] = lambda cluster: None) -> Cl
             raise Violation("Liveness: an election without a fault")
         if not finished.done():
             raise Violation("Liveness: a write or read after all faults takes too long")
-        cluster.wait(cluster.is_idle, CALM, "a request waits although all clients have gone")
+        cluster.wait(cluster.is_idle, RECOVERY, "a request waits although all clients have gone")
         cluster.wait(cluster.agreed, QUIET, "no agreement without a fault")
     cluster.check_answers()
     return cluster
 
 
 def _end_large_calls(cluster: Cluster) -> None:
-    """Fail the large calls in flight: a lost one has a timeout for a slow link, longer than CALM.
+    """Fail the large calls in flight.
 
-    On a real network TCP would have delivered it by now, or its connection would have broken.
+    A lost one has a timeout for a slow link, which is longer than RECOVERY. On a real network TCP
+    would have delivered it by now, or its connection would have broken.
     """
     for pair in itertools.permutations(cluster.addresses.values(), 2):
         for call in cluster.network.calls(*pair):
@@ -213,7 +214,7 @@ def _end_large_calls(cluster: Cluster) -> None:
 async def _use_all_servers(cluster: Cluster) -> None:
     """Set a key through every server and read it there, then all keys at the leader.
 
-    That key is set by no other client: what those have sent may still wait, and come now.
+    No other client sets that key, since their earlier writes may still be in flight.
     """
     client = cluster.clients[0]
     for stub in client.stubs:

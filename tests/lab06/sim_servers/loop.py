@@ -44,7 +44,7 @@ class Loop(asyncio.AbstractEventLoop):
         self.is_paused = False
         self.lag = 0.0  # s that each of its steps waits for the processor
         self.paused_at = 0.0  # when its last pause began
-        self.went_on = 0.0  # and when it ended
+        self.resumed_at = 0.0  # and when it ended
         self._held: list[asyncio.Handle] = []  # due while the process was paused
         self.tasks: dict[asyncio.Task, None] = {}
         self._jobs: list[Callable] = []  # for the disk, in order
@@ -76,7 +76,7 @@ class Loop(asyncio.AbstractEventLoop):
         if not self.is_paused:
             return
         self.is_paused = False
-        self.went_on = self.world.now
+        self.resumed_at = self.world.now
         held, self._held = self._held, []
         reading = self.world.random.choice((0.0, 0.002, 0.01))
         for handle in held:
@@ -84,7 +84,7 @@ class Loop(asyncio.AbstractEventLoop):
             self._plan(self.world.now + (0.0 if is_timer else reading), handle)
 
     def kill(self) -> None:
-        """End the process; the disk may still finish the save that is under way."""
+        """End the process; the disk may still finish the save that is in progress."""
         self.is_dead = True
         if self._jobs and self.world.random.random() < 0.5:
             _outcome(self._jobs[0])

@@ -3,7 +3,7 @@
 Each message may be lost, late, doubled or overtaken, and a large one takes longer. A call ends as
 in gRPC: with the reply, with UNAVAILABLE if its server dies or does not run, or with
 DEADLINE_EXCEEDED; then the server's method is cancelled. All calls but SetVal and GetVal may be
-doubled. gRPC does not do that, but the core has to bear it.
+doubled. gRPC does not do that, but the core must tolerate it.
 """
 
 import asyncio
@@ -22,7 +22,7 @@ messages = load(ROOT / "lab06_raft/peers.py").messages
 
 UNAVAILABLE = grpc.StatusCode.UNAVAILABLE
 DEADLINE_EXCEEDED = grpc.StatusCode.DEADLINE_EXCEEDED
-GIVEN_UP = 0.55  # s: after a longer stop, other processes have closed their connections
+DISCONNECT = 0.55  # s: after a longer stop, other processes have closed their connections
 RECONNECT = 0.15  # s until they have opened new ones
 LONGEST = {"/raft.Raft/SetVal": 2.7, "/raft.Raft/GetVal": 1.1}  # s until a server has an answer
 
@@ -132,17 +132,17 @@ class Network:
 
     def _arrive(self, call: "Call") -> None:
         loop, find = self._listening.get(call.target, (None, None))
-        if loop and not self._is_given_up(loop):
+        if loop and not self._is_disconnected(loop):
             loop.call_soon(self._begin, loop, call, find(call.path))
         else:
             self._send(call.target, call.source, 0, call.fail, UNAVAILABLE)
 
-    def _is_given_up(self, loop: Loop) -> bool:
+    def _is_disconnected(self, loop: Loop) -> bool:
         """Tell whether a process has no connections, because it is or was stopped for long."""
         if loop.is_paused:
-            return self.world.now - loop.paused_at > GIVEN_UP
-        stood = loop.went_on - loop.paused_at
-        return stood > GIVEN_UP and self.world.now < loop.went_on + RECONNECT
+            return self.world.now - loop.paused_at > DISCONNECT
+        paused_for = loop.resumed_at - loop.paused_at
+        return paused_for > DISCONNECT and self.world.now < loop.resumed_at + RECONNECT
 
     def _begin(self, loop: Loop, call: "Call", method) -> None:
         serve = method.unary_unary or partial(_collect, method.unary_stream)
@@ -156,7 +156,7 @@ class Network:
         timer.cancel()
         if task.cancelled():
             return
-        took = self.world.now - max(begun, loop.went_on)
+        took = self.world.now - max(begun, loop.resumed_at)
         if took > LONGEST.get(call.path, took):
             self.world.errors.append(f"{call.path} took {took:.2f} s")
         error = task.exception()
