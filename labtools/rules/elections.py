@@ -12,11 +12,12 @@ _SELF_CALL = 0.1  # s; some candidates ask themselves by a call, which another c
 def _votes_for(run: Elections, beat: Sent) -> list[Sent]:
     """Return the votes, of any term, that may have reached a leader before this heartbeat."""
     asked = run.asked(beat.sender)
-    return [it for it in asked if 0 < it.call.returned < beat.call.began and it.result is not False]
+    returned = (vote for vote in asked if 0 < vote.call.returned < beat.call.began)
+    return [vote for vote in returned if vote.result is not False]
 
 
 def _voters(votes: list[Sent], term: int) -> set[int]:
-    return {it.receiver for it in votes if it.term == term}
+    return {vote.receiver for vote in votes if vote.term == term}
 
 
 def _own_vote(run: Elections, given: Sent) -> list[Sent]:
@@ -24,21 +25,24 @@ def _own_vote(run: Elections, given: Sent) -> list[Sent]:
 
     That it asks for votes is not enough: some ask themselves by a call, which another can overtake.
     """
-    voter, term = given.receiver, given.term
-    stood = [it for it in run.asked(voter) if it.term == term][:1]
-    if stood and (beat := run.reigns.get((term, voter))):
+    voter = given.receiver
+    term = given.term
+    own_requests = [request for request in run.asked(voter) if request.term == term]
+    if not own_requests:
+        return []
+    candidacy = own_requests[0]
+    if beat := run.reigns.get((term, voter)):
         has_needed_it = len(_voters(_votes_for(run, beat), term)) == run.majority - 1
-        return [*stood, beat] if has_needed_it else []
+        return [candidacy, beat] if has_needed_it else []
     refusals = [
-        it
-        for it in run.votes
-        if stood
-        and not is_student(it.call.sender)
-        and (it.receiver, it.term, it.call.request) == (voter, term, given.call.request)
-        and (it.result, stated_term(it.call.reply)) == (False, term)
-        and stood[0].call.began < it.call.delivered <= it.call.answered < given.call.delivered
+        vote
+        for vote in run.votes
+        if not is_student(vote.call.sender)
+        and (vote.receiver, vote.term, vote.call.request) == (voter, term, given.call.request)
+        and (vote.result, stated_term(vote.call.reply)) == (False, term)
+        and candidacy.call.began < vote.call.delivered <= vote.call.answered < given.call.delivered
     ]
-    return [*stood, refusals[0]] if refusals else []
+    return [candidacy, refusals[0]] if refusals else []
 
 
 def second_votes(run: Elections) -> Iterator[Unsafe]:
@@ -48,22 +52,25 @@ def second_votes(run: Elections) -> Iterator[Unsafe]:
         if not given.result or not is_student(given.call.receiver):
             continue
         first = firsts.setdefault((given.receiver, given.term), given)
-        other, proof = f"server {first.sender}", [first]
+        other = f"server {first.sender}"
+        proof = [first]
         if first.sender == given.sender:
-            other, proof = "itself", _own_vote(run, given)
+            other = "itself"
+            proof = _own_vote(run, given)
         if proof and given.sender != given.receiver:
             yield Unsafe(
                 "a server votes once in a term",
                 f"in term {given.term}, server {given.receiver} has voted for {other}"
                 f" and for server {given.sender}",
                 given.call.receiver,
-                evidence=[it.call for it in (*proof, given)],
+                evidence=[request.call for request in (*proof, given)],
             )
 
 
 def votes_of_candidates(run: Elections) -> Iterator[Unsafe]:
     """A candidate has voted for itself, so it has no vote left in that term."""
-    for given in (it for it in run.votes if it.result):
+    granted = (vote for vote in run.votes if vote.result)
+    for given in granted:
         for stood in run.asked(given.receiver):
             if stood.term == given.term and stood.call.began + _SELF_CALL < given.call.delivered:
                 yield Unsafe(
@@ -83,11 +90,15 @@ def _usurpers(run: Elections) -> Iterator[tuple[Sent, list[Sent], list[Sent]]]:
         votes = _votes_for(run, beat)
         if len(_voters(votes, term)) + 1 >= run.majority:
             continue
-        timely = [it for it in votes if it.term == term]
-        news = [it for it in run.votes + run.beats if it.term == term and leader in it[:2]]
-        begun = min(it.call.began for it in news)
-        late = [it for it in votes if it.term < term and it.call.returned > begun]
-        yield beat, timely, late if len(timely + late) + 1 >= run.majority else []
+        timely = [vote for vote in votes if vote.term == term]
+        term_began = min(
+            request.call.began
+            for request in run.votes + run.beats
+            if request.term == term and leader in (request.sender, request.receiver)
+        )
+        late = [vote for vote in votes if vote.term < term and vote.call.returned > term_began]
+        completes_majority = len(timely + late) + 1 >= run.majority
+        yield beat, timely, late if completes_majority else []
 
 
 def _without_majority(run: Elections, beat: Sent, timely: list[Sent]) -> str:
@@ -99,12 +110,12 @@ def leaders_without_majority(run: Elections) -> Iterator[Unsafe]:
     """A leader has got the votes of more than half of the servers in its term."""
     for beat, timely, late in _usurpers(run):
         if not late:
-            asked = [it for it in run.asked(beat.sender) if it.term == beat.term]
+            asked = [request for request in run.asked(beat.sender) if request.term == beat.term]
             yield Unsafe(
                 f"a leader has {run.majority} of {run.size} votes of its term",
                 f"{_without_majority(run, beat, timely)}, its own included",
                 beat.call.sender,
-                evidence=[it.call for it in (*asked, beat)],
+                evidence=[request.call for request in (*asked, beat)],
             )
 
 
@@ -123,20 +134,22 @@ def late_votes(run: Elections) -> Iterator[Unsafe]:
 
 def stale_grants(run: Elections) -> Iterator[Unsafe]:
     """A server that has replied with a term grants no later request of a lower one."""
-    answered = [it for it in run.votes + run.beats if it.call.answered]
-    steps = [(it.call.delivered, False, it) for it in answered]
-    steps += [(it.call.answered, True, it) for it in answered]
+    answered = [request for request in run.votes + run.beats if request.call.answered]
+    steps = [(request.call.delivered, False, request) for request in answered]
+    steps += [(request.call.answered, True, request) for request in answered]
     highest: dict[str, tuple[int, Sent]] = {}  # by lane: a term, and the call whose reply has it
-    for _, is_reply, it in sorted(steps, key=lambda step: step[:2]):
-        lane = it.call.receiver
-        term, shown = highest.get(lane, (0, it))
-        if is_reply and (own := stated_term(it.call.reply) or 0) > term:
-            highest[lane] = own, it
-        elif not is_reply and it.term < term and it.result and is_student(lane):
+    for _, is_reply, request in sorted(steps, key=lambda step: step[:2]):
+        lane = request.call.receiver
+        term, shown = highest.get(lane, (0, request))
+        if is_reply:
+            replied_term = stated_term(request.call.reply) or 0
+            if replied_term > term:
+                highest[lane] = replied_term, request
+        elif request.term < term and request.result and is_student(lane):
             yield Unsafe(
                 "a request with a lower term gets False",
                 f"{lane} was in term {term}, and then returned True to"
-                f" {run.names[it.call.method]} of term {it.term}",
+                f" {run.names[request.call.method]} of term {request.term}",
                 lane,
-                evidence=[shown.call, it.call],
+                evidence=[shown.call, request.call],
             )

@@ -130,11 +130,11 @@ class Judge:
             self.highest_term = max(self.highest_term, request.term)
             if request.call.began < self._forgot:  # The server may have voted in this term.
                 self.floor = max(self.floor, request.term)
-        ended = [
-            (self._task.names[call.method], self._in_flight.pop(call))
-            for call in batch.ended
-            if call in self._in_flight
-        ]
+        ended = []
+        for call in batch.ended:
+            if call in self._in_flight:
+                request = self._in_flight.pop(call)
+                ended.append((self._task.names[call.method], request))
         new_terms = [request.term for name, request in ended if self._keep(name, request)]
         if new_terms:
             yield from self._judge_elections(min(new_terms))
@@ -164,7 +164,8 @@ class Judge:
             self._replied[call.receiver] = stated_term(call.reply) or 0
         is_stale = result and request.term < replied
         group = name, request.sender, request.receiver, result, is_stale, call.is_copy
-        alike = self._kept.setdefault(request.term, {}).setdefault(group, [])
+        groups = self._kept.setdefault(request.term, {})
+        alike = groups.setdefault(group, [])
         is_new = len(alike) <= self._stray
         # A candidate may ask again and again, and lead by the only reply that reaches it.
         may_count = name == VOTE and not any(earlier.call.returned for earlier in alike)
@@ -174,8 +175,10 @@ class Judge:
         return is_new and (name == APPEND or result is not False)
 
     def _judge_elections(self, lowest_new_term: int) -> Findings:
-        self.floor = max([self.floor, *sorted(self._kept)[:-_TERMS]])
-        for term in [term for term in self._kept if term <= self.floor]:
+        older_terms = sorted(self._kept)[:-_TERMS]
+        self.floor = max([self.floor, *older_terms])
+        unjudged_terms = [term for term in self._kept if term <= self.floor]
+        for term in unjudged_terms:
             del self._kept[term]
         if not self.is_readable:
             return
@@ -192,8 +195,11 @@ class Judge:
                 yield f"{requirement} of lab 6", failure
 
     def _elections_after(self, last_term: int) -> Elections:
-        terms = (groups for term, groups in self._kept.items() if term > last_term)
-        requests = [request for groups in terms for alike in groups.values() for request in alike]
+        requests: list[Sent] = []
+        for term, groups in self._kept.items():
+            if term > last_term:
+                for alike in groups.values():
+                    requests += alike
         requests.sort(key=lambda request: request.call.began)
         return Elections(self._size, self._task.names, requests, self._stray)
 
@@ -234,7 +240,9 @@ class Judge:
     def _read_reply(self, name: str, request: Sent) -> Findings:
         if name == VOTE and request.result:
             yield from self.logs.granted(request)
-        elif (append := self._appends.pop(request.call, None)) and request.call.answered:
+            return
+        append = self._appends.pop(request.call, None)
+        if append and request.call.answered:
             yield from self.logs.answered(append)
             if request.result:
                 self._claim(request.call.receiver, append)

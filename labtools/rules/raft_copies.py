@@ -17,11 +17,14 @@ class Copies:
 
     def accepted(self, append: Append) -> None:
         """Take a request that has got True."""
-        for entry in (entry for entry in append.entries if entry.index > self._safe):
+        for entry in append.entries:
+            if entry.index <= self._safe:
+                continue
             self._accepted[entry].setdefault(append.call.receiver, append)
             if entry.term == append.term and self._majority_by(entry):
                 self._safe = entry.index
-        for entry in [entry for entry in self._accepted if entry.index <= self._safe]:
+        safe_entries = [entry for entry in self._accepted if entry.index <= self._safe]
+        for entry in safe_entries:
             del self._accepted[entry]
 
     def too_late(self, entry: Entry) -> Append | None:

@@ -43,14 +43,16 @@ class Entry:
 
     def note(self, call: Call) -> None:
         """Remember a request with this entry, unless its receiver has got an earlier one."""
-        calls = [it for it in self.carriers.get(call.receiver, []) if it.delivered or not it.done]
-        if not any(0 < it.delivered < call.began for it in calls):
-            self.carriers[call.receiver] = [*calls, call]
+        carriers = self.carriers.get(call.receiver, [])
+        not_lost = [carrier for carrier in carriers if carrier.delivered or not carrier.done]
+        if not any(0 < carrier.delivered < call.began for carrier in not_lost):
+            self.carriers[call.receiver] = [*not_lost, call]
 
     def holders(self, when: float) -> set[str]:
         """Return the servers that may have had it at a time."""
         calls = itertools.chain(*self.carriers.values())
-        return {self.first.sender, *(it.receiver for it in calls if 0 < it.delivered < when)}
+        receivers = (call.receiver for call in calls if 0 < call.delivered < when)
+        return {self.first.sender, *receivers}
 
     def back_to(self, index: int) -> Iterator["Entry"]:
         """Yield this entry and those before it, as long as their index is above this one."""
@@ -89,33 +91,37 @@ class Entries:
         Args:
             empty_ballot: the last index in the RequestVote of an empty log, if that is known.
         """
-        values = numbers(request.call.requests[0])
-        texts = items(
-            request.call.requests[0], only_lists=_has_list(request.call.method.input_type)
-        )
+        call = request.call
+        values = numbers(call.requests[0])
+        texts = items(call.requests[0], only_lists=_has_list(call.method.input_type))
         if len(values) < 5:
             return None
+        previous_index, previous_term, commit = values[2:5]
         # Some count from -1 or 1. The first entries of a run follow no entry, and no commit.
-        follows_nothing = values[3] <= 0 or values[2] <= min(empty_ballot or 0, 0)
+        follows_nothing = previous_term <= 0 or previous_index <= min(empty_ballot or 0, 0)
         if texts and not self._empty and follows_nothing:
-            self._empty = values[2], values[4]
+            self._empty = previous_index, commit
         if not self._empty:
             return None
-        start, entries = values[2] - self._empty[0], list[Entry]()
+        empty_index, empty_commit = self._empty
+        start = previous_index - empty_index
         known = reversed(self._by_index.get(start, {}).values())
-        previous = next((entry for entry in known if entry.term == values[3]), None)
+        previous = next((entry for entry in known if entry.term == previous_term), None)
+        entries: list[Entry] = []
         for index, text in enumerate(texts, start + 1):
-            entries.append(self._entry(index, text, entries[-1] if entries else previous, request))
-            entries[-1].note(request.call)
-        return Append(request.call, request.term, previous, entries, values[4] - self._empty[1])
+            before = entries[-1] if entries else previous
+            entry = self._entry(index, text, before, request)
+            entry.note(call)
+            entries.append(entry)
+        return Append(call, request.term, previous, entries, commit - empty_commit)
 
     def _entry(self, index: int, text: str, before: Entry | None, request: Sent) -> Entry:
         known = self._by_index[index]
         if text not in known:
-            write = self._write_in(_INDEX.sub("", _TERM.sub("", text)))
-            term = _term_in(
-                text, write, index, range(before.term if before else 1, request.term + 1)
-            )
+            without_position = _INDEX.sub("", _TERM.sub("", text))
+            write = self._write_in(without_position)
+            lowest_term = before.term if before else 1
+            term = _term_in(text, write, index, range(lowest_term, request.term + 1))
             words = " ".join(write or map(_unescaped, _STRING.findall(text)))
             self.is_ambiguous |= any(old.term == term for old in known.values())
             # The text of an entry can change, as when it has a flag for its commit.
@@ -123,16 +129,19 @@ class Entries:
             known[text] = next(same, Entry(index, term, words, write, before, request.call))
             if write:
                 self.by_write[write].append(known[text])
-        known[text].before = known[text].before or before  # A leader may send that one only later.
-        return known[text]
+        entry = known[text]
+        entry.before = entry.before or before  # A leader may send that one only later.
+        return entry
 
     def _write_in(self, text: str) -> Write | None:
         """Find a key with its value: in two fields, or else in a command such as "set x 1"."""
         strings = list(map(_unescaped, _STRING.findall(text)))
         keys = list(map(_unescaped, _KEY.findall(text)))  # Other fields may look like a write, too.
-        for parts in strings, _WORD.findall(_LABEL.sub("", _unescaped(text))):
-            pairs = (it for it in itertools.pairwise(parts) if not keys or it[0] in keys)
-            if len(found := {it for it in pairs if it in self.by_write}) == 1:
+        words = _WORD.findall(_LABEL.sub("", _unescaped(text)))
+        for parts in (strings, words):
+            pairs = (pair for pair in itertools.pairwise(parts) if not keys or pair[0] in keys)
+            found = {pair for pair in pairs if pair in self.by_write}
+            if len(found) == 1:
                 return found.pop()
         return None
 

@@ -41,7 +41,11 @@ class Logs:
     def restart(self, lane: str, has_disk: bool = False) -> None:
         claims = self._claims.pop(lane, {})
         if has_disk:  # A leader may send an entry before it saves it, so only each True holds.
-            self._claims[lane] = {t: it for t, it in claims.items() if it[1].call.sender != lane}
+            self._claims[lane] = {
+                term: (entry, append)
+                for term, (entry, append) in claims.items()
+                if append.call.sender != lane
+            }
         else:
             self.excuse = "a restart"
 
@@ -55,25 +59,31 @@ class Logs:
 
     # AppendEntries
 
-    def sent(self, it: Append) -> Findings:
+    def sent(self, append: Append) -> Findings:
         """Take a request that has begun."""
-        call = it.call
-        self._highest_term = max(self._highest_term, it.term)
+        call = append.call
+        self._highest_term = max(self._highest_term, append.term)
         # Even without entries it may cut a log: some delete a previous entry that differs.
         if call.delivered or not call.done:
-            self._offers[call.receiver].setdefault(it.term, call.began)
-        if not it.last or self.has_lost:
+            self._offers[call.receiver].setdefault(append.term, call.began)
+        if not append.last or self.has_lost:
             return
-        top = next(reversed(self.committed), 0)
-        path = list(it.last.back_to(min(top, it.last.index - len(it.entries)) - 1))[::-1]
-        if rival := next((new for new in path if self.committed.get(new.index, new) != new), None):
-            yield from self._judge_rival(rival, it)
-            return
-        yield from self._judge_promises(path, it)
-        if new := {each.index: each for each in path if top < each.index <= it.commit}:
-            self.committed |= new
-            self._commit = it
-            for index in new:
+        last_committed = next(reversed(self.committed), 0)
+        previous_index = append.last.index - len(append.entries)
+        path = list(append.last.back_to(min(last_committed, previous_index) - 1))
+        path.reverse()
+        for entry in path:
+            if self.committed.get(entry.index, entry) != entry:
+                yield from self._judge_rival(entry, append)
+                return
+        yield from self._judge_promises(path, append)
+        newly_committed = {
+            entry.index: entry for entry in path if last_committed < entry.index <= append.commit
+        }
+        if newly_committed:
+            self.committed |= newly_committed
+            self._commit = append
+            for index in newly_committed:
                 self._promised.pop(index, None)
 
     def _judge_rival(self, rival: Entry, append: Append) -> Findings:
@@ -96,42 +106,48 @@ class Logs:
 
     def _judge_promises(self, path: list[Entry], append: Append) -> Findings:
         """A leader may tell only its client of a commit, and lose its place before a heartbeat."""
-        for rival in (entry for entry in path if entry.index in self._promised):
+        for rival in path:
+            if rival.index not in self._promised:
+                continue
             lost, write, term = self._promised[rival.index]
             is_lost = rival is not lost and append.term > term and not self.excuse
-            if is_lost and (copied := self._copies.too_late(lost)):
+            if not is_lost:
+                continue
+            if copied := self._copies.too_late(lost):
                 self.has_lost = True
                 yield "R4", _figure_8(lost, copied, write, rival, append)
                 return
 
-    def answered(self, it: Append) -> Findings:
+    def answered(self, append: Append) -> Findings:
         """Take a request that has got its reply."""
-        call, lane, result = it.call, it.call.receiver, stated_result(it.call.reply)
+        call = append.call
+        lane = call.receiver
+        result = stated_result(call.reply)
         if result:
-            self._copies.accepted(it)
-        if not it.previous or self.has_lost:
+            self._copies.accepted(append)
+        if not append.previous or self.has_lost:
             return
-        if result and lane not in self.holders(it.previous, call.answered):
-            seen = f"{lane} has returned True, though it never got {_named(it.previous)}"
-            yield (
-                "R7",
-                Unsafe("False from a follower without the previous entry", seen, evidence=[call]),
-            )
-        is_mismatch = result is False and stated_term(call.reply) == it.term
-        if is_mismatch and it.term in self._claims[lane]:
-            entry, claim = self._claims[lane][it.term]
+        if result and lane not in self.holders(append.previous, call.answered):
+            seen = f"{lane} has returned True, though it never got {_named(append.previous)}"
+            expected = "False from a follower without the previous entry"
+            yield "R7", Unsafe(expected, seen, evidence=[call])
+        is_mismatch = result is False and stated_term(call.reply) == append.term
+        if is_mismatch and append.term in self._claims[lane]:
+            entry, claim = self._claims[lane][append.term]
             is_earlier = claim.call.sender == call.sender and claim.call.answered < call.delivered
-            if is_earlier and it.previous.index <= entry.index:
+            if is_earlier and append.previous.index <= entry.index:
                 seen = f"{lane} has returned True for its log up to {_named(entry)}, and then"
-                seen += f" False to a request that follows entry {it.previous.index}"
+                seen += f" False to a request that follows entry {append.previous.index}"
                 expected = "a follower replaces entries that conflict, and keeps all others"
                 yield "R9", Unsafe(expected, seen, evidence=[claim.call, call])
 
-    def claim(self, lane: str, it: Append) -> None:
+    def claim(self, lane: str, append: Append) -> None:
         """Note that a server has sent or accepted a request."""
         claims = self._claims[lane]
-        if it.last and (it.term not in claims or claims[it.term][0].index < it.last.index):
-            claims[it.term] = it.last, it
+        if append.last and (
+            append.term not in claims or claims[append.term][0].index < append.last.index
+        ):
+            claims[append.term] = append.last, append
         if len(claims) > _TERMS:
             del claims[min(claims)]
 
@@ -139,25 +155,32 @@ class Logs:
 
     def asked(self, vote: Sent) -> Findings:
         """Take a request that has begun: it tells where the candidate's log ends."""
-        call, end = vote.call, self._end_in(vote)
-        if end and (claimed := self._claimed(call.sender, vote.term, call.began)):
-            entry, claim = claimed
-            if end[0] < entry.index or end[1] < entry.term:
-                seen = f"{call.sender} has had {_named(entry)}, but asks for votes with a log that"
-                seen += f" ends at index {end[0]}, term {end[1]}"
-                expected = (
-                    "a log loses only conflicting entries (R9), and RequestVote names its end"
-                )
-                yield "R10", Unsafe(expected, seen, evidence=[claim.call, call])
+        call = vote.call
+        end = self._end_in(vote)
+        if not end:
+            return
+        claimed = self._claimed(call.sender, vote.term, call.began)
+        if not claimed:
+            return
+        last_index, last_term = end
+        entry, claim = claimed
+        if last_index < entry.index or last_term < entry.term:
+            seen = f"{call.sender} has had {_named(entry)}, but asks for votes with a log that"
+            seen += f" ends at index {last_index}, term {last_term}"
+            expected = "a log loses only conflicting entries (R9), and RequestVote names its end"
+            yield "R10", Unsafe(expected, seen, evidence=[claim.call, call])
 
     def granted(self, vote: Sent) -> Findings:
         """Take a request that has got True."""
-        call, end = vote.call, self._end_in(vote)
+        call = vote.call
+        end = self._end_in(vote)
         if not end:
             return
-        if not (claimed := self._claimed(call.receiver, vote.term, call.answered)):
+        last_index, last_term = end
+        claimed = self._claimed(call.receiver, vote.term, call.answered)
+        if not claimed:
             had = [entry for entry, _ in self._claims[call.receiver].values()]
-            if any(end[0] > entry.index and end[1] < entry.term for entry in had):
+            if any(last_index > entry.index and last_term < entry.term for entry in had):
                 self.excuse = self.excuse or "a vote that may have compared the index first"
             return
         entry, claim = claimed
@@ -168,28 +191,33 @@ class Logs:
             self.compares_index_first = True
         else:
             seen = f"{call.receiver} has {_named(entry)}, but has voted for {call.sender}, whose"
-            seen += f" log ends at index {end[0]}, term {end[1]}"
+            seen += f" log ends at index {last_index}, term {last_term}"
             yield "R10", Unsafe("no vote for an older log", seen, evidence=[claim.call, call])
 
     def _may_grant(self, last: Entry, vote: Sent, end: tuple[int, int], index_first: bool) -> bool:
         log = (spec.Entry(last.term),) * last.index  # Only its end matters for a vote.
         request = spec.RequestVote(vote.term, vote.sender, *end)
-        allowed = spec.Server(self.size, index_first=index_first, log=log).request_vote(request)
+        voter = spec.Server(self.size, index_first=index_first, log=log)
+        allowed = voter.request_vote(request)
         return any(result for _, result, _ in allowed)
 
     def _end_in(self, vote: Sent) -> tuple[int, int] | None:
         """Return the index and the term of a candidate's last entry. The first one has none."""
-        if len(values := numbers(vote.call.requests[0])) < 4:
+        values = numbers(vote.call.requests[0])
+        if len(values) < 4:
             return None
+        last_index, last_term = values[2:4]
         if self.empty_ballot is None:
-            self.empty_ballot = values[2]
-        return values[2] - self.empty_ballot, values[3]
+            self.empty_ballot = last_index
+        return last_index - self.empty_ballot, last_term
 
     def _claimed(self, lane: str, term: int, when: float) -> tuple[Entry, Append] | None:
         """Return a server's last claim before a term, unless a later leader may have undone it."""
-        last = max((it for it in self._claims[lane] if it < term), default=0)
-        is_undone = any(it > last and began < when for it, began in self._offers[lane].items())
-        return None if is_undone or self.has_lost else self._claims[lane].get(last)
+        claims = self._claims[lane]
+        claim_term = max((earlier for earlier in claims if earlier < term), default=0)
+        offers = self._offers[lane].items()
+        is_undone = any(offer_term > claim_term and began < when for offer_term, began in offers)
+        return None if is_undone or self.has_lost else claims.get(claim_term)
 
 
 def _figure_8(lost: Entry, copied: Append, commit: Call, rival: Entry, append: Append) -> Unsafe:

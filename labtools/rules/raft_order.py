@@ -12,10 +12,12 @@ from labtools.rules.batch import CLIENT, Batch
 from labtools.rules.raft_logs import Findings
 from labtools.rules.raft_sessions import Sessions, lacks_sequence
 
-_WRITES, _READ = ("SetVal", "CompareAndSet"), "GetVal"
+_WRITES = ("SetVal", "CompareAndSet")
+_READ = "GetVal"
 _OF_THE_TASK = *_WRITES, _READ, "GetLeader", "Suspend"
 # The page waits for the search, which each write without a result can make twice as long.
-_MOST, _MOST_OPEN = 200, 4  # operations on one key
+_MOST = 200  # operations on one key
+_MOST_OPEN = 4  # of those, that have no result
 
 
 class Order:
@@ -31,16 +33,23 @@ class Order:
     def notes(self) -> Iterator[str]:
         if self._foreign:
             yield f"A client has called {self._foreign}, so the order is no longer judged."
-        for key, why in list(self._dropped.items())[-1:]:
+        if self._dropped:
+            key, why = list(self._dropped.items())[-1]
             yield f"The order of the operations on {key[:20]} is no longer judged: {why}."
 
     def read(self, batch: Batch) -> Findings:
-        for call in (it for it in batch.begun if it.sender == CLIENT):
+        for call in batch.begun:
+            if call.sender != CLIENT:
+                continue
             if call.method.name not in _OF_THE_TASK:
                 self._foreign = call.method.name
             elif call.method.name in _WRITES and self._is_judged(call):
                 self._begin(call)
-        for key in {key for call in batch.ended if (key := self._end(call))}:
+        answered_keys = set()
+        for call in batch.ended:
+            if key := self._end(call):
+                answered_keys.add(key)
+        for key in answered_keys:
             yield from self._judge(key)
 
     def _is_judged(self, call: Call) -> bool:
@@ -55,11 +64,13 @@ class Order:
 
     def _operation_of(self, call: Any) -> Operation:
         operations = self._operations[call.request.key]
-        for earlier in operations if getattr(call.request, "client_id", 0) else ():
-            if earlier.reply is None and earlier.request == call.request:
-                return earlier
-        operations.append(Operation(call.method.name, call.request, called=call.began))
-        return operations[-1]
+        if getattr(call.request, "client_id", 0):
+            for earlier in operations:
+                if earlier.reply is None and earlier.request == call.request:
+                    return earlier
+        operation = Operation(call.method.name, call.request, called=call.began)
+        operations.append(operation)
+        return operation
 
     def _end(self, call: Any) -> str:
         """Take a call that has ended; return its key if it has a result to judge."""
@@ -70,22 +81,26 @@ class Order:
             return ""
         if not operation or operation.reply is not None:
             operation = self._operation_of(call)
-        operation.reply, operation.returned = call.reply, call.answered
-        operation.sender, operation.receiver = call.sender, call.receiver
-        operation.answer, operation.last_try = show(call.reply), call
+        operation.reply = call.reply
+        operation.returned = call.answered
+        operation.sender = call.sender
+        operation.receiver = call.receiver
+        operation.answer = show(call.reply)
+        operation.last_try = call
         return str(call.request.key)
 
     def _judge(self, key: str) -> Findings:
         operations = self._operations[key]
         if len(operations) > _MOST:
             self._drop(key, f"there are more than {_MOST}")
-        elif sum(it.reply is None for it in operations) > _MOST_OPEN:
+        elif sum(operation.reply is None for operation in operations) > _MOST_OPEN:
             self._drop(key, "too many have no result")
         elif conflict := conflicting(operations, spec.apply):
             self._drop(key, "it is broken")
             expected = "writes and confirmed reads answer as one dictionary would"
             wrong, right = spec.first_wrong(operations) or (conflict[-1], "another")
-            seen, evidence = f"{wrong}, but must be {right}", [it.last_try for it in conflict]
+            seen = f"{wrong}, but must be {right}"
+            evidence = [operation.last_try for operation in conflict]
             yield "One of R6 to R12 of lab 6c", Unsafe(expected, seen, evidence=evidence)
 
     def _drop(self, key: str, why: str) -> None:

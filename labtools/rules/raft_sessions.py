@@ -24,18 +24,18 @@ class Sessions:
 
     def is_void(self, write: Call) -> bool:
         """Tell whether a write must change nothing. The task does not cover an empty key."""
-        rivals = (it for it in self._rivals(write) if getattr(it.request, "key", ""))
-        return any(_succeeded(it) < write.began for it in rivals)
+        rivals = (rival for rival in self._rivals(write) if getattr(rival.request, "key", ""))
+        return any(_succeeded(rival) < write.began for rival in rivals)
 
     def may_be_void(self, write: Call) -> bool:
         rivals = self._rivals(write)
-        return lacks_sequence(write) or any(it.began < _succeeded(write) for it in rivals)
+        return lacks_sequence(write) or any(rival.began < _succeeded(write) for rival in rivals)
 
     def _rivals(self, write: Call) -> Iterator[Call]:
         """Return the other writes that make this one look old, or like a retry, once applied."""
         writes = self._writes[_client(write)]
         first = bisect.bisect_left(writes, _sequence(write), key=_sequence)
-        return (it for it in writes[first:] if it.request != write.request)
+        return (other for other in writes[first:] if other.request != write.request)
 
 
 def lacks_sequence(write: Call) -> bool:

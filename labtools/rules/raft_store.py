@@ -16,7 +16,8 @@ from labtools.rules.raft_logs import Findings, Logs
 from labtools.rules.raft_sessions import Sessions
 
 # The 3 s of R5 are counted in requests, so that a pause or a busy machine does not use them up.
-_STEP, _STEPS = 0.25, 13  # s between two requests that count, and how many make 3 s
+_STEP = 0.25  # s between two requests that count
+_STEPS = 13  # such requests make 3 s
 _PENDING = 100  # the latest writes that have returned True, and whose commit is not seen yet
 _SENDING_TIME = 2.0  # s after a True, by which its entry should have been seen
 
@@ -25,7 +26,9 @@ class Store:
     """The writes and reads of all clients."""
 
     def __init__(self, entries: Entries, logs: Logs, sessions: Sessions) -> None:
-        self._writes, self._logs, self._sessions = entries.by_write, logs, sessions
+        self._writes = entries.by_write
+        self._logs = logs
+        self._sessions = sessions
         self._tries: dict[Write | None, list[Call]] = defaultdict(list)
         self._pending: deque[Call] = deque(maxlen=_PENDING)
         self._told: dict[Entry, Call] = {}  # the SetVal that has returned True for an entry
@@ -40,12 +43,16 @@ class Store:
 
     def notes(self, now: float) -> Iterator[str]:
         if self._logs.has_lost:
-            why = f"The logs differ after {self._logs.excuse}, which the task allows"
-            why = why if self._logs.excuse else "A committed entry is lost"
+            if self._logs.excuse:
+                why = f"The logs differ after {self._logs.excuse}, which the task allows"
+            else:
+                why = "A committed entry is lost"
             yield f"{why}. Logs and reads are no longer judged."
             return
         due = now - _SENDING_TIME
-        if unseen := [it for it in self._pending if it.answered < due and not self._entries_of(it)]:
+        overdue = (call for call in self._pending if call.answered < due)
+        unseen = [call for call in overdue if not self._entries_of(call)]
+        if unseen:
             write = "=".join(_write_of(unseen[-1]))[:40]
             yield f"SetVal has returned True for {write}, but no AppendEntries shows such an entry."
         if self._skipped:
@@ -60,14 +67,15 @@ class Store:
         """Give a server its 3 s anew."""
         self._known.pop(lane, None)
 
-    def claim(self, lane: str, it: Append) -> None:
+    def claim(self, lane: str, append: Append) -> None:
         """Note that a server has sent or accepted a request, and so knows its commit index."""
-        known, when = self._known[lane], it.call.answered or it.call.began
-        if it.last and (not known or when >= known[-1][0] + _STEP):
+        known = self._known[lane]
+        when = append.call.answered or append.call.began
+        if append.last and (not known or when >= known[-1][0] + _STEP):
             # A leader that has returned True must send that commit from then on.
-            since, promised = self._promised.get(it.term, (0, 0))
-            commit = max(it.commit, promised) if since < it.call.began else it.commit
-            known.append((when, min(commit, it.last.index)))
+            since, promised = self._promised.get(append.term, (0, 0))
+            commit = max(append.commit, promised) if since < append.call.began else append.commit
+            known.append((when, min(commit, append.last.index)))
 
     # Writes
 
@@ -77,7 +85,8 @@ class Store:
             key, value = _write_of(call)
             self._writes.setdefault((key, value), [])
             self._tries[key, value].append(call)
-            self._has_sessions |= any(flat(unfold(call.request))[2:])
+            further_fields = flat(unfold(call.request))[2:]
+            self._has_sessions |= any(further_fields)
             if f"{key} {value}".split() != [key, value]:
                 self._odd |= {key, *key.split()}
         elif call.method.name == "CompareAndSet":
@@ -99,17 +108,16 @@ class Store:
         for call in list(self._pending):
             entries = self._entries_of(call)
             if not self._has_sessions:  # An equal write may have been made before.
-                entries = [it for it in entries if it.first.began > call.began] or entries
+                later = [entry for entry in entries if entry.first.began > call.began]
+                entries = later or entries
             if not entries or logs.has_lost:
                 continue
-            copies = max(len(logs.holders(it, call.answered)) for it in entries)
-            kept = [it for it in entries if logs.committed.get(it.index, it) is it]
+            copies = max(len(logs.holders(entry, call.answered)) for entry in entries)
+            kept = [entry for entry in entries if logs.committed.get(entry.index, entry) is entry]
             if kept and copies > logs.size // 2:
                 if len(kept) == 1 and not self._has_sessions:
-                    self._told[entry := kept[0]] = call
-                    self._promised[entry.term] = call.answered, entry.index
-                    logs.promise(entry, call)
-                if any(it.index in logs.committed for it in kept):
+                    self._note_promise(kept[0], call)
+                if any(entry.index in logs.committed for entry in kept):
                     self._pending.remove(call)
                 continue
             self._pending.remove(call)
@@ -121,24 +129,34 @@ class Store:
             expected = "SetVal returns True only when its entry is committed"
             yield "R2", Unsafe(expected, seen, evidence=[call, entries[-1].first])
 
+    def _note_promise(self, entry: Entry, write: Call) -> None:
+        """Note that a SetVal has returned True for this entry."""
+        self._told[entry] = write
+        self._promised[entry.term] = write.answered, entry.index
+        self._logs.promise(entry, write)
+
     # Reads
 
     def judge_read(self, call: Call) -> Findings:
-        key, lane, reply = _write_of(call)[0], call.receiver, flat(unfold(call.reply))
-        flags = [it for it in reply if isinstance(it, bool)]
-        values = [str(it) for it in reply if not isinstance(it, bool)]
+        key = _write_of(call)[0]
+        lane = call.receiver
+        reply = flat(unfold(call.reply))
+        flags = [field for field in reply if isinstance(field, bool)]
+        values = [str(field) for field in reply if not isinstance(field, bool)]
         value = values[0] if values and all(flags[:1]) else None
         if value in ("", "None") and (key, value) not in self._writes:
             value = None
         entries = None if value is None else self._writes.get((key, value))
-        self._skipped = key if not flags or key in self._odd or entries == [] else ""
+        cannot_judge = not flags or key in self._odd or entries == []
+        self._skipped = key if cannot_judge else ""
         if self._skipped or key in self._odd or self._logs.has_lost:
             return
         log = self._log_of(key, call.answered)
         applied = self._applied(log, call)
         if counts := _counts(log, applied, key, value):
             entry = log[counts[0] - 1] if counts[0] else None
-            if entry and entry.index > self._shown.get(lane, (0, 0))[1]:
+            _, shown = self._shown.get(lane, (0, 0))
+            if entry and entry.index > shown:
                 self._shown[lane] = call.answered, entry.index
             return
         seen = f"{lane} has answered {'no value' if value is None else value[:40]} for {key[:40]}"
@@ -158,24 +176,28 @@ class Store:
     def _log_of(self, key: str, when: float) -> list[Entry]:
         """Return the entries of a key that may have been committed at a time."""
         logs = self._logs
-        own = itertools.chain(*(it for write, it in self._writes.items() if write[0] == key))
-        kept = (it for it in own if logs.committed.get(it.index, it) is it or logs.excuse)
-        held = (it for it in kept if len(logs.holders(it, when)) > logs.size // 2)
-        return sorted(held, key=lambda it: it.index)
+        of_key = (entries for write, entries in self._writes.items() if write[0] == key)
+        log = []
+        for entry in itertools.chain(*of_key):
+            is_kept = logs.committed.get(entry.index, entry) is entry or logs.excuse
+            if is_kept and len(logs.holders(entry, when)) > logs.size // 2:
+                log.append(entry)
+        return sorted(log, key=lambda entry: entry.index)
 
     def _applied(self, log: list[Entry], read: Call) -> int:
         """Return how many of these entries the server must have applied before a read."""
         known = [index for when, index in self._known[read.receiver] if when < read.delivered]
         due = min(known[-_STEPS:]) if len(known) >= _STEPS else 0
         when, shown = self._shown.get(read.receiver, (0, 0))
-        due = max(due, shown) if when < read.delivered else due
+        if when < read.delivered:
+            due = max(due, shown)
         for count, entry in reversed(list(enumerate(log, 1))):
             is_committed = entry in self._told or self._logs.committed.get(entry.index) is entry
             is_retry = self._has_sessions and any(
-                it.write == entry.write for it in log[: count - 1]
+                earlier.write == entry.write for earlier in log[: count - 1]
             )
             is_due = entry.index <= due and is_committed and not is_retry
-            tries = (it for it in self._tries[entry.write] if it.began < entry.first.began)
+            tries = (call for call in self._tries[entry.write] if call.began < entry.first.began)
             if is_due and not any(map(self._sessions.may_be_void, tries)):
                 return count
         return 0
@@ -183,7 +205,7 @@ class Store:
 
 def _counts(log: list[Entry], applied: int, key: str, value: str | None) -> list[int]:
     """Return the numbers of applied entries with which the specification gives this answer."""
-    entries = tuple(spec.Entry(it.term, *it.write) for it in log if it.write)
+    entries = tuple(spec.Entry(entry.term, *entry.write) for entry in log if entry.write)
     server = spec.Server(1, log=entries, commit=len(log), applied=applied)
     return [after.applied for answer, after in server.get_val(key) if answer == value]
 
