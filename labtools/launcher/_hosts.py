@@ -23,9 +23,9 @@ def local_ips(host: str) -> set[str]:
     return ips
 
 
-def overlap(one: str, other: str) -> bool:
+def overlap(host: str, other_host: str) -> bool:
     """Tell whether servers on these hosts need different ports."""
-    return bool({one, other} & _WILDCARDS or local_ips(one) & local_ips(other))
+    return bool({host, other_host} & _WILDCARDS or local_ips(host) & local_ips(other_host))
 
 
 def listens_at(host: str, port: int) -> bool:

@@ -69,9 +69,9 @@ class Child:
     def _read(self, read_end: int) -> None:
         with open(read_end, "rb") as pipe:
             for line in pipe:
-                if own := line.removesuffix(_END_MARK):
-                    show(self.name, own.decode(errors="replace").rstrip("\r\n"))
-                    self._has_printed(own)
+                if output := line.removesuffix(_END_MARK):
+                    show(self.name, output.decode(errors="replace").rstrip("\r\n"))
+                    self._has_printed(output)
                 if line.endswith(_END_MARK):
                     break
         status = self.process.wait()
@@ -88,7 +88,8 @@ class Child:
 
     def interrupt(self) -> None:
         if self.process.poll() is None:
-            self.is_interrupted, self._is_ended_early = True, not self.is_ready
+            self.is_interrupted = True
+            self._is_ended_early = not self.is_ready
             self.process.send_signal(signal.SIGTERM if self._is_ended_early else system.INTERRUPT)
             system.resume(self.process)
 

@@ -34,8 +34,10 @@ class _OwnPython(Sandbox):
     def __init__(self, job: Job) -> None:
         super().__init__(job)
         # gRPC would send the calls to 127.0.0.1 through a proxy too.
-        own = {key: text for key, text in os.environ.items() if not key.lower().endswith("_proxy")}
-        self.environment = own | {name: self.environment[name] for name in _AS_IN_A_CHECK}
+        of_user = {
+            name: value for name, value in os.environ.items() if not name.lower().endswith("_proxy")
+        }
+        self.environment = of_user | {name: self.environment[name] for name in _AS_IN_A_CHECK}
 
     def command(self, cwd: Path) -> list[str]:
         return [sys.executable]
@@ -60,7 +62,8 @@ def find(folder: Path, lab: int, *roles: str) -> Found:
 
 def scene_of(folder: Path, scripts: dict[str, str], spare: Path) -> Scene:
     """Return a scene with a new copy of the folder below `spare`."""
-    home, site = tempfile.mkdtemp(dir=spare), os.getenv("PYTHONPATH", "")
+    home = tempfile.mkdtemp(dir=spare)
+    site = os.getenv("PYTHONPATH", "")
     job = Job("", "launch", str(folder), scripts, site=site, home=home)
     return Scene(_OwnPython(job), job)
 
@@ -71,21 +74,22 @@ def compile_protos(folder: Path, scripts: dict[str, str] | None = None) -> list[
     Args:
         scripts: by role, relative to the folder. Each gets the stubs beside it.
     """
-    findings, written = Findings(), set()
+    findings = Findings()
+    written = set()
     with tempfile.TemporaryDirectory() as spare:
         scene = scene_of(folder, scripts or {}, Path(spare))
         judge.compile_protos(scene, findings)
         for stub, stem in _imported_stubs(scene.folder).items():
-            own = folder / stub.relative_to(scene.folder)
+            target = folder / stub.relative_to(scene.folder)
             # The full solutions add a last line to their stubs.
-            if not own.is_file() or not own.read_bytes().startswith(stub.read_bytes()):
-                shutil.copyfile(stub, own)
+            if not target.is_file() or not target.read_bytes().startswith(stub.read_bytes()):
+                shutil.copyfile(stub, target)
                 written.add(f"{stem}.proto")
         for proto in scene.folder.rglob("*.proto"):
             is_refused = f"{proto.name}:" in findings.protos["complaint"]
             if is_refused and f"{proto.stem}_pb2".encode() in code_of(scene.folder):
-                said = findings.protos["complaint"].replace(f"{scene.folder}{os.sep}", "")
-                raise NotRunnable(f"protoc cannot compile {proto.name}:\n{said.strip()}")
+                complaint = findings.protos["complaint"].replace(f"{scene.folder}{os.sep}", "")
+                raise NotRunnable(f"protoc cannot compile {proto.name}:\n{complaint.strip()}")
     return sorted(written)
 
 
@@ -122,7 +126,8 @@ def server_hosts(config: Path) -> dict[int, str]:
 def _rows(config: Path) -> list[list[str]]:
     data = config.read_bytes()
     lines = data.decode(encoding_of(data), "replace").splitlines()
-    return [words for line in lines if (words := line.partition("#")[0].split())]
+    rows = [line.partition("#")[0].split() for line in lines]
+    return [words for words in rows if words]
 
 
 def _imported_stubs(folder: Path) -> dict[Path, str]:
@@ -131,9 +136,10 @@ def _imported_stubs(folder: Path) -> dict[Path, str]:
     A script that compiles the .proto itself needs none.
     """
     code = code_of(folder) + b"".join(path.read_bytes() for path in folder.rglob("*.proto"))
-    stems = {path: name[1] for path in work_files(folder) if (name := _STUB.fullmatch(path.name))}
-    return {
-        path: stem
-        for path, stem in stems.items()
-        if re.search(rb'\b%b(_pb2|\.proto";)' % re.escape(stem.encode()), code)
-    }
+    stems = {}
+    for path in work_files(folder):
+        if match := _STUB.fullmatch(path.name):
+            stem = match[1]
+            if re.search(rb'\b%b(_pb2|\.proto";)' % re.escape(stem.encode()), code):
+                stems[path] = stem
+    return stems

@@ -12,7 +12,8 @@ from labtools.common.arguments import Parser
 def scripts(lab: int) -> dict[str, Path]:
     """Return the scripts of a lab, by their names in lower case."""
     files = sorted(full_folder(lab).glob("*.py"))
-    return {f.stem.lower(): f for f in files if b'__name__ == "__main__"' in f.read_bytes()}
+    runnable = [path for path in files if b'__name__ == "__main__"' in path.read_bytes()]
+    return {path.stem.lower(): path for path in runnable}
 
 
 def main(argv: list[str] | None = None) -> int:

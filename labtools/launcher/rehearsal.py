@@ -38,7 +38,7 @@ class Trial(NamedTuple):
 def try_ring(folder: Path, spare: Path, port: int, count: int) -> Trial:
     """Prepare a registry on this port, and its nodes; `spare` takes copies."""
     found = lab_folder.find(folder, 5, "registry", "node")
-    ports = {n: port + n for n in range(count + 1)}
+    ports = {number: port + number for number in range(count + 1)}
     _require_free(ports, {})
     _write_stubs(found)
     with _trial_scene(found, spare) as scene:
@@ -57,15 +57,19 @@ def try_cluster(
     """
     found = lab_folder.find(folder, 6, "server")
     config = None if is_sized else lab_folder.configuration(found)
-    ports = lab_folder.server_ports(config) if config else {n: port + n for n in range(count)}
-    hosts = _checked_hosts(config, ports, in_place and _is_usual(config, found)) if config else {}
+    if config:
+        ports = lab_folder.server_ports(config)
+        hosts = _checked_hosts(config, ports, in_place and _is_usual(config, found))
+    else:
+        ports = {number: port + number for number in range(count)}
+        hosts = {}
     _require_free(ports, hosts)
     _write_stubs(found)
     with _trial_scene(found, spare) as scene:
         fixed = _try_server(scene)
     if fixed:
         show("all", "the servers ignore config.conf, and keep their own ports")
-        ports = {n: fixed + n for n in range(len(ports))}
+        ports = {number: fixed + number for number in range(len(ports))}
         hosts = dict.fromkeys(hosts, HOST)
         _require_free(ports, hosts)
     return Trial(found, scene, ports, bool(fixed), hosts)
@@ -74,10 +78,12 @@ def try_cluster(
 def ring(folder: Path, spare: Path, port: int, count: int, m: int) -> tuple[list[Command], Work]:
     """Return the commands of the registry and the nodes that `try_ring` prepares."""
     found, scene, ports, *_ = try_ring(folder, spare, port, count)
-    nodes = {f"node {own}": own for own in ports.values() if own != port}
+    nodes = {f"node {node_port}": node_port for node_port in ports.values() if node_port != port}
     plan = _Plan(found, spare, scene.known(CommandLines))
     commands = [plan.command("registry", REGISTRY, port, m=m)]
-    commands += [plan.command(name, NODE, port, port=own) for name, own in nodes.items()]
+    commands += [
+        plan.command(name, NODE, port, port=node_port) for name, node_port in nodes.items()
+    ]
     return commands, plan.work({"registry": port, **nodes}, {})
 
 
@@ -90,11 +96,10 @@ def cluster(
     if not hosts:
         ports = dict(enumerate(ports.values()))
         plan.configure(list(ports.values()))
-    commands = [plan.command(f"server {n}", SERVER, id=n) for n in ports]
-    return commands, plan.work(
-        {f"server {n}": own for n, own in ports.items()},
-        {f"server {n}": own for n, own in hosts.items()},
-    )
+    commands = [plan.command(f"server {number}", SERVER, id=number) for number in ports]
+    ports_by_name = {f"server {number}": server_port for number, server_port in ports.items()}
+    hosts_by_name = {f"server {number}": host for number, host in hosts.items()}
+    return commands, plan.work(ports_by_name, hosts_by_name)
 
 
 class _Plan:
@@ -149,11 +154,13 @@ def _checked_hosts(config: Path, ports: dict[int, int], is_used: bool) -> dict[i
             raise lab_folder.NotRunnable(
                 f"{config}: {host!r} is not an address of this machine: write {HOST}, or give -n"
             )
-    for one, other in itertools.combinations(ports, 2):
-        if ports[one] == ports[other] and (not hosts or _hosts.overlap(hosts[one], hosts[other])):
+    for first, second in itertools.combinations(ports, 2):
+        if ports[first] != ports[second]:
+            continue
+        if not hosts or _hosts.overlap(hosts[first], hosts[second]):
             why = "" if hosts else f" (in a copy of the folder, all run on {HOST})"
             raise lab_folder.NotRunnable(
-                f"{config}: servers {one} and {other} would share port {ports[one]}{why}: "
+                f"{config}: servers {first} and {second} would share port {ports[first]}{why}: "
                 "give each its own"
             )
     return hosts
@@ -161,7 +168,10 @@ def _checked_hosts(config: Path, ports: dict[int, int], is_used: bool) -> dict[i
 
 def _require_free(ports: dict[int, int], hosts: dict[int, str]) -> None:
     # By default gRPC would share a taken port, and each client would reach either program.
-    if taken := [port for n, port in ports.items() if _hosts.listens_at(hosts.get(n, HOST), port)]:
+    taken = [
+        port for number, port in ports.items() if _hosts.listens_at(hosts.get(number, HOST), port)
+    ]
+    if taken:
         raise lab_folder.NotRunnable(f"port {taken[0]} is taken: end that program, or give --port")
 
 
@@ -191,7 +201,8 @@ def _try_ring(scene: Scene) -> None:
         return port
 
     def node(scene: Scene) -> None:
-        target, port = registry(scene), scene.new_port()
+        target = registry(scene)
+        port = scene.new_port()
         _await(NODE.start(scene, target, port=port), port)
 
     has_failed = REGISTRY.learn(scene, registry)

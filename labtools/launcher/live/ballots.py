@@ -42,7 +42,8 @@ class Ballots:
         """Return the servers whose votes have reached a candidate, with its own."""
         requests = self._requests.get(term, {}).items()
         grants = (call for call, result in requests if result and call.sender == candidate)
-        return tuple(sorted({candidate, *(call.receiver for call in grants if call.returned)}))
+        voters = {call.receiver for call in grants if call.returned}
+        return tuple(sorted({candidate, *voters}))
 
     def split(self, down: Collection[str]) -> str:
         """Describe the last split vote since there was a leader, if there is one.
@@ -52,7 +53,8 @@ class Ballots:
         """
         terms = sorted(self._votes, reverse=True)
         majority = self._size // 2 + 1
-        for term in (term for term in terms if term > self._led):
+        leaderless_terms = [term for term in terms if term > self._led]
+        for term in leaderless_terms:
             votes = self._votes[term]
             chosen = list(votes.values())
             counts = {candidate: chosen.count(candidate) for candidate in sorted(set(chosen))}

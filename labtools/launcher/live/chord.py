@@ -4,6 +4,8 @@ import re
 import time
 from collections.abc import Iterator
 
+from google.protobuf.descriptor import MethodDescriptor
+
 from labtools.author import Cluster, Program, Unsafe
 from labtools.common.ports import listens
 from labtools.grading.checks.lab05.programs import NODE, REGISTRY
@@ -23,7 +25,8 @@ class Chord:
     kind = "chord"
 
     def __init__(self, trial: Trial, m: int) -> None:
-        self._scene, self._m = trial.scene, m
+        self._scene = trial.scene
+        self._m = m
         self._waiting = len(trial.ports) - 1  # nodes that are still to be started
         self._started_at = time.monotonic()
         self._has_restarted = False
@@ -32,9 +35,9 @@ class Chord:
         self._edits = Edits(trial.found.folder)
         self.judged = ["fingers", "hops", "owners", "lost, changed and returning keys"]
         methods = trial.scene.services.methods
-        self.requests = [
-            it for name in _REQUESTS for it in methods if re.search(name, it.name, re.I)
-        ]
+        self.requests: list[MethodDescriptor] = []
+        for pattern in _REQUESTS:
+            self.requests += [method for method in methods if re.search(pattern, method.name, re.I)]
         self.programs = Programs(
             trial.scene, "node", [], self._start, swaps_ports=True, forwards=True
         )
@@ -42,13 +45,15 @@ class Chord:
         self.programs.join("registry", trial.ports[0])
 
     def _start(self, cluster: Cluster, number: int) -> Program:
-        lane, port = cluster.lanes[number], cluster.ports[number]
+        lane = cluster.lanes[number]
+        port = cluster.ports[number]
         if lane in self._lanes:
             self._edits.copy_to(self._scene.folder)
         self._lanes.add(lane)
-        self._has_restarted |= lane in self.state.ids or (not number and len(cluster.lanes) > 1)
+        is_registry = number == 0
+        self._has_restarted |= lane in self.state.ids or (is_registry and len(cluster.lanes) > 1)
         self._started_at = time.monotonic()
-        if not number:
+        if is_registry:
             return REGISTRY.start(self._scene, port, m=self._m, lane=lane)
         return NODE.start(self._scene, cluster.relay(lane, 0).port, port=port, lane=lane)
 
@@ -85,7 +90,8 @@ class Chord:
         if self._has_restarted:
             yield "restart", "The task does not cover a restart, so this run is no longer judged."
         for lane in self.programs.ports:
-            name, state = self.programs.name(lane).capitalize(), self.programs.state(lane)
+            name = self.programs.name(lane).capitalize()
+            state = self.programs.state(lane)
             is_member = lane in ("registry", *self.state.ids)
             if self.programs[lane].interrupted and (is_member or state != "ended"):
                 text = "is to leave (R15). Nothing is judged until it has deregistered and ended."
@@ -106,5 +112,6 @@ class Chord:
         if is_up or not last.running or time.monotonic() > self._started_at + START_TIME:
             after = range(max(self.programs.ports.values()) + 1, 65536)
             self._waiting -= 1
-            if port := next((port for port in after if not listens(port)), None):
+            free_ports = (port for port in after if not listens(port))
+            if port := next(free_ports, None):
                 self.programs.join(f"node on {port}", port)

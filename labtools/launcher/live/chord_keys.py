@@ -34,8 +34,10 @@ class Keys:
             yield "Answers are not judged: save must get the key and the text in two fields."
         elif self._unknown:
             keys = ", ".join(key[:20] for key in list(self._unknown)[-_NAMED:])
+            if len(self._unknown) > _NAMED:
+                keys = f"…, {keys}"
             yield (
-                f"Keys that are no longer judged: {'…, ' * (len(self._unknown) > _NAMED)}{keys}. "
+                f"Keys that are no longer judged: {keys}. "
                 "They were written or moved before the ring had settled, or a write had quotes or "
                 "blanks around its key, or got no clear True or False. Use new keys."
             )
@@ -54,9 +56,10 @@ class Keys:
     def begin(self, call: Call, step: Ask, key: str, is_steady: bool) -> None:
         text = ""
         if step.command == "save":
-            texts = [it for it in answers.asked(call) if isinstance(it, str)]
+            texts = [value for value in answers.asked(call) if isinstance(value, str)]
             self._is_readable &= len(texts) > 1
-            text = _bare(next((it for it in texts[:2] if it != key), key))
+            other_texts = (value for value in texts[:2] if value != key)
+            text = _bare(next(other_texts, key))
         if step.command in _WRITES and key != _bare(key):  # It may write the bare key, or not.
             self.forget(_bare(key))
         is_proof = is_steady and key == _bare(key)
@@ -64,12 +67,17 @@ class Keys:
 
     def end(self, call: Call, is_certain: bool, now: float) -> Iterator[Unsafe]:
         """Take a call that has ended, and judge its key unless other calls for it are in flight."""
-        if not (answer := self._in_flight.pop(call, None)) or not self._is_readable:
+        answer = self._in_flight.pop(call, None)
+        if not answer or not self._is_readable:
             return
-        key, command, result = answer.key, answer.step.command, answers.Result("", call)
-        answer.success, answer.returned = result.flag, call.returned or now
+        key = answer.key
+        command = answer.step.command
+        result = answers.Result("", call)
+        answer.success = result.flag
+        answer.returned = call.returned or now
         answer.words = result.wire.strip()[:100] or f"{call.error} {call.details}"
-        answer.text = answer.text if command == "save" else result.wire
+        if command != "save":
+            answer.text = result.wire
         self._skipped = ""
         if key in self._unknown or key in self._broken:
             return
@@ -79,37 +87,45 @@ class Keys:
             self.forget(_bare(key))
         else:
             self._skipped = f"The last {command} of {key[:20]}"
-        if all(it.key != key for it in self._in_flight.values()):
+        if all(other.key != key for other in self._in_flight.values()):
             yield from self._judge(key)
 
     def _judge(self, key: str) -> Iterator[Unsafe]:
         told = self._answers.pop(key, {})
         writes = {
-            call: it for call, it in told.items() if it.success and it.step.command in _WRITES
+            call: answer
+            for call, answer in told.items()
+            if answer.success and answer.step.command in _WRITES
         }
         for expected, seen, _ in contradictions([*told.values()]):
             self._broken.add(key)
             expected += ", also after a join (R13) or a leave (R14)"
             yield Unsafe(expected, seen.replace("\n", "; "), evidence=list(told)[-4:])
             return
-        # A save that has come after all other writes tells the state by itself.
-        for call, it in list(writes.items())[-1:]:
-            others = (other for other in writes.values() if other is not it)
-            if it.step.command == "save" and all(other.returned < it.called for other in others):
-                writes = {call: it}
         if writes:
-            self._answers[key] = writes
+            self._answers[key] = _deciding(writes)
         yield from _refusals(told)
+
+
+def _deciding(writes: dict[Call, Answer]) -> dict[Call, Answer]:
+    """Return the writes that tell a key's state. A save after all others does so by itself."""
+    call, last = list(writes.items())[-1]
+    others = (other for other in writes.values() if other is not last)
+    if last.step.command == "save" and all(other.returned < last.called for other in others):
+        return {call: last}
+    return writes
 
 
 def _refusals(told: dict[Call, Answer]) -> Iterator[Unsafe]:
     """Judge each False of save that gives the reason that the key is stored."""
-    for call, it in told.items():
-        reason = it.words.replace(f" {it.key} ", " ")
-        if it.step.command == "save" and not it.success and re.search("(?i)already|exist", reason):
-            found = replace(it, step=it.step._replace(command="find"), success=True)
+    for call, answer in told.items():
+        reason = answer.words.replace(f" {answer.key} ", " ")
+        is_refusal = answer.step.command == "save" and not answer.success
+        if is_refusal and re.search("(?i)already|exist", reason):
+            found = replace(answer, step=answer.step._replace(command="find"), success=True)
             if any(contradictions([*told.values(), found])):
-                seen = f"node {it.step.node} has refused to save {it.key}, which is not stored"
+                node = answer.step.node
+                seen = f"node {node} has refused to save {answer.key}, which is not stored"
                 yield Unsafe("save stores a new key", seen, evidence=[*list(told)[-3:], call])
 
 

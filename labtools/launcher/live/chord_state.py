@@ -52,24 +52,28 @@ class _Request:
     @property
     def hops(self) -> list[Call]:
         """Its calls for the key, from nodes that it has reached: an earlier one may still loop."""
-        reached, hops = {self.call.receiver}, []
-        for it in self.calls:
-            if it.sender in reached and self._is_for_key(it):
-                reached.add(it.receiver)
-                hops.append(it)
+        reached = {self.call.receiver}
+        hops = []
+        for call in self.calls:
+            if call.sender in reached and self._is_for_key(call):
+                reached.add(call.receiver)
+                hops.append(call)
         return hops
 
     def _is_for_key(self, call: Call) -> bool:
         """Another client's key may begin with the same word, and its text may equal this key."""
         if not call.request or not answers.is_about(call.request, self.key.split()[0]):
             return False
-        return key == self.key if (key := _key_of(call)) else self.key in answers.asked(call)
+        if key := _key_of(call):
+            return key == self.key
+        return self.key in answers.asked(call)
 
     def way_to(self, hop: Call) -> list[Call]:
         """Return the hops that have brought it to the sender of a hop, and then that hop."""
         if hop.sender == self.call.receiver:
             return [hop]
-        return [*self.way_to(next(it for it in self.hops if it.receiver == hop.sender)), hop]
+        previous = next(earlier for earlier in self.hops if earlier.receiver == hop.sender)
+        return [*self.way_to(previous), hop]
 
 
 class Ring:
@@ -77,7 +81,8 @@ class Ring:
 
     def __init__(self, m: int, names: dict[str, str]) -> None:
         self.ids: dict[str, int] = {}
-        self._m, self._names = m, names
+        self._m = m
+        self._names = names
         self._changed = time.perf_counter()
         self._polls: Counter[str] = Counter()  # since that time, by lane
         self._causes: set[str] = set()  # of the changes since the ring was last steady
@@ -108,12 +113,7 @@ class Ring:
         for cause in disturbances:
             self._change(cause)
         for call in batch.begun:
-            if call.sender == CLIENT and call.receiver != "registry":
-                yield from self._begin(call)
-            elif self._request and {call.sender, call.receiver} <= self.ids.keys():
-                self._request.calls += [call][: _MAX_CALLS - len(self._request.calls)]
-            elif call.receiver == "registry" and (move := _move_of(call)):
-                self._change(move)
+            yield from self._read_begun(call)
         for call in batch.ended:
             if call.receiver == "registry" and call.sender != CLIENT and call.returned:
                 yield from self._read_registry(call)
@@ -123,14 +123,29 @@ class Ring:
         if is_over:
             self._request = None
 
+    def _read_begun(self, call: Call) -> _Findings:
+        """Take a call that has begun: a client's request, a hop of one, or a join or a leave."""
+        if call.sender == CLIENT and call.receiver != "registry":
+            yield from self._begin(call)
+        elif self._request and {call.sender, call.receiver} <= self.ids.keys():
+            if len(self._request.calls) < _MAX_CALLS:
+                self._request.calls.append(call)
+        elif call.receiver == "registry":
+            move = _move_of(call)
+            if move:
+                self._change(move)
+
     # The ring
 
     def _change(self, cause: str) -> None:
         """Keys must outlast one join, one leave or faults of the network, but not two at once."""
-        self._causes = {cause} if self.is_steady(time.perf_counter()) else {cause, *self._causes}
+        if self.is_steady(time.perf_counter()):
+            self._causes.clear()
+        self._causes.add(cause)
         if len(self._causes) > 1 or not self.ids:
             self.keys.forget_all()
-        self._changed, self._polls = time.perf_counter(), Counter()
+        self._changed = time.perf_counter()
+        self._polls = Counter()
         if self._request:
             self._request.is_judged = False
 
@@ -139,17 +154,21 @@ class Ring:
         return when > self._changed + (0 if have_polled else _SLOWEST_POLL)
 
     def _read_registry(self, call: Call) -> _Findings:
-        name, lane, text = _name(call), call.sender, answers.replied(call)
+        name = _name(call)
+        lane = call.sender
+        text = answers.replied(call)
         if name == "deregister":
             self.ids.pop(lane, None)
         elif name == "register":
             named = answers.numbers_named("id", call.reply) or set()
             told = [*named] if len(named) == 1 else answers.ids_in(text)
             if told and not re.match(r"\D*-1\b", text):
-                self.ids[lane], self._names[lane] = told[0], f"node {told[0]}"
+                self.ids[lane] = told[0]
+                self._names[lane] = f"node {told[0]}"
                 self._ports[lane] = answers.ports_in(call.requests)
         else:
-            self._polls[lane] += call.began > self._changed
+            if call.began > self._changed:
+                self._polls[lane] += 1
             if name == "populate_finger_table" and lane in self.ids and self.is_steady(call.began):
                 yield from self._judge_fingers(call, text)
             return
@@ -157,10 +176,14 @@ class Ring:
         self._route = None
 
     def _judge_fingers(self, poll: Call, text: str) -> _Findings:
-        node, listed = self.ids[poll.sender], set(map(int, re.findall(r"\d+", text)))
+        node = self.ids[poll.sender]
+        listed = set(map(int, re.findall(r"\d+", text)))
         fingers = self._ring.fingers(node)
-        lanes = [lane for lane, its in self.ids.items() if its in fingers and its not in listed]
-        missing = [self.ids[lane] for lane in lanes if not self._ports[lane] & listed]
+        missing = [
+            finger
+            for lane, finger in self.ids.items()
+            if finger in fingers and finger not in listed and not self._ports[lane] & listed
+        ]
         if missing and answers.peers_in(text):
             expected = f"the registry tells node {node} its fingers {fingers}"
             seen = f"the registry's reply to node {node} lacks its finger {missing[0]}"
@@ -170,12 +193,14 @@ class Ring:
 
     def _begin(self, call: Call) -> _Findings:
         """Take a client's call to a node."""
-        key, command = _key_of(call), _name(call)
+        key = _key_of(call)
+        command = _name(call)
         if not key or command not in _COMMANDS or call.receiver not in self.ids:
             self.keys.forget(key)  # It may write that key.
             return
         last = self._request
-        yield from self._follow(is_over=last is not None and 0 < last.call.answered < call.began)
+        is_last_over = last is not None and 0 < last.call.answered < call.began
+        yield from self._follow(is_last_over)
         is_steady = self.is_steady(call.began)
         is_bare = key == key.strip() and not re.search("[\"'“”]", key)  # Else its id is not sure.
         self._request = _Request(call, key, self._ring, is_steady and is_bare)
@@ -187,7 +212,8 @@ class Ring:
         for call in ended:
             if call.sender != CLIENT and not call.returned and not answers.is_refusal(call):
                 self._failed = now
-        for call in (it for it in ended if it.sender == CLIENT):
+        of_clients = [call for call in ended if call.sender == CLIENT]
+        for call in of_clients:
             # A node may answer False because a call of its own has failed.
             is_smooth = self._failed < call.began and call.answered < call.began + _TIMEOUT
             is_clear = is_smooth or bool(answers.Result("", call).flag)
@@ -196,15 +222,18 @@ class Ring:
 
     def _follow(self, is_over: bool) -> _Findings:
         """Draw the route of the request so far, and judge it."""
-        if not (request := self._request) or request.ring != self._ring:
+        request = self._request
+        if not request or request.ring != self._ring:
             return
-        hops, k, owner = request.hops, request.id, request.ring.successor(request.id)
+        hops = request.hops
+        key_id = request.id
+        owner = request.ring.successor(request.id)
         for hop in hops:
             self._told[hop.sender] |= answers.ports_in(hop.replies)
         route = [self.ids[lane] for lane in route_of(hops, request.call.receiver)]
-        caption = f"{request.call.method.name} {request.key[:40]}: by R9 its id is {k}"
+        caption = f"{request.call.method.name} {request.key[:40]}: by R9 its id is {key_id}"
         caption += f", and its owner is node {owner}."
-        self._route = RingPicture(caption, request.ring.size, [*request.ring.nodes], k, route)
+        self._route = RingPicture(caption, request.ring.size, [*request.ring.nodes], key_id, route)
         if request.is_judged:
             yield from self._judge_hops(request, hops, self._route)
             if is_over:
@@ -212,21 +241,25 @@ class Ring:
 
     def _judge_hops(self, request: _Request, hops: list[Call], route: RingPicture) -> _Findings:
         """R10, as the checks read it: a hop may also go straight to the owner."""
-        ring, k = request.ring, request.id
+        ring = request.ring
+        key_id = request.id
         for count, hop in enumerate(hops, 1):
-            sender, receiver = self.ids[hop.sender], self.ids[hop.receiver]
-            right = ring.next_hops(sender, k)
-            if any(it.sender == hop.sender and it.error for it in hops[: count - 1]):
+            sender = self.ids[hop.sender]
+            receiver = self.ids[hop.receiver]
+            right = ring.next_hops(sender, key_id)
+            if any(earlier.sender == hop.sender and earlier.error for earlier in hops[: count - 1]):
                 return  # It may avoid a peer that has failed.
             was_told = self._ports[hop.receiver] & self._told[hop.sender]
             if right and receiver not in right and not was_told:
-                passes = ring.distance(sender, receiver) > ring.distance(sender, k)
-                seen = f"node {sender} has sent a request for the id {k} to node {receiver}"
-                seen += ", which passes that id" if passes else ""
-                expected = f"node {sender} sends it to node {k if k in right else right[0]}"
+                passes = ring.distance(sender, receiver) > ring.distance(sender, key_id)
+                seen = f"node {sender} has sent a request for the id {key_id} to node {receiver}"
+                if passes:
+                    seen += ", which passes that id"
+                next_hop = key_id if key_id in right else right[0]
+                expected = f"node {sender} sends it to node {next_hop}"
                 expected += f", of its fingers {ring.fingers(sender)}"
                 evidence = [request.call, *request.way_to(hop)]
-                way = [self.ids[it.receiver] for it in evidence]
+                way = [self.ids[call.receiver] for call in evidence]
                 picture = replace(route, hops=way, wrong=len(way) - 1)
                 if route.hops[: len(way)] == way:
                     route.wrong = picture.wrong
@@ -235,7 +268,7 @@ class Ring:
 
     def _judge_owner(self, request: _Request, owner: int) -> _Findings:
         call = request.call
-        reached = {self.ids[it.receiver] for it in (call, *request.calls)}
+        reached = {self.ids[hop.receiver] for hop in (call, *request.calls)}
         result = answers.Result("", call)
         if result.flag and owner not in reached and owner not in result.ids:
             expected = f"node {owner}, the owner of the id {request.id}, carries out the request"

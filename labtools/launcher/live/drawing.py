@@ -43,7 +43,8 @@ class Page:
     def part(self, name: str, *arguments: object) -> str:
         """Return the HTML of a macro of panels.html, or of steps.html."""
         file = "steps.html" if name in STEPPED_PARTS else "panels.html"
-        return vars(_templates().get_template(file).module)[name](self, *arguments)
+        macros = vars(_templates().get_template(file).module)
+        return macros[name](self, *arguments)
 
     def parts(self, names: Iterable[str]) -> dict[str, str]:
         return {name: words.plain(self.part(name)) for name in names}

@@ -45,7 +45,8 @@ class Faults:
 
     def __init__(self, scene: Scene, programs: Programs) -> None:
         self.active: dict[str, Fault] = {}
-        self._scene, self._programs = scene, programs
+        self._scene = scene
+        self._programs = programs
         scene.network = Network("", tell=lambda text: None)  # These have their own descriptions.
         scene.network.reaches_streams = True
 
@@ -66,9 +67,10 @@ class Faults:
 
     def heal(self, text: str) -> None:
         """End the fault with this description; without one, all."""
-        for each in [it for it in self.active if text in ("", it)]:
-            self.active.pop(each).lift()
-            self._scene.trace.fault(GRADER, f"healed: {each}")
+        healed = [description for description in self.active if text in ("", description)]
+        for description in healed:
+            self.active.pop(description).lift()
+            self._scene.trace.fault(GRADER, f"healed: {description}")
         if not self.active:
             self._scene.network.heal()  # It drops the rules of the lifted faults.
 

@@ -48,9 +48,12 @@ class _Cluster(Cluster):
 
     def _new_relay(self, port: int, lane: str, number: int) -> GrpcRelay:
         relay: GrpcRelay = super()._new_relay(port, lane, number)
-        relay.loses_request = lambda call: self._is_full(
-            [it for it in relay.calls if not it.done], call
-        )
+
+        def loses_request(call: Call) -> bool:
+            in_flight = [other for other in relay.calls if not other.done]
+            return self._is_full(in_flight, call)
+
+        relay.loses_request = loses_request
         return relay
 
     def _is_full(self, in_flight: list[Call], call: Call) -> bool:
@@ -61,7 +64,8 @@ class _LoopFreeCluster(_Cluster):
     """Its links also lose a request of which they carry many already."""
 
     def _is_full(self, in_flight: list[Call], call: Call) -> bool:
-        rounds = sum((it.method, it.requests) == (call.method, call.requests) for it in in_flight)
+        request = call.method, call.requests
+        rounds = sum((other.method, other.requests) == request for other in in_flight)
         return rounds > _ROUNDS or super()._is_full(in_flight, call)
 
 
@@ -104,9 +108,10 @@ class Programs:
         scene.executor = _ThreadPerCall()
         self._fronts: dict[str, _Front] = {}
         self._paused: set[Program] = set()
-        own = () if is_relayed else ports
-        self._all = (_LoopFreeCluster if forwards else _Cluster)(
-            scene, role, len(ports), start=start, ports=own, swaps_ports=swaps_ports
+        own_ports = () if is_relayed else ports
+        cluster_class = _LoopFreeCluster if forwards else _Cluster
+        self._all = cluster_class(
+            scene, role, len(ports), start=start, ports=own_ports, swaps_ports=swaps_ports
         )
         for program, port in zip(self._all, ports, strict=True):
             self._admit(program, port)
@@ -148,13 +153,17 @@ class Programs:
     def exception(self, lane: str) -> tuple[str, str, str] | None:
         """Return a program's last exception, with the place and the text of its last own line."""
         output = self[lane].out_stream
-        lines, last = output.traceback[1:], output.last_lines()
+        lines = output.traceback[1:]
+        last = output.last_lines()
         if not lines and last and _FRAME.match(last[0]):
             lines = last  # Python prints a script's SyntaxError without the word "Traceback".
         lines = list(map(self.public, lines))
-        if not (error := next((line for line in lines if line[:1].strip()), None)):
+        unindented = (line for line in lines if line[:1].strip())
+        error = next(unindented, None)
+        if not error:
             return None
-        for file, number, function, code in reversed(_FRAME.findall("\n".join(lines))):
+        frames = _FRAME.findall("\n".join(lines))
+        for file, number, function, code in reversed(frames):
             if file.endswith(".py") and "_pb2" not in file and not Path(file).is_absolute():
                 return error, f"{file}:{number}{function}", code
         return error, "", ""
@@ -180,12 +189,13 @@ class Programs:
 
     def forget(self, calls: list[Call]) -> None:
         """Let the relays of these calls drop their own records of calls that have ended."""
-        for sender, receiver in {(call.sender, call.receiver) for call in calls}:
+        links = {(call.sender, call.receiver) for call in calls}
+        for sender, receiver in links:
             if sender == CLIENT:
                 relay = self._fronts[receiver]
             else:
                 relay = self._all.relay(sender, self._all.lanes.index(receiver))
-            relay.calls = [it for it in relay.calls if not it.done]
+            relay.calls = [call for call in relay.calls if not call.done]
 
     def end_orphans(self) -> None:
         """Kill the children of ended programs: an exit gets its row when the output is closed."""

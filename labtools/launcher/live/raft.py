@@ -28,7 +28,12 @@ _JUDGED_DISK = ["votes and logs after a restart", "the order of writes and confi
 
 def judged_in(lab: str) -> list[str]:
     """Return what the page can find wrong in a cluster."""
-    return _JUDGED + _JUDGED_LOG * (lab != "6") + _JUDGED_DISK * (lab == "6c")
+    judged = list(_JUDGED)
+    if lab != "6":
+        judged += _JUDGED_LOG
+    if lab == "6c":
+        judged += _JUDGED_DISK
+    return judged
 
 
 def requests_of(task: Task, services: Services) -> list[MethodDescriptor]:
@@ -55,7 +60,7 @@ class Raft:
         self._is_lab_6c = task.lab == "6c"
         self._edits = Edits(trial.found.folder)
         self.has_log = task.lab != "6"
-        self.judged = judged_in(task.lab) * self._is_relayed
+        self.judged = judged_in(task.lab) if self._is_relayed else []
         self.requests = requests_of(task, trial.scene.services)
         self.state = Servers(len(ports), time.perf_counter)
         self._judge = Judge(task, len(ports), on_claim=self.state.claim)

@@ -47,8 +47,9 @@ class Servers:
         """Yield what keeps the cluster from having a leader, while these servers do not run."""
         if split := self.ballots.split(down):
             yield split
-        seconds = self._clock() - self._led[0]
-        terms = self.highest_term - self._led[1]
+        led_at, led_term = self._led
+        seconds = self._clock() - led_at
+        terms = self.highest_term - led_term
         if seconds > _PATIENCE:
             yield (
                 f"No leader has kept a majority for {seconds:.0f} s (new terms: {terms}). One must"
@@ -59,30 +60,35 @@ class Servers:
         self.by_lane[lane] = Server(time=self._clock())
         self.ballots = Ballots(self._size)  # Without a disk, its terms and votes begin again.
 
-    def read(self, name: str, it: Sent) -> None:
+    def read(self, name: str, request: Sent) -> None:
         """Take a RequestVote or AppendEntries that has begun or ended."""
-        call, is_append = it.call, name == APPEND
-        self.highest_term = max(self.highest_term, it.term)
+        call = request.call
+        is_append = name == APPEND
+        self.highest_term = max(self.highest_term, request.term)
         if is_append:
-            self.ballots.see_leader(it.term)
+            self.ballots.see_leader(request.term)
+            self._note(call.sender, call.began, request.term, "leader", "sends heartbeats")
         else:
-            self.ballots.see_request(it)
-        role, why = ("leader", "sends heartbeats") if is_append else ("candidate", "asks for votes")
-        self._note(call.sender, call.began, it.term, role, why)
-        if it.result:
+            self.ballots.see_request(request)
+            self._note(call.sender, call.began, request.term, "candidate", "asks for votes")
+        if request.result:
             why = f"follows {call.sender}" if is_append else f"voted for {call.sender}"
-            self._note(call.receiver, call.delivered, it.term, "follower", why)
-        elif (term := stated_term(call.reply) or 0) > self.by_lane[call.receiver].term and term:
-            self._note(call.receiver, call.delivered, term, "", f"refused {call.sender}")
-        if is_append and (it.result or stated_term(call.reply) == it.term):
-            self._follow(call.receiver, it.term, call.delivered)
+            self._note(call.receiver, call.delivered, request.term, "follower", why)
+        else:
+            term = stated_term(call.reply) or 0
+            if term > self.by_lane[call.receiver].term and term != 0:
+                self._note(call.receiver, call.delivered, term, "", f"refused {call.sender}")
+        if is_append and (request.result or stated_term(call.reply) == request.term):
+            self._follow(call.receiver, request.term, call.delivered)
 
     def _follow(self, lane: str, term: int, now: float) -> None:
-        before, since, _ = self._followed.get(lane, (term, now, now))
-        self._followed[lane] = term, since if before == term else now, now
+        previous_term, since, _ = self._followed.get(lane, (term, now, now))
+        if previous_term != term:
+            since = now
+        self._followed[lane] = term, since, now
         followers = sum(
-            its == term and first < now - _REIGN < last
-            for its, first, last in self._followed.values()
+            followed_term == term and first < now - _REIGN < last
+            for followed_term, first, last in self._followed.values()
         )
         if followers >= self._size // 2:
             self._led = now, self.highest_term
@@ -91,16 +97,19 @@ class Servers:
         """Note what a message shows, unless a later one is known."""
         server = self.by_lane[lane]
         if when >= server.time:
-            server.time, server.term, server.role, server.why = when, term, role, why
+            server.time = when
+            server.term = term
+            server.role = role
+            server.why = why
 
-    def claim(self, lane: str, it: Append) -> None:
+    def claim(self, lane: str, append: Append) -> None:
         """Note that a server has sent or accepted a request."""
         server = self.by_lane[lane]
-        if not it.last or it.term < server.term:
+        if not append.last or append.term < server.term:
             return
-        if not server.last or it.last not in server.last.back_to(it.last.index - 1):
-            server.last = it.last
-        server.commit = max(server.commit, min(it.commit, it.last.index))
+        if not server.last or append.last not in server.last.back_to(append.last.index - 1):
+            server.last = append.last
+        server.commit = max(server.commit, min(append.commit, append.last.index))
 
     def view(self, lane: str) -> ServerView:
         server = self.by_lane[lane]

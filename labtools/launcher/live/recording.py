@@ -38,8 +38,10 @@ class Recording:
     """Takes the place of a scene's trace and history."""
 
     def __init__(self, scene: Scene) -> None:
-        scene.trace = self._trace = _Trace()
-        scene.history = self._history = _History()
+        self._trace = _Trace()
+        self._history = _History()
+        scene.trace = self._trace
+        scene.history = self._history
         self._in_flight: list[Call] = []
         self._held: tuple[list[Event], list[Call], list[Call]] = [], [], []
 
@@ -50,11 +52,14 @@ class Recording:
         batch = Batch([(event, calls.get(id(event))) for event in events], begun, ended)
         # Calls are taken after events, so that no event lacks its call.
         ended = [call for call in self._in_flight if call.done]
-        events, begun = _drain(self._trace.new), _drain(self._history.new)
+        events = _drain(self._trace.new)
+        begun = _drain(self._history.new)
         over = set(ended)
         self._in_flight = [call for call in self._in_flight if call not in over] + begun
         for call in self._in_flight:  # A stream may stay open for the whole run.
-            del call.requests[1:-_STREAMED], call.replies[1:-_STREAMED], call.events[1:-_STREAMED]
+            del call.requests[1:-_STREAMED]
+            del call.replies[1:-_STREAMED]
+            del call.events[1:-_STREAMED]
         self._held = events, begun, ended
         return batch
 

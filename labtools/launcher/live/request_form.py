@@ -27,7 +27,8 @@ class RequestForm:
 
     def filled(self, name: str, fields: object) -> tuple[MethodDescriptor, Message]:
         """Return an RPC and its request; raise ValueError if the inputs do not fit."""
-        if not (method := self._methods.get(name)) or not isinstance(fields, dict):
+        method = self._methods.get(name)
+        if not method or not isinstance(fields, dict):
             raise ValueError(f"a request needs its fields and one of {', '.join(self._methods)}")
         request = message_factory.GetMessageClass(method.input_type)()
         for field, text in fields.items():
@@ -52,12 +53,15 @@ class RequestForm:
 
 def _inputs(method: MethodDescriptor) -> dict[str, bool]:
     """Return the first fields that take a text or a number, and the optional ones."""
-    first = [field.name for field, _ in fill(method.input_type, [1] * _FIELDS).ListFields()]
+    sample = fill(method.input_type, [1] * _FIELDS)
+    first = [field.name for field, _ in sample.ListFields()]
     return dict.fromkeys(first, False) | dict.fromkeys(_optional(method), True)
 
 
 def _optional(method: MethodDescriptor) -> list[str]:
     """Return the fields that an empty input leaves unset, such as `expected` of CompareAndSet."""
     fields = method.input_type.fields
-    texts = [it.name for it in fields if it.has_presence and it.type == it.TYPE_STRING]
-    return texts + [it.name for it in fields if it.name in _SESSION]
+    texts = [
+        field.name for field in fields if field.has_presence and field.type == field.TYPE_STRING
+    ]
+    return texts + [field.name for field in fields if field.name in _SESSION]

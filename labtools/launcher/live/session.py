@@ -109,7 +109,8 @@ class _Session(Page):
 
     def notes(self) -> Iterator[str]:
         with self._guard():
-            yield from () if self.error else self.subject.notes()
+            if not self.error:
+                yield from self.subject.notes()
 
     def part(self, name: str, *arguments: object) -> str:
         """Return the HTML of a macro of panels.html, which may ask the judges what they know."""
@@ -144,17 +145,24 @@ class _Session(Page):
 
     def view(self, request: dict[str, Any]) -> dict[str, Any]:
         """Return the page's parts; with a `version`, also the rows that have changed since then."""
-        view: dict[str, Any] = {"parts": self.parts(PARTS)}
-        view |= {"findings": len(self.findings), "run": os.getpid()}
-        if isinstance(version := request.get("version"), int):
+        view: dict[str, Any] = {
+            "parts": self.parts(PARTS),
+            "findings": len(self.findings),
+            "run": os.getpid(),
+        }
+        version = request.get("version")
+        if isinstance(version, int):
             oldest = self.timeline.first_on_page
             first, rows = self.timeline.since(version, oldest)
-            view |= {"first": first, "rows": words.plain(self.part("rows", rows))}
-            view |= {"version": self.timeline.version, "dropped": oldest}
+            view["first"] = first
+            view["rows"] = words.plain(self.part("rows", rows))
+            view["version"] = self.timeline.version
+            view["dropped"] = oldest
         return view
 
     def press(self, request: dict[str, Any]) -> dict[str, Any]:
-        button, lane = str(request.get("button")), self._lane(request.get("lane"))
+        button = str(request.get("button"))
+        lane = self._lane(request.get("lane"))
         if button not in self.buttons(lane):
             raise ValueError(f"{self.programs.name(lane)} has no button {button!r} now")
         owner = self.programs if button in self.programs.buttons(lane) else self.subject
@@ -196,10 +204,16 @@ def serve(trial: Trial, start: Callable[[Trial], Subject], port: int) -> int:
     with trial.scene, ThreadPoolExecutor(1) as worker:
         run = _Session(trial, start)
         actions: dict[str, web_server.Action] = {
-            **{it.__name__: it for it in (run.view, run.press, run.heal, run.save)},
-            **{kind: functools.partial(run.disturb, kind) for kind in ("cut", "lose", "delay")},
+            "view": run.view,
+            "press": run.press,
+            "heal": run.heal,
+            "save": run.save,
         }
-        in_turn = {name: functools.partial(_in_turn, worker, it) for name, it in actions.items()}
+        for kind in ("cut", "lose", "delay"):
+            actions[kind] = functools.partial(run.disturb, kind)
+        in_turn = {
+            name: functools.partial(_in_turn, worker, action) for name, action in actions.items()
+        }
         # A request may wait for seconds, so it does not take the turn of the others.
         with served(run, {**in_turn, "send": run.send}, port) as address:
             show("all", f"ports for your client: {_ports(run.subject.kind, trial)}")
@@ -220,7 +234,10 @@ def _ports(kind: str, trial: Trial) -> str:
 def _task_rpcs(trial: Trial) -> list[MethodDescriptor]:
     """Return the task's RPCs if the .proto is a full solution's. In any other, all fields count."""
     lab, name = ("5", "chord.proto") if trial.found.lab == 5 else ("6c", "raft.proto")
-    if not (HAS_SOLUTIONS and filecmp.cmpfiles(trial.found.folder, full_folder(lab), [name])[0]):
+    if not HAS_SOLUTIONS:
+        return []
+    equal_files, _, _ = filecmp.cmpfiles(trial.found.folder, full_folder(lab), [name])
+    if not equal_files:
         return []
     copy = shutil.copyfile(plain_folder(lab) / name, trial.scene.new_folder() / name)
     return Services(copy.parent).methods
@@ -232,7 +249,8 @@ def _refuse_batches(methods: list[MethodDescriptor]) -> None:
     The relays then do not have it, and its users make each call by itself, which the page can read.
     """
     names = {method.name for method in methods}
-    for method in [it for it in methods if it.client_streaming and it.server_streaming]:
+    streams = [method for method in methods if method.client_streaming and method.server_streaming]
+    for method in streams:
         inner = [field.message_type for field in method.input_type.fields if field.message_type]
         if any(field.name in names for kind in inner for field in kind.fields):
             methods.remove(method)

@@ -25,8 +25,10 @@ from labtools.rules.batch import CLIENT
 MAX_ROWS = 5000  # that are kept, with those in folds
 PAGE_ROWS = 1000  # of those, that the page holds; each costs a browser tens of kB
 _MAX_FOLDED = 16  # rows that a fold shows when it is opened
-_MAX_ALIKE, _MAX_RATE = 3, 24  # rows that differ only in numbers; rows of a lane in a second
-_MAX_LINES, _MAX_FIELDS = 30, 1500  # lines that are printed at once; characters of a message
+_MAX_ALIKE = 3  # rows that differ only in numbers
+_MAX_RATE = 24  # rows of a lane in a second
+_MAX_LINES = 30  # lines that are printed at once
+_MAX_FIELDS = 1500  # characters of a message
 _AT_ONCE = 0.01  # s within which printed lines are one row
 _FRACTION = re.compile(r"\d+\.\d+(e-\d+)?|\de-\d+")  # such as a time, which is never the same
 _RECENT = 12.0  # s; some nodes poll every 10 s
@@ -55,7 +57,11 @@ class _Repeats:
             return False
         is_command = call is not None and call.sender == CLIENT
         if is_command and row.start == 0:  # What a command causes is new, and polls are not.
-            self._seen = {k: it for k, it in self._seen.items() if k[0] != "alike" and it[0] > 2}
+            self._seen = {
+                (kind, key): (count, last)
+                for (kind, key), (count, last) in self._seen.items()
+                if kind != "alike" and count > 2
+            }
         is_old = self._is_old(row, call) and not is_command
         if (is_old or self._is_flood(row)) and call not in self._shown:
             return True
@@ -76,7 +82,8 @@ class _Repeats:
         return count > 1 or self._count("alike", shape_of(row), row.time) > _MAX_ALIKE
 
     def _is_flood(self, row: Row) -> bool:
-        times = [it for it in self._rates.get((row.start, row.kind), []) if row.time - it < 1]
+        earlier = self._rates.get((row.start, row.kind), [])
+        times = [time for time in earlier if row.time - time < 1]
         self._rates[row.start, row.kind] = [*times, row.time][:_MAX_RATE]
         return len(times) == _MAX_RATE
 
@@ -85,7 +92,8 @@ class _Repeats:
         count = count + 1 if now - last < _RECENT else 1
         self._seen[kind, key] = count, now
         if len(self._seen) > MAX_ROWS:
-            del self._seen[next(iter(self._seen))]
+            oldest = next(iter(self._seen))
+            del self._seen[oldest]
         return count
 
 
@@ -102,7 +110,8 @@ class Timeline:
     ) -> None:
         self.version = 0  # rises with each change
         self.dropped = 0  # old rows
-        self._lanes, self._public = lanes, public
+        self._lanes = lanes
+        self._public = public
         self._task = {method.name: method for method in task}
         self._items: list[_Item] = []
         self._repeats = _Repeats(self._text)
@@ -111,7 +120,7 @@ class Timeline:
     @property
     def first_on_page(self) -> int:
         """The number of the oldest row that the page is to hold."""
-        sizes = itertools.accumulate(1 + len(it.row.folded) for it in reversed(self._items))
+        sizes = itertools.accumulate(1 + len(item.row.folded) for item in reversed(self._items))
         return self.dropped + sum(size > PAGE_ROWS for size in sizes)
 
     def since(self, version: int, oldest: int = 0) -> tuple[int, list[Row]]:
@@ -128,53 +137,72 @@ class Timeline:
             if self._repeats.is_repeat(row, call):
                 self._fold(row, call)
                 continue
-            if self._tally and all(row.time - it.row.time > _PAUSE for it in self._items[-2:]):
+            if self._tally and all(row.time - item.row.time > _PAUSE for item in self._items[-2:]):
                 self._tally = None
             row.more = self._fields(call)
-            place = len(self._items) - bool(self._tally)
+            place = len(self._items)
+            if self._tally:  # The growing fold stays last.
+                place -= 1
             self._items.insert(place, _Item(row, event))
             self._touch(place)
         size = sum(1 + len(item.row.folded) for item in self._items)
         while size > MAX_ROWS:
-            size -= 1 + len(self._items.pop(0).row.folded)
+            oldest = self._items.pop(0)
+            size -= 1 + len(oldest.row.folded)
             self.dropped += 1
 
     def mark(self, failure: Failed, expected: str) -> list[Row]:
         """Mark the calls that show a failure, add a row for it, and return the marked rows."""
-        self._tally, marked = None, []
-        calls = dict.fromkeys(it for it in failure.evidence if isinstance(it, Call))
-        for event, call in [(event, it) for it in calls for event in it.events]:
-            event.marked = True
-            item = next((it for it in self._items if it.event is event), None)
-            if not item:  # It is folded, or no longer kept, or still to come.
-                item = _Item(self._row(event, call), event)
-                later = [it.row.time > event.time for it in self._items]
-                self._items.insert([*later, True].index(True), item)
-            item.row.blamed, item.row.more = True, self._fields(call)
-            marked.append(item)
-        places = [k for k, item in enumerate(self._items) if item in marked]
-        rows = [self._items[k].row for k in places]
+        self._tally = None
+        calls = dict.fromkeys(record for record in failure.evidence if isinstance(record, Call))
+        events = [(event, call) for call in calls for event in call.events]
+        marked = [self._mark_event(event, call) for event, call in events]
+        places = [place for place, item in enumerate(self._items) if item in marked]
+        rows = [self._items[place].row for place in places]
         last = _Item(Row("failure", rows[-1].time, expected, -1, -1, more=failure.seen))
         self._items.insert(places[-1] + 1, last)
         self._touch(places[0])
         return rows
 
+    def _mark_event(self, event: Event, call: Call) -> _Item:
+        """Mark the row of an event, and return its item."""
+        event.marked = True
+        item = next((item for item in self._items if item.event is event), None)
+        if not item:  # It is folded, or no longer kept, or still to come.
+            item = _Item(self._row(event, call), event)
+            later = (i for i, other in enumerate(self._items) if other.row.time > event.time)
+            place = next(later, len(self._items))
+            self._items.insert(place, item)
+        item.row.blamed = True
+        item.row.more = self._fields(call)
+        return item
+
     def _row(self, event: Event, call: Call | None) -> Row:
         """Return the row of an event. One of no lane, such as a fault of the network, spans all."""
-        start, end = 0, len(self._lanes) - 1
+        start = 0
+        end = len(self._lanes) - 1
         if event.lane in self._lanes:
-            start, end = map(self._lanes.index, (event.lane, event.receiver or event.lane))
+            start = self._lanes.index(event.lane)
+            end = self._lanes.index(event.receiver or event.lane)
         kind = "exception" if event.kind == "printed" and TRACEBACK in event.text else event.kind
         text = self._public(self._text(event, call) if call else event.text)
         return Row(kind, event.time, text, start, end, event.lost, loss=_loss(call))
 
     def _text(self, event: Event, call: Call) -> str:
-        method, is_request = self._task.get(call.method.name), event in call.events[:1]
+        method = self._task.get(call.method.name)
+        is_request = event in call.events[:1]
         if not method or (call.error and not is_request):
             return event.text
-        kind = GetMessageClass(method.input_type if is_request else method.output_type)
-        data = (call.requests if is_request else call.replies)[0].SerializeToString()
-        return f"{method.name} {'' if is_request else 'reply '}{show(kind.FromString(data))}"
+        if is_request:
+            title = method.name
+            task_class = GetMessageClass(method.input_type)
+            message = call.requests[0]
+        else:
+            title = f"{method.name} reply"
+            task_class = GetMessageClass(method.output_type)
+            message = call.replies[0]
+        as_in_task = task_class.FromString(message.SerializeToString())
+        return f"{title} {show(as_in_task)}"
 
     def _fields(self, call: Call | None) -> str:
         return self._public(fields_of(call)) if call else ""
@@ -214,12 +242,15 @@ def _loss(call: Call | None) -> str:
     """Return why a call's sender has got no reply. Only what a link has dropped is "lost"."""
     if call and call.error:
         return "failed"
-    return "too late" if call and call.returned and not call.method.server_streaming else "lost"
+    if call and call.returned and not call.method.server_streaming:
+        return "too late"
+    return "lost"
 
 
 def _joined(events: list[tuple[Event, Call | None]]) -> list[tuple[Event, Call | None]]:
     """Return the events, with the lines that a program has printed at once as one."""
-    kept, last = [], dict[str, Event]()
+    kept = []
+    last: dict[str, Event] = {}
     for event, call in events:
         before = last.get(event.lane)
         if event.kind != "printed" or not before or event.time - before.time > _AT_ONCE:

@@ -48,19 +48,22 @@ function setPaused(value) {
 // the place of Kill in its row.
 function redraw(part, html) {
   const focused = document.activeElement;
-  const controls = () =>
-    [...part.querySelectorAll("button, select, summary")].filter((it) => it.dataset.lane === focused.dataset.lane);
+  const isInSameLane = (control) => control.dataset.lane === focused.dataset.lane;
+  const controls = () => [...part.querySelectorAll("button, select, summary")].filter(isInSameLane);
   const place = controls().indexOf(focused);
   part.innerHTML = html;
   for (const select of part.querySelectorAll("select")) select.value = chosen[select.id] ?? select.value;
-  if (place >= 0) (controls()[place] ?? controls()[0] ?? document.querySelector("#network button"))?.focus();
+  if (place < 0) return;
+  const successor = controls()[place] ?? controls()[0] ?? document.querySelector("#network button");
+  successor?.focus();
 }
 
 function drawParts(parts) {
   for (const [id, html] of Object.entries(parts)) {
     // The inferred state belongs to the rows, so it stands still with them.
     if (!$(id) || shown[id] === html || (isPaused && id === "state")) continue;
-    redraw($(id), (shown[id] = html));
+    shown[id] = html;
+    redraw($(id), html);
   }
   timeline.style.setProperty("--lanes", $("heads").querySelectorAll("b").length);
 }
@@ -80,13 +83,15 @@ function drawStep(view) {
   showPlace(view.index, view.count);
   if ($("reply")) $("reply").textContent = view.reply;
   if (shown.rows === view.rows) return;
-  rows.innerHTML = shown.rows = view.rows;
+  shown.rows = view.rows;
+  rows.innerHTML = view.rows;
   timeline.scrollTop = timeline.scrollHeight;
 }
 
 async function refresh() {
   const view = await ask("view", isPaused ? {} : { version });
-  if ((run ??= view.run) !== view.run) return location.reload();
+  run ??= view.run;
+  if (run !== view.run) return location.reload();
   drawParts(view.parts);
   if (isPaused || !("rows" in view)) return;
   if (isStepped) return drawStep(view);
@@ -94,7 +99,9 @@ async function refresh() {
   if (view.findings > findings) {
     setPaused(true);
     $("stopped").hidden = false;
-    [...rows.querySelectorAll(".failure")].slice(findings - view.findings)[0]?.scrollIntoView(false);
+    const failures = [...rows.querySelectorAll(".failure")];
+    const newFailures = failures.slice(findings - view.findings);
+    newFailures[0]?.scrollIntoView(false);
     findings = view.findings;
   }
 }
@@ -175,13 +182,16 @@ document.onclick = ({ target }) => {
   const { action, ...request } = target.dataset;
   if (!action) return;
   const link = { one: $("one")?.value, other: $("other")?.value, amount: $(action)?.valueAsNumber };
-  (isStepped ? actAndShow : act)(action, { ...link, ...request });
+  const perform = isStepped ? actAndShow : act;
+  perform(action, { ...link, ...request });
   setPaused(false);
 };
 $("save").onclick = async () => {
   const html = await ask("save", {}).then((file) => file.html, copyOfPage);
-  const href = URL.createObjectURL(new Blob([html], { type: "text/html" }));
-  Object.assign(document.createElement("a"), { href, download: $("save").dataset.name }).click();
+  const link = document.createElement("a");
+  link.href = URL.createObjectURL(new Blob([html], { type: "text/html" }));
+  link.download = $("save").dataset.name;
+  link.click();
 };
 if (isStepped) {
   const pause = enableSteps((move) => actAndShow("go", move).then((answer) => answer && !answer.stops));

@@ -11,7 +11,8 @@ function show(newIndex) {
   time = step.time;
   for (const [id, text] of Object.entries(step.parts)) document.getElementById(id).innerHTML = texts[text];
   const earlier = steps.slice(Math.max(index - SHOWN_STEPS, 0), index);
-  const past = earlier.map((each) => texts[each.skipped] + texts[each.rows]).join("") + texts[step.skipped];
+  const earlierRows = earlier.map(({ skipped, rows }) => texts[skipped] + texts[rows]);
+  const past = earlierRows.join("") + texts[step.skipped];
   document.getElementById("rows").innerHTML = `${past}<div class="latest">${texts[step.rows]}</div>`;
   const timeline = document.getElementById("timeline");
   timeline.scrollTop = timeline.scrollHeight;

@@ -18,7 +18,8 @@ export function enableSteps(go) {
   }
 
   async function playOn() {
-    const own = (playing = {});
+    const own = {};
+    playing = own;
     play.textContent = "Pause";
     let last = performance.now();
     while (playing === own) {
@@ -47,7 +48,8 @@ export function enableSteps(go) {
     const shift = event.shiftKey ? "Shift+" : "";
     const key = event.key.length === 1 ? event.key.toLowerCase() : shift + event.key;
     if (key === "s" || key === "f") return changeSpeed(key === "f" ? 1 : -1);
-    const button = [...document.querySelectorAll("[data-key]")].find((each) => each.dataset.key === key);
+    const buttons = [...document.querySelectorAll("[data-key]")];
+    const button = buttons.find(({ dataset }) => dataset.key === key);
     if (!button) return;
     event.preventDefault();
     // A key that is held down must not queue moves that go on after it is released.
@@ -59,7 +61,9 @@ export function enableSteps(go) {
   }
   play.onclick = () => (playing ? pause() : playOn());
   speed.onchange = () => speed.blur(); // The arrow keys are for time again.
-  slider.oninput = () => isMoving || move({ index: slider.valueAsNumber });
+  slider.oninput = () => {
+    if (!isMoving) move({ index: slider.valueAsNumber });
+  };
   slider.onchange = () => move({ index: slider.valueAsNumber });
   document.addEventListener("keydown", onKey);
   return pause;
