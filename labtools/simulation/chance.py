@@ -115,5 +115,6 @@ class Faults:
         name = base64.b32encode(digest[:5]).decode().lower()[:NAME_LENGTH]
         if self._allowed is not None and name not in self._allowed:
             return None
-        self.happened.append(Fault(name, kind, self._scheduler.now, Chance(name)))
-        return self.happened[-1]
+        fault = Fault(name, kind, self._scheduler.now, Chance(name))
+        self.happened.append(fault)
+        return fault

@@ -73,5 +73,6 @@ class Pauses:
             f"{task.process.name} pauses a thread for {seconds * 1000:.0f} ms in"
             f" {statement.function}, before {statement.file}:{statement.line}"
         )
-        self.made.append(Pause(task, statement, fault, seconds))
-        return self.made[-1]
+        pause = Pause(task, statement, fault, seconds)
+        self.made.append(pause)
+        return pause

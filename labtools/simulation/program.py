@@ -95,7 +95,8 @@ class Program:
         """Tell whether an exception comes from a `raise` that the program's author has written."""
         innermost = self._own_places(deque(traceback.walk_tb(error.__traceback__), maxlen=1))
         lines = {(place.file, place.line) for place in innermost}
-        return any(each.is_raise and (each.file, each.line) in lines for each in self.statements)
+        raises = (statement for statement in self.statements if statement.is_raise)
+        return any((statement.file, statement.line) in lines for statement in raises)
 
     def _own_places(self, frames: Iterable[tuple[FrameType, int]]) -> list[Place]:
         return [

@@ -39,8 +39,8 @@ class Race(NamedTuple):
 
 def title_of(task: Task, serves: Rpc | None) -> str:
     if serves:
-        sender = serves.sender.name
-        return f"{serves.method} from {sender if serves.sender.main else f'a {sender}'}"
+        article = "" if serves.sender.main else "a "
+        return f"{serves.method} from {article}{serves.sender.name}"
     return "the main thread" if task is task.process.main else task.name
 
 
@@ -60,12 +60,12 @@ def find(
         clarity = race.suspicion + 2 * len(handled)
         return is_culprit and race.suspicion > 0, clarity, len(race.variables)
 
-    races = [
-        race
-        for pause in reversed(pauses)
-        for race in _races_around(pause, steps)
-        if pause.task.process.name == culprit or (race.suspicion and race.first is pause.task)
-    ]
+    races = []
+    for pause in reversed(pauses):
+        is_in_culprit = pause.task.process.name == culprit
+        for race in _races_around(pause, steps):
+            if is_in_culprit or (race.suspicion and race.first is pause.task):
+                races.append(race)
     return max(races, key=rank, default=None)
 
 
@@ -77,15 +77,15 @@ def _races_around(pause: Pause, steps: list[Step]) -> Iterator[Race]:
     others: dict[tuple[Task, Rpc | None], list[Step]] = defaultdict(list)
     for step in steps:
         if step.task.process is pause.task.process and began < step.time < end + _AFTERMATH:
-            own = paused if step.task is pause.task else others[step.task, step.serves]
-            own.append(step)
-    held_up = [own for own in others.values() if own[-1].time > end]
-    pairs = [(paused, other) for other in others.values() if paused]
-    for one, other in pairs + list(itertools.combinations(held_up, 2)):
-        both = sorted(one + other, key=lambda step: step.time)
-        first = one[0].task
+            thread_steps = paused if step.task is pause.task else others[step.task, step.serves]
+            thread_steps.append(step)
+    held_up = [thread_steps for thread_steps in others.values() if thread_steps[-1].time > end]
+    pairs = [(paused, other_steps) for other_steps in others.values() if paused]
+    for first_steps, other_steps in pairs + list(itertools.combinations(held_up, 2)):
+        both = sorted(first_steps + other_steps, key=lambda step: step.time)
+        first = first_steps[0].task
         changed = {name for step in both if step.time > began for name in step.statement.writes}
-        changed_by_other = {name for step in other for name in step.statement.writes}
+        changed_by_other = {name for step in other_steps for name in step.statement.writes}
         suspicions = {name: _suspicion(name, both, first, pause) for name in changed}
         if most := max(suspicions.values(), default=0):
             variables = {name for name, suspicion in suspicions.items() if suspicion == most}
@@ -98,7 +98,8 @@ def _races_around(pause: Pause, steps: list[Step]) -> Iterator[Race]:
 def _turns(steps: list[Step], names: set[str]) -> list[list[Step]]:
     """Return the steps that use these variables, with a new list wherever the thread changes."""
     uses = (step for step in steps if names & (step.statement.reads | step.statement.writes))
-    return [list(turn) for _, turn in itertools.groupby(uses, key=lambda step: step.task)]
+    by_thread = itertools.groupby(uses, key=lambda step: step.task)
+    return [list(turn) for _, turn in by_thread]
 
 
 def _suspicion(name: str, steps: list[Step], first: Task, pause: Pause) -> int:
@@ -154,7 +155,8 @@ def rows(race: Race, program: Program, width: int) -> list[str]:
         function = "" if is_handler else f"  (in {statement.function})"
         room = width - len(f"{margin}{line}  {function}")
         text = program.text(statement)
-        text = text if len(text) <= room else f"{text[: max(room - 3, 0)]}..."
+        if len(text) > room:
+            text = f"{text[: max(room - 3, 0)]}..."
         return f"{margin}{line}  {text}{function}"
 
     if race.first is pause.task:

@@ -98,14 +98,14 @@ class Scheduler:
 
         Return False, and do nothing, if that would take more than `most` seconds.
         """
-        own = [alarm for alarm in self._alarms if alarm[3] is process and alarm[2]]
-        if not own:
+        own_alarms = [alarm for alarm in self._alarms if alarm[3] is process and alarm[2]]
+        if not own_alarms:
             return False
-        first = min(own)
+        first = min(own_alarms)
         seconds = max(first[0] - self.now, 0)
         if seconds > most:
             return False
-        for alarm in own:
+        for alarm in own_alarms:
             alarm[0] -= seconds
         heapq.heapify(self._alarms)
         process.put_clock_forward(seconds)

@@ -45,7 +45,7 @@ class Statement:
 
 def add_hooks(tree: ast.Module, file: str, statements: list[Statement]) -> None:
     """Change the tree, and append its statements to the list."""
-    tree.body = _Hooks(file, statements).block(tree.body, [], own=set())
+    tree.body = _Hooks(file, statements).block(tree.body, [], local_names=set())
     ast.fix_missing_locations(tree)
 
 
@@ -55,17 +55,20 @@ class _Hooks:
         self._statements = statements
         self._counts: Counter[str] = Counter()
 
-    def block(self, nodes: list[ast.stmt], scope: list[str], own: set[str]) -> list[ast.stmt]:
+    def block(
+        self, nodes: list[ast.stmt], scope: list[str], local_names: set[str]
+    ) -> list[ast.stmt]:
         """Return these statements with their hooks.
 
         Args:
             scope: the names of the classes and functions around them.
-            own: the local variables of these functions.
+            local_names: the local variables of these functions.
         """
         hooked: list[ast.stmt] = []
         for node in nodes:
             if isinstance(node, _DEFINITIONS):
-                node.body = self.block(node.body, [*scope, node.name], own | _locals_of(node))
+                inner_names = local_names | _locals_of(node)
+                node.body = self.block(node.body, [*scope, node.name], inner_names)
                 hooked.append(node)
             elif _is_print(node):
                 printing = ast.withitem(ast.Name("__printing__", ast.Load()))
@@ -73,28 +76,28 @@ class _Hooks:
             else:
                 is_silent = _is_silent(node)
                 if not is_silent:
-                    hooked.append(self._hook(node, scope, own))
-                self._descend(node, scope, own)
+                    hooked.append(self._hook(node, scope, local_names))
+                self._descend(node, scope, local_names)
                 if isinstance(node, ast.While) or (isinstance(node, ast.For) and not is_silent):
                     node.body.insert(0, _at(node, f"__loop__({_ROUNDS[type(node)]})"))
                 hooked.append(node)
         return hooked
 
-    def _descend(self, node: ast.AST, scope: list[str], own: set[str]) -> None:
+    def _descend(self, node: ast.AST, scope: list[str], local_names: set[str]) -> None:
         for name in _BLOCKS:
             inner = getattr(node, name, [])
             if name in ("handlers", "cases"):
                 for clause in inner:
-                    self._descend(clause, scope, own)
+                    self._descend(clause, scope, local_names)
             elif inner:
-                setattr(node, name, self.block(inner, scope, own))
+                setattr(node, name, self.block(inner, scope, local_names))
 
-    def _hook(self, node: ast.stmt, scope: list[str], own: set[str]) -> ast.stmt:
+    def _hook(self, node: ast.stmt, scope: list[str], local_names: set[str]) -> ast.stmt:
         first_line = ast.unparse(node).partition("\n")[0]
         key = f"{self._file} {'.'.join(scope)} {first_line}"
         self._counts[key] += 1
         reads, changed = _variables(node)
-        shared = [target for target in changed if _first_name(target) not in own]
+        shared = [target for target in changed if _first_name(target) not in local_names]
         aliased = [target for target in changed if target not in shared and _has_effect(target)]
         number = len(self._statements)
         statement = Statement(
@@ -117,8 +120,10 @@ def _at(node: ast.stmt, source: str) -> ast.stmt:
     new = ast.parse(source).body[0]
     for part in ast.walk(new):
         if isinstance(part, ast.stmt | ast.expr):
-            part.lineno = part.end_lineno = node.lineno
-            part.col_offset = part.end_col_offset = node.col_offset
+            part.lineno = node.lineno
+            part.end_lineno = node.lineno
+            part.col_offset = node.col_offset
+            part.end_col_offset = node.col_offset
     return new
 
 
@@ -156,7 +161,8 @@ def _variables(node: ast.stmt) -> tuple[list[ast.expr], list[ast.expr]]:
     changed: list[ast.expr] = []
     inner = [part for name in _BLOCKS for part in getattr(node, name, [])]
     first_line = (child for child in ast.iter_child_nodes(node) if child not in inner)
-    for part in (part for child in first_line for part in ast.walk(child)):
+    parts = (part for child in first_line for part in ast.walk(child))
+    for part in parts:
         if isinstance(part, ast.Attribute) and part.attr in _CHANGES:
             changed.append(part.value)
         elif isinstance(part, ast.Name | ast.Attribute | ast.Subscript) and _is_stored(part):

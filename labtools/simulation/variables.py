@@ -67,7 +67,9 @@ class Variables:
     def _note_values_of(self, last_name: str) -> None:
         """Note what has become of the variables with this name, before one changes again."""
         for name, value in self._all():
-            if _last_part(name) == last_name and (text := self._describe(value, _DEPTH)):
+            if _last_part(name) != last_name:
+                continue
+            if text := self._describe(value, _DEPTH):
                 self._note(name, text)
 
     def _note(self, name: str, text: str) -> None:
@@ -183,7 +185,8 @@ class Variables:
         if not depth:
             return "(...)"
         texts = {name: self._describe(value, depth - 1) for name, value in fields.items()}
-        return f"({' '.join(f'{name}={text}' for name, text in texts.items() if text)})"
+        parts = (f"{name}={text}" for name, text in texts.items() if text)
+        return f"({' '.join(parts)})"
 
     def _mapping(self, mapping: dict, depth: int) -> str:
         if not depth:

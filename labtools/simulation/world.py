@@ -99,7 +99,8 @@ class World(Surroundings):
         self.scheduler.close()
 
     def _restore_modules(self, before: dict[str, Any]) -> None:
-        for name in {name for process in self.processes for name in process.own_modules}:
+        names = {name for process in self.processes for name in process.own_modules}
+        for name in names:
             sys.modules.pop(name, None)
             if name in before:
                 sys.modules[name] = before[name]

@@ -59,8 +59,10 @@ class Channel(Identified):
     def unary_stream(self, method: str, *arguments: object, **options: object) -> "_Stream":
         return _Stream()
 
-    stream_unary = stream_stream = unary_stream
-    subscribe = unsubscribe = refused("Channel.subscribe")
+    stream_unary = unary_stream
+    stream_stream = unary_stream
+    subscribe = refused("Channel.subscribe")
+    unsubscribe = subscribe
 
     def close(self) -> None:
         self._is_closed = True
@@ -78,7 +80,8 @@ class _Stream:
     def __call__(self, *arguments: object, **options: object) -> None:
         running().process.refuse("uses a streaming RPC")
 
-    future = with_call = __call__
+    future = __call__
+    with_call = __call__
 
 
 class _Method:

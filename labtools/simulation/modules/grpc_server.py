@@ -136,7 +136,9 @@ class Server(Identified):
         """Return the object whose method handles an RPC, if there is one."""
         details = _Details(path, ())
         for generic in self._handlers:
-            if not self.process.defines(type(generic)) and (handler := generic.service(details)):
+            if self.process.defines(type(generic)):
+                continue
+            if handler := generic.service(details):
                 is_method = type(handler.unary_unary) is MethodType
                 return handler.unary_unary.__self__ if is_method else None
         return None
@@ -229,7 +231,8 @@ class _Context:
     def _call_back(self) -> None:
         """Tell the handler that the call is over, by its reply or because its sender has gone."""
         while self._callbacks:
-            Pool(self._pool.process, 1, "gRPC callbacks").add(self._callbacks.pop(0))
+            pool = Pool(self._pool.process, 1, "gRPC callbacks")
+            pool.add(self._callbacks.pop(0))
 
     def abort(self, code: StatusCode, details: str) -> NoReturn:
         is_ok = code is StatusCode.OK

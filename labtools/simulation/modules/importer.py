@@ -95,9 +95,10 @@ class Importer:
         module = self.load(name)
         if not fromlist:
             return self.load(name.partition(".")[0])
-        for item in fromlist if hasattr(module, "__path__") else ():
-            if item != "*" and not _has(module, item):
-                self._load_if_there(f"{name}.{item}")
+        if hasattr(module, "__path__"):
+            for item in fromlist:
+                if item != "*" and not _has(module, item):
+                    self._load_if_there(f"{name}.{item}")
         return module
 
     def _load_if_there(self, name: str) -> None:
@@ -138,7 +139,8 @@ class Importer:
             return None
         if parent and parent.__name__ not in self._process.own_modules:
             return None
-        for entry in getattr(parent, "__path__", []) if parent else self._sys.path:
+        search_path = getattr(parent, "__path__", []) if parent else self._sys.path
+        for entry in search_path:
             path = os.path.join(os.path.abspath(entry), name.rpartition(".")[2])
             stem = path.removeprefix(f"{self._folder}{os.sep}").replace(os.sep, "/")
             for file in f"{stem}/__init__.py", f"{stem}.py":

@@ -149,10 +149,10 @@ class Condition(Identified):
     def _require_lock(self, deed: str) -> None:
         if isinstance(self._lock, RLock):
             is_held = self._lock._is_owned()
-        elif is_held := not self.acquire(False):
-            return
         else:
-            self.release()
+            is_held = not self.acquire(False)
+            if not is_held:
+                self.release()
         if not is_held:
             raise RuntimeError(f"cannot {deed} on un-acquired lock")
 
@@ -245,18 +245,18 @@ class Barrier(Identified):
         return 0 if self.broken else self._round.arrived
 
     def wait(self, timeout: float | None = None) -> int:
-        own = self._round
-        index = own.arrived
-        own.arrived += 1
-        if own.arrived == self.parties and not own.is_broken:
-            self._let_pass(own)
-        elif not own.over.wait(self._timeout if timeout is None else timeout):
+        current_round = self._round
+        index = current_round.arrived
+        current_round.arrived += 1
+        if current_round.arrived == self.parties and not current_round.is_broken:
+            self._let_pass(current_round)
+        elif not current_round.over.wait(self._timeout if timeout is None else timeout):
             self.abort()
-        if own.is_broken:
+        if current_round.is_broken:
             raise BrokenBarrierError
         return index
 
-    def _let_pass(self, own: _Round) -> None:
+    def _let_pass(self, full_round: _Round) -> None:
         try:
             if self._action:
                 self._action()
@@ -264,7 +264,7 @@ class Barrier(Identified):
             self.abort()
             raise
         self._round = _Round()
-        own.over.set()
+        full_round.over.set()
 
     def abort(self) -> None:
         self._round.is_broken = True

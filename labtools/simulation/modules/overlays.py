@@ -29,7 +29,8 @@ def guarded(real: ModuleType, allowed: Mapping[str, object]) -> ModuleType:
 
     def look_up(name: str) -> object:
         if name == "__all__":
-            return getattr(real, name, [each for each in vars(real) if not each.startswith("_")])
+            public = [member for member in vars(real) if not member.startswith("_")]
+            return getattr(real, name, public)
         value = getattr(real, name)
         if isinstance(value, ModuleType):
             return guarded(value, {})
@@ -68,7 +69,8 @@ def stands_for(real: type) -> Callable[[_Class], _Class]:
 
     An AttributeError would not do, because the program might catch it and go wrong.
     """
-    assigned = getattr(getattr(real.__init__, "__code__", None), "co_names", ())  # type: ignore[misc]
+    code = getattr(real.__init__, "__code__", None)  # type: ignore[misc]
+    assigned = getattr(code, "co_names", ())
     known = {name for name in (*dir(real), *assigned) if not name.startswith("__")}
 
     def look_up(thing: object, name: str) -> None:

@@ -125,9 +125,10 @@ class _Executor:
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         self._shutdown = True
-        for job in list(self.simulated_pool.jobs) if cancel_futures else []:
-            if isinstance(job, _Job):
-                job.future.cancel()
+        if cancel_futures:
+            for job in list(self.simulated_pool.jobs):
+                if isinstance(job, _Job):
+                    job.future.cancel()
         if wait:
             self.simulated_pool.drain()
 

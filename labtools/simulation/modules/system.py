@@ -32,7 +32,8 @@ def _ignore(*arguments: object, **options: object) -> None:
 
 
 class _Terminal(io.TextIOBase):
-    read = readline = wait_for_ever
+    read = wait_for_ever
+    readline = wait_for_ever
 
 
 def sys_module(process: Process) -> ModuleType:
@@ -103,7 +104,10 @@ def atexit_module() -> ModuleType:
 
 
 def socket_module() -> ModuleType:
-    names = {"gethostname": lambda: "localhost", "gethostbyname": lambda host: "127.0.0.1"}
+    names = {
+        "gethostname": lambda: "localhost",
+        "gethostbyname": lambda host: "127.0.0.1",
+    }
     return guarded(socket, picked(socket, "inet_aton inet_ntoa inet_pton") | names)
 
 
@@ -122,7 +126,8 @@ def multiprocessing_module(load: Callable[[str], Any]) -> ModuleType:
         def close(self) -> None:
             self.is_closed = True
 
-        join_thread = cancel_join_thread = _ignore
+        join_thread = _ignore
+        cancel_join_thread = _ignore
 
     queues = dict.fromkeys(("Queue", "SimpleQueue", "JoinableQueue"), Queue)
     others = picked(locks, "Condition Event Barrier") | {"cpu_count": lambda: _CORES}

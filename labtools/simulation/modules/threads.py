@@ -44,7 +44,8 @@ class Thread(Identified):
     ) -> None:
         if not name:
             name = f"Thread-{running().process.next_number('Thread')}"
-            name += f" ({target.__name__})" if target and hasattr(target, "__name__") else ""
+            if target and hasattr(target, "__name__"):
+                name += f" ({target.__name__})"
         self.name = str(name)
         self._target = target
         self._args = args
@@ -174,9 +175,9 @@ class Local:
 
 
 def _switch(local: Local) -> None:
-    own = running().locals
-    is_new = id(local) not in own
-    _, attributes = own.setdefault(id(local), (local, {}))
+    thread_locals = running().locals
+    is_new = id(local) not in thread_locals
+    _, attributes = thread_locals.setdefault(id(local), (local, {}))
     object.__setattr__(local, "__dict__", attributes)
     if is_new:
         arguments, options = object.__getattribute__(local, "_arguments")

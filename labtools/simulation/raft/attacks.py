@@ -83,7 +83,8 @@ class Attacks:
     def begin(self) -> None:
         """Scatter outages and requests over the time of faults."""
         self._next_crash = 0.0
-        for rate, action in (self._mix.outages, self._outage), (self._mix.requests, self._request):
+        scattered = (self._mix.outages, self._outage), (self._mix.requests, self._request)
+        for rate, action in scattered:
             count = math.ceil(rate * self._mix.seconds)
             for number in range(count):
                 delay = self._faults.chance.between(0, self._mix.seconds, action.__name__, number)
@@ -108,8 +109,11 @@ class Attacks:
 
     def _strike(self, lane: str, probability: float, when: str, key: object) -> Cut | None:
         """Perhaps cut a server off, suspend it, or crash it; return the cut, if it is one."""
-        kinds = [NETWORK] * 5 + [SUSPENSION] * self._clients.can_suspend
-        kinds += [CRASH] * 2 * (self._lab == "6c")
+        kinds = [NETWORK] * 5
+        if self._clients.can_suspend:
+            kinds.append(SUSPENSION)
+        if self._lab == "6c":
+            kinds += [CRASH] * 2
         kind = self._faults.chance.pick(kinds, "weapon", key)
         if not (fault := self._faults.draw(probability, kind, key)):
             return None
@@ -148,9 +152,12 @@ class Attacks:
         if self._lab == "6" or not self._mix.attack:
             return
         has_sessions = self._lab == "6c"
-        if fault := self._faults.draw(0.8 if has_sessions else 0.6, REQUEST, "first write", term):
+        probability = 0.8 if has_sessions else 0.6
+        if fault := self._faults.draw(probability, REQUEST, "first write", term):
             self._clients.write(fault, leader, retries=has_sessions)
-        if has_sessions and (fault := self._faults.draw(0.5, REQUEST, "first read", term)):
+        if not has_sessions:
+            return
+        if fault := self._faults.draw(0.5, REQUEST, "first read", term):
             self._clients.read(fault, leader)
 
     def see_append(self, lane: str, append: Append) -> None:
@@ -169,8 +176,9 @@ class Attacks:
     def see_write(self, key: str) -> None:
         """Take a write whose client has learned of its success."""
         occasion, _ = self._faults.occasion("written")
-        is_asked = self._deposed and self._lab == "6c"
-        if is_asked and (fault := self._faults.draw(0.7, REQUEST, occasion)):
+        if not self._deposed or self._lab != "6c":
+            return
+        if fault := self._faults.draw(0.7, REQUEST, occasion):
             self._clients.read(fault, self._deposed, key)
 
     def _reach(self, lane: str, moment: str) -> None:

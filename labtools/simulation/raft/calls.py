@@ -99,7 +99,10 @@ class Calls:
     def _begin(self, rpc: Rpc) -> Call | None:
         method = self._methods.get(rpc.path)
         receiver = self._world.network.owners.get(rpc.port)
-        if not method or not receiver or not (request := _parsed(method.request, rpc.data)):
+        if not method or not receiver:
+            return None
+        request = _parsed(method.request, rpc.data)
+        if not request:
             return None
         call = Call(
             method.descriptor,
@@ -163,7 +166,8 @@ def _value_in_words(value: object) -> str:
     if isinstance(value, Message):
         fields = value.ListFields()
         if len(fields) == 1:  # A lone number, as in an empty entry, needs its name.
-            return f"({fields[0][0].name}={_value_in_words(fields[0][1])})"
+            field, inner = fields[0]
+            return f"({field.name}={_value_in_words(inner)})"
         return f"({', '.join(_value_in_words(inner) for _, inner in fields)})"
     if isinstance(value, Sequence) and not isinstance(value, str | bytes):
         more = f", and {len(value) - _LISTED} more" if len(value) > _LISTED else ""

@@ -207,7 +207,8 @@ def _print_finding(result: Result, args: argparse.Namespace, after: str = "") ->
 
 
 def _command(args: argparse.Namespace, *options: str) -> str:
-    return typed(["simulate", *([args.folder] if args.folder else []), *options])
+    folder = [args.folder] if args.folder else []
+    return typed(["simulate", *folder, *options])
 
 
 def _command_for(plan: Plan, args: argparse.Namespace) -> str:
@@ -222,7 +223,8 @@ def _simulate(args: argparse.Namespace, spare: Path) -> int:
     if args.folder and lab.home != args.folder.resolve():
         print(plain(f"Taken for this lab: {_path_of_script(lab, args.folder)}"), file=sys.stderr)
     count = max(1, round(cores())) if args.seed is None and not args.watch else 1
-    with Workers(count, spare, partial(Stepper if args.watch else Runner, lab)) as workers:
+    worker_class = Stepper if args.watch else Runner
+    with Workers(count, spare, partial(worker_class, lab)) as workers:
         try:
             if args.watch:
                 return _watch(workers, lab, args, spare)

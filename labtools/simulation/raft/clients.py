@@ -77,7 +77,10 @@ class Clients:
     def write(self, fault: Fault, lane: str, retries: bool = True) -> None:
         if self._writing == _MOST_WRITES:
             return
-        key = fault.chance.pick(_KEYS + (_LOCK,) * 3 * self._has_sessions, "key")
+        keys = list(_KEYS)
+        if self._has_sessions:
+            keys += [_LOCK] * 3
+        key = fault.chance.pick(keys, "key")
         session = self._session()
         request = self._write_request(key, session)
         fault.text = f"a client asks {lane}: {self._in_words(_rpc_for(key), request)}"
@@ -102,7 +105,9 @@ class Clients:
 
     def read_all(self, lanes: list[str]) -> None:
         """Ask these servers for each key."""
-        for key, lane in itertools.product(self._keys, lanes) if "GetVal" in self._methods else ():
+        if "GetVal" not in self._methods:
+            return
+        for key, lane in itertools.product(self._keys, lanes):
             self._start(partial(self._call, "GetVal", lane, self._filled("GetVal", key)))
 
     def write_at_last(self, then: Callable[[], None]) -> None:

@@ -48,7 +48,8 @@ class Cluster:
 
     def port_of(self, lane: str) -> int:
         """Return the port on which a server has last listened, or else that in config.conf."""
-        return [port for port, owner in self._world.network.owners.items() if owner == lane][-1]
+        ports = [port for port, owner in self._world.network.owners.items() if owner == lane]
+        return ports[-1]
 
     def crash(self, fault: Fault, lane: str, where: str) -> None:
         """Kill a server, and start it again soon. The fault may make that a power cut, or hit all.
@@ -60,7 +61,8 @@ class Cluster:
         hits_all = fault.chance.number("all") < 0.2
         downtime = fault.chance.pick(_DOWNTIMES, "downtime")
         losses = []
-        for server in list(self.servers.values()) if hits_all else [self.servers[lane]]:
+        victims = list(self.servers.values()) if hits_all else [self.servers[lane]]
+        for server in victims:
             if not server.is_dead:
                 losses += self.kill(server, loses_power)
                 self._world.scheduler.after(downtime, partial(self.start, server.name))
@@ -86,7 +88,8 @@ class Cluster:
     def _data_of(self, lane: str, stage: str = "") -> Path:
         """Return a server's data directory, or its copy of "before" or "after" the last crash."""
         name = str(self.lanes.index(lane))
-        name += f".{stage}-{self._lives[lane]}" if stage else ""
+        if stage:
+            name += f".{stage}-{self._lives[lane]}"
         return self._world.folder / "simulated-data" / name
 
     def _prepare_data(self, lane: str) -> Path:

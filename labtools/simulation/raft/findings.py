@@ -104,7 +104,8 @@ def of_exception(task: Task, error: BaseException, program: Program, calls: list
 
 
 def _short_trace(trace: list[Place], program: Program) -> list[str]:
-    shown = list(dict.fromkeys(trace[::-1]))[::-1][-_FRAMES:]  # A recursion is shown once.
+    innermost_first = list(dict.fromkeys(reversed(trace)))  # A recursion is shown once.
+    shown = list(reversed(innermost_first[:_FRAMES]))
     left_out = len(trace) - len(shown)
     note = [f"  ({counted(left_out, 'more call')} left out)"] if left_out else []
     return ["Stack trace, the innermost call last:", *note, *lines(shown, program)]

@@ -20,7 +20,8 @@ def of_deadlock(chain: list[Task], program: Program) -> Finding:
     last = chain[-1]
     is_circle = last in chain[:-1]
     details: list[str] = []
-    for task in chain[:-1] if is_circle else chain:
+    distinct = chain[:-1] if is_circle else chain
+    for task in distinct:
         subject = _name_of(task)
         if details:
             subject = f"That needs {subject}, which"
@@ -73,8 +74,10 @@ def of_standstill(
 def last_acts(lanes: list[str], calls: list[Call]) -> list[str]:
     """Say what each server has last sent to a peer."""
     last = {call.sender: call for call in calls if call.name in (VOTE, APPEND)}
+    if not last:
+        return []
     acts = []
-    for lane in lanes if last else ():
+    for lane in lanes:
         act = "has sent nothing"
         if call := last.get(lane):
             act = f"has last sent {call.method.name} in term {call.term}, at {call.began:.3f} s"
@@ -84,9 +87,10 @@ def last_acts(lanes: list[str], calls: list[Call]) -> list[str]:
 
 def crowds(tasks: Iterable[Task], program: Program) -> list[str]:
     """Say where many threads have piled up."""
-    states = Counter(
-        (_state_of(task), stack[-1]) for task in tasks if (stack := program.stack(task.frame))
-    )
+    states: Counter[tuple[str, Place]] = Counter()
+    for task in tasks:
+        if stack := program.stack(task.frame):
+            states[_state_of(task), stack[-1]] += 1
     rows = []
     for (state, place), count in states.most_common(2):
         if count >= _CROWD:
@@ -96,7 +100,7 @@ def crowds(tasks: Iterable[Task], program: Program) -> list[str]:
 
 def ended(endings: list[tuple[str, Place]], program: Program) -> list[str]:
     """Name the rarest exception that has ended a thread; a frequent one is likely harmless."""
-    rows = []
-    for (name, place), count in Counter(endings).most_common()[-1:]:
-        rows += [f"{name} has ended {counted(count, 'thread')}:", *lines([place], program)]
-    return rows
+    if not endings:
+        return []
+    (name, place), count = Counter(endings).most_common()[-1]
+    return [f"{name} has ended {counted(count, 'thread')}:", *lines([place], program)]

@@ -41,12 +41,12 @@ class Lab:
         if not stack:
             return "Python has crashed while it ran the program"
         frames = re.findall(r'File "(.*)", line (\d+)', stack)
-        own = (
+        own_places = (
             f"{Path(file).relative_to(self.home).as_posix()}:{line}"
             for file, line in frames
             if file.startswith(f"{self.home}{os.sep}")
         )
-        return f"{next(own, self.script)} has not returned for {HANG:g} s of real time"
+        return f"{next(own_places, self.script)} has not returned for {HANG:g} s of real time"
 
 
 @dataclass(frozen=True)
@@ -66,7 +66,8 @@ def prepare(folder: Path, spare: Path) -> Lab:
     compiled = Findings()
     compile_protos(scene, compiled)
     task = task_of(scene)
-    if lacking := [rpc for rpc in (VOTE, APPEND) if rpc not in task.names.values()]:
+    lacking = [rpc for rpc in (VOTE, APPEND) if rpc not in task.names.values()]
+    if lacking:
         said = scene.services.complaint.replace(str(scene.folder), str(found.folder)).strip()
         if said:
             raise lab_folder.NotRunnable(f"protoc cannot compile the .proto file:\n{said}")

@@ -59,8 +59,9 @@ class Links:
     def cut(self, fault: Fault, lanes: list[str], when: str = "") -> Cut:
         companions = "".join(f", together with {lane}" for lane in lanes[1:])
         fault.text = f"{lanes[0]} is cut off {when}".strip() + companions
-        self.cuts.append(Cut(lanes, fault))
-        return self.cuts[-1]
+        cut = Cut(lanes, fault)
+        self.cuts.append(cut)
+        return cut
 
     def heal(self, cut: Cut) -> None:
         if cut in self.cuts:
@@ -136,14 +137,17 @@ class Links:
         key = f"{call.sender} {call.term} {call.name} {is_reply} {follower}"
         if key not in self._decided:
             self._decided.add(key)
-            if hold := self._stale_reply(call, key) if is_reply else self._split_vote(call, key):
+            hold = self._stale_reply(call, key) if is_reply else self._split_vote(call, key)
+            if hold:
                 self._holds[key] = hold
                 self._world.scheduler.after(_LONGEST_HOLD, partial(self._release, key))
         return self._holds.get(key)
 
     def _split_vote(self, call: Call, key: str) -> _Hold | None:
-        is_first = self._first_candidates.setdefault(call.term, call.sender) == call.sender
-        if not is_first or not (fault := self._faults.draw(self._mix.split_vote, NETWORK, key)):
+        first_candidate = self._first_candidates.setdefault(call.term, call.sender)
+        if first_candidate != call.sender:
+            return None
+        if not (fault := self._faults.draw(self._mix.split_vote, NETWORK, key)):
             return None
         fault.text = f"{call.sender} asks for votes in term {call.term}; its requests are delayed"
         return _Hold(fault, call, is_for_rival=True)

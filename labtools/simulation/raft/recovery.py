@@ -79,8 +79,10 @@ class Recovery:
         program = self._world.program
         tasks = self._tasks()
         is_suspect = bool(self.suspects())
-        if is_suspect and (chain := deadlocks.find(tasks, HANG, self._serves_a_peer)):
-            return hangs.of_deadlock(chain, program)
+        if is_suspect:
+            chain = deadlocks.find(tasks, HANG, self._serves_a_peer)
+            if chain:
+                return hangs.of_deadlock(chain, program)
         if now > self.calm + PATIENCE and self._end == math.inf:
             calls = list(self._calls.of.values())
             details = hangs.last_acts(self._cluster.lanes, calls)

@@ -34,7 +34,8 @@ class Rehearsal(Run):
         if self._where:
             return f"the server never starts to listen: it stays at {self._where}"
         printed = f" Its last line is: {self._last_line}" if self._last_line else ""
-        return f"the server ends at once{f', at {self._exit}' if self._exit else ''}.{printed}"
+        where = f", at {self._exit}" if self._exit else ""
+        return f"the server ends at once{where}.{printed}"
 
     @property
     def habits(self) -> Habits:
@@ -61,7 +62,9 @@ class Rehearsal(Run):
 
     def _look(self) -> None:
         for server in self.cluster.servers.values():
-            if server.main and (stack := self.world.program.stack(server.main.frame)):
+            if not server.main:
+                continue
+            if stack := self.world.program.stack(server.main.frame):
                 self._where = f"{stack[-1]} `{self.world.program.text(stack[-1])}`"
         super()._look()
 

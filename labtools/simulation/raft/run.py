@@ -146,8 +146,9 @@ class Run(Observer, Router):
 
     def _give_up(self) -> None:
         tasks = [task for server in self.cluster.servers.values() for task in server.tasks]
-        stacks = [stack for task in tasks if (stack := self._program.stack(task.frame))]
-        where = stacks[-1][-1] if stacks else self._program.script
+        stacks = (self._program.stack(task.frame) for task in tasks)
+        places = [stack[-1] for stack in stacks if stack]
+        where = places[-1] if places else self._program.script
         self._refuse(f"{where} keeps so many threads busy that a run takes too long")
 
     def _refuse(self, why: str) -> None:
@@ -179,8 +180,10 @@ class Run(Observer, Router):
             self._unwritten.add(task.serves.method)
         elif not findings.is_harmless(task, error, is_fatal, program):
             self._blame(task, error)
-        elif is_fatal and (trace := program.trace(error.__traceback__)):
-            self._recovery.endings.append((findings.name_of(error), trace[-1]))
+        elif is_fatal:
+            trace = program.trace(error.__traceback__)
+            if trace:
+                self._recovery.endings.append((findings.name_of(error), trace[-1]))
 
     def _blame(self, task: Task, error: BaseException) -> None:
         rpcs = task.serves, task.last_call

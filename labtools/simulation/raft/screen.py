@@ -120,8 +120,11 @@ def _place_at_a_tie(event: _Event) -> int:
 def _story(events: list[_Event], room: int) -> list[str]:
     """Return the rows of as many events as fit. The earliest of the least important go first."""
     shown = list(events)
-    while len(rows := _rows_of(shown, len(events) - len(shown))) > room and len(shown) > 1:
-        shown.remove(min(shown[:-1], key=lambda event: event.weight))
+    rows = _rows_of(shown, left_out=0)
+    while len(rows) > room and len(shown) > 1:
+        least_important = min(shown[:-1], key=lambda event: event.weight)
+        shown.remove(least_important)
+        rows = _rows_of(shown, left_out=len(events) - len(shown))
     return rows
 
 
@@ -150,8 +153,8 @@ def _wrapped(label: str, text: str, most: int) -> list[str]:
 def _needs(run: TracedRun, finding: Finding) -> str:
     counts = Counter(fault.kind for fault in run.faults.happened if fault.text)
     parts = [
-        f"one {one}" if counts[kind] == 1 else f"{counts[kind]} {many}"
-        for kind, (one, many) in _NOUNS.items()
+        f"one {singular}" if counts[kind] == 1 else f"{counts[kind]} {plural}"
+        for kind, (singular, plural) in _NOUNS.items()
         if counts[kind]
     ]
     servers = f"With {len(run.cluster.lanes)} servers, this"

@@ -81,7 +81,8 @@ class Search:
 
         def next_job() -> Callable[[Runner], Result]:
             parent = best.plan.seed
-            plan = self.plan(parent.variant(next(numbers[str(parent)])))
+            number = next(numbers[str(parent)])
+            plan = self.plan(parent.variant(number))
             return methodcaller("play", plan, best.seconds + _SLACK / 2)
 
         for result in filter(None, self._results(next_job, _VARYING)):

@@ -62,17 +62,19 @@ class TracedRun(Run):
         super().arrives(packet)
         call = self.calls.of.get(packet.rpc)
         if call and self.scheduler.now - (call.answered or call.began) > _LATE and not call.error:
-            ends = call.ends(is_reply=packet.outcome is not None)
+            sender, receiver = call.ends(is_reply=packet.outcome is not None)
             what = f"{'reply to ' if packet.outcome else ''}{call.method.name}"
             sent = call.answered or call.began
-            self._tell(f"{who(ends[1])} gets the {what} that {who(ends[0])} sent at {sent:.3f} s")
+            self._tell(f"{who(receiver)} gets the {what} that {who(sender)} sent at {sent:.3f} s")
 
     def _tell(self, text: str) -> None:
         if self._is_verbose and not self.scheduler.is_stopped:
             self._print(text)
 
     def _tell_faults(self) -> None:
-        for fault in self.faults.take_new() if self._is_verbose else ():
+        if not self._is_verbose:
+            return
+        for fault in self.faults.take_new():
             if fault.text and fault.kind != REQUEST:
                 self._write(fault.time, f"fault: {fault.text}")
 

@@ -56,7 +56,10 @@ class Controls:
     def deliver_all(self) -> None:
         """Deliver the messages that the user does not hold, and all that these cause."""
         count = 0
-        while count < _MOST_AT_ONCE and (message := self._flights.first_free()):
+        while count < _MOST_AT_ONCE:
+            message = self._flights.first_free()
+            if not message:
+                break
             self.deliver(message.number)
             count += 1
         if not count:
@@ -127,9 +130,11 @@ class Controls:
 
     def heal(self, text: str) -> None:
         """End the fault with this description; without one, all."""
-        for healed in [fault for fault in self._run.fault_texts() if text in ("", fault)]:
+        chosen = [fault for fault in self._run.fault_texts() if text in ("", fault)]
+        for healed in chosen:
             self._flights.disturbances.pop(healed, None)
-            for cut in [cut for cut in self._run.links.cuts if cut.fault.text == healed]:
+            cuts = [cut for cut in self._run.links.cuts if cut.fault.text == healed]
+            for cut in cuts:
                 self._run.links.heal(cut)
             self._note("fault", "", f"healed: {healed}")
 

@@ -84,7 +84,7 @@ class Flights:
         """Let a packet arrive after a delay; return False if it is none of these messages."""
         message = self._waiting.pop(_key_of(packet), None)
         if message and not message.is_gone:
-            delay += sum(each.delay for each in self._disturbances_of(message))
+            delay += sum(disturbance.delay for disturbance in self._disturbances_of(message))
             if self._is_paced:
                 delay = self._paced(delay, packet.rpc)
             message.due = self._scheduler.now + delay
@@ -137,12 +137,13 @@ class Flights:
             message.alarm = self._scheduler.after(delay, partial(self.deliver, message))
 
     def is_cut(self, message: Message) -> bool:
-        return any(each.loss == 1 for each in self._disturbances_of(message))
+        return any(disturbance.loss == 1 for disturbance in self._disturbances_of(message))
 
     def _disturbances_of(self, message: Message) -> list[Disturbance]:
         if message.call.sender == message.call.receiver:
             return []
-        return [each for each in self.disturbances.values() if each.applies(message.call)]
+        in_force = self.disturbances.values()
+        return [disturbance for disturbance in in_force if disturbance.applies(message.call)]
 
     def _remove(self, message: Message) -> None:
         self._cancel(message)

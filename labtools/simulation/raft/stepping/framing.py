@@ -59,9 +59,9 @@ class Framer:
             messages=[self._message_view(message) for message in run.flights.messages.values()],
             faults=run.fault_texts(),
             reply=self._controls.reply,
-            notes=[*filter(None, [blocked]), *self._notes(states)],
+            notes=self._notes(blocked, states),
             findings=run.verdicts.by_rule,
-            end=run.world.refusal and f"The simulation cannot go on: {run.world.refusal}.",
+            end=f"The simulation cannot go on: {run.world.refusal}." if run.world.refusal else "",
         )
         return self._last
 
@@ -70,10 +70,13 @@ class Framer:
             return "not started"
         return "ended" if process.is_dead else "runs"
 
-    def _notes(self, states: dict[str, str]) -> list[str]:
+    def _notes(self, blocked: str, states: dict[str, str]) -> list[str]:
         run = self._run
         down = [lane for lane, state in states.items() if state != "runs"]
-        return [*run.inferred.notes(down), *run.judge.notes(run.scheduler.now), *run.remarks()]
+        notes = [blocked] if blocked else []
+        notes += run.inferred.notes(down)
+        notes += run.judge.notes(run.scheduler.now)
+        return notes + run.remarks()
 
     def _lesser_story(self) -> list[str]:
         if not self._last:
@@ -83,7 +86,8 @@ class Framer:
     def _new_roles(self, servers: dict[str, ServerView], states: dict[str, str]) -> list[str]:
         sentences = []
         verb = "is now" if self._run.states.is_read else "now acts as"
-        for lane, before in self._last.servers.items() if self._last else ():
+        earlier = self._last.servers if self._last else {}
+        for lane, before in earlier.items():
             server = servers[lane]
             is_new = (server.role, server.term) != (before.role, before.term)
             if is_new and server.role and states[lane] == "runs":

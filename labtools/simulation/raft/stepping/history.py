@@ -59,13 +59,15 @@ class History:
 
     def back(self, skips_idle: bool) -> None:
         earlier = range(self.index - 1, 0, -1)
-        self.show(next((index for index in earlier if self._counts(index, skips_idle)), 0))
+        stops = (index for index in earlier if self._counts(index, skips_idle))
+        self.show(next(stops, 0))
 
     def forward(self, skips_idle: bool) -> None:
         later = range(self.index + 1, len(self.frames))
-        if index := next((index for index in later if self._counts(index, skips_idle)), 0):
-            self.show(index)
-            return
+        for index in later:
+            if self._counts(index, skips_idle):
+                self.show(index)
+                return
         if later:
             self.show(later[-1])
         known = len(self.frames)

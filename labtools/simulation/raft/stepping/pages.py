@@ -74,7 +74,8 @@ class FramePage(Page):
         return all_run and is_first_term and not (frame.move or frame.findings or frame.is_idle)
 
     def notes(self) -> list[str]:
-        return [self.frame.end] * bool(self.frame.end) + self.frame.notes
+        end = [self.frame.end] if self.frame.end else []
+        return end + self.frame.notes
 
     @property
     def changes(self) -> list[ChangeView]:
@@ -109,7 +110,8 @@ def _from_the_difference(change: ChangeView) -> ChangeView:
     if max(len(change.old), len(change.new)) <= _SHORT:
         return change
     common = os.path.commonprefix([f"{text[:-1]}, " for text in (change.old, change.new)])
-    if (cut := common.rfind(", ")) < 0:
+    cut = common.rfind(", ")
+    if cut < 0:
         return change
     opening = f"{change.new[0]}…"
     return change._replace(old=opening + change.old[cut:], new=opening + change.new[cut:])
@@ -133,12 +135,12 @@ def _folded(frames: list[Frame]) -> list[Row]:
     """Return the rows of these frames, with a fold for each long stretch of idle heartbeats."""
     rows = []
     for is_idle, stretch in itertools.groupby(frames, lambda frame: frame.is_idle):
-        own = [row for frame in stretch for row in frame.rows]
-        if is_idle and len(own) > _UNFOLDED:
-            text = f"idle heartbeats for {own[-1].time - own[0].time:.2f} s"
-            more = Row("gap", own[0].time, "and so on")
-            own = [Row("fold", own[0].time, text, folded=[*own[:_UNFOLDED], more])]
-        rows += own
+        shown = [row for frame in stretch for row in frame.rows]
+        if is_idle and len(shown) > _UNFOLDED:
+            text = f"idle heartbeats for {shown[-1].time - shown[0].time:.2f} s"
+            more = Row("gap", shown[0].time, "and so on")
+            shown = [Row("fold", shown[0].time, text, folded=[*shown[:_UNFOLDED], more])]
+        rows += shown
     return rows
 
 

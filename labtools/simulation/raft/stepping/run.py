@@ -78,7 +78,10 @@ class SteppedRun(Run):
                 return
             self._step()
         end = self.scheduler.now + _LONGEST_STEP
-        while not self.scheduler.is_stopped and (alarm := self.scheduler.upcoming()):
+        while not self.scheduler.is_stopped:
+            alarm = self.scheduler.upcoming()
+            if not alarm:
+                break
             when, _, _, owner = alarm
             if not owner or when > min(self.scheduler.now + _AT_ONCE, end):
                 break
@@ -189,7 +192,9 @@ class SteppedRun(Run):
         super().listens(process)
         servicers = self.states.variables[process.name].servicers
         for listener in self.world.network.listeners.values():
-            for path in self._methods if listener.process is process else ():
+            if listener.process is not process:
+                continue
+            for path in self._methods:
                 servicer = listener.servicer_of(path)
                 if servicer is not None and all(servicer is not known for known in servicers):
                     servicers.append(servicer)

@@ -47,15 +47,19 @@ class Session:
 
     def actions(self) -> dict[str, web_server.Action]:
         changes: dict[str, web_server.Action] = {
-            **{method.__name__: method for method in (self.go, self.press, self.heal, self.send)},
-            **{kind: functools.partial(self.disturb, kind) for kind in ("cut", "lose", "delay")},
-            **{
-                name: functools.partial(self.handle, name)
-                for name in ("deliver", "hold", "release", "drop")
-            },
+            "go": self.go,
+            "press": self.press,
+            "heal": self.heal,
+            "send": self.send,
             "deliver_all": self.deliver_all,
         }
-        actions = {name: functools.partial(self._change, each) for name, each in changes.items()}
+        for kind in ("cut", "lose", "delay"):
+            changes[kind] = functools.partial(self.disturb, kind)
+        for name in ("deliver", "hold", "release", "drop"):
+            changes[name] = functools.partial(self.handle, name)
+        actions = {
+            name: functools.partial(self._change, change) for name, change in changes.items()
+        }
         return {**actions, "view": self.view, "save": self.save}
 
     def _change(self, action: web_server.Action, request: dict[str, Any]) -> dict[str, Any]:
@@ -80,8 +84,12 @@ class Session:
             history = self._history
             page = self.page
             view["parts"] = page.parts(PARTS + STEPPED_PARTS)
-            view |= {"version": self._version, "rows": page.rows(), "reply": history.frame.reply}
-            return view | {"index": history.index, "count": len(history.frames)}
+            view["version"] = self._version
+            view["rows"] = page.rows()
+            view["reply"] = history.frame.reply
+            view["index"] = history.index
+            view["count"] = len(history.frames)
+            return view
 
     def save(self, request: dict[str, Any]) -> dict[str, Any]:
         with self._turn:
@@ -108,7 +116,8 @@ class Session:
     def handle(self, name: str, request: dict[str, Any]) -> dict[str, Any]:
         """Do something to a message in flight."""
         numbers = {str(message.number): message.number for message in self._history.frame.messages}
-        if (number := numbers.get(str(request.get("message")))) is None:
+        number = numbers.get(str(request.get("message")))
+        if number is None:
             raise Impossible("that message is no longer in flight")
         return self._act(name, number)
 

@@ -38,13 +38,16 @@ class States:
 
     def _starter_of(self, lane: str) -> dict[str, Any]:
         """Return the attributes of a server's object, if they are those of the starter."""
-        for servicer in self.variables[lane].servicers if lane in self.variables else ():
-            own = attributes_of(servicer)
-            has_role = type(own.get("state")) is str and own["state"] in _ROLES
-            has_term = type(own.get("current_term")) is int
-            has_vote = "voted_for" in own and type(own["voted_for"]) in (int, type(None))
+        if lane not in self.variables:
+            return {}
+        for servicer in self.variables[lane].servicers:
+            attributes = attributes_of(servicer)
+            has_role = type(attributes.get("state")) is str and attributes["state"] in _ROLES
+            has_term = type(attributes.get("current_term")) is int
+            vote_type = type(attributes.get("voted_for"))
+            has_vote = "voted_for" in attributes and vote_type in (int, type(None))
             if has_role and has_term and has_vote:
-                return own
+                return attributes
         return {}
 
     def role_of(self, lane: str) -> str:
@@ -52,22 +55,24 @@ class States:
         return self._starter_of(lane).get("state", "")
 
     def view(self, lane: str) -> ServerView:
-        own = self._starter_of(lane)
-        if not own:
+        attributes = self._starter_of(lane)
+        if not attributes:
             return self._inferred.view(lane)._replace(age=0.0)
-        role = own["state"]
-        term = own["current_term"]
-        has_voted = own["voted_for"] is not None and own["voted_for"] >= 0
-        wakes = self._time_of(lane, own.get("suspended_until"))
+        role = attributes["state"]
+        term = attributes["current_term"]
+        voted_for = attributes["voted_for"]
+        has_voted = voted_for is not None and voted_for >= 0
+        votes = attributes.get("votes")
+        wakes = self._time_of(lane, attributes.get("suspended_until"))
         is_suspended = wakes is not None and wakes > self._processes[lane].around.scheduler.now
         has_timer = role != "leader" and not is_suspended
         return ServerView(
             role,
             term,
-            vote=f"server {own['voted_for']}" if has_voted else "",
-            votes=self._votes_of(lane, term, own.get("votes")) if role == "candidate" else (),
+            vote=f"server {voted_for}" if has_voted else "",
+            votes=self._votes_of(lane, term, votes) if role == "candidate" else (),
             why=SUSPENDED if is_suspended else "",
-            times_out=self._time_of(lane, own.get("deadline")) if has_timer else None,
+            times_out=self._time_of(lane, attributes.get("deadline")) if has_timer else None,
         )
 
     def _votes_of(self, lane: str, term: int, votes: Any) -> tuple[str, ...]:
@@ -90,10 +95,10 @@ class States:
         return side_by_side(rows, _SHOWN, _CAPTION, blank="")
 
 
-def _log_in(own: dict[str, Any]) -> LogView | None:
+def _log_in(attributes: dict[str, Any]) -> LogView | None:
     """Read the starter's log, whose first item is a placeholder of term 0."""
-    log = own.get("log")
-    commit = own.get("commit_index")
+    log = attributes.get("log")
+    commit = attributes.get("commit_index")
     if type(log) is not list or not log or type(commit) is not int:
         return None
     first = max(1, len(log) - _SHOWN)
