@@ -50,4 +50,6 @@ def simulate(script, folder, seed=0, seconds=1000):
     """Return the lines that a script prints in a folder, and last why it has not ended."""
     with started(script, folder, seed) as (world, _, terminal):
         world.scheduler.run(seconds)
-    return terminal.lines + ([] if terminal.has_exited else [world.refusal or "it still runs"])
+    if terminal.has_exited:
+        return terminal.lines
+    return [*terminal.lines, world.refusal or "it still runs"]

@@ -72,8 +72,9 @@ def stepping(spawn):
 
     def step(*arguments):
         words = "-m", "labtools", "simulate", "--watch", "--port", 0, *arguments
-        scripts.append(spawn(sys.executable, *words, interpreter=(), cwd=ROOT))
-        return Stepped(scripts[-1])
+        script = spawn(sys.executable, *words, interpreter=(), cwd=ROOT)
+        scripts.append(script)
+        return Stepped(script)
 
     try:
         yield step

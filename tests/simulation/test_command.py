@@ -46,8 +46,8 @@ def test_a_race_is_found_and_shown_and_repeats_with_prints_and_a_breakpoint(tmp_
     again = simulate(folder, *options_in(found.stdout), "--verbose", typed=typed)
     assert again.returncode == 1
     assert without_lines(story(again.stdout)) == without_lines(story(found.stdout))
-    first, own, second = re.findall(r"\(Pdb\) ([\d.]+)\n", again.stdout)
-    assert (own, second) == ("111", first)
+    first_time, product, second_time = re.findall(r"\(Pdb\) ([\d.]+)\n", again.stdout)
+    assert (product, second_time) == ("111", first_time)
     request = r"asks (server \d): RequestVote\(term=1\)\n(?s:.*?)\1 \| in RequestVote\n"
     assert re.search(request, again.stdout)
 

@@ -64,11 +64,11 @@ def test_a_fault_that_is_taken_away_leaves_the_others_where_they_were():
     def names(allowed):
         faults = Faults(Seed(7), Scheduler(), allowed)
         drawn = [faults.draw(0.5, "loss", faults.occasion("link")[0]) for _ in range(40)]
-        return [fault and fault.name for fault in drawn]
+        return [fault.name if fault else None for fault in drawn]
 
-    every = names(None)
-    first, *others = filter(None, every)
-    assert names(others) == [None if name == first else name for name in every]
+    all_names = names(None)
+    first, *others = filter(None, all_names)
+    assert names(others) == [None if name == first else name for name in all_names]
 
 
 def test_a_variant_of_a_seed_singles_out_a_part_of_what_its_parent_does():
@@ -83,8 +83,9 @@ NEEDED = ["fault 3", "fault 41", "fault 42"]
 
 
 def attempt(kept):
-    fails = set(NEEDED) <= set(kept)
-    return Attempt({name: FAULTS[name] for name in kept} if fails else None, steps=1)
+    if not set(NEEDED) <= set(kept):
+        return Attempt(None, steps=1)
+    return Attempt({name: FAULTS[name] for name in kept}, steps=1)
 
 
 def test_shrinking_keeps_just_the_faults_that_are_needed():

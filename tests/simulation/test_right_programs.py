@@ -75,9 +75,10 @@ def test_a_plain_solution_survives_and_each_run_is_the_same_in_any_order_or_trac
     with searching(plain_folder(lab), tmp_path / "first") as search:
         results = play(search, range(1, 31))
     assert not accusations(results)
+    last_in_reverse = list(reversed(results[-6:]))
     with searching(plain_folder(lab), tmp_path / "second") as search:
-        traced = [search.show(result.plan) for result in results[:-7:-1]]
-    assert courses(traced) == courses(results[:-7:-1])
+        traced = [search.show(result.plan) for result in last_in_reverse]
+    assert courses(traced) == courses(last_in_reverse)
 
 
 @pytest.mark.parametrize("row", HABITS, ids=lambda row: f"{label(row['lab'])}: {row['habit']}")

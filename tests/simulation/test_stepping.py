@@ -211,7 +211,7 @@ def test_a_restart_keeps_the_disk_and_runs_the_edit_also_in_a_replay(step, tmp_p
 @slow
 @pytest.mark.parametrize(
     "name",
-    [pytest.param(name, marks=[pytest.mark.ci] * (name == "l6-no-lock")) for name in CASES],
+    [pytest.param(name, marks=pytest.mark.ci) if name == "l6-no-lock" else name for name in CASES],
 )
 def test_a_finding_opens_before_its_first_event_and_plays_to_the_same_end(step, tmp_path, name):
     folder = planted(tmp_path, CASES[name])

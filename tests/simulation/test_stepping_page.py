@@ -165,7 +165,8 @@ def test_a_reader_steps_through_the_saved_file_and_a_program_s_text_stays_text(
     downloads = {"behavior": "allow", "downloadPath": str(tmp_path)}
     browser.execute_cdp_cmd("Browser.setDownloadBehavior", downloads)
     page.click("Save")
-    wait_until((saved := tmp_path / "lab-run.html").exists)
+    saved = tmp_path / "lab-run.html"
+    wait_until(saved.exists)
     page.run.script.interrupt()
     browser.get(saved.as_uri())
     for expected in reversed(live):

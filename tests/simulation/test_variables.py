@@ -62,7 +62,7 @@ def changes(script):
             before = variables.texts
             world.scheduler.run(2)
             found = [
-                (name, new, statement and world.program.text(statement))
+                (name, new, world.program.text(statement) if statement else None)
                 for name, _, new, statement in variables.update()
             ]
         assert not terminal.lines

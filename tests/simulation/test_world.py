@@ -29,7 +29,8 @@ SHUFFLED = """
 def test_the_seed_decides_threads_sets_and_random_numbers(output):
     first = output(SHUFFLED, seed=1)
     assert output(SHUFFLED, seed=1) == first
-    assert all(one != other for one, other in zip(first, output(SHUFFLED, seed=2), strict=True))
+    second = output(SHUFFLED, seed=2)
+    assert all(line != other_line for line, other_line in zip(first, second, strict=True))
 
 
 def test_a_program_s_own_seed_has_its_real_effect(output):
