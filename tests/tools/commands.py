@@ -18,4 +18,5 @@ def labs(*arguments, cwd=ROOT):
 
 def score(done):
     """Return the points that `labs check` has given, and those that were possible."""
-    return tuple(map(float, re.search(r"(?m)^Lab .*?([\d.]+) of ([\d.]+)", done.stdout).groups()))
+    points, possible = re.search(r"(?m)^Lab .*?([\d.]+) of ([\d.]+)", done.stdout).groups()
+    return float(points), float(possible)

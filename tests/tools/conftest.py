@@ -16,8 +16,9 @@ def start(spawn):
     started = []
 
     def start(*arguments, cwd=ROOT):
-        started.append(spawn(sys.executable, "-m", "labtools", *arguments, interpreter=(), cwd=cwd))
-        return started[-1]
+        process = spawn(sys.executable, "-m", "labtools", *arguments, interpreter=(), cwd=cwd)
+        started.append(process)
+        return process
 
     yield start
     for process in started:  # After kill -9 its children end only a moment later.

@@ -43,10 +43,9 @@ def add_the_crash(counter):
     """Apply the guide's diffs."""
     for file, diff in re.findall(r"(?s)Change `(\S+)`.*?```diff\n(.*?)```", PAGE):
         for hunk in diff.split("@@\n"):
-            old, new = (
-                "".join(line[1:] for line in hunk.splitlines(True) if line[0] != dropped)
-                for dropped in "+-"
-            )
+            lines = hunk.splitlines(keepends=True)
+            old = "".join(line[1:] for line in lines if not line.startswith("+"))
+            new = "".join(line[1:] for line in lines if not line.startswith("-"))
             change(counter / file, old, new)
 
 
@@ -71,16 +70,18 @@ def test_the_lab_is_sound_after_all_steps_of_the_guide(counter):
 def test_the_table_of_the_guide_counts_the_rows_that_pass(counter, tmp_path):
     add_the_crash(counter)
     add_to_the_checks(counter, re.search(r"(?s)from itertools.*?\n(?=```)", PAGE)[0])
-    mine = solved(counter, tmp_path / "mine")
-    change(mine / "server.py", "self.file))", "self.file)); open(self.file.name, 'w')")
-    assert "4 of 8 test cases pass" in labs("check", counter, mine, "--only", "any_total").stdout
+    submission = solved(counter, tmp_path / "mine")
+    change(submission / "server.py", "self.file))", "self.file)); open(self.file.name, 'w')")
+    done = labs("check", counter, submission, "--only", "any_total")
+    assert "4 of 8 test cases pass" in done.stdout
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("adds, points", [("self.total = request.n", 50), ("pass", 20)])
 def test_the_guide_excuses_a_wrong_sum_but_no_empty_reply(counter, tmp_path, adds, points):
-    change(solved(counter, tmp_path / "mine") / "server.py", SECRET, adds)
-    assert score(labs("check", counter, tmp_path / "mine")) == (points, 100)
+    submission = solved(counter, tmp_path / "mine")
+    change(submission / "server.py", SECRET, adds)
+    assert score(labs("check", counter, submission)) == (points, 100)
 
 
 REPLICAS_PROTO = """
@@ -129,10 +130,10 @@ def test_the_last_step_of_the_guide_finds_a_retry_that_counts_twice(tmp_path, ke
 @pytest.mark.parametrize("flushes, points", [(True, 20), (False, 0)])
 def test_a_kill_shows_a_missing_flush_but_no_missing_fsync(counter, tmp_path, flushes, points):
     add_the_crash(counter)
-    mine = solved(counter, tmp_path / "mine")
-    change(mine / "server.py", "os.fsync(self.file.fileno())", "pass")
-    change(mine / "server.py", "flush=True", f"flush={flushes}")
-    assert score(labs("check", counter, mine, "--only", "R4")) == (points, 20)
+    submission = solved(counter, tmp_path / "mine")
+    change(submission / "server.py", "os.fsync(self.file.fileno())", "pass")
+    change(submission / "server.py", "flush=True", f"flush={flushes}")
+    assert score(labs("check", counter, submission, "--only", "R4")) == (points, 20)
 
 
 @pytest.mark.slow
@@ -157,18 +158,18 @@ def test_author_check_names_a_check_that_the_starter_passes(counter):
 @pytest.mark.parametrize("at_the_second_call, points", [("pass", 10), ("os._exit(0)", 0)])
 def test_the_walk_example_fails_a_server_that_ends(counter, tmp_path, at_the_second_call, points):
     add_to_the_checks(counter, WALK)
-    mine = solved(counter, tmp_path / "mine")
+    submission = solved(counter, tmp_path / "mine")
     counted = f"self.calls = getattr(self, 'calls', 0) + 1\n{' ' * 12}if self.calls == 2: "
-    change(mine / "server.py", SECRET, f"{SECRET}; {counted}import os; {at_the_second_call}")
-    done = labs("check", counter, mine, "--only", "totals_add_up")
+    change(submission / "server.py", SECRET, f"{SECRET}; {counted}import os; {at_the_second_call}")
+    done = labs("check", counter, submission, "--only", "totals_add_up")
     assert score(done) == (points, 10) and done.returncode == (not points), done.stdout
 
 
 @pytest.mark.slow
 def test_an_error_in_a_check_is_shown_and_not_judged(counter, tmp_path):
-    mine = solved(counter, tmp_path / "mine")
+    submission = solved(counter, tmp_path / "mine")
     change(counter / "checks.py", ".status(", ".state(")
-    done = labs("check", counter, mine, "--only", "R2")
+    done = labs("check", counter, submission, "--only", "R2")
     assert done.returncode == 2 and "FAIL" not in done.stdout
     assert re.search(r'(?s)File "checks.py", line \d+.*\.state\(.*AttributeError', done.stdout)
 
@@ -176,11 +177,11 @@ def test_an_error_in_a_check_is_shown_and_not_judged(counter, tmp_path):
 @pytest.mark.slow
 @pytest.mark.linux
 def test_a_program_cannot_read_the_solution_and_gets_the_given_files(counter, tmp_path):
-    mine = solved(counter, tmp_path / "mine")
-    (mine / "counter.proto").write_text("spoiled")
+    submission = solved(counter, tmp_path / "mine")
+    (submission / "counter.proto").write_text("spoiled")
     look = f"import os; assert not os.path.exists({str(counter / 'solution/server.py')!r})\n"
-    change(mine / "server.py", "import sys\n", f"{look}import sys\n")
-    done = labs("check", counter, mine, "--only", "R1")
+    change(submission / "server.py", "import sys\n", f"{look}import sys\n")
+    done = labs("check", counter, submission, "--only", "R1")
     if "no sandbox" in done.stderr:
         pytest.skip(done.stderr)
     assert score(done) == (50, 50), done.stdout
@@ -196,9 +197,8 @@ def test_a_class_is_graded_and_an_invariant_caps_the_mark(counter, tmp_path):
     bobs = solved(counter, tmp_path / "subs/bob/counter")
     change(bobs / "server.py", SECRET, f"{SECRET} * (self.total != 5 or request.n != 1)")
     labs("grade", tmp_path / "subs", tmp_path / "out", "--labs", counter, "--seed", 1)
-    ann, bob = (
-        json.loads((tmp_path / f"out/{n}/results.json").read_text()) for n in ("ann", "bob")
-    )
+    ann = json.loads((tmp_path / "out/ann/results.json").read_text())
+    bob = json.loads((tmp_path / "out/bob/results.json").read_text())
     assert (ann["score"], bob["score"]) == (85, 50)
     assert "have seen a lost update" in (tmp_path / "out/bob/report.html").read_text("utf-8")
 
@@ -224,10 +224,10 @@ def test_an_invariant_that_has_seen_nothing_needs_review(counter, tmp_path, body
 def test_the_walk_example_finds_a_rare_bug_and_shrinks_it(counter, tmp_path):
     add_the_crash(counter)  # A replay must not find the files of the run before.
     add_to_the_checks(counter, WALK)
-    mine = solved(counter, tmp_path / "mine")
-    assert score(labs("check", counter, mine, "--only", "totals_add_up")) == (10, 10)
-    change(mine / "server.py", SECRET, f"{SECRET} + (request.n > 90)")
-    done = labs("check", counter, mine, "--only", "totals_add_up")
+    submission = solved(counter, tmp_path / "mine")
+    assert score(labs("check", counter, submission, "--only", "totals_add_up")) == (10, 10)
+    change(submission / "server.py", SECRET, f"{SECRET} + (request.n > 90)")
+    done = labs("check", counter, submission, "--only", "totals_add_up")
     assert score(done) == (0, 10), done.stdout
     assert re.search(r"1\. Add\(9\d\) -> \d+\n +Expected", done.stdout), done.stdout
 
@@ -238,9 +238,8 @@ def test_a_kit_has_no_solution_and_checks_by_the_lab_s_name(counter, tmp_path):
     kit = tmp_path / "kit"
     assert main(["kit", str(kit), "--labs", str(counter)]) == 0
     assert not [path for path in kit.rglob("*.*") if path.is_file() and SECRET in path.read_text()]
-    assert (
-        "| 2 | the error | `negative_amount_is_refused` |" in (kit / "counter/TASK.md").read_text()
-    )
+    task = (kit / "counter/TASK.md").read_text()
+    assert "| 2 | the error | `negative_amount_is_refused` |" in task
     (kit / "counter/server.py").unlink()
     solved(counter, kit / "counter")
     assert score(labs("check", "counter", "counter", "--only", "R1", cwd=kit)) == (50, 50)
@@ -262,7 +261,8 @@ def test_a_dask_worker_gets_the_lab_with_its_task(counter, tmp_path):
     spread = pytest.importorskip(
         "labtools.grading.commands.dask_workers", reason="needs the extra `cluster`"
     )
-    work, lab = pack(solved(counter, tmp_path / "mine")), known.load(counter)
+    work = pack(solved(counter, tmp_path / "mine"))
+    lab = known.load(counter)
     options = Options([lab.id], lab.rubric()[:1])
     sent = spread._own_labs(options)
     shutil.rmtree(counter)
@@ -297,7 +297,8 @@ def test_its_rubric_is_written_and_read(counter, tmp_path, capsys):
 
 
 def test_a_given_file_of_any_kind_is_handed_out_whole(counter, tmp_path):
-    (counter / "given/sample.bin").write_bytes(data := bytes(range(256)) + b"\r\n")
+    data = bytes(range(256)) + b"\r\n"
+    (counter / "given/sample.bin").write_bytes(data)
     assert main(["new", str(counter), str(tmp_path / "mine")]) == 0
     assert (tmp_path / "mine/sample.bin").read_bytes() == data
 

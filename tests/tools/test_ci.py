@@ -75,11 +75,8 @@ def test_tests_that_hang_are_ended_and_named_and_leave_no_process(last_screen, t
 
 @pytest.mark.parametrize("root", [".", pytest.param("..", marks=pytest.mark.slow)])
 def test_the_printed_command_repeats_just_the_failed_test(last_screen, tmp_path, root):
-    lines = (
-        last_screen(FAILS, f"--rootdir={root}")
-        .partition("to repeat the failed tests")[2]
-        .splitlines()
-    )
+    screen = last_screen(FAILS, f"--rootdir={root}")
+    lines = screen.partition("to repeat the failed tests")[2].splitlines()
     command = "\n".join(lines[1:-1])
     again = subprocess.run(command, shell=True, cwd=tmp_path, capture_output=True, text=True)
     assert "= 1 failed in " in again.stdout

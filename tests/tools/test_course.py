@@ -32,7 +32,9 @@ def test_each_row_has_a_requirement_and_each_requirement_a_row(lab):
 def test_task_rubric_and_starter_have_the_same_milestones(lab):
     files = starter(lab)
     table = dict(re.findall(r"^\| (\d) \|.*\|([^|\n]*)\|$", files.pop("TASK.md"), re.M))
-    listed = [(int(k), name) for k, cell in table.items() for name in re.findall(r"`(\w+)`", cell)]
+    listed = []
+    for milestone, cell in table.items():
+        listed += [(int(milestone), name) for name in re.findall(r"`(\w+)`", cell)]
     assert sorted(listed) == sorted((test.milestone, test.test) for test in rows(lab))
     assert 3 <= len(table) <= 5
     assert set(re.findall(r"TODO milestone (\d)", "".join(files.values()))) == set(table)
@@ -72,7 +74,9 @@ def test_new_names_the_copies_that_the_task_asks_for(tmp_path, capsys, lab):
     main(["new", lab, str(tmp_path)])
     copies = re.findall(r"cp lab(\w+)/(\S+) lab\w+/(\w+\.py)", (tmp_path / "TASK.md").read_text())
     named = [line for line in capsys.readouterr().out.splitlines() if line.startswith("- ")]
-    assert named == [f"- your lab {n}'s {old} becomes {tmp_path / new}" for n, old, new in copies]
+    assert named == [
+        f"- your lab {earlier}'s {old} becomes {tmp_path / new}" for earlier, old, new in copies
+    ]
 
 
 def test_a_file_that_students_copy_has_a_todo_that_says_so_in_each_gap():

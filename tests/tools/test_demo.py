@@ -21,9 +21,9 @@ def test_the_demo_ends_with_the_line_for_each_lab_that_the_docs_show(spawn):
     assert demo.wait(120) == 0, demo.transcript()
     shown = re.findall("^    (lab .: ok: .*)", (ROOT / "docs/running.md").read_text(), re.MULTILINE)
     assert len(shown) == 6
-    assert [re.sub("[0-9.]+", "#", line) for line in demo.lines[-6:]] == [
-        re.sub("[0-9.]+", "#", line) for line in shown
-    ]
+    printed = [re.sub("[0-9.]+", "#", line) for line in demo.lines[-6:]]
+    documented = [re.sub("[0-9.]+", "#", line) for line in shown]
+    assert printed == documented
 
 
 @pytest.mark.slow
@@ -70,7 +70,8 @@ def test_a_signal_that_comes_while_a_process_starts_leaves_none_behind(monkeypat
 
 def test_the_demo_ends_when_the_reader_of_its_output_has_gone():
     command = f"{sys.executable} {ROOT / 'demo.py'} 2 1 | head -n 1"
-    environment = {**os.environ, **dict([MARK.split("=")])}
+    name, value = MARK.split("=")
+    environment = {**os.environ, name: value}
     done = subprocess.run(
         command, shell=True, capture_output=True, text=True, timeout=60, env=environment
     )
@@ -96,10 +97,8 @@ def test_make_says_in_one_line_that_python_is_too_old(tmp_path):
     python.write_text('#!/bin/sh\ntest "$1" = --version && echo Python 3.9.2\n')
     python.chmod(0o755)
     (tmp_path / "requirements.txt").touch()
-    make = subprocess.run(
-        ["make", "-s", "-f", ROOT / "Makefile", "venv", "PYTHON=./python3"],
-        cwd=tmp_path, capture_output=True, text=True, timeout=20,
-    )  # fmt: skip
+    command = ["make", "-s", "-f", ROOT / "Makefile", "venv", "PYTHON=./python3"]
+    make = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=20)
     assert make.returncode != 0 and not (tmp_path / ".venv").exists()
     assert make.stderr.splitlines()[0] == (
         "Needs Python 3.10 or later, not Python 3.9.2: make PYTHON=python3.12"

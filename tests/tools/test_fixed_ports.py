@@ -32,15 +32,16 @@ def check(tmp_path, port):
     lab = write_lab(tmp_path, "cc")
     change(lab / "checks.py", ' PORT"}', f'"}}, ports=[{port}]')
     change(lab / "solution/server.c", "atoi(argv[1])", str(port))
-    mine = solved(lab, tmp_path / "mine")
-    return lambda: python("-c", WITHOUT_SANDBOX, "check", lab, mine)
+    submission = solved(lab, tmp_path / "mine")
+    return lambda: python("-c", WITHOUT_SANDBOX, "check", lab, submission)
 
 
 @pytest.mark.slow
 def test_the_checks_of_three_graders_take_turns(check):
     with ThreadPoolExecutor() as executor:
         runs = [executor.submit(check) for _ in range(3)]
-    for done in (run.result() for run in runs):
+    for run in runs:
+        done = run.result()
         assert score(done) == (100, 100) and "first try" not in done.stdout, done.stdout
 
 

@@ -45,7 +45,8 @@ def passages(sources):
     found = set()
     for source in sources:
         lines = [line.strip() for line in source.splitlines()]
-        code = [x for x in lines if len(x) > 8 and not x.startswith(("#", "import ", "from "))]
+        long_lines = [line for line in lines if len(line) > 8]
+        code = [line for line in long_lines if not line.startswith(("#", "import ", "from "))]
         found.update(zip(*(code[first:] for first in range(5)), strict=False))
     return found
 
@@ -143,7 +144,10 @@ def test_a_kit_has_the_labs_of_its_rubric_or_names_them(
     tasks = tmp_path.glob("kit/*/TASK.md")
     assert sorted(task.parent.name for task in tasks) == folders.split()
     said = capsys.readouterr().err
-    assert f"left out lab {left_out} of" in said if left_out else not said
+    if left_out:
+        assert f"left out lab {left_out} of" in said
+    else:
+        assert not said
 
 
 def test_a_kit_says_that_it_needs_the_folder_of_a_teacher_s_lab(tmp_path, capsys):

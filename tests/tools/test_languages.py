@@ -36,7 +36,7 @@ def lab(tmp_path):
 
 
 @pytest.fixture
-def mine(lab, tmp_path):
+def submission(lab, tmp_path):
     return solved(lab, tmp_path / "mine")
 
 
@@ -57,28 +57,28 @@ def test_the_lab_is_sound_and_its_starter_shows_an_open_gap(tool, tmp_path):
 
 
 @pytest.mark.slow
-def test_a_compiler_s_error_is_the_one_reason_even_beside_a_right_binary(lab, mine):
-    subprocess.run(["make", "-s"], cwd=mine, check=True)
-    change(mine / "server.c", SECRET, "return unknown;")
-    done = labs("check", lab, mine)
+def test_a_compiler_s_error_is_the_one_reason_even_beside_a_right_binary(lab, submission):
+    subprocess.run(["make", "-s"], cwd=submission, check=True)
+    change(submission / "server.c", SECRET, "return unknown;")
+    done = labs("check", lab, submission)
     assert done.returncode == 1 and score(done) == (0, 100)
     assert "The build fails: make" in done.stdout and done.stdout.count("error:") == 1
     assert "fix the first error of the build" in said(done)
 
 
 @pytest.mark.slow
-def test_all_checks_get_what_one_build_has_made(lab, mine):
-    change(mine / "Makefile", "server.c\n\t", "server.c\n\tdate +%N > stamp\n\t")
+def test_all_checks_get_what_one_build_has_made(lab, submission):
+    change(submission / "Makefile", "server.c\n\t", "server.c\n\tdate +%N > stamp\n\t")
     remark = "(scene):\n    scene.remark((scene.folder / 'stamp').read_text())\n"
     change(lab / "checks.py", "(scene):\n", remark)
-    done = labs("check", lab, mine)
+    done = labs("check", lab, submission)
     assert score(done) == (100, 100) and done.stdout.count("Remark") == 1
 
 
 @pytest.mark.slow
-def test_a_segmentation_fault_is_named_and_tried_once(lab, mine):
-    change(mine / "server.c", SECRET, "return *(volatile int *)0;")
-    done = labs("check", lab, mine, "--milestone", 1)
+def test_a_segmentation_fault_is_named_and_tried_once(lab, submission):
+    change(submission / "server.c", SECRET, "return *(volatile int *)0;")
+    done = labs("check", lab, submission, "--milestone", 1)
     assert "has crashed: segmentation fault" in said(done) and "It was tried" not in done.stdout
 
 
@@ -91,41 +91,44 @@ def test_a_segmentation_fault_is_named_and_tried_once(lab, mine):
         ("mine/Makefile", "\tcc", "\tabsent-tool"),
     ],
 )
-def test_a_missing_tool_is_not_judged(lab, mine, tmp_path, file, old, new):
+def test_a_missing_tool_is_not_judged(lab, submission, tmp_path, file, old, new):
     change(tmp_path / file, old, new)
-    done = labs("check", lab, mine)
+    done = labs("check", lab, submission)
     assert done.returncode == 2 and "needs absent-tool" in said(done), done.stdout
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("needs, status", [("lib/part", 0), ("../settings", 2)])
-def test_a_tool_below_a_hidden_folder_works_or_is_not_judged(lab, mine, tmp_path, needs, status):
+def test_a_tool_below_a_hidden_folder_works_or_is_not_judged(
+    lab, submission, tmp_path, needs, status
+):
     top = tmp_path / "tool"
     script = f'#!/bin/sh\ncat {top / needs} && exec make "$@"\n'
     write_missing({"bin/maker": script, needs: ""}, top)
     (top / "bin/maker").chmod(0o755)
     change(lab / "checks.py", '"make"', '"maker"')
     variables = os.environ | {"PATH": f"{top / 'bin'}:{os.environ['PATH']}"}
-    done = python("-m", "labtools", "check", lab, mine, env=variables)
+    done = python("-m", "labtools", "check", lab, submission, env=variables)
     if done.stderr:
         pytest.skip(done.stderr)
     assert done.returncode == status and ("cannot run" in said(done)) == bool(status), done.stdout
 
 
 @pytest.mark.slow
-def test_a_link_that_the_build_makes_does_not_bring_the_solution(lab, mine):
-    change(mine / "Makefile", "server.c\n\t", f"server.c\n\tln -s {lab}/solution/server.c link\n\t")
+def test_a_link_that_the_build_makes_does_not_bring_the_solution(lab, submission):
+    link = f"ln -s {lab}/solution/server.c link"
+    change(submission / "Makefile", "server.c\n\t", f"server.c\n\t{link}\n\t")
     absent = "(scene):\n    expect((scene.folder / 'link').exists(), False)\n"
     change(lab / "checks.py", "(scene):\n", absent)
-    assert score(labs("check", lab, mine)) == (100, 100)
+    assert score(labs("check", lab, submission)) == (100, 100)
 
 
 @pytest.mark.slow
-def test_the_chroot_that_has_only_python_leaves_it_not_judged(lab, mine):
+def test_the_chroot_that_has_only_python_leaves_it_not_judged(lab, submission):
     before = ["setpriv", "--bounding-set=-sys_admin,-sys_ptrace"]
     if subprocess.run(["env", *before, "chroot", "/", "true"], capture_output=True).returncode:
         pytest.skip("this machine cannot play a plain container")
-    done = python("-m", "labtools", "check", lab, mine, before=before)
+    done = python("-m", "labtools", "check", lab, submission, before=before)
     assert done.returncode == 2 and "needs more than Python" in said(done)
 
 
@@ -136,14 +139,19 @@ def test_the_chroot_that_has_only_python_leaves_it_not_judged(lab, mine):
         ("all:\n\tsleep 300\n", "unjudged", "`make` has not ended within"),
     ],
 )
-def test_a_build_must_end_and_make_the_program(lab, mine, monkeypatch, makefile, status, seen):
-    (mine / "Makefile").write_text(makefile)
-    (home := mine.with_name("home")).mkdir()
+def test_a_build_must_end_and_make_the_program(
+    lab, submission, monkeypatch, makefile, status, seen
+):
+    (submission / "Makefile").write_text(makefile)
+    home = submission.with_name("home")
+    home.mkdir()
     monkeypatch.setattr(building, "kill_all", lambda processes: None)  # They are pytest's here.
     monkeypatch.setattr(judge.Delays, "_tick", lambda delays: None)  # It ends with its process.
     if status == "unjudged":
         monkeypatch.setattr(building, "BUILD_TIME", 0.1)
-    job = Job("twice", BUILD, str(mine), isolation=sandbox.NONE, home=str(home), source=str(lab))
+    job = Job(
+        "twice", BUILD, str(submission), isolation=sandbox.NONE, home=str(home), source=str(lab)
+    )
     outcome = judge.judge(job)
     assert outcome.status == status and seen in outcome.seen
 
@@ -153,7 +161,8 @@ def test_a_class_is_graded_with_an_override_and_a_new_binary_is_no_new_work(lab,
     anns = solved(lab, tmp_path / "subs/ann/week 7")
     change(solved(lab, tmp_path / "subs/bob") / "server.c", "argv[1]", "argv[2]")
     override = "submission,lab,command\nbob,twice,./server --port {port}\n"
-    write_missing({"overrides.csv": override}, out := tmp_path / "out")
+    out = tmp_path / "out"
+    write_missing({"overrides.csv": override}, out)
     for binary in (b"\x7fELF 1", b"\x7fELF 2"):
         (anns / "server").write_bytes(binary)
         done = labs("grade", tmp_path / "subs", out, "--labs", lab)
@@ -164,14 +173,15 @@ def test_a_class_is_graded_with_an_override_and_a_new_binary_is_no_new_work(lab,
 
 @pytest.mark.slow
 def test_a_kit_has_no_solution_and_checks_the_lab(lab, tmp_path):
-    assert main(["kit", str(kit := tmp_path / "kit"), "--labs", str(lab)]) == 0
+    kit = tmp_path / "kit"
+    assert main(["kit", str(kit), "--labs", str(lab)]) == 0
     assert not [path for path in kit.rglob("*") if path.is_file() and SECRET in path.read_text()]
     (kit / "twice/server.c").write_text(C)
     assert score(labs("check", "twice", "twice", cwd=kit)) == (100, 100)
 
 
 @pytest.mark.slow
-def test_a_dask_worker_builds_it(lab, mine):
+def test_a_dask_worker_builds_it(lab, submission):
     spread = pytest.importorskip(
         "labtools.grading.commands.dask_workers", reason="needs the extra `cluster`"
     )
@@ -179,7 +189,7 @@ def test_a_dask_worker_builds_it(lab, mine):
     sent = spread._own_labs(options)
     shutil.rmtree(lab)
     with spread._machine():
-        [result], _ = spread.task(pack(mine), options, spread.edition(), sent)
+        [result], _ = spread.task(pack(submission), options, spread.edition(), sent)
     spread._machine.cache_clear()
     assert result.score == 100 and SECRET not in str(sent)
 

@@ -25,11 +25,13 @@ class Ring:
     """A registry of the plain solution, its nodes, and the keys that they have acknowledged."""
 
     def __init__(self, spawn, folder):
-        self.spawn, self.folder = spawn, folder
+        self.spawn = spawn
+        self.folder = folder
         self.registry = f"127.0.0.1:{free_port()}"
         spawn(folder / "Registry.py", self.registry, 5).expect("Listening")
         codec = load(ROOT / "lab05_chord/codec.py")
-        self.messages, self.services = codec.protobuf, codec.services
+        self.messages = codec.protobuf
+        self.services = codec.services
         self.saved = {}
         self._numbers = itertools.count()
 
@@ -54,9 +56,8 @@ class Ring:
     def call(self, node, method, **fields):
         request = self.messages.SaveRequest if "text" in fields else self.messages.KeyRequest
         with grpc.insecure_channel(node.address) as channel:
-            return getattr(self.services.NodeServiceStub(channel), method)(
-                request(**fields), TIMEOUT
-            )
+            stub = self.services.NodeServiceStub(channel)
+            return getattr(stub, method)(request(**fields), TIMEOUT)
 
     def save(self, node):
         key = f"key {next(self._numbers)}"
@@ -129,7 +130,12 @@ def test_a_node_also_leaves_on_kill_and_when_its_window_is_closed(ring, signum):
     (other,) = ring.join(1)
     for _ in range(40):
         ring.save(first)
-    wait_until(lambda: other.signal(signum) or not other.running, "its end")
+
+    def ends_on_the_signal():
+        other.signal(signum)
+        return not other.running
+
+    wait_until(ends_on_the_signal, "its end")
     assert other.err == ""
     ring.check(first, ring.saved)
 
@@ -149,5 +155,6 @@ def test_a_node_that_cannot_print_keeps_the_keys_that_it_has_fetched(ring):
         ring.save(first)
     ring.spawn = functools.partial(ring.spawn, head=0)
     other = ring.start()
-    wait_until(lambda: listens(int(other.address.partition(":")[2])), "the new node")
+    port = int(other.address.partition(":")[2])
+    wait_until(lambda: listens(port), "the new node")
     ring.check(other, ring.saved)

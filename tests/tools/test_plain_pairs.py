@@ -1,5 +1,6 @@
 """A plain solution and the full one have one wire: either client works with the other server."""
 
+import functools
 import random
 import re
 import socket
@@ -24,8 +25,8 @@ def declarations(folder, tmp_path):
     out = tmp_path / "descriptors"
     assert protoc.main(["protoc", f"-I{folder}", f"-o{out}", str(proto)]) == 0
     (file,) = FileDescriptorSet.FromString(out.read_bytes()).file
-    groups = [(it.name, it.field) for it in file.message_type]
-    groups += [(it.name, it.method) for it in file.service]
+    groups = [(message.name, message.field) for message in file.message_type]
+    groups += [(service.name, service.method) for service in file.service]
     found = {f"{file.package}.{name}.{part.name}": part for name, parts in groups for part in parts}
     return found | {"file": proto.name}
 
@@ -72,7 +73,8 @@ def ask(client, line, answer):
 
 def test_lab_1_copies_a_file_over_a_bad_network(pair, tmp_path):
     server, client = pair("1")
-    port, data = free_port(socket.SOCK_DGRAM), random.Random(0).randbytes(70_000) + b" | "
+    port = free_port(socket.SOCK_DGRAM)
+    data = random.Random(0).randbytes(70_000) + b" | "
     (tmp_path / "file").write_bytes(data)
     server("server.py", port).expect("Listening")
     with UdpRelay(port, loss=0.02, duplicate=0.2, reorder=0.3) as relay:
@@ -88,7 +90,7 @@ def test_lab_2_tells_the_primes(pair):
     assert asking.wait() == 0
     verdicts = re.findall(r"(?m)^(\d+) is (prime|not prime)$", asking.out)
     assert len(verdicts) == 12
-    composite = [int(n) for n, verdict in verdicts if verdict == "not prime"]
+    composite = [int(number) for number, verdict in verdicts if verdict == "not prime"]
     assert composite == [15492810, 15522343, 1550784]
 
 
@@ -98,12 +100,20 @@ def test_lab_3_answers_both_commands(pair, workers_go_with):
     server, client = pair("3")
     ports = [free_port() for _ in range(4)]
     serving(server, "server.py", *ports, port=ports[-1])
+    worker = server if workers_go_with == "server" else client
     for script in "prime.py", "gcd.py":
-        (server if workers_go_with == "server" else client)(script, *ports[2:])
+        worker(script, *ports[2:])
     asking = client("client.py", *ports[:2])
+
+    def is_answered(line, answer):
+        """Send the line again if need be: it is lost until its worker has subscribed."""
+        if answer in asking.out:
+            return True
+        asking.send(line)
+        return False
+
     for line, answer in ("isprime 17", "17 is prime"), ("gcd 12 18", "gcd for 12 18 is 6"):
-        # A line is lost until its worker has subscribed.
-        wait_until(lambda a=answer, it=line: a in asking.out or asking.send(it), answer)
+        wait_until(functools.partial(is_answered, line, answer), answer)
 
 
 @pytest.mark.slow
@@ -121,7 +131,8 @@ def test_lab_4_reverses_splits_and_streams(pair):
 def test_lab_5_saves_gets_and_removes(pair):
     server, client = pair("5")
     port = free_port()
-    registry, *nodes = (f"127.0.0.1:{it}" for it in (port, free_port(), free_port()))
+    registry = f"127.0.0.1:{port}"
+    nodes = [f"127.0.0.1:{free_port()}" for _ in range(2)]
     serving(server, "Registry.py", registry, 5, port=port)
     for node in nodes:
         server("Node.py", registry, node).expect("assigned")

@@ -27,7 +27,8 @@ SILENT = {"3", "nim", "raft"}
 @pytest.fixture
 def start(spawn, tmp_path, name, upto):
     """Return what starts the server, each time on `start.port`."""
-    folder, port = compiled(name.split()[0], tmp_path), free_port(count=4)
+    folder = compiled(name.split()[0], tmp_path)
+    port = free_port(count=4)
     for path in folder.glob("*.py"):
         path.write_text(gaps.solved(path.read_text("utf-8"), upto), "utf-8")
     for path in folder.glob("*.conf"):
@@ -39,7 +40,8 @@ def start(spawn, tmp_path, name, upto):
     def start():
         return spawn(folder / script, *arguments)
 
-    start.port, start.folder = port, folder
+    start.port = port
+    start.folder = folder
     return start
 
 

@@ -39,13 +39,14 @@ def test_the_live_page_shows_a_server_s_output_and_a_client_s_call(watch, tmp_pa
 def test_the_library_works_with_a_watched_cluster(watch):
     run = watch("cluster", None)
     run.shows("state", "follows.*follows")
-    addresses = (f"127.0.0.1:{run.port + n}" for n in range(3))
+    addresses = (f"127.0.0.1:{run.port + number}" for number in range(3))
     with raft_client.Client(*addresses, timeout=30) as cluster:
         cluster.set("city", "Kazan")
         steps = ("Kazan", "Perm"), ("Kazan", "Tver"), ("Perm", None), (None, "")
-        assert [cluster.compare_and_set("city", *it) for it in steps] == [1, 0, 1, 1]
+        swapped = [cluster.compare_and_set("city", old, new) for old, new in steps]
+        assert swapped == [1, 0, 1, 1]
         assert cluster.list() == {"city": ""}
         assert [cluster.delete("city"), cluster.delete("city")] == [True, False]
-        wait_until(lambda: all(it.is_level for it in cluster.status()))
+        wait_until(lambda: all(server.is_level for server in cluster.status()))
     run.shows("rows", "Delete")
     assert not run.text("findings")

@@ -32,8 +32,9 @@ def start(spawn):
     def start(what, count, *options, **files):
         start.port = free_port(count=count + 6)
         arguments = [what, "-n", count, "--port", start.port, *options]
-        started.append(spawn(ROOT / "tests/start.py", *arguments, **files))
-        return started[-1]
+        process = spawn(ROOT / "tests/start.py", *arguments, **files)
+        started.append(process)
+        return process
 
     started = []
     yield start
@@ -176,7 +177,8 @@ def is_alive(process):
 
 
 def test_only_a_later_ctrl_c_is_a_further_request(monkeypatch):
-    events, counts = queue.SimpleQueue(), []
+    events = queue.SimpleQueue()
+    counts = []
     requests = cli._StopRequests(events)
     for now, name in (0, "SIGHUP"), (0.1, "SIGINT"), (2, "SIGHUP"), (3, "SIGTERM"), (4, "SIGINT"):
         monkeypatch.setattr(cli, "time", SimpleNamespace(monotonic=lambda now=now: now))

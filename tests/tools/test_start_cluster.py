@@ -26,7 +26,7 @@ listener.accept()
 
 
 def config(port, *hosts):
-    return "".join(f"{n} {host} {port}\n" for n, host in enumerate(hosts))
+    return "".join(f"{number} {host} {port}\n" for number, host in enumerate(hosts))
 
 
 @pytest.fixture
@@ -57,7 +57,8 @@ def refusal(tmp_path, capsys, monkeypatch):
     "hosts", ["127.0.0.1 127.0.0.1", "localhost 127.0.0.1", "0.0.0.0 127.0.0.2", "127.0.0.2 [::]"]
 )
 def test_two_servers_cannot_have_one_address(refusal, hosts, options):
-    said = refusal(config(port := free_port(), *hosts.split()), *options)
+    port = free_port()
+    said = refusal(config(port, *hosts.split()), *options)
     assert f"config.conf: servers 0 and 1 would share port {port}" in said
 
 
@@ -68,13 +69,15 @@ def test_servers_that_are_moved_to_one_host_need_a_port_each(refusal, name, opti
 
 
 def test_a_port_that_is_taken_on_the_server_s_host_is_refused(refusal):
-    with socket.create_server(("127.0.0.2", port := free_port())):
+    port = free_port()
+    with socket.create_server(("127.0.0.2", port)):
         assert f"port {port} is taken" in refusal(config(port, "127.0.0.2"))
 
 
 @pytest.mark.parametrize("host", ["127.0.0.2", "no..name"])
 def test_a_host_that_this_machine_does_not_have_is_refused(refusal, monkeypatch, host):
-    text, error = config(free_port(), host), OSError(errno.EADDRNOTAVAIL, "")
+    text = config(free_port(), host)
+    error = OSError(errno.EADDRNOTAVAIL, "")
     monkeypatch.setattr(socket.socket, "bind", mock.Mock(side_effect=error))
     assert f"'{host}' is not an address of this machine" in refusal(text)
 
@@ -89,7 +92,8 @@ def test_one_port_serves_on_two_hosts(start, host):
 
 
 def test_a_port_that_is_taken_on_another_host_does_not_matter(start):
-    with socket.create_server(("127.0.0.1", port := free_port())):
+    port = free_port()
+    with socket.create_server(("127.0.0.1", port)):
         start(f"{SERVER}time.sleep(60)", config(port, "127.0.0.2")).expect("serves 127.0.0.2")
 
 
@@ -113,14 +117,16 @@ sys.exit({status})
 
 @pytest.mark.parametrize("status", [0, 3])
 def test_the_end_of_a_script_is_reported_and_frees_the_port_of_its_child(start, status):
-    cluster = start(leaves_a_child(port := free_port(), status), config(port, "127.0.0.1"))
+    port = free_port()
+    cluster = start(leaves_a_child(port, status), config(port, "127.0.0.1"))
     cluster.expect(rf"last words\n.*server 0 \| ended with exit status {status}")
     assert cluster.wait() == 1
     wait_until(lambda: not listens(port), "the child to end")
 
 
 def test_a_crash_is_reported_although_the_child_has_left_the_process_group(start):
-    server = leaves_a_child(port := free_port(), 3, "os.setpgid(child, child)")
+    port = free_port()
+    server = leaves_a_child(port, 3, "os.setpgid(child, child)")
     cluster = start(server, config(port, "127.0.0.1"))
     child = psutil.Process(int(cluster.expect(r"child (\d+)")[1]))
     try:

@@ -45,12 +45,14 @@ def test_a_ring_starts_in_order_and_ends_in_the_reverse(start, tmp_path, case):
 
 @pytest.mark.parametrize("is_sized", [False, True])
 def test_a_cluster_has_the_folder_s_configuration_unless_options_ask(start, tmp_path, is_sized):
-    own, other = free_port(), free_port()
-    write_missing({"server.py": LISTENS, "config.conf": f"7 127.0.0.1 {own}\n"}, tmp_path)
-    cluster = start("cluster", tmp_path, *["-n", 1, "--port", other] * is_sized)
+    config_port = free_port()
+    option_port = free_port()
+    write_missing({"server.py": LISTENS, "config.conf": f"7 127.0.0.1 {config_port}\n"}, tmp_path)
+    options = ["-n", 1, "--port", option_port] if is_sized else []
+    cluster = start("cluster", tmp_path, *options)
     cluster.expect("server 0 . hello 0" if is_sized else "server 7 . hello 7")
-    assert (listens(own), listens(other)) == (not is_sized, is_sized)
-    assert (tmp_path / "config.conf").read_text() == f"7 127.0.0.1 {own}\n"
+    assert (listens(config_port), listens(option_port)) == (not is_sized, is_sized)
+    assert (tmp_path / "config.conf").read_text() == f"7 127.0.0.1 {config_port}\n"
 
 
 @pytest.mark.slow
@@ -70,8 +72,13 @@ def test_a_script_that_ignores_ctrl_c_is_killed_with_its_children(start, tmp_pat
     cluster = start("cluster", tmp_path, "-n", 1, "--port", free_port())
     cluster.expect("hello")
     cluster.interrupt()
+
+    def ctrl_c_kills():
+        cluster.interrupt()
+        return "is killed" in cluster.out
+
     if again:
-        wait_until(lambda: cluster.interrupt() or "is killed" in cluster.out, "a Ctrl-C to count")
+        wait_until(ctrl_c_kills, "a Ctrl-C to count")
     cluster.wait()  # `sleep` would keep the pipe, and so the launcher, open
     assert "server 0 has not ended after Ctrl-C, and is killed" in cluster.out
 
@@ -90,7 +97,8 @@ def test_a_folder_that_cannot_run_is_one_line(tmp_path, monkeypatch, capsys, lin
     monkeypatch.chdir(tmp_path)
     write_missing({"server.py": "", "config.conf": "0 127.0.0.1\n"}, tmp_path)
     write_missing({"Registry.py": ""}, tmp_path / "half")
-    with socket.create_server(("127.0.0.1", port := free_port(count=3))):
+    port = free_port(count=3)
+    with socket.create_server(("127.0.0.1", port)):
         assert cli.main(line.format(port=port).split()) == 2
     (said,) = capsys.readouterr().err.splitlines()
     assert reason in said
@@ -110,7 +118,8 @@ def named(*options):
     return f"import argparse\nparser = argparse.ArgumentParser()\n{added}args = parser.parse_args()"
 
 
-REGISTRY, NODE = serving("sys.argv[1].split(':')[1]"), serving("sys.argv[2].split(':')[1]")
+REGISTRY = serving("sys.argv[1].split(':')[1]")
+NODE = serving("sys.argv[2].split(':')[1]")
 PROTO = 'syntax = "proto3"; message Empty {}'
 STUBS = "try:\n    import chord_pb2, chord_pb2_grpc\nexcept ImportError:\n    sys.exit(1)\n"
 
@@ -171,12 +180,15 @@ SERVERS = {
 @pytest.mark.parametrize("is_sized", [False, True])
 @pytest.mark.parametrize("habit", SERVERS)
 def test_a_cluster_starts_with_the_habits_that_the_grader_knows(start, tmp_path, habit, is_sized):
-    own, other = free_port(count=2), free_port(count=2)
-    config = f"0 127.0.0.1 {own}\n1 127.0.0.1 {own + 1}\n"
+    config_port = free_port(count=2)
+    option_port = free_port(count=2)
+    config = f"0 127.0.0.1 {config_port}\n1 127.0.0.1 {config_port + 1}\n"
     name = "server/server.py" if habit == "folder above" else "server.py"
     write_missing({name: SERVERS[habit], "config.conf": config}, tmp_path)
-    cluster = start("cluster", tmp_path, *["-n", 2, "--port", other] * is_sized)
-    cluster.expect(rf"server 1 \| serves {(other if is_sized else own) + 1} ", 60)
+    options = ["-n", 2, "--port", option_port] if is_sized else []
+    cluster = start("cluster", tmp_path, *options)
+    first_port = option_port if is_sized else config_port
+    cluster.expect(rf"server 1 \| serves {first_port + 1} ", 60)
     assert (tmp_path / "config.conf").read_text() == config
 
 
@@ -225,7 +237,8 @@ def test_a_kit_runs_a_solved_starter(start, tmp_path, release, what, lab, count)
     port = free_port(count=count)
     process = start(what, "mine", "-n", 2, "--port", port, cwd=tmp_path)
     process.expect("I am a leader" if lab == 6 else rf"node {port + 2} \| .*\b26\b.*successor", 60)
-    wait_until(lambda: all(listens(port + n) for n in range(count)), "all listen")
+    ports = range(port, port + count)
+    wait_until(lambda: all(map(listens, ports)), "all listen")
     process.interrupt()
     process.wait()
-    assert not any(listens(port + n) for n in range(count))
+    assert not any(map(listens, ports))

@@ -55,7 +55,8 @@ def test_other_sites_and_wrong_requests_are_refused(watch, tmp_path):
 
 def test_a_server_that_does_not_start_shows_its_exception(watch, tmp_path):
     broken = "server.py", "    server.start()", "    raise NotImplementedError('TODO')"
-    run = watch("cluster", folder := plain(tmp_path, "lab6", broken), count=1)
+    folder = plain(tmp_path, "lab6", broken)
+    run = watch("cluster", folder, count=1)
     run.shows("rows", r'Traceback .* File "server.py".* NotImplementedError: TODO')
     run.shows("verdict", "Server 0 had an exception at .* NotImplementedError: TODO")
     run.shows("programs", "Restart")
@@ -68,12 +69,12 @@ def test_a_server_that_does_not_start_shows_its_exception(watch, tmp_path):
 
 def test_servers_that_ignore_the_configuration_get_lanes_and_no_faults(watch, tmp_path):
     first = free_port(count=3)
-    own = (
+    own_ports = (
         "server.py",
         '{int(i): f"{host}:{port}" for',
         f'{{int(i): f"{{host}}:{{{first} + int(i)}}" for',
     )
-    run = watch("cluster", plain(tmp_path, "lab6", own))
+    run = watch("cluster", plain(tmp_path, "lab6", own_ports))
     run.shows("rows", "I am a leader")
     assert "ignore config.conf" in run.text("verdict") and "Isolate" not in run.text("programs")
     assert do(run.page, "cut", {})[0] == 400
@@ -173,21 +174,16 @@ def test_a_confirmed_read_of_a_deposed_leader_breaks_lab_6c(watch, tmp_path):
 
 
 def test_a_candidate_that_forgets_its_own_vote_breaks_r4(watch, tmp_path):
-    run = watch(
-        "cluster",
-        plain(
-            tmp_path,
-            "lab6",
-            ("server.py", "self.vote_for(self.id)", "self.voted_for = None; self.reset_timer()"),
-        ),
-    )
+    forgets = "server.py", "self.vote_for(self.id)", "self.voted_for = None; self.reset_timer()"
+    run = watch("cluster", plain(tmp_path, "lab6", forgets))
     run.do("delay", amount=200)
     run.shows("findings", "R4 of lab 6 is broken: .* has asked for votes, and then has voted")
 
 
 @pytest.mark.parametrize("lab", ["lab6b", None], ids=["plain", "full"])
 def test_a_right_cluster_breaks_no_rule_whatever_is_done_to_it(watch, tmp_path, lab):
-    run = watch("cluster", lab and plain(tmp_path, lab))
+    folder = plain(tmp_path, lab) if lab else None
+    run = watch("cluster", folder)
     run.shows("state", "follows.*follows")
     run.write("river", "Volga")
     run.shows("state", "river Volga")

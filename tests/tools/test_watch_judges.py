@@ -31,12 +31,17 @@ def call(tmp_path_factory):
     clock = itertools.count(1)
 
     def call(name, request, sender="client", receiver="server 0", **reply):
-        it = Call(methods[name], done=True)
-        it.requests = [message_factory.GetMessageClass(it.method.input_type)(**request)]
-        it.replies = [message_factory.GetMessageClass(it.method.output_type)(**reply)]
-        it.sender, it.receiver = sender, receiver
-        it.began, it.delivered, it.answered, it.returned = itertools.islice(clock, 4)
-        return it
+        method = methods[name]
+        record = Call(method, done=True)
+        record.requests = [message_factory.GetMessageClass(method.input_type)(**request)]
+        record.replies = [message_factory.GetMessageClass(method.output_type)(**reply)]
+        record.sender = sender
+        record.receiver = receiver
+        record.began = next(clock)
+        record.delivered = next(clock)
+        record.answered = next(clock)
+        record.returned = next(clock)
+        return record
 
     return call
 
@@ -49,19 +54,22 @@ class Cluster:
     """Three servers, of which each answers True to all entries."""
 
     def __init__(self, call):
-        self.call, self.entries, self.logs = call, Entries(), Logs(3)
+        self.call = call
+        self.entries = Entries()
+        self.logs = Logs(3)
         self.store = Store(self.entries, self.logs, Sessions())
 
-    def _sent(self, name, one, other, request, **reply):
-        lanes = f"server {one}", f"server {other}"
-        return sent(one, other, self.call(name, request, *lanes, **reply))
+    def _sent(self, name, sender, receiver, request, **reply):
+        lanes = f"server {sender}", f"server {receiver}"
+        return sent(sender, receiver, self.call(name, request, *lanes, **reply))
 
     def append(self, leader, follower, term, *entries, after=(0, 0), commit=0):
         request = {"term": term, "entries": entries, "leader_commit": commit}
         request["prev_log_index"], request["prev_log_term"] = after
-        it = self.entries.read(self._sent("AppendEntries", leader, follower, request, success=True))
-        found = told([*self.logs.sent(it), *self.logs.answered(it)])
-        self.logs.claim(it.call.receiver, it)
+        accepted = self._sent("AppendEntries", leader, follower, request, success=True)
+        append = self.entries.read(accepted)
+        found = told([*self.logs.sent(append), *self.logs.answered(append)])
+        self.logs.claim(append.call.receiver, append)
         return found
 
     def stand(self, candidate, term, end):
@@ -76,7 +84,8 @@ class Cluster:
 @pytest.fixture
 def cluster(call):
     """Server 0 leads term 1, and has committed a=x with server 1."""
-    cluster, write = Cluster(call), {"key": "a", "value": "x"}
+    cluster = Cluster(call)
+    write = {"key": "a", "value": "x"}
     cluster.store.asked("SetVal", call("SetVal", write))
     assert not cluster.stand(0, 1, end=(0, 0))
     assert not cluster.append(0, 1, 1, {"term": 1, **write})
@@ -194,7 +203,7 @@ def test_the_texts_of_a_swap_are_not_taken_for_keys(cluster, call, texts):
     swap = {"key": "lock", **texts}
     cluster.store.asked("", call("CompareAndSet", swap))
     cluster.append(0, 1, 1, {"term": 1, **swap}, after=(1, 1))
-    assert [it.index for it in cluster.entries.by_write["a", "x"]] == [1]
+    assert [entry.index for entry in cluster.entries.by_write["a", "x"]] == [1]
     assert cluster.read("a", "y")
 
 
@@ -208,9 +217,10 @@ def allowed(call, *writes):
 
     def fits(value):
         read = call("GetVal", {"key": "a"}, success=bool(value), value=value, confirmed=True)
-        sessions, calls = Sessions(), [*writes, read]
-        for it in calls:
-            sessions.add(it)
+        sessions = Sessions()
+        calls = [*writes, read]
+        for client_call in calls:
+            sessions.add(client_call)
         return not told(Order(sessions).read(Batch([], calls, calls)))
 
     return set(filter(fits, [None, "x", "y"]))
@@ -225,7 +235,7 @@ def allowed(call, *writes):
         ([("b", 2, True, 0), ("a", 1, True, 0)], {"x"}),
         ([("b", 2), ("a", 1)], {None}),
         ([("b", 1), ("a", 1)], {None}),
-        ([("b", 9), *(("a", n) for n in range(1, 9))], {None}),
+        ([("b", 9), *(("a", sequence) for sequence in range(1, 9))], {None}),
         ([("b", 2, False), ("a", 1)], {None, "x"}),
         ([("", 2), ("a", 1)], {None, "x"}),
         ([("a", 1, False), ("b", 2), ("a", 1)], {None, "x"}),
@@ -233,11 +243,13 @@ def allowed(call, *writes):
     ],
 )
 def test_a_client_s_sequence_counts_across_its_keys(call, writes, values):
-    assert allowed(call, *(write(call, *it) for it in writes)) == values
+    calls = [write(call, *arguments) for arguments in writes]
+    assert allowed(call, *calls) == values
 
 
 def test_a_write_in_flight_may_be_overtaken_by_its_client_s_next(call):
-    first, second = write(call, "a", 1), write(call, "b", 2)
+    first = write(call, "a", 1)
+    second = write(call, "b", 2)
     first.answered = second.returned
     assert allowed(call, first, second) == {None, "x"}
 
@@ -248,7 +260,7 @@ def begin(keys, call):
 
 def answer(keys, call):
     begin(keys, call)
-    return [it.seen for it in keys.end(call, True, call.returned)]
+    return [failure.seen for failure in keys.end(call, True, call.returned)]
 
 
 def test_a_node_may_call_a_key_stored_only_if_it_is(call):

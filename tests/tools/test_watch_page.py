@@ -120,7 +120,8 @@ def test_the_saved_file_needs_nothing_and_a_program_s_text_stays_text(open_page,
     downloads = {"behavior": "allow", "downloadPath": str(tmp_path)}
     page.browser.execute_cdp_cmd("Browser.setDownloadBehavior", downloads)
     page.click("Save")
-    wait_until((saved := tmp_path / "lab6b-run.html").exists)
+    saved = tmp_path / "lab6b-run.html"
+    wait_until(saved.exists)
     page.run.script.interrupt()
     wait_until(lambda: page.browser.find_element("id", "lost").is_displayed())
     before = saved.rename(tmp_path / "before the end.html")
@@ -165,7 +166,8 @@ def test_some_finds_lead_to_a_finger_that_passes_the_id(open_page):
 
 @pytest.mark.ci
 def test_a_request_shows_the_line_of_an_exception_and_a_restart_runs_the_fix(open_page):
-    right, wrong = "self.values.get(request.key)", "self.values[request.key]"
+    right = "self.values.get(request.key)"
+    wrong = "self.values[request.key]"
     no_logging = "election.py", "logging.basicConfig()", "pass"
     page = open_page("lab6b", ("server.py", right, wrong), no_logging, count=1)
     page.shows("#rows", "I am a leader")
@@ -195,9 +197,10 @@ def test_the_form_sends_absent_values_and_retries(open_page):
     inputs = page.browser.find_elements("css selector", "#request input:enabled")
 
     def swaps(**fields):
-        for it in inputs:
-            it.clear()
-            it.send_keys({"key": "lock", **fields}.get(it.get_attribute("name"), ""))
+        texts = {"key": "lock", **fields}
+        for element in inputs:
+            element.clear()
+            element.send_keys(texts.get(element.get_attribute("name"), ""))
         page.value("document.getElementById('reply').replaceChildren()")
         page.click("Send")
         return page.shows("#reply", r"success=True swapped=(\w+)")[1] == "True"
@@ -217,7 +220,8 @@ def test_on_a_laptop_heal_is_in_view_and_kill_is_a_few_tabs_away_and_keeps_the_f
     page.shows("#programs", "node 25")
     page.run.do("delay", amount=1)
     page.shows("#faults", "Heal")
-    ends = "[...document.querySelectorAll('button')].map((it) => it.getBoundingClientRect().bottom)"
+    buttons = "[...document.querySelectorAll('button')]"
+    ends = f"{buttons}.map((button) => button.getBoundingClientRect().bottom)"
     assert max(page.value(ends)) < 650
     ActionChains(page.browser).send_keys(Keys.TAB * 5, Keys.ENTER).perform()
     page.shows("#programs .ended :focus", "Restart")

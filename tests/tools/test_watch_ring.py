@@ -74,7 +74,8 @@ def test_a_cut_also_ends_polls_that_are_streams(watch, tmp_path):
 
 @pytest.mark.parametrize("lab", ["lab5", None], ids=["plain", "full"])
 def test_a_right_ring_shows_its_routes_and_breaks_no_rule(watch, tmp_path, lab):
-    run = watch("ring", lab and plain(tmp_path, lab), count=4)
+    folder = plain(tmp_path, lab) if lab else None
+    run = watch("ring", folder, count=4)
     run.shows("heads", "node 16")
     pass_time(3)  # Until the nodes have polled twice, nothing is judged.
     clients = [run.client(1), run.client(2)]
@@ -89,7 +90,8 @@ def test_a_right_ring_shows_its_routes_and_breaks_no_rule(watch, tmp_path, lab):
 
 
 def test_an_extra_rpc_with_a_similar_name_is_not_taken_for_the_task_s(watch, tmp_path):
-    poll, register = "reply = self.registry.populate", "    def register("
+    poll = "reply = self.registry.populate"
+    register = "    def register("
     edits = [
         ("chord.proto", "rpc register(", "rpc unregistered(Empty) returns (Empty); rpc register("),
         ("Registry.py", register, f"    def unregistered(self, it, _): return it\n{register}"),
@@ -105,9 +107,8 @@ def test_two_clients_whose_keys_begin_with_the_same_word_break_no_rule(watch, tm
     run = watch("ring", plain(tmp_path, "lab5"), count=4)
     run.shows("verdict", "Nothing found")
     clients = [run.client(1), run.client(1)]
-    for client, letters in zip(
-        clients, ("abcdefghijklmnopqrstuvwxy", "yxwvutsrqponmlkjihgfedcba"), strict=True
-    ):
+    orders = "abcdefghijklmnopqrstuvwxy", "yxwvutsrqponmlkjihgfedcba"
+    for client, letters in zip(clients, orders, strict=True):
         for letter in letters + "z":
             client.send(f'save "old {letter}" text')
     for client in clients:
@@ -119,7 +120,8 @@ def test_two_clients_whose_keys_begin_with_the_same_word_break_no_rule(watch, tm
 @pytest.mark.parametrize("button", ["leave", "kill"])
 def test_a_key_may_be_lost_in_a_crash_but_not_in_a_leave(watch, tmp_path, button):
     run = watch("ring", plain(tmp_path, "lab5", ("Node.py", ", texts=self.texts", "")), count=2)
-    owner, other = (f"node on {run.port + n}" for n in (1, 2))
+    owner = f"node on {run.port + 1}"
+    other = f"node on {run.port + 2}"
     run.shows("verdict", "Nothing found")
     assert "True" in run.send(other, "save", key="a", text="river")
     run.send(other, "find", key="a")

@@ -110,7 +110,8 @@ def write_lab(top, tool):
         pytest.skip(f"needs {tool}")
     declared = f'{{"server": "{command}"}}, build="{build}"'
     files = {"TASK.md": "# Twice\n", "checks.py": CHECKS.format(declared=declared)}
-    write_missing(files | {f"solution/{n}": text for n, text in solution.items()}, top / "twice")
+    files |= {f"solution/{name}": text for name, text in solution.items()}
+    write_missing(files, top / "twice")
     return top / "twice"
 
 

@@ -41,7 +41,7 @@ class Watched(Served):
         def found():
             leaders = re.findall(r"(server \d) leader term (\d+) sends", self.text("state"))
             term, lane = max(((int(term), lane) for lane, term in leaders), default=(0, ""))
-            return term > above and (lane, term)
+            return (lane, term) if term > above else None
 
         return wait_until(found, f"a leader after term {above}")
 
@@ -70,10 +70,12 @@ def watching(spawn):
 
     def watch(what, folder, count=3, cwd=ROOT, entry=("-m", "labtools")):
         port = free_port(count=count + 3)
-        words = what, *[folder] * bool(folder), "--watch", "-n", count, "--port", port
-        scripts.append(spawn(sys.executable, *entry, *words, interpreter=(), cwd=cwd))
+        command = [what, folder] if folder else [what]
+        words = *command, "--watch", "-n", count, "--port", port
+        script = spawn(sys.executable, *entry, *words, interpreter=(), cwd=cwd)
+        scripts.append(script)
         full = ROOT / ("lab05_chord" if what == "ring" else "lab06_raft")
-        return Watched(spawn, scripts[-1], folder or full, port)
+        return Watched(spawn, script, folder or full, port)
 
     try:
         yield watch
